@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"runtime"
 	"strconv"
 	"sync"
 	"syscall"
@@ -18,6 +17,7 @@ import (
 // guests are the nested containers whose commands are children of this process; see initproto.Host.
 type guests struct {
 	arrived chan struct{} // has an element if there may be a new child to wait for
+	first   sync.Once
 
 	mu  sync.Mutex
 	all map[int]*guest // by process id
@@ -35,10 +35,7 @@ func newGuests() *guests { return &guests{arrived: make(chan struct{}, 1), all: 
 
 // host starts a guest.
 func (all *guests) host(conn *connection, body []byte) error {
-	if runtime.GOMAXPROCS(0) == 1 {
-		resetAllTimers()
-		beResponsive()
-	}
+	all.first.Do(resetAllTimers) // so the runtime notices soon when a goroutine waits in a system call
 	request, err := initproto.ParseGuest(body)
 	if err != nil {
 		return err
@@ -53,6 +50,7 @@ func (all *guests) host(conn *connection, body []byte) error {
 	}
 	g := &guest{id: request.ID, note: string(note), sandbox: files[initproto.GuestSandbox], mounts: -1}
 	if request.Rotation.Size > 0 {
+		beResponsive()
 		err = g.streams.rotate(request.Rotation, g.sandbox, files[initproto.GuestStdout], files[initproto.GuestStderr])
 	}
 	if err == nil {

@@ -91,9 +91,9 @@ func prepare(socket *os.File) (s *server, start spawner, err error) {
 	return s, start, err
 }
 
-// isBusy reports whether mezzo-init has more to do than to wait for its command.
+// isBusy reports whether mezzo-init has more to do than to wait for its children.
 func isBusy(plan *initproto.Plan) bool {
-	return plan.Idle || plan.Visit || plan.Stdin || plan.Terminal || plan.Rotation.Size > 0
+	return plan.Visit || plan.Stdin || plan.Terminal || plan.Rotation.Size > 0
 }
 
 // beResponsive is for a busy mezzo-init. It costs memory, but a goroutine that waits in a system call otherwise stops the others

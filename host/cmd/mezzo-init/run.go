@@ -63,7 +63,6 @@ func (s *server) run(start spawner, socket, status *os.File) syscall.WaitStatus 
 func (s *server) idle(socket *os.File) syscall.WaitStatus {
 	_, _ = socket.Write([]byte{initproto.ReplySpawned})
 	_ = socket.Close()
-	beResponsive()
 	ended := make(chan syscall.Signal)
 	s.signal = func(signal syscall.Signal) error {
 		ended <- signal
