@@ -13,7 +13,7 @@ import (
 // launch runs the stages, starts the container's first process and releases its command. After an error, cleanUp
 // removes what is left.
 func (l *Launcher) launch(c *container) error {
-	if err := c.awaitParent(); err != nil {
+	if err := c.admit(); err != nil {
 		return cause(c, err)
 	}
 	done, err := l.takeTurn(c)
@@ -36,6 +36,9 @@ func (l *Launcher) launch(c *container) error {
 		if err := s.run(c, plan); err != nil {
 			return cause(c, err)
 		}
+	}
+	if err := c.awaitParent(nil); err != nil {
+		return cause(c, err)
 	}
 	if err := l.findVolumes(c, plan); err != nil {
 		return cause(c, err)
@@ -81,6 +84,7 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	if err := l.isolate(ctx, c, plan); err != nil {
 		return err
 	}
+	close(c.isolated)
 	l.watch(c)
 	if err := h.ready(ctx); err != nil {
 		return err

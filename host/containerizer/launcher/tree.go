@@ -81,14 +81,40 @@ func (c *container) awaitStart(ctx context.Context) error {
 	return c.failure
 }
 
-// awaitParent returns when the container can be launched in its parent, or why it can't.
-func (c *container) awaitParent() error {
+// awaitParent returns when the container's parent has started, or why it hasn't. It returns early once enough is closed.
+func (c *container) awaitParent(enough <-chan struct{}) error {
 	if c.parent == nil {
 		return nil
 	}
 	c.wait("its parent, to start")
-	if err := c.parent.awaitStart(c.ctx); err != nil {
-		return fmt.Errorf("start the parent container: %w", err)
+	select {
+	case <-enough:
+		return nil
+	case <-c.parent.launched:
+		return c.parent.failureForChildren()
+	case <-c.ctx.Done():
+		return context.Cause(c.ctx)
+	}
+}
+
+// failureForChildren returns why the container didn't start, as its children report it, or nil.
+func (c *container) failureForChildren() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failure == nil {
+		return nil
+	}
+	return fmt.Errorf("start the parent container: %w", c.failure)
+}
+
+// admit returns when the container's stages can run, or why it can't be launched in its parent. The stages run while the parent's
+// first process is still setting itself up.
+func (c *container) admit() error {
+	if c.parent == nil {
+		return nil
+	}
+	if err := c.awaitParent(c.parent.isolated); err != nil {
+		return err
 	}
 	switch r := c.parent.recorded(); {
 	case r.Debug:
@@ -108,9 +134,12 @@ func (l *Launcher) endChildren(c *container) {
 	l.mu.Lock()
 	children := slices.Collect(maps.Keys(c.children))
 	l.mu.Unlock()
-	if c.failure == nil || errors.Is(c.failure, errUnstarted) { // otherwise they are waiting for it, fail by themselves, and say why
-		for _, child := range children {
+	failure := c.failureForChildren()
+	for _, child := range children {
+		if failure == nil || errors.Is(failure, errUnstarted) {
 			child.kill()
+		} else {
+			child.cancel(failure) // it has no process yet, but may be busy with a stage
 		}
 	}
 	for _, child := range children {

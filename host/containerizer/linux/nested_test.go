@@ -95,6 +95,39 @@ func TestGroup(t *testing.T) {
 	}
 }
 
+// failsLate makes a parent's setup fail, but only once its child is being prepared. That never ends by itself.
+type failsLate struct {
+	*recorder
+	childBegun string // a file
+}
+
+func (i failsLate) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
+	if s.Container.Parent == "" {
+		script := "until [ -e " + i.childBegun + " ]; do /bin/sleep 0.01; done; exit 1"
+		plan, err := i.recorder.Prepare(ctx, s)
+		plan.Hooks = []isolator.Hook{{Type: isolator.CreateContainer, Path: "/bin/sh", Args: []string{"sh", "-c", script}}}
+		return plan, err
+	}
+	err := os.WriteFile(i.childBegun, nil, 0o600)
+	<-ctx.Done()
+	return isolator.Plan{}, errors.Join(err, ctx.Err())
+}
+
+func TestChildIsPreparedWhileParentStarts(t *testing.T) {
+	t.Parallel()
+	i := failsLate{newRecorder("late", &journal{}), filepath.Join(t.TempDir(), "begun")}
+	r := newRig(t, func(c *launcher.Config) {
+		c.Isolators, c.LaunchTimeout = []containerizer.IsolatorInstance{{Name: "late", Isolator: i}}, time.Hour
+	})
+	if err := errors.Join(r.c.Launch(t.Context(), r.group("group")), r.c.Launch(t.Context(), r.nested("group", "task", "true"))); err != nil {
+		t.Fatal(err)
+	}
+	why := want[containerizer.Failed](r, "group").Message
+	if got := want[containerizer.Failed](r, "task").Message; got != "start the parent container: "+why || !strings.Contains(why, "/bin/sh") {
+		t.Errorf("the group failed with %q, and its task with %q", why, got)
+	}
+}
+
 func TestNestedShares(t *testing.T) {
 	t.Parallel()
 	r := withNames(t)
