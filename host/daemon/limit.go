@@ -129,17 +129,28 @@ func (c *countedConn) Close() error {
 }
 
 // spareConns are a server's connections that can be done without: those on which no client who may be here is being
-// answered. The one that has waited longest is the first.
+// answered. The lists begin with the one that has waited longest.
 type spareConns struct {
-	most  int
-	mu    sync.Mutex
-	order *list.List
-	at    map[net.Conn]*list.Element
+	most   int
+	mu     sync.Mutex
+	order  *list.List
+	byHost map[string]*list.List
+	at     map[net.Conn]spareConn
 }
 
-// newSpareConns returns the spare connections of a server that is about to start. Of more than most, the first is closed.
+// spareConn says where a connection is in the lists.
+type spareConn struct {
+	host            string
+	inOrder, inHost *list.Element
+}
+
+// fewSpare is how many spare connections a host can have without losing them first. Below that, age decides: one machine can
+// have many addresses, and fewer connections from each than an honest client has.
+const fewSpare = 8
+
+// newSpareConns returns the spare connections of a server that is about to start. Of more than most, one is closed.
 func newSpareConns(s *http.Server, most int) *spareConns {
-	c := &spareConns{most: most, order: list.New(), at: map[net.Conn]*list.Element{}}
+	c := &spareConns{most: most, order: list.New(), byHost: map[string]*list.List{}, at: map[net.Conn]spareConn{}}
 	s.ConnState = c.changed
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		return endpoint.WithBusy(ctx, func() (done func()) {
@@ -169,9 +180,13 @@ func (c *spareConns) changed(conn net.Conn, state http.ConnState) {
 }
 
 func (c *spareConns) add(conn net.Conn) {
-	c.remove(conn)
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // empty for Unix sockets
 	c.mu.Lock()
-	c.at[conn] = c.order.PushBack(conn)
+	c.forget(conn)
+	if c.byHost[host] == nil {
+		c.byHost[host] = list.New()
+	}
+	c.at[conn] = spareConn{host, c.order.PushBack(conn), c.byHost[host].PushBack(conn)}
 	tooMany := c.order.Len() > c.most
 	c.mu.Unlock()
 	if tooMany {
@@ -182,22 +197,39 @@ func (c *spareConns) add(conn net.Conn) {
 func (c *spareConns) remove(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.at[conn]; e != nil {
-		c.order.Remove(e)
-		delete(c.at, conn)
+	c.forget(conn)
+}
+
+// forget must be called with the lock.
+func (c *spareConns) forget(conn net.Conn) {
+	s, ok := c.at[conn]
+	if !ok {
+		return
+	}
+	delete(c.at, conn)
+	c.order.Remove(s.inOrder)
+	if c.byHost[s.host].Remove(s.inHost); c.byHost[s.host].Len() == 0 {
+		delete(c.byHost, s.host)
 	}
 }
 
-// closeOne closes the connection that has waited longest, and tells whether there was one.
+// closeOne closes the oldest connection of the host that has the most, so that no host can lock out the others. It tells whether
+// there was one.
 func (c *spareConns) closeOne() bool {
 	c.mu.Lock()
-	first := c.order.Front()
+	from, most := c.order, fewSpare
+	for _, own := range c.byHost {
+		if own.Len() > most {
+			from, most = own, own.Len()
+		}
+	}
+	first := from.Front()
 	if first == nil {
 		c.mu.Unlock()
 		return false
 	}
-	conn := c.order.Remove(first).(net.Conn) //nolint:forcetypeassert // the list holds nothing else
-	delete(c.at, conn)
+	conn := first.Value.(net.Conn) //nolint:forcetypeassert // the lists hold nothing else
+	c.forget(conn)
 	c.mu.Unlock()
 	if h, ok := conn.(*headerConn); ok {
 		conn = h.raw // skip TLS's closing message: the client may not be reading

@@ -198,6 +198,27 @@ func TestFewStrangersAtATime(t *testing.T) {
 	refusedConn(t, first)
 }
 
+// A stranger who keeps connecting doesn't close the connection of a client whose request is still on its way.
+func TestStrangersCloseTheirOwn(t *testing.T) {
+	t.Parallel()
+	const spare = 2 * fewSpare
+	l, _ := crowdedServer(t, 1000, spare)
+	client, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	first := dialTCP(t, l)
+	for range spare {
+		dialTCP(t, l)
+	}
+	refusedConn(t, first)
+	say(t, client, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Basic YTpi\r\n\r\n")
+	if _, err := client.Read(make([]byte, 1)); err != nil {
+		t.Errorf("the client gets no answer: %v", err)
+	}
+}
+
 func TestConnectionsLeaveFilesForTheRest(t *testing.T) {
 	t.Parallel()
 	for _, most := range []int{0, 100, 1 << 30} {
