@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -113,5 +114,30 @@ func TestNestedUsers(t *testing.T) {
 			return nil
 		})
 		f.Kill(mapped, 0)
+	}
+}
+
+// The kernel counts what a user namespace uses for its owner, too. If others had the same owner, a task could use up their signals,
+// and their mezzo-init would wait for its own threads forever.
+func TestUserNamespaceTakesNothingFromOthers(t *testing.T) {
+	t.Parallel()
+	image, c := imageWithUsers(t), cluster.New(t, cluster.Site{})
+	c.Agents[0].Through = []string{"prlimit", "--sigpending=2000"}
+	c.Start()
+	f := cluster.Subscribe(t, c)
+	const hoard = `sleep 300 & kill -STOP $!
+		until busybox grep -q stopped /proc/$!/status; do :; done
+		for i in $(busybox seq 2500); do kill -40 $!; done; echo full; sleep 300`
+	f.Run(cluster.Shell("hoarder", hoard, cluster.User("nobody"), userNamespace("true"), inImage(image)))
+	f.Await("hoarder", mesos.TaskState_TASK_RUNNING)
+	cluster.Eventually(t, "the signals", func() error {
+		if out := f.SandboxFile(c.Agents[0], "hoarder", "stdout"); out != "full\n" {
+			return fmt.Errorf("stdout %q", out)
+		}
+		return nil
+	})
+	for _, mapped := range []string{"false", "true"} {
+		f.Run(cluster.Shell(mapped, "true", cluster.User("nobody"), userNamespace(mapped), inImage(image)))
+		f.End(mapped, "STARTING RUNNING FINISHED")
 	}
 }

@@ -28,6 +28,36 @@ func enterUsers(attributes *syscall.SysProcAttr, plan *initproto.Plan) {
 	attributes.Credential = &syscall.Credential{}
 }
 
+// asOwnerOfUsers calls start as the user who is to own the plan's user namespace, if it has one. The kernel counts a namespace's
+// pending signals, inotify watches and so on for its owner, too. So it's a random one of the containers' IDs. Otherwise, a task
+// could use up those of the agent or of other tasks, and their mezzo-init would hang.
+func asOwnerOfUsers(plan *initproto.Plan, start func() error) error {
+	if plan.Users == nil {
+		return start()
+	}
+	var random [2]byte
+	if _, err := unix.Getrandom(random[:], 0); err != nil {
+		return errors.New("choose the owner of the user namespace: " + err.Error())
+	}
+	if err := runAs(plan.MachineID(uint32(random[0])<<8 | uint32(random[1]))); err != nil {
+		return err
+	}
+	return errors.Join(start(), runAs(0))
+}
+
+// runAs sets the real and the effective user of this thread. The thread keeps its capabilities, and root as its saved user.
+func runAs(id int) error {
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var had [2]unix.CapUserData
+	if err := unix.Capget(&header, &had[0]); err != nil {
+		return err
+	}
+	if _, _, err := unix.RawSyscall(unix.SYS_SETRESUID, uintptr(id), uintptr(id), 0); err != 0 { //nolint:gosec // never negative
+		return errors.New("change the user: " + err.Error())
+	}
+	return errors.Join(unix.Capset(&header, &had[0]), unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)) // new IDs reset it
+}
+
 // useMappedRoot is useOwnRoot for a container with a user namespace. Its files are reached through ID-mapped mounts, so they
 // have the same owners in the container as on the disk.
 func useMappedRoot(plan *initproto.Plan) error {

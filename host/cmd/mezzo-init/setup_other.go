@@ -40,6 +40,8 @@ func setUp(plan *initproto.Plan) error {
 
 func forbidCalls(*initproto.Plan) error { return nil }
 
+func asOwnerOfUsers(_ *initproto.Plan, start func() error) error { return start() }
+
 func ownProgram() (string, error) { return os.Executable() }
 
 func needsStage(plan *initproto.Plan) bool { return len(plan.Rlimits) > 0 }

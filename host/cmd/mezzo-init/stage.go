@@ -29,8 +29,12 @@ func spawnStage(plan *initproto.Plan, files []uintptr, more ...uintptr) (int, er
 	dieWithParent(attributes, plan)
 	enterUsers(attributes, plan)
 	enterCgroup(attributes, plan)
-	pid, err := syscall.ForkExec(self, []string{"mezzo-init", stageArg}, &syscall.ProcAttr{
-		Env: os.Environ(), Files: slices.Concat(files, []uintptr{r.Fd()}, more), Sys: attributes,
+	var pid int
+	err = asOwnerOfUsers(plan, func() (err error) {
+		pid, err = syscall.ForkExec(self, []string{"mezzo-init", stageArg}, &syscall.ProcAttr{
+			Env: os.Environ(), Files: slices.Concat(files, []uintptr{r.Fd()}, more), Sys: attributes,
+		})
+		return err
 	})
 	_ = r.Close()
 	if err != nil {
