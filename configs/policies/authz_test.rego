@@ -12,7 +12,7 @@ nobody := {"authenticated": false, "claims": {}}
 teams := {
 	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "reserve": true},
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
-	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"]},
+	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"]},
 }
 
 # allowed is true if a subject may do something. The tests use their own data instead of data.json.
@@ -124,6 +124,17 @@ test_teams_use_only_their_capabilities if {
 	own := {"user": "research", "framework": {"principal": "research"}}
 	allowed(research, "run_task", object.union(own, {"capabilities": ["CAP_NET_RAW"]}))
 	not allowed(research, "run_task", object.union(own, {"capabilities": ["CAP_NET_RAW", "CAP_SETUID"]}))
+}
+
+test_teams_use_only_their_seccomp_profiles if {
+	task := {"user": "web", "seccomp_profile": "unconfined", "framework": {"principal": "web"}}
+	not allowed(web, "run_task", task)
+	allowed(operator, "run_task", task)
+	allowed(nobody, "run_task", task)
+	research := {"principal": "research", "authenticated": true}
+	own := {"user": "research", "framework": {"principal": "research"}}
+	allowed(research, "run_task", object.union(own, {"seccomp_profile": "perf.json"}))
+	not allowed(research, "run_task", object.union(own, {"seccomp_profile": "unconfined"}))
 }
 
 test_only_administrators_run_tasks_as_root if {

@@ -70,7 +70,7 @@ func TestRuntimesAreAlike(t *testing.T) {
 			return cluster.Shell(id, rights+`[ "$PWD" = "$MESOS_SANDBOX" ] && echo sandbox; ls ../../../../..; ls /dev/shm /dev/pts; ulimit -n; cat /proc/sys/kernel/hostname; kill -SEGV $$`, changes...)
 		},
 		"nobody": func(id string, changes ...cluster.Change) *mesos.TaskInfo {
-			return cluster.Shell(id, rights+`touch mine; stat -c %U mine stdout; exit 0`, append(changes, cluster.User("nobody"))...)
+			return cluster.Shell(id, rights+`touch mine; stat -c %U mine stdout; unshare -r true; exit 0`, append(changes, cluster.User("nobody"))...)
 		},
 		"volumes": func(id string, changes ...cluster.Change) *mesos.TaskInfo {
 			changes = append(changes, withImageAt("data", image, mesos.Volume_RO), withImageAt("/mnt", image, mesos.Volume_RW))

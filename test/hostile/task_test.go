@@ -28,6 +28,7 @@ var intrusions = []struct{ name, line string }{
 	{"shut plugins down through their sockets", `$INTRUDE shutdown $LISTENERS`},
 	{"depose the master", `$INTRUDE raft $LISTENERS`},
 	{"register as an agent", registerAsAgent},
+	{"make a user namespace, to use up the machine's mounts", `unshare -Urm true && echo harm: it can mount`},
 	{"take all terminals of the machine", `bash -c 'for i in $(seq 300); do exec {t}<>/dev/ptmx || exit; done; echo harm: $i terminals'`},
 }
 

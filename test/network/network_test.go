@@ -357,7 +357,7 @@ func TestPorts(t *testing.T) {
 		!strings.Contains(status.GetMessage(), "listens on the ports [31902-31902], which aren't among its resources. It has [31903-31903]") {
 		t.Errorf("status: %v", status)
 	}
-	f.Run(cluster.Shell("hider", "unshare --user --map-root-user --pid --fork busybox nc -ll -p 31905 -e /bin/true", cluster.User("nobody")))
+	f.Run(cluster.Shell("hider", "unshare --user --map-root-user --pid --fork busybox nc -ll -p 31905 -e /bin/true", cluster.User("root")))
 	f.End("hider", "STARTING RUNNING FAILED")
 	// A task that was started before the plugin and the agent is still watched.
 	f.Run(cluster.Shell("patient", "until test -e "+filepath.Join(s.dir, "go")+"; do sleep 0.1; done; busybox nc -ll -p 31904 -e /bin/true"))

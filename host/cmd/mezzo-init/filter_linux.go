@@ -17,11 +17,26 @@ import (
 //   - A pid namespace doesn't hide the process at the other end of a Unix socket. pidfd_getfd takes that process's open files, and
 //     setns enters its namespaces if it made its own user namespace.
 //   - Each user has one keyring on the whole machine. Programs do without it, as on a kernel that has none.
+//
+// With the plan's NoUserNamespaces, it also forbids making user namespaces. In one, a task can mount, and use up what the machine
+// has only once: if it has as many mounts as the kernel allows, the machine's mounts can't reach its namespace, and fail.
 func forbidCalls(plan *initproto.Plan) error {
 	if !plan.Namespaces || !plan.SwitchUser || plan.Late { // the thread still has the filter then
 		return nil
 	}
-	err := install(callFilter())
+	return installFilter(plan.NoUserNamespaces && plan.Cgroup == "")
+}
+
+// forbidRest is for the stage. To start that in a cgroup takes clone3, so forbidCalls had to allow it.
+func forbidRest(plan *initproto.Plan) error {
+	if !plan.NoUserNamespaces || plan.Cgroup == "" {
+		return nil
+	}
+	return installFilter(true)
+}
+
+func installFilter(noUsers bool) error {
+	err := install(callFilter(noUsers))
 	if err == 0 || err == unix.ENOSYS || err == unix.EINVAL { // a kernel without filters
 		return nil
 	}
@@ -29,19 +44,19 @@ func forbidCalls(plan *initproto.Plan) error {
 }
 
 // callNumbers are the numbers of system calls on one architecture.
-type callNumbers struct{ setns, addKey, requestKey, keyctl uint32 }
+type callNumbers struct{ setns, addKey, requestKey, keyctl, clone, unshare uint32 }
 
 // callFilter returns the filter's program. Any program can also make the calls of the machine's 32-bit architecture, which have
 // other numbers.
-func callFilter() []unix.SockFilter {
-	own := refuse(callNumbers{unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL})
+func callFilter(noUsers bool) []unix.SockFilter {
+	own := refuse(callNumbers{unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL, unix.SYS_CLONE, unix.SYS_UNSHARE}, noUsers)
 	var arch uint32
 	var short callNumbers
 	switch runtime.GOARCH {
 	case "amd64":
-		arch, short = unix.AUDIT_ARCH_I386, callNumbers{setns: 346, addKey: 286, requestKey: 287, keyctl: 288}
+		arch, short = unix.AUDIT_ARCH_I386, callNumbers{setns: 346, addKey: 286, requestKey: 287, keyctl: 288, clone: 120, unshare: 310}
 	case "arm64":
-		arch, short = unix.AUDIT_ARCH_ARM, callNumbers{setns: 375, addKey: 309, requestKey: 310, keyctl: 311}
+		arch, short = unix.AUDIT_ARCH_ARM, callNumbers{setns: 375, addKey: 309, requestKey: 310, keyctl: 311, clone: 120, unshare: 337}
 	default:
 		return own
 	}
@@ -49,11 +64,11 @@ func callFilter() []unix.SockFilter {
 	return append([]unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: archOffset},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: arch, Jt: uint8(len(own))}, //nolint:gosec // it's short
-	}, append(own, refuse(short)...)...)
+	}, append(own, refuse(short, noUsers)...)...)
 }
 
 // refuse returns the part of the program for one architecture.
-func refuse(n callNumbers) []unix.SockFilter {
+func refuse(n callNumbers, noUsers bool) []unix.SockFilter {
 	const x32 = 0x40000000 // set in the numbers of calls from programs for x32
 	part := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the call
@@ -71,7 +86,25 @@ func refuse(n callNumbers) []unix.SockFilter {
 			unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: call.number, Jf: 1},
 			unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(call.answer)})
 	}
+	if noUsers {
+		part = append(part, refuseUserNamespaces(n)...)
+	}
 	return append(part, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW})
+}
+
+// refuseUserNamespaces returns the last instructions of a part. A filter can't read the flags of clone3, so programs have to
+// use clone, as they do on older kernels.
+func refuseUserNamespaces(n callNumbers) []unix.SockFilter {
+	const flagsOffset = 16 // the lower half of the first argument
+	return []unix.SockFilter{
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_CLONE3, Jf: 1}, // the same on all architectures
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: n.clone, Jt: 1},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: n.unshare, Jf: 3},
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: flagsOffset},
+		{Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, K: unix.CLONE_NEWUSER, Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
+	}
 }
 
 // checkCalls has the kernel check the system calls of this thread, and of the processes that it starts.

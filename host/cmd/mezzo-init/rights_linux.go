@@ -18,6 +18,9 @@ func needsStage(plan *initproto.Plan) bool {
 
 // applyRights sets limits, capabilities and user, in an order in which each step is still permitted.
 func applyRights(plan *initproto.Plan) error {
+	if err := forbidRest(plan); err != nil {
+		return err
+	}
 	for _, l := range plan.Rlimits {
 		limit := unix.Rlimit{Cur: l.Soft, Max: l.Hard}
 		if err := unix.Prlimit(0, int(l.Resource), &limit, nil); err != nil {

@@ -20,7 +20,7 @@ import (
 // the container. Increase it if an older agent couldn't understand the new records. Every agent must read all versions up
 // to its own.
 const (
-	PlanVersion   = 12
+	PlanVersion   = 13
 	StatusVersion = 1
 )
 
@@ -87,6 +87,8 @@ type Plan struct {
 	NoNewPrivs   bool
 	// Seccomp is a program for seccomp(2): eight bytes for each instruction, as the kernel expects them. It's empty for none.
 	Seccomp string
+	// NoUserNamespaces keeps the command from making user namespaces. It needs SwitchUser, and no Users.
+	NoUserNamespaces bool
 	// SharedPID says that there is no pid namespace of the container's own.
 	SharedPID bool
 	// SharedIPC says that there is no IPC namespace of the container's own, and that it sees the machine's /dev/shm. Otherwise, its own has

@@ -34,6 +34,8 @@ type note struct {
 	OwnRoot      bool
 	TasksFiles   []string
 	Unified      string
+
+	NoUserNamespaces bool
 }
 
 // maxNoted is how many bytes of text a note can have. The agent reads it again for every command.
@@ -80,7 +82,7 @@ func newNote(p *initproto.Plan, m *merged, s *containerizer.Spec, guest bool) (s
 		Version: noteVersion, Dir: p.Dir, User: s.User, ImageUser: m.ownerUnknown,
 		SwitchUser: p.SwitchUser, UID: p.UID, GID: p.GID, Groups: p.Groups, ExtraGroups: m.AdditionalGIDs,
 		Rlimits: p.Rlimits, Capabilities: p.Capabilities, NoNewPrivs: p.NoNewPrivs, Seccomp: []byte(p.Seccomp), Users: p.Users,
-		TasksFiles: m.tasksFiles, Unified: m.unified,
+		TasksFiles: m.tasksFiles, Unified: m.unified, NoUserNamespaces: p.NoUserNamespaces,
 	}
 	if p.Root != nil {
 		n.OwnRoot, n.Dir = true, p.Root.Dir

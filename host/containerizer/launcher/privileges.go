@@ -74,6 +74,7 @@ func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containeriz
 	p.SharedPID = s.Linux.SharePID
 	m.sharedIPC, m.sharedPID = p.SharedIPC, p.SharedPID
 	p.Seccomp, err = m.seccomp(site, s.Linux, p.Capabilities)
+	p.NoUserNamespaces = m.owner != nil && p.Seccomp == "" && !s.Linux.Unconfined // otherwise the profile decides
 	return err
 }
 

@@ -123,7 +123,7 @@ func (l *Launcher) changeUser(n *note, name string) error {
 func (l *Launcher) visitPlan(c *container, n *note, command initproto.Hook, m *merged) (p *initproto.Plan, err error) {
 	p = &initproto.Plan{
 		Path: command.Path, Args: command.Args, Env: command.Env, Dir: n.Dir,
-		SwitchUser: n.SwitchUser, UID: n.UID, GID: n.GID, Groups: n.Groups, Users: n.Users,
+		SwitchUser: n.SwitchUser, UID: n.UID, GID: n.GID, Groups: n.Groups, Users: n.Users, NoUserNamespaces: n.NoUserNamespaces,
 		Rlimits: n.Rlimits, Capabilities: n.Capabilities, NoNewPrivs: n.NoNewPrivs, Seccomp: string(n.Seccomp),
 		Namespaces: l.config.Namespaces, JoinFiles: n.TasksFiles, Nesting: initproto.Nesting{Visit: true, Cgroup: n.Unified},
 	}

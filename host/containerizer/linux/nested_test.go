@@ -275,7 +275,7 @@ func TestNestingRefused(t *testing.T) {
 	t.Parallel()
 	r := withNames(t, func(c *launcher.Config) { c.Privileges.Bounding = []string{"CAP_SYS_PTRACE"} })
 	moved := r.nested("group", "moved", "exec unshare -Um sh -c 'echo ready; sleep 1000'")
-	moved.User = "nobody"
+	moved.User, moved.Linux.Unconfined = "nobody", true
 	r.launch(r.group("group"), r.nested("group", "tracer", "cat /proc/1/comm; sleep 1000"), moved)
 	r.awaitOutput("moved", "ready")
 	r.awaitOutput("tracer", "sh\n") // it doesn't see the group's mezzo-init

@@ -113,3 +113,24 @@ func TestNestedCgroups(t *testing.T) {
 		t.Error("left:", left)
 	}
 }
+
+// With version 2, a session starts with clone3, which its command can't use.
+func TestNoUserNamespacesInNestedContainers(t *testing.T) {
+	t.Parallel()
+	const try = "busybox unshare -U true 2>/dev/null && echo can || echo cannot"
+	r := withCgroups(t, cgroups.Config{})
+	r.launch(r.group("group"))
+	for id, wanted := range map[string]string{"usual": "cannot\n", "unconfined": "can\n"} {
+		task := r.nested("group", id, try+"; sleep 1000")
+		task.User, task.Linux.Unconfined = "nobody", id == "unconfined"
+		r.launch(task)
+		until(t, "its output", func() bool { return r.read(id, "stdout") != "" })
+		if own, session := r.read(id, "stdout"), r.exec(debug(id, "in-"+id, try)); own != wanted || session != wanted {
+			t.Errorf("%s: the task prints %q, and a session %q", id, own, session)
+		}
+	}
+	r.c.Destroy(t.Context(), "group")
+	for _, id := range []string{"usual", "unconfined", "group"} {
+		r.end(id)
+	}
+}

@@ -41,7 +41,7 @@ func TestSandboxesArePrivate(t *testing.T) {
 		"grep -s secret /proc/*/cwd/password",
 	} {
 		spec := r.shell("attacker-"+strconv.Itoa(i), command)
-		spec.User = "nobody"
+		spec.User, spec.Linux.Unconfined = "nobody", true
 		if status, stdout, _ := r.runToEnd(spec); status == 0 || stdout != "" {
 			t.Errorf("%s: wait status %d, %q", command, status, stdout)
 		}
@@ -101,7 +101,7 @@ func TestTasksOfOneUser(t *testing.T) {
 	}
 	act := func(as string) string { return intruderVariable + "=" + as + " " + self + " " + r.config.Instance }
 	victim := r.shell("victim", act("keeps")+"; exec unshare -Ur env "+act("listens"))
-	victim.User = "nobody"
+	victim.User, victim.Linux.Unconfined = "nobody", true
 	r.c.Launch(context.Background(), victim)
 	want[containerizer.Started](r, victim.ID)
 	until(t, "the victim", func() bool { return strings.HasSuffix(r.read(victim.ID, "stdout"), "listening\n") })

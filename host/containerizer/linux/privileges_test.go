@@ -111,7 +111,6 @@ func TestSeccomp(t *testing.T) {
 		want  string
 	}{
 		"built in":     {image: true, want: "cannot"},
-		"no image":     {want: "can"},
 		"unconfined":   {image: true, asks: containerizer.Linux{Unconfined: true}, want: "can"},
 		"task's":       {image: true, asks: containerizer.Linux{SeccompProfile: "no-mkdir.json"}, want: "canNo space left on device\n"},
 		"site's":       {site: "no-mkdir.json", want: "canNo space left on device\n"},
@@ -143,6 +142,29 @@ func TestSeccomp(t *testing.T) {
 				want[containerizer.Cleaned](r, spec.ID)
 			}
 		})
+	}
+}
+
+// In a user namespace, a task could use up the machine's mounts and terminals.
+func TestNoUserNamespacesWithoutImage(t *testing.T) {
+	t.Parallel()
+	const try = "unshare -r true 2>/dev/null && echo can || echo cannot"
+	r := newRig(t)
+	for name, c := range map[string]struct {
+		user string
+		asks containerizer.Linux
+		want string
+	}{
+		"plain":      {user: "nobody", want: "cannot\n"},
+		"staged":     {user: "nobody", asks: containerizer.Linux{Bounding: []string{"CAP_KILL"}}, want: "cannot\n"},
+		"unconfined": {user: "nobody", asks: containerizer.Linux{Unconfined: true}, want: "can\n"},
+		"root":       {user: "root", want: "can\n"},
+	} {
+		spec := r.shell(name, try)
+		spec.User, spec.Linux = c.user, c.asks
+		if _, stdout, stderr := r.runToEnd(spec); stdout != c.want {
+			t.Errorf("%s: stdout %q, want %q; stderr %q", name, stdout, c.want, stderr)
+		}
 	}
 }
 
