@@ -28,7 +28,7 @@ func NewRanges(in ...Range) (Ranges, error) {
 			return nil, fmt.Errorf("ranges [%d-%d] and [%d-%d] overlap", sorted[i-1].Begin, sorted[i-1].End, r.Begin, r.End)
 		}
 	}
-	merged := Ranges(coalesce(sorted))
+	merged := Ranges(trimmed(coalesce(sorted), len(in)))
 	return merged, merged.checkSize()
 }
 

@@ -31,7 +31,17 @@ func New(in ...Resource) (Resources, error) {
 			items = append(items, item{Resource: r, copies: 1})
 		}
 	}
-	return collect(items)
+	all, err := collect(items)
+	all.items = trimmed(all.items, len(in))
+	return all, err
+}
+
+// trimmed returns a copy of a list that was merged from more items. It would keep their memory otherwise.
+func trimmed[T any](list []T, before int) []T {
+	if len(list) < before {
+		return slices.Clone(list)
+	}
+	return list
 }
 
 // normalise validates the resource and sorts and merges its value.
