@@ -108,7 +108,10 @@ func (h linkHandler) Connected(conn, principal, address string, hello *linkv1.He
 // heartbeats and the calls of frameworks would otherwise wait behind thousands.
 const mostRegistering = 64
 
-func (h linkHandler) Received(conn string, msg *linkv1.ToMaster) {
+func (h linkHandler) Received(conn string, msg *linkv1.ToMaster) { h.Queue(conn, msg) }
+
+// Queue implements link.QueueingHandler.
+func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 	if msg.GetRegister() != nil {
 		h.epoch.registering <- struct{}{}
 		defer func() {
@@ -116,7 +119,9 @@ func (h linkHandler) Received(conn string, msg *linkv1.ToMaster) {
 			<-h.epoch.registering
 		}()
 	}
-	h.enqueue(master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg))
+	ev := master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg)
+	h.enqueue(ev)
+	return ev.Size()
 }
 
 // Settle implements link.QueueingHandler.

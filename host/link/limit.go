@@ -58,7 +58,7 @@ func (p *peers) add(name string) (*peer, int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[name] == nil {
-		p.open[name] = newPeer()
+		p.open[name] = newPeer(p.most)
 	}
 	p.open[name].connections++
 	return p.open[name], p.open[name].connections

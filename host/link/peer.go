@@ -12,13 +12,15 @@ import (
 
 // A decoded message can take a hundred times its length. These limits are in bytes on the wire.
 const (
-	// shortMessage is the longest message that is decoded without waiting for others.
-	shortMessage = 8 << 10
+	// tinyMessage is the longest message that is decoded without waiting for others. Those of up to shortMessage bytes wait only
+	// for each other: a peer has room for as much as if all its connections sent a tiny one.
+	tinyMessage, shortMessage = 1 << 10, 8 << 10
 	// maxDecoded is how much of a peer's longer messages is decoded at a time. A message that is even longer is decoded alone.
 	maxDecoded = 64 << 10
-	// maxUnsettled is how far a connection may be ahead of its QueueingHandler.
-	maxUnsettled = 2 * shortMessage
 )
+
+// maxUnsettled is how far a connection may be ahead of its QueueingHandler, in bytes of memory.
+const maxUnsettled = 96 << 10
 
 // peer is the agents that share a part of the master's memory; see linkv1.Peer. Different peers never wait for each other.
 type peer struct {
@@ -27,14 +29,18 @@ type peer struct {
 	warned      time.Time
 
 	// arriving is for messages of more than linkv1.MaxPrompt bytes. The sender decides how long those take, so shorter ones don't
-	// wait for it. decoded is held only while the master works.
-	arriving, decoded *semaphore.Weighted
+	// wait for it. short and decoded are held only while the master works.
+	arriving, short, decoded *semaphore.Weighted
 	// queued is how many bytes wait to be sent to the peer.
 	queued atomic.Int64
 }
 
-func newPeer() *peer {
-	return &peer{arriving: semaphore.NewWeighted(linkv1.MaxMessage), decoded: semaphore.NewWeighted(maxDecoded)}
+// newPeer returns a peer that can have that many connections.
+func newPeer(connections int) *peer {
+	return &peer{
+		arriving: semaphore.NewWeighted(linkv1.MaxMessage), decoded: semaphore.NewWeighted(maxDecoded),
+		short: semaphore.NewWeighted(max(4*shortMessage, int64(connections)*tinyMessage)),
+	}
 }
 
 // take is like receiver.take, but waits until the peer has room to read and decode the bytes. Unless there's an error, the

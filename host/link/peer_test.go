@@ -26,7 +26,11 @@ type sink struct {
 
 func (s *sink) Connected(conn, _, _ string, _ *linkv1.Hello) { s.open.Add(1); s.conns <- conn }
 func (s *sink) Received(string, *linkv1.ToMaster)            { s.received.Add(1) }
-func (s *sink) Settle()                                      { <-s.settled }
+func (s *sink) Queue(_ string, m *linkv1.ToMaster) int {
+	s.received.Add(1)
+	return itemOverhead + 100*len(m.GetMessage().GetData())
+}
+func (s *sink) Settle() { <-s.settled }
 
 func (*sink) Answer(_ context.Context, request string, question []byte) ([]byte, error) {
 	if time.Sleep(time.Second); request == "ended" {
@@ -108,6 +112,39 @@ func TestAgentsWaitForTheHandler(t *testing.T) {
 	})
 }
 
+// Decoded, short messages can take much memory, too.
+func TestShortMessagesOfOnePeerTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, m := newSink(t)
+		for range 90 {
+			sendFrom(s, 1, []byte(strings.Repeat(string(frameOf(shortMessage-100)), 3)))
+		}
+		if n := m.received.Load(); n > 100*tinyMessage/shortMessage {
+			t.Errorf("the handler has %d messages", n)
+		}
+		close(m.settled)
+		if synctest.Wait(); m.received.Load() != 270 {
+			t.Errorf("%d messages have arrived", m.received.Load())
+		}
+	})
+}
+
+func TestAgentCannotProvokeManyUnreadMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, m := newSink(t)
+		sendFrom(s, 1, nil)
+		conn, ack := <-m.conns, &linkv1.Acknowledge{Uuid: make([]byte, 1<<20)}
+		for range 20 {
+			s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: ack}})
+		}
+		if synctest.Wait(); m.open.Load() != 0 {
+			t.Error("the connection is open, with 20 MiB")
+		}
+	})
+}
+
 func TestUnreadMessagesOfOnePeerAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -135,7 +172,7 @@ func TestQuestionsInTunnel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		questions, answers := newAsker(), &answerer{peer: newPeer(), handler: &sink{}, busy: make(chan struct{}, maxAsking)}
+		questions, answers := newAsker(), &answerer{peer: newPeer(1), handler: &sink{}, busy: make(chan struct{}, maxAsking)}
 		agent, master := newTunnel(t.Context(), newReceiver(near), questions.answered), newTunnel(t.Context(), newReceiver(far), answers.answer)
 		go io.Copy(io.Discard, agent)
 		go io.Copy(io.Discard, master)

@@ -29,8 +29,10 @@ type Handler interface {
 	Gone(conn string)
 }
 
-// QueueingHandler is a Handler that keeps messages after Received has returned. Agents then wait for it.
+// QueueingHandler is a Handler that keeps messages for later. Agents then wait for it.
 type QueueingHandler interface {
+	// Queue is called instead of Received. It returns how much memory the message takes until the handler is done with it.
+	Queue(conn string, msg *linkv1.ToMaster) (bytes int)
 	// Settle waits until the handler is done with the messages that it has received so far.
 	Settle()
 }
@@ -160,9 +162,23 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 		if !c.replace(msg.GetUpdateFramework()) {
 			c.push(s, &c.data, msg, 0) // as above
 		}
+	case isReaction(msg):
+		c.push(s, &c.data, msg, reactionWeight*(itemOverhead+size))
 	default:
 		c.push(s, &c.data, msg, itemOverhead+size)
 	}
+}
+
+// isReaction reports whether an agent can make the master send any number of such messages.
+func isReaction(m *linkv1.ToAgent) bool {
+	switch body := m.Body.(type) {
+	case *linkv1.ToAgent_Acknowledge, *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework,
+		*linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused:
+		return true
+	case *linkv1.ToAgent_KillTask:
+		return len(body.KillTask.GetKillPolicy()) == 0
+	}
+	return false
 }
 
 // replace puts a framework's description in place of an older one that is still queued, and reports whether there was
@@ -250,13 +266,20 @@ func (c *conn) receive(h Handler, r *receiver) bool {
 		return false
 	}
 	defer done()
+	if tinyMessage < length && length <= shortMessage {
+		if c.peer.short.Acquire(c.ctx, int64(length)) != nil {
+			return false
+		}
+		defer c.peer.short.Release(int64(length))
+	}
 	msg := &linkv1.ToMaster{}
 	if decodeChecked(data, msg) != nil {
 		return false
 	}
-	h.Received(c.id, msg)
-	c.unsettled += itemOverhead + length
-	if q, ok := h.(QueueingHandler); ok && (length > shortMessage || c.unsettled > maxUnsettled) {
+	q, queues := h.(QueueingHandler)
+	if !queues {
+		h.Received(c.id, msg)
+	} else if c.unsettled += q.Queue(c.id, msg); length > shortMessage || c.unsettled > maxUnsettled {
 		q.Settle()
 		c.unsettled = 0
 	}

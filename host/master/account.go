@@ -1,13 +1,13 @@
 package master
 
 import (
-	"fmt"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // account tracks how much of the master's memory somebody uses, in bytes.
@@ -17,6 +17,8 @@ type account struct {
 	shared *account
 	// present counts what hasn't completed, such as frameworks, tasks and agents. past counts completed tasks.
 	present, past int
+	// returning is the connection whose registration refers to what an agent's account pays for, or nil. See discount.
+	returning *conn
 }
 
 // holder is who has an account.
@@ -32,8 +34,8 @@ const (
 	aPrincipal holderKind = iota
 	// anAgent pays for its description, and for the tasks that this master knows only from its report.
 	anAgent
-	// aPeer is all agents that share limits; see linkv1.Peer. It pays for them, and for the frameworks that this master
-	// knows only from their reports.
+	// aPeer is all agents that share limits; see linkv1.Peer. It pays for them, also once they are lost, and for the frameworks
+	// and owners that this master knows only from their reports.
 	aPeer
 )
 
@@ -45,10 +47,23 @@ const (
 	// Constraints are kept in decoded form, and regular expressions are compiled.
 	constraintOverhead = 512
 	regexOverhead      = 16 << 10
-	taskOverhead       = 256
-	agentOverhead      = 64 << 10
-	orphanOverhead     = 512
+	// taskOverhead includes the task's indexes and usualResources.
+	taskOverhead   = 856
+	usualResources = 768
+	agentOverhead  = 128 << 10
+	orphanOverhead = 512
+	// entryOverhead is for an owner or an agent's identity, with its entry in the registry.
+	entryOverhead = 1024
+	// partOverhead is for each message or item of a list that stays decoded.
+	partOverhead = 160
 )
+
+// decodedSize estimates the memory that resources take.
+func decodedSize(r resource.Resources) int { return 3 * r.Size() }
+
+// excessOf estimates the memory that the resources of a task or an executor take beyond the usual. What its framework uses on the
+// agent has a copy.
+func excessOf(r resource.Resources) int { return 2 * max(0, decodedSize(r)-usualResources) }
 
 // account returns somebody's account. The caller must charge something to it.
 func (m *Master) account(of holder, shared *account) *account {
@@ -86,13 +101,18 @@ func (m *Master) movePeer(agent, peer string) {
 
 // descriptionSize estimates the memory that an agent takes with its description. The registry, offers and the allocator
 // have parts of it, too.
-func descriptionSize(encoded []byte) int { return agentOverhead + 4*len(encoded) }
+func descriptionSize(encoded []byte, parts int) int {
+	return agentOverhead + 4*len(encoded) + partOverhead*parts
+}
 
-// chargeAgent charges an agent for its description and its orphans.
+// totalSize estimates the memory that an agent's resources take: as reported, without orphans, free and offered.
+func totalSize(r resource.Resources) int { return 4 * decodedSize(r) }
+
+// chargeAgent charges an agent for its description, its resources and its orphans.
 func (m *Master) chargeAgent(a *Agent) {
-	size := descriptionSize(a.Encoded)
+	size := a.size + totalSize(a.reported) + a.providersSize
 	if o := m.orphans[a.ID]; o != nil {
-		size += orphanOverhead * len(o.tasks)
+		size += o.size
 	}
 	m.charge(m.agentAccount(a), size-a.charged, 0)
 	a.charged = size
@@ -130,30 +150,6 @@ func (m *Master) checkMemory(principal string, more int) error {
 		principal, used, m.cfg.MaxPrincipalBytes, more)
 }
 
-// checkReport returns an error if the agents with the same certificate as the registering one would use too much memory.
-// What the agent itself has used so far doesn't count.
-func (m *Master) checkReport(r *registration) error {
-	id := r.info.GetId().GetValue()
-	if known := m.identitiesByInstance.first(r.instance); id == "" && r.instance != "" && known != nil {
-		id = known.agent
-	}
-	others := m.present(holder{aPeer, r.peer})
-	if m.present(holder{anAgent, id}) > 0 && m.accounts[holder{anAgent, id}].shared.name == r.peer {
-		others -= m.present(holder{anAgent, id})
-	}
-	return m.checkPeer(r.peer, others, r.size)
-}
-
-// checkPeer returns an error if the agents that share limits may not use that much more memory.
-func (m *Master) checkPeer(peer string, used, more int) error {
-	if peer == "" || used+more <= m.cfg.MaxAgentBytes {
-		return nil
-	}
-	return fmt.Errorf("the agents that connect as %q take %d MB of the %d MB of the master's memory that they may use, and this one needs %d MB: "+
-		"give each agent its own certificate, or raise max_agents_per_certificate in the master's configuration",
-		peer, used>>20, m.cfg.MaxAgentBytes>>20, (more+1<<20-1)>>20)
-}
-
 // sizeOf estimates the memory that a framework takes, without its tasks.
 func sizeOf(info *mesos.FrameworkInfo, constraints *scheduler.OfferConstraints) int {
 	size := frameworkOverhead*max(1, len(info.GetRoles())) + proto.Size(info) + proto.Size(constraints)
@@ -177,7 +173,7 @@ func sizeOf(info *mesos.FrameworkInfo, constraints *scheduler.OfferConstraints) 
 // agent pays for: agents write them.
 func (t *Task) size() int {
 	if t.account.kind == anAgent {
-		return reportedSize(t.Encoded)
+		return reportedSize(t.Encoded, t.Resources)
 	}
-	return taskOverhead + len(t.Encoded) + int(t.extra)
+	return taskOverhead + len(t.Encoded) + int(t.extra) + excessOf(t.Resources)
 }

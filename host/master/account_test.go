@@ -105,7 +105,7 @@ func TestEndlessRegistrationIsRefused(t *testing.T) {
 	for ; r.refusal(c) == ""; n++ {
 		r.say(c, fakeTasks("F", 10*n, 10*n+10))
 	}
-	if why := r.refusal(c); n != 8 || !strings.Contains(why, `connect as "hostile"`) || !strings.Contains(why, "max_agents_per_certificate") {
+	if why := r.refusal(c); n != 7 || !strings.Contains(why, `connect as "hostile"`) || !strings.Contains(why, "max_agents_per_certificate") {
 		t.Errorf("refused after %d chunks: %s", n, why)
 	}
 	if r.m.incoming["hostile"] != 0 {
@@ -130,8 +130,8 @@ func TestAgentsOfOneCertificateAreLimited(t *testing.T) {
 		}
 		r.step(AgentGone{Conn: c})
 	}
-	if n != 5 {
-		t.Errorf("%d agents were registered, want 5", n)
+	if n != 3 {
+		t.Errorf("%d agents were registered, want 3", n)
 	}
 }
 
@@ -149,8 +149,8 @@ func TestWaitingRegistrationsAreLimited(t *testing.T) {
 		}
 		r.step(AgentGone{Conn: c})
 	}
-	if n != 5 {
-		t.Errorf("%d registrations wait for the registry, want 5", n)
+	if n != 3 {
+		t.Errorf("%d registrations wait for the registry, want 3", n)
 	}
 	r.settle()
 	if left := r.m.incoming["hostile"]; left != 0 {
@@ -256,5 +256,19 @@ func TestSecretsCountAgainstTheLimit(t *testing.T) {
 		if len(task.Encoded) > 1<<10 {
 			t.Errorf("a task is kept with %d bytes", len(task.Encoded))
 		}
+	}
+}
+
+// The master takes about 1 KB for even the smallest task.
+func TestSmallTasksCountWhatTheyTake(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = 64 << 10 })
+	_, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	for n := range 80 {
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "mem:1")}, command(fmt.Sprint(n), agent, "mem:1")))
+	}
+	if n := r.m.State().tasks.len(); n < 50 || n > 70 {
+		t.Errorf("%d tasks fit into 64 KiB", n)
 	}
 }

@@ -92,9 +92,9 @@ func (m *Master) describeAgent(a Agent, r *registration) *Agent {
 		Encoded: r.encoded, Hostname: r.info.GetHostname(), Port: r.info.GetPort(), HTTPAddress: r.http,
 		Version: r.version, Instance: r.instance, Principal: r.principal, Capabilities: r.caps, Attributes: r.attributes,
 		Region: fault.GetRegion().GetName(), Zone: fault.GetZone().GetName(), TaskUser: r.taskUser, peer: r.peer,
-		offerParts: offerParts(a.ID, r), runsExecutors: r.from.runsExecutors,
+		offerParts: offerParts(a.ID, r), runsExecutors: r.from.runsExecutors, size: r.described,
 	}
-	a.reported, a.totals, a.Providers = r.resources, r.totals, nil
+	a.reported, a.totals, a.Providers, a.providersSize = r.resources, r.totals, nil, 0
 	m.movePeer(a.ID, r.peer)
 	m.agents.put(&a)
 	m.identities.put(&identity{agent: a.ID, certificate: r.principal, instance: r.instance, hostname: a.Hostname})
@@ -124,9 +124,9 @@ func (m *Master) recoverFrameworks(agent string, r *registration) {
 	work.Each(m.budget, r.frameworks, func(rf *reportedFramework) {
 		info := rf.info
 		r.principals[info.GetId().GetValue()] = info.GetPrincipal()
-		m.evictClaimant(info)
+		m.evictClaimant(info, r.peer)
 		m.budget.Then(func() {
-			if m.recordReportedOwner(info) {
+			if m.recordReportedOwner(info, r.peer) {
 				m.recoverFramework(agent, rf)
 			}
 		})
@@ -201,6 +201,9 @@ func (m *Master) adoptTasks(agent string, r *registration, back *[]taskRef) {
 		default:
 			was := m.takeUnreachable(ref)
 			t := m.adoptTask(m.editAgent(agent), f, rt)
+			if r.from.held > rt.size {
+				m.hold(r.from, -rt.size) // the agent's account pays now
+			}
 			if was != nil && !t.freed && back != nil {
 				*back = append(*back, ref)
 			}
@@ -241,7 +244,9 @@ func (m *Master) adoptUsed(a *Agent, framework string, r resource.Resources) res
 
 // takeStatuses replaces a task's past statuses with those that the agent reports.
 func (m *Master) takeStatuses(f *Framework, t *Task, rt *reportedTask) {
-	t.statuses = rt.statuses
+	if !rt.sameStatuses {
+		t.statuses = rt.statuses
+	}
 	if t.needsOtherStates(f) {
 		all := t.Statuses()
 		t.statuses = nil

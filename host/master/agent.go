@@ -47,6 +47,7 @@ type Agent struct {
 	emptyFor      time.Duration      // how long its drain has waited only for acknowledgements
 	joining       bool               // the master is still adding its tasks, and the allocator doesn't know it yet
 	leaving       bool               // a pending commit will remove the agent or mark it unreachable
+	providersSize int                // the memory that Providers take
 	charged       int                // what its account is charged for itself, without tasks
 }
 
@@ -70,6 +71,7 @@ type AgentDescription struct {
 	TaskUser string
 
 	peer          string       // the agents with which it shares limits; see linkv1.Peer
+	size          int          // its descriptionSize
 	offerParts    *mesos.Offer // the fields that all of the agent's offers share
 	runsExecutors bool         // see linkv1.Executors
 }

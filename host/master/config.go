@@ -52,7 +52,8 @@ type Config struct {
 	// have a limit of their own: a quarter of this one.
 	MaxPrincipalBytes int
 	// MaxAgentBytes limits how much memory agents may use that have the same certificate, or without TLS, the same host:
-	// for themselves, and for the tasks and frameworks that this master knows only from their reports.
+	// for themselves, for the tasks and frameworks that this master knows only from their reports, and for registrations and
+	// messages that it isn't done with.
 	MaxAgentBytes int
 	// NoRootSubmissions rejects frameworks and tasks that would run as root.
 	NoRootSubmissions bool

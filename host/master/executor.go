@@ -46,7 +46,12 @@ func executorKey(framework, agent, id string) string { return taskKey(framework,
 
 func (e *Executor) key() string { return executorKey(e.Framework, e.Agent, e.ID) }
 
-func (e *Executor) size() int { return taskOverhead + len(e.Encoded) }
+func (e *Executor) size() int {
+	if e.account.kind == anAgent {
+		return reportedSize(e.Encoded, e.Resources)
+	}
+	return taskOverhead + len(e.Encoded) + excessOf(e.Resources)
+}
 
 // executorPrefix tells executors from tasks among an agent's orphans. The ids of tasks have no slashes.
 const executorPrefix = "executor/"
@@ -57,8 +62,8 @@ func executorRef(framework, id string) taskRef { return taskRef{framework, execu
 func (t *tables) initExecutors(m *Master) {
 	t.executors = newTable(m, (*Executor).key)
 	t.executors.count = func(e *Executor, n int) {
-		m.charge(e.account, n*e.size(), 0)
-		m.launched.count(e.tenancy, e.Encoded, n)
+		m.chargeReported(e.account, e.size(), n)
+		m.launched.count(e.tenancy, e.Encoded, e.Resources, n)
 	}
 	t.executorsOn = newIndex(&t.executors, func(e *Executor) place { return place{group: e.Agent} })
 	t.executorsOf = newIndex(&t.executors, func(e *Executor) place { return place{e.Framework, e.Agent} })
@@ -120,7 +125,7 @@ func (m *Master) executorFailure(a *Agent, framework, id string, status int32) {
 }
 
 // readExecutors adds the executors that an agent reports. They have no Agent yet.
-func (r *report) readExecutors(all []*linkv1.Executor) {
+func (r *report) readExecutors(all []*linkv1.Executor) error {
 	for _, le := range all {
 		info := &mesos.ExecutorInfo{}
 		err := decodeReported(le.GetExecutorInfo(), info)
@@ -131,8 +136,12 @@ func (r *report) readExecutors(all []*linkv1.Executor) {
 		}
 		e.Resources = readUsed(info.GetResources())
 		r.executors = append(r.executors, e)
-		r.size += orphanOverhead + e.size()
+		r.size += reportedSize(e.Encoded, e.Resources)
+		if err := r.addExcess(e.Resources); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // reconcileExecutors makes the master's executors on a returning agent those that the agent reports.

@@ -195,6 +195,16 @@ func (r *rig) checkAccounts(s *State) {
 	for a := range s.Agents() {
 		add(r.m.agentAccount(a), a.charged, 0)
 	}
+	for o := range r.m.owners.tree.below("") {
+		if o.peer != "" {
+			add(&account{holder: holder{aPeer, o.peer}}, ownerSize(o.Principal), 0)
+		}
+	}
+	for i := range r.m.identities.tree.below("") {
+		if i.certificate != "" {
+			add(&account{holder: holder{aPeer, i.certificate}}, i.size(), 0)
+		}
+	}
 	for e := range s.Executors("") {
 		add(e.account, e.size(), 0)
 	}

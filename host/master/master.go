@@ -56,9 +56,11 @@ type Master struct {
 	conns map[ConnID]*conn
 	// incoming has the size of the registrations that the master hasn't answered yet, by peer.
 	incoming map[string]int
-	pings    map[string]*pings // by connected agent
-	overdue  overdueAgents
-	commits  map[uint64]commit
+	// waiting has the size of the messages that wait in backlogs, by peer.
+	waiting map[string]int
+	pings   map[string]*pings // by connected agent
+	overdue overdueAgents
+	commits map[uint64]commit
 	// turns has the agents whose entry in the registry is being changed.
 	turns map[string]*turns
 	// orphans maps agents to their tasks that belong to no known framework.
@@ -94,7 +96,7 @@ func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 		launched: launchedBytes{map[occupant]int{}, map[string]int{}},
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),
-		timers: map[TimerID]time.Duration{}, backlogs: map[subject]*work.Backlog[Event]{},
+		waiting: map[string]int{}, timers: map[TimerID]time.Duration{}, backlogs: map[subject]*work.Backlog[Event]{},
 	}
 	m.tables.init(m)
 	m.recover(reg)

@@ -77,7 +77,10 @@ const (
 	operationOverhead   = 512 + maxOperationMessage
 )
 
-func (o *Operation) size() int   { return operationOverhead + len(o.Encoded) + len(o.converted) }
+func (o *Operation) size() int {
+	return operationOverhead + len(o.Encoded) + len(o.converted) + len(o.principal) + len(o.ID) + len(o.provider)
+}
+
 func (o *Operation) key() string { return hex.EncodeToString(o.UUID[:]) }
 
 // queue names the operations that count together for maxPending.
@@ -177,6 +180,7 @@ func (m *Master) end(before *Operation, s *linkv1.OperationStatus) *Operation {
 	o := new(*before)
 	// A result is about as large as its operation. The framework pays for the memory, so an agent can't add much.
 	if made := s.GetConverted(); o.provider != "" && len(made) <= min(len(o.Encoded)+8<<10, linkv1.MaxConverted) &&
+		(o.account.shared == nil || m.checkPeer(o.account.shared.name, len(made)-len(o.converted)) == nil) &&
 		decodeReported(made, &mesos.Offer_Operation_Reserve{}) == nil {
 		o.converted = made
 	}

@@ -45,6 +45,7 @@ type orphans struct {
 	of     map[string]int     // number of foreign orphans by framework
 	held   resource.Resources // what they use together
 	listed tree[*Orphan]      // for readers; without executors
+	size   int                // estimates their memory
 }
 
 type orphan struct {
@@ -53,11 +54,17 @@ type orphan struct {
 	foreign bool
 }
 
+// size estimates the memory that an orphan takes. Its ids are also in a key, and its resources in a sum.
+func (t orphan) size(ref taskRef) int {
+	return orphanOverhead + 2*(len(ref.framework)+len(ref.task)+decodedSize(t.holds))
+}
+
 // put adds an orphan, or replaces it.
 func (o *orphans) put(ref taskRef, t orphan) {
 	o.drop(ref)
 	o.held, t.holds = addApart(o.held, t.holds.Unallocate())
 	o.tasks[ref] = t
+	o.size += t.size(ref)
 	if t.foreign {
 		o.of[ref.framework]++
 	}
@@ -73,7 +80,11 @@ func (o *orphans) publish() {
 }
 
 func (o *orphans) drop(ref taskRef) {
-	t := o.tasks[ref]
+	t, found := o.tasks[ref]
+	if !found {
+		return
+	}
+	o.size -= t.size(ref)
 	o.held = subtract(o.held, t.holds)
 	delete(o.tasks, ref)
 	if _, found := o.listed.delete(taskKey(ref.framework, ref.task)); found {

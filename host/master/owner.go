@@ -22,7 +22,12 @@ type owner struct {
 	registry.Framework
 	// recorded is set once the registry has this owner.
 	recorded bool
+	// peer pays for the memory, if the master has learned of the owner from one of its agents.
+	peer string
 }
+
+// ownerSize estimates the memory that an owner takes.
+func ownerSize(principal string) int { return entryOverhead + 2*len(principal) }
 
 // subscription is a SUBSCRIBE that has passed validation.
 type subscription struct {
@@ -77,8 +82,15 @@ func (m *Master) claimsAreFinal() bool {
 // recordOwner records the owner of an id in the registry, and then calls then, which may be nil.
 func (m *Master) recordOwner(id string, f registry.Framework, then func()) {
 	o := &owner{id: id, Framework: f}
+	if old := m.owners.tree.get(id); old != nil {
+		o.peer = old.peer
+	}
+	m.putOwner(o, then)
+}
+
+func (m *Master) putOwner(o *owner, then func()) {
 	m.owners.put(o)
-	m.commit(frameworkSubject(id), registry.PutFramework{ID: id, Framework: f}, func() {
+	m.commit(frameworkSubject(o.id), registry.PutFramework{ID: o.id, Framework: o.Framework}, func() {
 		o.recorded = true
 		if then != nil {
 			then()
@@ -160,7 +172,7 @@ func (m *Master) abandoned(id string, o *owner) bool {
 
 // recordReportedOwner records the owner of a framework that an agent reports. It returns whether the agent's
 // tasks belong to that owner.
-func (m *Master) recordReportedOwner(info *mesos.FrameworkInfo) bool {
+func (m *Master) recordReportedOwner(info *mesos.FrameworkInfo, peer string) bool {
 	id, principal := info.GetId().GetValue(), info.GetPrincipal()
 	if done := m.completedFrameworksByID.first(id); done != nil {
 		return done.Principal == principal
@@ -173,7 +185,7 @@ func (m *Master) recordReportedOwner(info *mesos.FrameworkInfo) bool {
 	if o != nil && o.Principal == principal {
 		is.FailoverTimeout = o.FailoverTimeout
 	}
-	m.recordOwner(id, is, nil)
+	m.putOwner(&owner{id: id, Framework: is, peer: peer}, nil)
 	return true
 }
 
@@ -181,13 +193,14 @@ func (m *Master) recordReportedOwner(info *mesos.FrameworkInfo) bool {
 // itself.
 type dispute struct {
 	info    *mesos.FrameworkInfo
+	peer    string
 	settled func()
 }
 
 func (d dispute) subject(*Master) subject { return frameworkSubject(d.info.GetId().GetValue()) }
 func (d dispute) handle(m *Master) {
 	f := m.editFramework(d.info.GetId().GetValue())
-	if f != nil && f.Principal != d.info.GetPrincipal() && m.recordReportedOwner(d.info) {
+	if f != nil && f.Principal != d.info.GetPrincipal() && m.recordReportedOwner(d.info, d.peer) {
 		m.evict(f)
 	}
 	m.budget.Then(d.settled)
@@ -195,14 +208,14 @@ func (d dispute) handle(m *Master) {
 
 // evictClaimant evicts the framework that has wrongly claimed the id of one that an agent reports. It waits until all
 // earlier events about the claimant are handled, and the agent's registration waits for it.
-func (m *Master) evictClaimant(info *mesos.FrameworkInfo) {
+func (m *Master) evictClaimant(info *mesos.FrameworkInfo, peer string) {
 	f := m.frameworks.get(info.GetId().GetValue())
 	o := m.owners.get(info.GetId().GetValue())
 	if f == nil || o == nil || f.Principal == info.GetPrincipal() || !o.Claimed && o.Principal != info.GetPrincipal() {
 		return
 	}
 	settled := false
-	m.dispatch(dispute{info, func() { settled = true }})
+	m.dispatch(dispute{info, peer, func() { settled = true }})
 	m.budget.Until(func() bool { return settled })
 }
 

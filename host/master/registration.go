@@ -2,6 +2,7 @@ package master
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -28,8 +29,12 @@ type conn struct {
 	pending *registration
 	// held is the size of the registration that the master isn't done with yet. The connection may already have ended.
 	held int
+	// refersTo is the account whose returning connection this is, or nil.
+	refersTo *account
 	// waiting is the size of the messages that wait for the master to finish earlier work on the agent.
 	waiting int
+	// flooded is set once too many have waited.
+	flooded bool
 	// refused is set if the master has refused a registration before its last chunk. It ignores the rest.
 	refused bool
 }
@@ -89,29 +94,17 @@ func (m *Master) addChunk(c *conn, ev AgentMessage) error {
 	case r.info == nil && ev.report.info == nil:
 		return errors.New("the registration begins without a description of the agent")
 	}
-	if err := m.checkPeer(c.peer, m.incoming[c.peer], ev.report.size); err != nil {
+	m.discount(c, cmp.Or(r.info, ev.report.info).GetId().GetValue(), ev.report)
+	if err := m.checkPeer(c.peer, ev.report.size); err != nil {
 		return err
 	}
-	m.incoming[c.peer] += ev.report.size
-	c.held += ev.report.size
+	m.hold(c, ev.report.size)
 	if r.info == nil {
 		r.report = *ev.report
 	} else {
 		r.report.add(ev.report)
 	}
 	return nil
-}
-
-// release stops counting a connection's registration as incoming, because the master is done with it. The connection
-// may have ended, or be nil.
-func (m *Master) release(c *conn) {
-	if c == nil || c.held == 0 {
-		return
-	}
-	if m.incoming[c.peer] -= c.held; m.incoming[c.peer] == 0 {
-		delete(m.incoming, c.peer)
-	}
-	c.held = 0
 }
 
 func (m *Master) refuseAgent(c ConnID, why string, shutdown bool) {
@@ -131,7 +124,7 @@ func (m *Master) registerWhole(r *registration) {
 	if r.malformed > 0 {
 		m.warn("malformed frameworks or tasks ignored", slog.String("hostname", r.info.GetHostname()), slog.Int("count", r.malformed))
 	}
-	if err := errors.Join(m.checkDomain(r.info), m.checkReport(r)); err != nil {
+	if err := m.checkDomain(r.info); err != nil {
 		m.refuseAgent(r.conn, err.Error(), false)
 		return
 	}

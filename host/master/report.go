@@ -38,30 +38,41 @@ type AgentMessage struct {
 	size int
 }
 
+// Size estimates how much memory the message takes.
+func (ev AgentMessage) Size() int { return ev.size }
+
 // Messages wait while the master still works on earlier ones of the same agent. More than maxWaiting bytes end the
-// connection.
+// connection. So do more than ownWaiting if its peer has no room.
 const (
-	messageOverhead = 1024
-	maxWaiting      = 32 << 20
+	// messageOverhead includes the usualParts of a status.
+	messageOverhead, usualParts = 1024, 16
+	maxWaiting, ownWaiting      = 32 << 20, 64 << 10
 )
 
 // mayWait reports whether a message may wait for earlier ones. If too many wait already, it closes the connection.
 func (m *Master) mayWait(ev AgentMessage) bool {
 	c := m.conns[ev.Conn]
-	if c == nil || c.waiting > maxWaiting {
+	if c == nil || c.flooded {
 		return false
 	}
-	if c.waiting += ev.size; c.waiting > maxWaiting {
+	c.waiting += ev.size
+	addTo(m.waiting, c.peer, ev.size)
+	most := m.cfg.MaxAgentBytes + m.cfg.MaxAgentBytes/waitingShare
+	if c.flooded = c.waiting > maxWaiting || c.waiting > ownWaiting && c.peer != "" && m.usedBy(c.peer)+m.waiting[c.peer] > most; c.flooded {
 		m.warn("agent sends messages faster than the master can handle them; closing the connection", slog.String("agent", c.agent))
 		m.emit(CloseAgent{Conn: c.id})
+		c.waiting -= ev.size
+		addTo(m.waiting, c.peer, -ev.size)
 	}
-	return true
+	return !c.flooded
 }
 
 func (ev AgentMessage) subject(m *Master) subject { return m.agentOf(ev.Conn) }
 func (ev AgentMessage) handle(m *Master) {
 	if c := m.conns[ev.Conn]; c != nil && c.waiting > 0 {
-		c.waiting -= ev.size // messages are handled in order, so this one has waited
+		size := min(ev.size, c.waiting) // messages are handled in order, so this one has waited
+		c.waiting -= size
+		addTo(m.waiting, c.peer, -size)
 	}
 	m.agentMessage(ev)
 }
@@ -76,15 +87,34 @@ func ReadAgentMessage(conn ConnID, epoch uint64, msg *linkv1.ToMaster) AgentMess
 	switch body := msg.GetBody().(type) {
 	case *linkv1.ToMaster_Register:
 		ev.report, ev.invalid = readReport(body.Register)
+		if ev.size += partOverhead * partsOf(body.Register); ev.report != nil {
+			ev.size += ev.report.size
+		}
 	case *linkv1.ToMaster_Update:
-		ev.status, ev.invalid = decodeStatus(body.Update.GetStatus())
+		var parts int
+		ev.status, parts, ev.invalid = decodeStatus(body.Update.GetStatus())
+		ev.size += len(body.Update.GetStatus()) + partOverhead*max(0, parts-usualParts)
 		if ev.invalid == nil && len(body.Update.GetUuid()) != 16 {
 			ev.invalid = errors.New("the update has no UUID")
 		}
 	case *linkv1.ToMaster_ResourcesChanged:
 		ev.total, ev.invalid = readNewTotal(body.ResourcesChanged)
+		changed := body.ResourcesChanged
+		if ev.size += partOverhead * (len(changed.GetResources()) + len(changed.GetAdded()) + len(changed.GetProviderInfos())); ev.total != nil {
+			ev.size += decodedSize(ev.total.all) + decodedSize(ev.total.added) + ev.total.providersSize
+		}
 	}
 	return ev
+}
+
+// partsOf counts the items in the lists of a chunk.
+func partsOf(chunk *linkv1.Register) int {
+	parts := len(chunk.GetAgentCapabilities()) + len(chunk.GetTotalResources()) + len(chunk.GetFrameworkInfos()) +
+		len(chunk.GetTasks()) + len(chunk.GetExecutors()) + 2*len(chunk.GetOperations())
+	for _, t := range chunk.GetTasks() {
+		parts += len(t.GetStatuses())
+	}
+	return parts
 }
 
 // maxTotal limits the size of an agent's resources, in bytes: those of the machine, and twice the dynamic reservations,
@@ -122,7 +152,8 @@ type report struct {
 	attributes []resource.Attribute
 	caps       []mesos.AgentInfo_Capability_Type
 
-	totals uint64 // the number of its total
+	totals    uint64 // the number of its total
+	described int    // its descriptionSize
 
 	frameworks []*reportedFramework
 	tasks      []*reportedTask
@@ -132,7 +163,13 @@ type report struct {
 	malformed int
 	// size estimates how much memory the master needs for all of it.
 	size int
+	// excess is the part of that for unusual resources of tasks and executors.
+	excess int
 }
+
+// maxExcess limits the excess of one chunk, which is decoded before the master knows whether there is room. It's more than an
+// agent needs.
+const maxExcess = 8 << 20
 
 // reportedFramework is a framework that has tasks on an agent.
 type reportedFramework struct {
@@ -151,6 +188,9 @@ type reportedTask struct {
 	resources resource.Resources
 	state     mesos.TaskState
 	statuses  []byte // as in Task
+	// sameStatuses is set instead if the master has them already.
+	sameStatuses bool
+	size         int // its part of the report's
 	// updateState and updateUUID are those of the oldest update that awaits acknowledgement. If there is none, the
 	// UUID is nil.
 	updateState mesos.TaskState
@@ -166,13 +206,13 @@ func readReport(chunk *linkv1.Register) (*report, error) {
 	}
 	for _, data := range chunk.GetFrameworkInfos() {
 		info := &mesos.FrameworkInfo{}
-		if decodeReported(data, info) != nil || validateID(info.GetId().GetValue()) != nil {
+		if len(data) > maxReportedFramework || decodeReported(data, info) != nil || validateID(info.GetId().GetValue()) != nil {
 			r.malformed++
 			continue
 		}
 		short := &mesos.FrameworkInfo{Id: info.GetId(), Principal: info.Principal, FailoverTimeout: info.FailoverTimeout}
 		r.frameworks = append(r.frameworks, &reportedFramework{info: short, encoded: data})
-		r.size += sizeOf(info, nil)
+		r.size += sizeOf(info, nil) + len(data) + ownerSize(info.GetPrincipal())
 	}
 	for _, lt := range chunk.GetTasks() {
 		t, err := readTask(lt)
@@ -181,15 +221,29 @@ func readReport(chunk *linkv1.Register) (*report, error) {
 			continue
 		}
 		r.tasks = append(r.tasks, t)
-		r.size += reportedSize(t.encoded)
+		r.size += t.size
+		if err := r.addExcess(t.resources); err != nil {
+			return nil, err
+		}
 	}
-	r.readExecutors(chunk.GetExecutors())
+	if err := r.readExecutors(chunk.GetExecutors()); err != nil {
+		return nil, err
+	}
 	return r, r.readOperations(chunk.GetOperations())
+}
+
+// maxReportedFramework leaves room for what masters add to the description of a framework.
+const maxReportedFramework = 2 * linkv1.MaxFramework
+
+func (r *report) addExcess(used resource.Resources) error {
+	if r.excess += excessOf(used); r.excess > maxExcess {
+		return errors.New("the tasks and executors in one message have too many resources")
+	}
+	return nil
 }
 
 // readOperations adds the operations that an agent reports. They stay decoded, so their parts count, too.
 func (r *report) readOperations(all []*linkv1.Operation) error {
-	const partOverhead = 64
 	total := 0
 	for _, lo := range all {
 		parts, _ := wirecheck.Check(lo.GetInfo(), (*mesos.Offer_Operation)(nil).ProtoReflect().Descriptor()) // readOperation checks it
@@ -202,7 +256,7 @@ func (r *report) readOperations(all []*linkv1.Operation) error {
 			continue
 		}
 		r.operations = append(r.operations, o)
-		r.size += operationOverhead + len(lo.GetInfo()) + len(lo.GetStatus().GetConverted()) + partOverhead*parts
+		r.size += operationOverhead + proto.Size(lo) + len(lo.GetInfo()) + ownerSize(lo.GetPrincipal()) + partOverhead*parts
 	}
 	return nil
 }
@@ -211,9 +265,9 @@ func (r *report) readAgent(chunk *linkv1.Register) error {
 	if n := len(chunk.GetAgentInfo()); n > linkv1.MaxDescription {
 		return fmt.Errorf("the agent's description has %d bytes, but offers have room for only %d", n, linkv1.MaxDescription)
 	}
-	r.size = descriptionSize(chunk.GetAgentInfo())
 	r.info = &mesos.AgentInfo{}
-	if err := decodeReported(chunk.GetAgentInfo(), r.info); err != nil {
+	parts, err := decodeCounted(chunk.GetAgentInfo(), r.info)
+	if err != nil {
 		return fmt.Errorf("the agent's description is malformed: %w", err)
 	}
 	resources, err := wire.FromMesos(r.info.GetResources())
@@ -226,6 +280,8 @@ func (r *report) readAgent(chunk *linkv1.Register) error {
 			return fmt.Errorf("the agent's total is invalid: %w", err)
 		}
 	}
+	r.described = descriptionSize(chunk.GetAgentInfo(), parts)
+	r.size = r.described + totalSize(r.resources)
 	if r.attributes, err = wire.AttributesFromMesos(r.info.GetAttributes()); err != nil {
 		return fmt.Errorf("the agent's attributes are invalid: %w", err)
 	}
@@ -280,15 +336,21 @@ func readTask(lt *linkv1.Task) (*reportedTask, error) {
 	}
 	t := &reportedTask{
 		taskRef: taskRef{lt.GetFrameworkId(), info.GetTaskId().GetValue()}, agent: info.GetAgentId().GetValue(),
-		encoded: lt.GetTaskInfo(), proof: lt.GetProof(), state: stateOf(lt.GetLatestState()),
+		encoded: lt.GetTaskInfo(), state: stateOf(lt.GetLatestState()),
+	}
+	if len(lt.GetProof()) == proofSize && len(t.agent) <= maxIDLength {
+		t.proof = lt.GetProof()
+	} else {
+		t.agent = "" // it's only needed for the proof
 	}
 	if err := errors.Join(validateID(t.framework), validateID(t.task)); err != nil {
 		return nil, err
 	}
 	t.resources = readUsed(info.GetResources())
+	t.size = reportedSize(t.encoded, t.resources)
 	kept := Task{ID: t.task}
 	for _, data := range lastFew(lt.GetStatuses()) {
-		if s, err := decodeStatus(data); err == nil {
+		if s, _, err := decodeStatus(data); err == nil {
 			kept.appendStatus(s)
 		}
 	}
@@ -320,12 +382,12 @@ const (
 	maxStatusParts      = 10_000
 )
 
-func decodeStatus(data []byte) (*mesos.TaskStatus, error) {
-	s := &mesos.TaskStatus{}
-	if err := wirecheck.Limit(maxStatusParts, data, s.ProtoReflect().Descriptor()); err != nil {
-		return nil, err
+func decodeStatus(data []byte) (s *mesos.TaskStatus, parts int, err error) {
+	s = &mesos.TaskStatus{}
+	if parts, err = wirecheck.Count(maxStatusParts, data, s.ProtoReflect().Descriptor()); err != nil {
+		return nil, 0, err
 	}
-	return s, proto.Unmarshal(data, s)
+	return s, parts, proto.Unmarshal(data, s)
 }
 
 // add appends the next chunk.
@@ -342,11 +404,17 @@ func (r *report) add(next *report) {
 // UTF-8. Otherwise, the master couldn't ask plugins about it, and a single bad name would keep everybody from listing
 // frameworks.
 func decodeReported(data []byte, into proto.Message) error {
-	if err := wirecheck.Limit(linkv1.MaxParts, data, into.ProtoReflect().Descriptor()); err != nil {
-		return err
+	_, err := decodeCounted(data, into)
+	return err
+}
+
+// decodeCounted is like decodeReported, and also returns the number of parts.
+func decodeCounted(data []byte, into proto.Message) (parts int, err error) {
+	if parts, err = wirecheck.Count(linkv1.MaxParts, data, into.ProtoReflect().Descriptor()); err != nil {
+		return 0, err
 	}
 	if err := proto.Unmarshal(data, into); err != nil {
-		return err
+		return 0, err
 	}
-	return proto.CheckInitialized(into) // Unmarshal misses required fields in some maps and oneofs
+	return parts, proto.CheckInitialized(into) // Unmarshal misses required fields in some maps and oneofs
 }

@@ -30,6 +30,9 @@ func readOperation(m *linkv1.Operation) (*reportedOperation, error) {
 	if len(m.GetUuid()) != 16 || len(m.GetStatus().GetUuid()) != 16 && !conversion.Waits(endOf(m.GetStatus().GetState())) {
 		return nil, errors.New("the operation has no UUID")
 	}
+	if len(m.GetPrincipal()) > linkv1.MaxFramework {
+		return nil, errors.New("the operation's principal is too long")
+	}
 	if err := errors.Join(validateID(m.GetFrameworkId()), validateID(o.info.GetId().GetValue())); err != nil {
 		return nil, fmt.Errorf("operation: %w", err)
 	}
@@ -50,7 +53,7 @@ func (m *Master) returnOperations(agent string, r *registration) {
 	})
 	work.Each(m.budget, r.operations, func(ro *reportedOperation) {
 		if o := m.operations.get(ro.key()); o == nil {
-			m.adoptOperation(agent, ro)
+			m.adoptOperation(agent, r.peer, ro)
 		} else if o.Agent == agent {
 			m.end(o, ro.GetStatus())
 		}
@@ -69,7 +72,7 @@ func (m *Master) endUnreportedOperation(o *Operation) {
 }
 
 // adoptOperation adds an operation that the master doesn't know, unless its framework was removed.
-func (m *Master) adoptOperation(agent string, ro *reportedOperation) {
+func (m *Master) adoptOperation(agent, peer string, ro *reportedOperation) {
 	o := &Operation{
 		UUID: [16]byte(ro.GetUuid()), ID: ro.info.GetId().GetValue(), Framework: ro.GetFrameworkId(), Agent: agent, Type: ro.info.GetType(),
 		Encoded: ro.GetInfo(), principal: ro.GetPrincipal(), provider: ro.provider, reported: true,
@@ -77,11 +80,11 @@ func (m *Master) adoptOperation(agent string, ro *reportedOperation) {
 	unique := [32]byte(append(ro.GetUuid()[:8:8], make([]byte, 24)...))
 	o.proven = m.operationUUID(unique, agent, o.Framework, o.Encoded) == o.UUID
 	if o.proven {
-		m.evictClaimant(&mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &o.Framework}, Principal: &o.principal})
+		m.evictClaimant(&mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &o.Framework}, Principal: &o.principal}, peer)
 	}
 	m.budget.Then(func() {
 		a := m.agents.get(agent)
-		if !m.ownsOperation(o) || !m.replaceClaim(o) {
+		if !m.ownsOperation(o, peer) || !m.replaceClaim(o) {
 			m.tell(a, operationAcknowledgement(ro.GetUuid(), ro.GetStatus().GetUuid()))
 			return
 		}
@@ -92,17 +95,17 @@ func (m *Master) adoptOperation(agent string, ro *reportedOperation) {
 
 // ownsOperation reports whether an operation belongs to the framework with that id, which may not have subscribed yet. If the
 // registry was lost, a proven operation counts more than a principal who has claimed the id since.
-func (m *Master) ownsOperation(o *Operation) bool {
-	owner := m.owners.get(o.Framework)
+func (m *Master) ownsOperation(o *Operation, peer string) bool {
+	known := m.owners.get(o.Framework)
 	switch {
 	case m.completedFramework(o.Framework):
 		return false
-	case owner != nil && (owner.Principal == o.principal || !owner.Claimed || !o.proven):
-		return owner.Principal == o.principal
-	case owner == nil && m.issued(o.Framework) || m.claimsAreFinal():
+	case known != nil && (known.Principal == o.principal || !known.Claimed || !o.proven):
+		return known.Principal == o.principal
+	case known == nil && m.issued(o.Framework) || m.claimsAreFinal():
 		return false
 	}
-	m.recordOwner(o.Framework, registry.Framework{Principal: o.principal, Claimed: true}, nil)
+	m.putOwner(&owner{id: o.Framework, Framework: registry.Framework{Principal: o.principal, Claimed: true}, peer: peer}, nil)
 	return true
 }
 

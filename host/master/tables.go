@@ -77,6 +77,7 @@ func (t *tables) initFrameworks(m *Master) {
 	t.completedFrameworks.rev = rev
 	t.completedFrameworksByID = newIndex(&t.completedFrameworks, func(f *Framework) place { return place{group: f.ID} })
 	t.owners = newTable(m, func(o *owner) string { return o.id })
+	t.owners.count = func(o *owner, n int) { m.chargePeer(o.peer, n*ownerSize(o.Principal)) }
 }
 
 func (t *tables) initAgents(m *Master) {
@@ -89,6 +90,7 @@ func (t *tables) initAgents(m *Master) {
 	t.unreachableAgents, t.goneAgents = newTable(m, byID), newTable(m, byID)
 	t.unreachableAgentsByAge, t.goneAgentsByAge = newIndex(&t.unreachableAgents, byAge), newIndex(&t.goneAgents, byAge)
 	t.identities = newTable(m, func(i *identity) string { return i.agent })
+	t.identities.count = func(i *identity, n int) { m.chargePeer(i.certificate, n*i.size()) }
 	t.identitiesByInstance = newIndex(&t.identities, func(i *identity) place { return place{group: i.instance} })
 }
 
@@ -100,8 +102,8 @@ func (t *tables) initTasks(m *Master) {
 	key := func(t *Task) string { return taskKey(t.Framework, t.ID) }
 	byAgent := func(t *Task) place { return place{group: t.Agent} }
 	charge := func(t *Task, n int) {
-		m.charge(t.account, n*t.size(), 0)
-		m.launched.count(t.tenancy, t.Encoded, n)
+		m.chargeReported(t.account, t.size(), n)
+		m.launched.count(t.tenancy, t.Encoded, t.Resources, n)
 	}
 
 	t.tasks = newTable(m, key)
@@ -134,4 +136,8 @@ type identity struct {
 	instance string
 	// hostname is empty if it isn't known: the registry doesn't have that of an unreachable agent.
 	hostname string
+}
+
+func (i *identity) size() int {
+	return entryOverhead + len(i.agent) + len(i.instance) + len(i.hostname)
 }

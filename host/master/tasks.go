@@ -96,6 +96,9 @@ func (m *Master) nextPlace() string {
 func (m *Master) keepCompleted(t *Task) {
 	t.past, t.kill = m.nextPlace(), nil
 	m.completedTasks.put(t)
+	if m.hasTooMuchPast(t.account) { // older ones may be in any framework
+		m.completedTasks.remove(taskPrefix(t.Framework) + t.past)
+	}
 	for m.completedTasksByID.size(t.Framework) > max(0, m.cfg.MaxCompletedTasks) {
 		m.forgetCompleted(t.Framework)
 	}

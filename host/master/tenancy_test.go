@@ -12,7 +12,7 @@ import (
 // However many tasks a tenant tries to launch, the agent can still report them.
 func TestTenantCannotLockAgentOut(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.MaxAgentBytes = 300 << 10 })
+	r := newRig(t, func(c *Config) { c.MaxAgentBytes = 400 << 10 })
 	conn := r.connectAs("remote", "i")
 	r.say(conn, registering(agentInfo("", "h1"), nil))
 	agent := r.registered(conn)

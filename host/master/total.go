@@ -3,6 +3,7 @@ package master
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
@@ -15,6 +16,8 @@ import (
 type newTotal struct {
 	all, added resource.Resources
 	providers  []*mesos.ResourceProviderInfo
+	// providersSize estimates their memory.
+	providersSize int
 }
 
 func readNewTotal(m *linkv1.ResourcesChanged) (*newTotal, error) {
@@ -23,18 +26,34 @@ func readNewTotal(m *linkv1.ResourcesChanged) (*newTotal, error) {
 	t := &newTotal{all: all, added: added}
 	for i, data := range m.GetProviderInfos() {
 		info := &mesos.ResourceProviderInfo{}
-		if i == linkv1.MaxProviders || len(data) > linkv1.MaxProviderInfo || decodeReported(data, info) != nil {
-			return nil, errors.New("the resource providers are too many, too large or malformed")
+		if i == linkv1.MaxProviders || len(data) > linkv1.MaxProviderInfo {
+			return nil, errors.New("the resource providers are too many or too large")
 		}
-		t.providers = append(t.providers, info)
+		parts, err := decodeCounted(data, info)
+		if err != nil {
+			return nil, fmt.Errorf("a resource provider is malformed: %w", err)
+		}
+		t.providers, t.providersSize = append(t.providers, info), t.providersSize+len(data)+partOverhead*parts
 	}
 	return t, cmp.Or(err, err2)
+}
+
+// growth returns at most how much more memory an agent takes with the total that has this number.
+func (t *newTotal) growth(a *Agent, number uint64) int {
+	more := totalSize(t.all) - totalSize(a.reported)
+	if number != 0 && number == a.totals {
+		more = totalSize(t.all.Revocable()) - totalSize(a.reported.Revocable()) + totalSize(t.added)
+	}
+	return more + t.providersSize - a.providersSize
 }
 
 // resourcesChanged handles the new total of an agent, for example after a GPU has died. Offers that no longer fit are
 // taken back, and so are all with revocable resources if those have changed.
 // The registry doesn't need the total, because the agent tells it again when it reregisters.
 func (m *Master) resourcesChanged(a *Agent, ev AgentMessage) {
+	if ev.invalid == nil {
+		ev.invalid = m.checkPeer(a.peer, ev.total.growth(a, ev.Msg.GetResourcesChanged().GetTotalNumber()))
+	}
 	if ev.invalid != nil {
 		m.count(countDroppedMessages)
 		m.warn("agent's new resources ignored", slog.String("agent", a.ID), slog.String("reason", ev.invalid.Error()))
@@ -42,7 +61,7 @@ func (m *Master) resourcesChanged(a *Agent, ev AgentMessage) {
 	}
 	m.count(countUpdateAgent)
 	a = m.editAgent(a.ID)
-	a.Providers = ev.total.providers
+	a.Providers, a.providersSize = ev.total.providers, ev.total.providersSize
 	estimated := !a.reported.Revocable().Equal(ev.total.all.Revocable())
 	if number := ev.Msg.GetResourcesChanged().GetTotalNumber(); number != 0 && number == a.totals {
 		// Only the revocable and the added resources are news. The others lack the operations that are on their way to the agent.

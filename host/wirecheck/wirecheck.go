@@ -30,11 +30,17 @@ func Check(body []byte, of protoreflect.MessageDescriptor) (messages int, err er
 
 // Limit is like Check with another limit on messages and items of lists.
 func Limit(most int, body []byte, of protoreflect.MessageDescriptor) error {
+	_, err := Count(most, body, of)
+	return err
+}
+
+// Count is like Limit, and also returns the number of messages and items of lists.
+func Count(most int, body []byte, of protoreflect.MessageDescriptor) (parts int, err error) {
 	c := checker{left: most}
 	if err := c.fields(body, of, maxDepth); c.left >= 0 {
-		return err
+		return most - c.left, err
 	}
-	return fmt.Errorf("the message has more than %d parts", most)
+	return most, fmt.Errorf("the message has more than %d parts", most)
 }
 
 // Controls returns how many characters in the text of a valid message take six bytes in JSON.

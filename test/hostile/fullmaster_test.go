@@ -31,6 +31,7 @@ func TestHostileAgent(t *testing.T) {
 	for name, attack := range map[string]func(t *testing.T, address string){
 		"a registration that never ends": endlessRegistration,
 		"endless work directories":       newAgents,
+		"everything at once":             combinedAttack,
 		"endless connections":            manyConnections,
 	} {
 		t.Run(name, func(t *testing.T) {

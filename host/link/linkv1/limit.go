@@ -18,7 +18,7 @@ const (
 	MaxDescription = 256 << 10
 	// MaxParts is how many messages and other items in lists one message from an agent can have. Decoded, each takes
 	// much more memory than the two bytes that an empty one has on the wire.
-	MaxParts = 200_000
+	MaxParts = 1 << 16
 	// MaxProviders is how many resource providers an agent can have, and MaxProviderInfo is the longest description of one.
 	MaxProviders, MaxProviderInfo = 16, 8 << 10
 	// MaxConverted is the longest result of an operation of a resource provider.
