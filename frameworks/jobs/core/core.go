@@ -34,6 +34,8 @@ type Output struct {
 	Vacated []string
 	// Wanting is set while offers are needed, and Revive if even declined ones may be useful now.
 	Wanting, Revive bool
+	// Slow is set if the team's regular expressions may have made the step slow.
+	Slow bool
 	// Wake is when to make the next step if nothing happens before. It can be zero, for never.
 	Wake time.Time
 }
@@ -67,6 +69,9 @@ type Core struct {
 
 	queue  []*entry // to look at
 	budget int
+	// matched is the part of the budget that patterns have taken.
+	matched  int
+	patterns patterns
 	// changed and edited have what this step has to store.
 	changed map[string]*entry
 	edited  map[string]job.Event
@@ -120,7 +125,7 @@ func (c *Core) Advance(now time.Time) { c.now = now }
 
 // Step acts on what has happened.
 func (c *Core) Step() Output {
-	c.budget = stepBudget
+	c.budget, c.matched = stepBudget, 0
 	c.watchNotices()
 	c.touchAll(func(e *entry) bool { return !e.wake.IsZero() && !e.wake.After(c.now) })
 	for n := len(c.queue); n > 0 && c.budget > stepBudget/2; n-- {
@@ -137,6 +142,7 @@ func (c *Core) Step() Output {
 		c.out.Wake = c.now
 	}
 	c.collect()
+	c.out.Slow = c.wasSlow()
 	out := c.out
 	c.out = Output{}
 	return out
@@ -156,6 +162,7 @@ func (c *Core) review(e *entry) {
 		c.reviewService(e)
 	}
 	c.watchInstances(e)
+	c.chargeMatches()
 	c.budget -= 1 + len(e.instances)/looksPerChange
 	c.out.Revive = c.out.Revive || e.wanting() && !e.revived
 	e.revived = e.wanting()
@@ -183,12 +190,10 @@ func (c *Core) collect() {
 		if reflect.DeepEqual(&e.Job, &e.stored) {
 			continue
 		}
-		same := slices.Equal(e.Versions, e.stored.Versions)
+		before := e.stored.Versions
 		e.stored = clone(e.Job)
 		j := e.stored
-		if same {
-			j.Versions = nil
-		}
+		j.Versions = c.unstored(e, before)
 		c.out.Change.Jobs = append(c.out.Change.Jobs, &j)
 	}
 	var events []job.Event
@@ -201,6 +206,23 @@ func (c *Core) collect() {
 	c.out.Events = append(events, c.out.Events...)
 	clear(c.changed)
 	clear(c.edited)
+}
+
+// unstored returns a job's versions that aren't stored yet, and notes which of the others it keeps. An update would otherwise write
+// the whole history again, while other teams wait.
+func (c *Core) unstored(e *entry, stored []*job.Version) (fresh []*job.Version) {
+	var kept []int
+	for _, v := range e.Versions {
+		if slices.Contains(stored, v) {
+			kept = append(kept, v.Number)
+		} else {
+			fresh = append(fresh, v)
+		}
+	}
+	if len(fresh) > 0 && len(kept) > 0 { // only a new version makes a job drop old ones
+		c.out.Change.Kept = union(c.out.Change.Kept, map[string][]int{e.Name: kept})
+	}
+	return fresh
 }
 
 // touch makes the next step store a job, and queues it for review.

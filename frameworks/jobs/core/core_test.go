@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,7 +35,7 @@ func TestPlacement(t *testing.T) {
 			w.machines[3].Attributes["os"] = "windows"
 			w.pass(1)
 			s := w.parse(fmt.Sprintf(`job "web" { count = 6; task { command = "x"; %s } %s }`, c.task, c.rules))
-			plans, err := w.Planner()(w.state, s)
+			plans, err := w.Planner()(w.state, s, func(bool) error { return nil })
 			w.must(err)
 			w.done(w.Submit(s))
 			w.pass(3)
@@ -300,4 +301,40 @@ func TestLargeTasksAreLaunchedInTurns(t *testing.T) {
 	w.done(w.Submit(s))
 	w.pass(10)
 	w.equal(w.launches, "100")
+}
+
+func TestSlowPatternsTakeTurnsAndAreTriedOnce(t *testing.T) {
+	t.Parallel()
+	w, slow, jobs := newWorld(t, make([]string, 60)...), 0, ""
+	for n, a := range w.machines {
+		a.Attributes["rack"] = fmt.Sprintf("%0200d", n)
+	}
+	w.pass(1)
+	w.always = func() {
+		if w.last.Slow {
+			slow++
+		}
+	}
+	for n := range 3 {
+		jobs += fmt.Sprintf(`job "%d" { task { command = "x" } constraint "rack" { like = "%sx%[1]d" } }`, n, strings.Repeat(".*", 250))
+	}
+	w.submit("%s", jobs)
+	w.equal(slow, "3")
+	w.pass(5)
+	w.equal(slow, "3")
+}
+
+func TestUpdateStoresOnlyTheNewVersion(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.always = func() {
+		for _, j := range w.last.Change.Jobs {
+			w.equal(len(j.Versions) <= 1, "true")
+		}
+	}
+	for n := range 30 {
+		w.submit(`job "web" { task { command = "%d" } }`, n)
+	}
+	stored := w.state.Job("web").Versions
+	w.equal(fmt.Sprint(len(stored), stored[0].Number, stored[len(stored)-1].Number), "20 11 30")
 }

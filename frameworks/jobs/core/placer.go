@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,7 +15,7 @@ const unlisted = "the master hasn't listed its agents yet"
 type rule struct {
 	job.Constraint
 
-	pattern *regexp.Regexp
+	pattern *pattern
 	// optional rules match agents without the attribute.
 	optional bool
 	// broken describes the agents that don't match.
@@ -25,8 +24,9 @@ type rule struct {
 
 // rulesOf returns a job's constraints. To run on Windows, or outside the masters' region, a job has to mention that attribute.
 func (c *Core) rulesOf(s *job.Spec) []rule {
-	rules := compile(s.Constraints)
+	rules := c.patterns.compile(s.Constraints)
 	home := rule{Constraint: job.Constraint{Attribute: "region", Is: c.region}, optional: true, broken: "in another region"}
+	notWindows := c.patterns.compile([]job.Constraint{{Attribute: "os", Unlike: "windows"}})[0]
 	for _, implied := range []rule{notWindows, home} {
 		if !slices.ContainsFunc(rules, func(r rule) bool { return r.Attribute == implied.Attribute }) {
 			rules = append(rules, implied)
@@ -35,9 +35,7 @@ func (c *Core) rulesOf(s *job.Spec) []rule {
 	return rules
 }
 
-var notWindows = compile([]job.Constraint{{Attribute: "os", Unlike: "windows"}})[0]
-
-func compile(constraints []job.Constraint) (rules []rule) {
+func (p *patterns) compile(constraints []job.Constraint) (rules []rule) {
 	for _, c := range constraints {
 		r := rule{Constraint: c, optional: c.Unlike != "", broken: "without the attribute " + c.Attribute}
 		switch {
@@ -49,7 +47,7 @@ func compile(constraints []job.Constraint) (rules []rule) {
 			r.broken = fmt.Sprintf("where %s is like %q", c.Attribute, c.Unlike)
 		}
 		if c.Like+c.Unlike != "" {
-			r.pattern, _ = c.Pattern() // the job is valid
+			r.pattern = p.get(c)
 		}
 		rules = append(rules, r)
 	}
@@ -61,7 +59,7 @@ func (r *rule) matches(a *Agent) bool {
 	if !found {
 		return r.optional
 	}
-	return (r.Is == "" || r.Is == value) && (r.pattern == nil || r.pattern.MatchString(value) == (r.Like != ""))
+	return (r.Is == "" || r.Is == value) && (r.pattern == nil || r.pattern.matches(value) == (r.Like != ""))
 }
 
 // mismatch describes the first rule that an agent breaks, if any.
@@ -139,7 +137,7 @@ type candidate struct {
 
 func (c *Core) newPlacer(s *job.Spec, sites []*site, peers []*job.Instance) *placer {
 	c.budget -= (len(sites)*(1+len(s.Constraints)+len(s.Affinities)+len(s.Spread)) + s.PatternCost()) / looksPerChange
-	rules, affinities, byAgent := c.rulesOf(s), compile(s.Affinities), tally{counts: map[string]*int{}}
+	rules, affinities, byAgent := c.rulesOf(s), c.patterns.compile(s.Affinities), tally{counts: map[string]*int{}}
 	for _, i := range peers {
 		*byAgent.of(i.Agent)++
 	}
@@ -156,6 +154,7 @@ func (c *Core) newPlacer(s *job.Spec, sites []*site, peers []*job.Instance) *pla
 			p.add(&candidate{site: at, own: byAgent.of(at.agent.ID)}, affinities)
 		}
 	}
+	c.chargeMatches()
 	return p
 }
 

@@ -8,15 +8,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Planner returns a function that says what a submission would do to a state, on the agents as they are now. That can take long,
-// so the function can be called from another goroutine.
-func (c *Core) Planner() func(*job.State, job.Submission) ([]job.Plan, error) {
+// Planner says what a submission would do to a state. After each job it calls next, which learns what Output.Slow says, and can end
+// it with an error.
+type Planner func(state *job.State, s job.Submission, next func(slow bool) error) ([]job.Plan, error)
+
+// Planner returns a function for the agents as they are now. Planning can take long, so the
+// function can be called from another goroutine.
+func (c *Core) Planner() Planner {
 	agents, region := maps.Clone(c.agents), c.region
 	for id, a := range agents {
 		agents[id] = new(*a)
 		agents[id].Draining = c.leaving(id)
 	}
-	return func(state *job.State, s job.Submission) (plans []job.Plan, err error) {
+	return func(state *job.State, s job.Submission, next func(bool) error) (plans []job.Plan, err error) {
 		trial := New(state, "")
 		trial.agents, trial.region, trial.listed, trial.draining = agents, region, true, true
 		versions, err := trial.prepare(s)
@@ -26,6 +30,9 @@ func (c *Core) Planner() func(*job.State, job.Submission) ([]job.Plan, error) {
 		sites := trial.vacancies()
 		for _, v := range versions {
 			plans = append(plans, trial.plan(v, sites))
+			if err := next(trial.wasSlow()); err != nil {
+				return nil, err
+			}
 		}
 		return plans, nil
 	}

@@ -97,17 +97,19 @@ func (s *Spec) normalize(p *problems) {
 		p.require(false, `the regular expressions are too complex together; use fewer or shorter ones, and avoid \p and (?i), above all with characters beyond ASCII`)
 		return
 	}
+	steps := 0
 	for _, c := range s.Constraints {
-		c.check(p)
+		steps += c.check(p)
 		p.require(c.Weight == 0, "only an affinity has a weight")
 		p.require(s.Type != System || c.selects(), "the constraints of a system job can use only is, like and unlike")
 	}
 	for i, c := range s.Affinities {
-		c.check(p)
+		steps += c.check(p)
 		p.require(c.selects(), "an affinity can use only is, like and unlike")
 		p.between("weight", c.Weight, -100, 100)
 		s.Affinities[i].Weight = cmp.Or(c.Weight, 50)
 	}
+	p.require(steps <= maxJobSteps, "the regular expressions are too slow to match together; use fewer or shorter ones, and avoid counts such as {100}")
 	if c := s.Cron; c != nil {
 		p.require(s.Type == Batch, `cron needs type = "batch"`)
 		p.choice("cron.overlap", &c.Overlap, "skip", "wait", "replace")
@@ -206,12 +208,14 @@ func (r *Restart) normalize(p *problems, t Type) {
 // selects reports whether the constraint looks only at an agent, and not at other instances.
 func (c Constraint) selects() bool { return c.Is+c.Like+c.Unlike != "" }
 
-func (c Constraint) check(p *problems) {
+// check returns the steps of the constraint's expression.
+func (c Constraint) check(p *problems) int {
 	conditions := countTrue(c.Is != "", c.Like != "", c.Unlike != "", c.MaxPer != 0, c.GroupBy != 0, c.Same)
 	p.require(c.Attribute != "" && conditions == 1, "the rule for %.40q needs one of is, like, unlike, max_per, group_by and same", c.Attribute)
 	p.require(min(c.MaxPer, c.GroupBy) >= 0, "max_per and group_by must be positive")
-	_, err := c.Pattern()
+	_, steps, err := c.Pattern()
 	p.require(err == nil, "the rule for %.40q: %v", c.Attribute, err)
+	return steps
 }
 
 // Next returns when the job is due next.

@@ -34,33 +34,37 @@ func (s *Spec) PatternCost() (sum int) {
 	return sum
 }
 
-// Pattern compiles Like or Unlike.
-func (c Constraint) Pattern() (*regexp.Regexp, error) {
+// maxJobSteps limits the steps of a job's expressions together, so that trying them on an agent takes under a millisecond.
+const maxJobSteps = 2000
+
+// Pattern compiles Like or Unlike. At worst, matching takes that many steps for each byte of a value.
+func (c Constraint) Pattern() (_ *regexp.Regexp, steps int, _ error) {
 	text, tooLarge := c.Like+c.Unlike, errors.New("the regular expression is too large")
 	// Every use of a Unicode class costs several kilobytes.
 	const maxText, maxSteps, maxRunes = 512, 1000, 20_000
 	if len(text) > maxText {
-		return nil, tooLarge
+		return nil, 0, tooLarge
 	}
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if fewestSteps(tree) > maxSteps { // compiling it could take over 100 MB
-		return nil, tooLarge
+		return nil, 0, tooLarge
 	}
 	program, err := syntax.Compile(tree.Simplify())
 	if err != nil || len(program.Inst) > maxSteps {
-		return nil, tooLarge
+		return nil, 0, tooLarge
 	}
 	runes := 0
 	for _, step := range program.Inst {
 		if runes += len(step.Rune); runes > maxRunes {
-			return nil, tooLarge
+			return nil, 0, tooLarge
 		}
 	}
 	// Without the empty group, the library would build a faster program that has copies of the tables for every branch.
-	return regexp.Compile("()^(?:" + text + ")$")
+	re, err := regexp.Compile("()^(?:" + text + ")$")
+	return re, len(program.Inst), err
 }
 
 // fewestSteps returns roughly how many steps an expression compiles to. It may be a few times too low.

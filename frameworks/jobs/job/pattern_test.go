@@ -10,7 +10,7 @@ import (
 func TestLargePatternIsNotCompiled(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err := Constraint{Like: "(?:" + strings.Repeat("()*", 167) + "){1000}"}.Pattern()
+	_, _, err := Constraint{Like: "(?:" + strings.Repeat("()*", 167) + "){1000}"}.Pattern()
 	runtime.ReadMemStats(&after)
 	if taken := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || taken > 5 {
 		t.Errorf("it took %d MB, and the error is %v", taken, err)
@@ -35,5 +35,14 @@ func TestSlowPatternsAreRefused(t *testing.T) {
 				t.Errorf("%.40s: %v", pattern, err)
 			}
 		}
+	}
+}
+
+func TestPatternsThatAreSlowToMatchTogetherAreRefused(t *testing.T) {
+	t.Parallel()
+	slow := Constraint{Attribute: "hostname", Like: "(?:.*){400}"}
+	s := Spec{Name: "a", Task: Task{Command: "x"}, Constraints: []Constraint{slow, slow}, Affinities: []Constraint{slow}}
+	if err := s.Normalize(); err == nil || !strings.Contains(err.Error(), "too slow") {
+		t.Errorf("got %v", err)
 	}
 }

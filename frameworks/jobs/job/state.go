@@ -27,8 +27,10 @@ type Change struct {
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 	Notes   map[string]string `json:"notes,omitempty"`
 	// A job without Versions keeps those that it has.
-	Jobs    []*Job   `json:"jobs,omitempty"`
-	Removed []string `json:"removed,omitempty"`
+	Jobs []*Job `json:"jobs,omitempty"`
+	// Kept has the numbers of the earlier versions that jobs keep besides their Versions.
+	Kept    map[string][]int `json:"kept,omitempty"`
+	Removed []string         `json:"removed,omitempty"`
 	// Instances that have ended are removed.
 	Instances []*Instance `json:"instances,omitempty"`
 }
@@ -73,9 +75,15 @@ func (s *State) Export() Change {
 func (s *State) Apply(c Change) *State {
 	jobs, instances := s.jobs.Txn(), s.instances.Txn()
 	for _, j := range c.Jobs {
-		if old := s.Job(j.Name); old != nil && j.Versions == nil {
+		switch old, kept := s.Job(j.Name), c.Kept[j.Name]; {
+		case old == nil:
+		case j.Versions == nil:
 			j = new(*j)
 			j.Versions = old.Versions
+		case kept != nil:
+			earlier := slices.DeleteFunc(slices.Clone(old.Versions), func(v *Version) bool { return !slices.Contains(kept, v.Number) })
+			j = new(*j)
+			j.Versions = append(earlier, j.Versions...)
 		}
 		jobs.Insert([]byte(j.Name), j)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -26,6 +27,8 @@ const (
 	// restFactor is how many times longer than a step took the next one waits, up to maxRest, while events keep coming.
 	restFactor = 8
 	maxRest    = 50 * time.Millisecond
+	// slowFactor is how many times longer than slow regular expressions took their team waits. The CPUs are for all teams.
+	slowFactor = 3
 )
 
 // session is a core and its framework. If a commit fails, the core is ahead of the store, so the session ends.
@@ -103,13 +106,16 @@ func (s *session) loop(ctx context.Context) error {
 			(<-s.inbox)()
 		}
 		out, flooded := s.core.Step(), len(s.updates) > 4
+		took := time.Since(began)
 		if err := s.carryOut(ctx, out); err != nil {
 			return err
 		}
 		if wake.Stop(); !out.Wake.IsZero() {
 			wake.Reset(time.Until(out.Wake))
 		}
-		if flooded { // fewer, larger steps need less CPU
+		if out.Slow {
+			_ = backoff.Sleep(ctx, slowFactor*took) // the loop ends if ctx has
+		} else if flooded { // fewer, larger steps need less CPU
 			time.Sleep(min(restFactor*time.Since(began), maxRest))
 		}
 	}

@@ -11,10 +11,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -39,6 +41,9 @@ type Team struct {
 	session atomic.Pointer[session]
 	problem atomic.Pointer[string]
 
+	// planning makes plans take turns, so that they take at most one CPU.
+	planning sync.Mutex
+
 	mu        sync.Mutex
 	listeners []chan job.Event
 }
@@ -57,7 +62,8 @@ func (t *Team) Problem() string {
 	return ""
 }
 
-// ask calls the core, and waits until the result is stored.
+// ask calls the core, and waits until the result is stored. If ctx ends first, it leaves out the call, but still waits for its turn.
+// The API limits a team's requests, so a client that hangs up must not leave work behind.
 func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) (none T, _ error) {
 	s := t.session.Load()
 	if s == nil {
@@ -70,7 +76,9 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 	var err error
 	stored := make(chan struct{})
 	s.post(func() {
-		result, err = call(s.core)
+		if err = ctx.Err(); err == nil {
+			result, err = call(s.core)
+		}
 		s.askers = append(s.askers, stored)
 	})
 	select {
@@ -78,8 +86,6 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 		return result, err
 	case <-s.done:
 		return none, store.ErrNotLeader
-	case <-ctx.Done():
-		return none, ctx.Err()
 	}
 }
 
@@ -117,14 +123,23 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", job.ErrUnavailable, err)
 	}
-	plan, err := ask(ctx, t, func(c *core.Core) (func(*job.State, job.Submission) ([]job.Plan, error), error) {
+	plan, err := ask(ctx, t, func(c *core.Core) (core.Planner, error) {
 		c.SetAgents(agents)
 		return c.Planner(), nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return plan(t.State(), s)
+	t.planning.Lock()
+	defer t.planning.Unlock()
+	began := time.Now()
+	return plan(t.State(), s, func(slow bool) error {
+		if slow {
+			_ = backoff.Sleep(ctx, slowFactor*time.Since(began)) // the error is returned below
+			began = time.Now()
+		}
+		return ctx.Err()
+	})
 }
 
 // Rollback deploys an earlier version of a job. 0 means the one that was stable before the current one.

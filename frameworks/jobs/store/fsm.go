@@ -15,7 +15,7 @@ import (
 )
 
 // format is the version of records. Raise it if an older release would misread them.
-const format = 1
+const format = 2
 
 const snapshotBytes = 64 << 20
 
@@ -34,8 +34,8 @@ type leader struct {
 }
 
 func decode(data []byte) (r record, err error) {
-	if err = json.Unmarshal(data, &r); err == nil && r.Format != format {
-		err = fmt.Errorf("it has format %d, but this release of the job scheduler reads format %d", r.Format, format)
+	if err = json.Unmarshal(data, &r); err == nil && (r.Format < 1 || r.Format > format) {
+		err = fmt.Errorf("it has format %d, but this release of the job scheduler reads formats 1 to %d", r.Format, format)
 	}
 	return r, err
 }

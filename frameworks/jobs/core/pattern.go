@@ -1,0 +1,74 @@
+package core
+
+import (
+	"regexp"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// stepsPerChange is how many steps of matching take as long as changing an instance.
+	stepsPerChange = 10_000
+	// quickMatch is how many steps a match can take without being worth remembering.
+	quickMatch = 1000
+	// maxRemembered limits the memory of patterns, in bytes.
+	maxRemembered = 16 << 20
+)
+
+// patterns remembers regular expressions and their slow results. Every review tries a job's expressions on all agents again.
+type patterns struct {
+	byText map[string]*pattern
+	size   int
+	// steps is at most how many the matches have taken since the core has last charged for them.
+	steps int
+}
+
+// pattern is a regular expression.
+type pattern struct {
+	all      *patterns
+	compiled *regexp.Regexp
+	steps    int
+	results  map[string]bool
+}
+
+// get returns the expression of a valid constraint.
+func (p *patterns) get(c job.Constraint) *pattern {
+	text := c.Like + c.Unlike
+	if p.byText == nil || p.size > maxRemembered {
+		p.byText, p.size = map[string]*pattern{}, 0
+	}
+	if p.byText[text] == nil {
+		const stepSize, mostTables = 64, 80 << 10
+		compiled, steps, _ := c.Pattern()
+		p.byText[text], p.size = &pattern{p, compiled, steps, map[string]bool{}}, p.size+mostTables+stepSize*steps
+	}
+	return p.byText[text]
+}
+
+func (p *pattern) matches(value string) bool {
+	result, known := p.results[value]
+	if known {
+		return result
+	}
+	result, steps := p.compiled.MatchString(value), p.steps*(1+len(value))
+	if p.all.steps += steps; steps > quickMatch && p.all.size <= maxRemembered {
+		const entrySize = 64
+		p.results[value], p.all.size = result, p.all.size+entrySize+len(value)
+	}
+	return result
+}
+
+// chargeMatches takes the latest matches from the budget.
+func (c *Core) chargeMatches() {
+	changes := c.patterns.steps / stepsPerChange
+	c.budget, c.matched, c.patterns.steps = c.budget-changes, c.matched+changes, c.patterns.steps%stepsPerChange
+}
+
+// wasSlow reports whether matching has taken a large part of a step's budget since it last said so.
+func (c *Core) wasSlow() bool {
+	slow := c.matched >= stepBudget/4
+	if slow {
+		c.matched = 0
+	}
+	return slow
+}
