@@ -135,12 +135,29 @@ func TestAgentCannotProvokeManyUnreadMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, m := newSink(t)
 		sendFrom(s, 1, nil)
-		conn, ack := <-m.conns, &linkv1.Acknowledge{Uuid: make([]byte, 1<<20)}
+		conn, ack := <-m.conns, &linkv1.AcknowledgeOperation{StatusUuid: make([]byte, 1<<20)}
 		for range 20 {
-			s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: ack}})
+			s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_AcknowledgeOperation{AcknowledgeOperation: ack}})
 		}
 		if synctest.Wait(); m.open.Load() != 0 {
 			t.Error("the connection is open, with 20 MiB")
+		}
+	})
+}
+
+// Any framework can acknowledge updates on any agent, hundreds in one request.
+func TestAcknowledgementsCannotDisconnectAgent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, m := newSink(t)
+		sendFrom(s, 1, nil)
+		conn := <-m.conns
+		for range 2 * maxQueued {
+			s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: &linkv1.Acknowledge{}}})
+		}
+		s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{}}})
+		if synctest.Wait(); m.open.Load() != 1 {
+			t.Error("the connection was closed")
 		}
 	})
 }

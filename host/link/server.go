@@ -156,6 +156,9 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 	case msg.GetMessage() != nil:
 		// These may get lost, so they don't count against the agent. Otherwise a framework could get it disconnected.
 		c.data.push(msg, messageOverhead+size, maxQueuedBytes/2)
+	case msg.GetAcknowledge() != nil:
+		// So may these, because the agent repeats its update. They have room that messages can't take.
+		c.data.push(msg, reactionWeight*(itemOverhead+size), maxQueuedBytes/4*3)
 	case msg.GetRunTask() != nil, msg.GetRunGroup() != nil:
 		c.push(s, &c.data, msg, 0) // the master keeps the task in memory anyway, and counts its secrets
 	case msg.GetUpdateFramework() != nil:
@@ -172,11 +175,10 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 // isReaction reports whether an agent can make the master send any number of such messages.
 func isReaction(m *linkv1.ToAgent) bool {
 	switch body := m.Body.(type) {
-	case *linkv1.ToAgent_Acknowledge, *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework,
-		*linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused:
+	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused:
 		return true
 	case *linkv1.ToAgent_KillTask:
-		return len(body.KillTask.GetKillPolicy()) == 0
+		return body.KillTask.GetKilledBy() == linkv1.ByMaster
 	}
 	return false
 }

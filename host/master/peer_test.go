@@ -196,3 +196,20 @@ func TestWaitingMessagesShareTheBudget(t *testing.T) {
 		t.Errorf("%v still counts as waiting", r.m.waiting)
 	}
 }
+
+func TestAgentCannotMakeUpCounters(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	info := &mesos.Offer_Operation{Id: &mesos.OperationID{Value: new("o")}, Type: mesos.Offer_Operation_Type(1000).Enum()}
+	if _, err := readOperation(&linkv1.Operation{
+		FrameworkId: "F", Uuid: make([]byte, 16), Info: encode(info), Status: &linkv1.OperationStatus{Uuid: make([]byte, 16)},
+	}); err == nil {
+		t.Error("an operation can have any type")
+	}
+	c := r.hostileAgent("", fakeTasks("F", 0, 1).GetTasks())
+	status := &mesos.TaskStatus{TaskId: taskID("fake-0"), State: mesos.TaskState_TASK_FAILED.Enum(), Reason: mesos.TaskStatus_Reason(1000).Enum()}
+	r.say(c, &linkv1.StatusUpdate{FrameworkId: "F", Status: encode(status), Uuid: make([]byte, 16)})
+	if counted := r.m.counted; counted.Get("tasks_failed") != 1 || len(counted.reasons) > 0 {
+		t.Errorf("%d tasks have failed, because of %v", counted.Get("tasks_failed"), counted.reasons)
+	}
+}

@@ -30,6 +30,9 @@ func readOperation(m *linkv1.Operation) (*reportedOperation, error) {
 	if len(m.GetUuid()) != 16 || len(m.GetStatus().GetUuid()) != 16 && !conversion.Waits(endOf(m.GetStatus().GetState())) {
 		return nil, errors.New("the operation has no UUID")
 	}
+	if mesos.Offer_Operation_Type_name[int32(o.info.GetType())] == "" { // each type has its own counters
+		return nil, errors.New("the operation has an unknown type")
+	}
 	if len(m.GetPrincipal()) > linkv1.MaxFramework {
 		return nil, errors.New("the operation's principal is too long")
 	}

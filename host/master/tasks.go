@@ -53,7 +53,9 @@ func (m *Master) countEnd(state mesos.TaskState, why *mesos.TaskStatus) {
 	if c, ok := terminalCounters[state]; ok {
 		m.count(c)
 	}
-	if why.Reason != nil && why.GetState() == state {
+	// An agent can make up any number of reasons and sources.
+	if why.Reason != nil && why.GetState() == state && mesos.TaskStatus_Reason_name[int32(why.GetReason())] != "" &&
+		mesos.TaskStatus_Source_name[int32(why.GetSource())] != "" {
 		m.counters().add(m.rev, reasonName(why))
 	}
 }

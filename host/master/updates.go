@@ -112,7 +112,7 @@ func acknowledgement(framework, task string, uuid []byte) *linkv1.ToAgent {
 
 func killMessage(framework, task string) *linkv1.ToAgent {
 	return &linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{
-		FrameworkId: framework, TaskId: task, KilledBy: "the master", // so a custom executor can't ignore it
+		FrameworkId: framework, TaskId: task, KilledBy: linkv1.ByMaster, // so a custom executor can't ignore it
 	}}}
 }
 
