@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -23,6 +24,40 @@ func tuneCollector() (undo func()) {
 	return func() {
 		debug.SetGCPercent(before)
 		runtime.KeepAlive(ballast)
+	}
+}
+
+// frugalPercent replaces gcPercent while somebody is near their limit, and for at least frugalTime: each change stops the world.
+const (
+	frugalPercent = 15
+	frugalTime    = time.Minute
+)
+
+// frugalCollector collects more often while a principal or the agents of a certificate use much of the master's memory. Garbage would
+// add half as much again. Large clusters are left to relaxCollector.
+type frugalCollector struct {
+	since time.Time // zero unless it's frugal
+}
+
+// update is called after each round of the master's loop.
+func (c *frugalCollector) update(nearLimit bool, s *master.State) {
+	if !nearLimit && c.since.IsZero() {
+		return
+	}
+	registered, expected := s.AgentCounts()
+	switch wanted := nearLimit && registered+expected < manyAgents; {
+	case wanted && c.since.IsZero() && os.Getenv("GOGC") == "":
+		c.since = time.Now()
+		debug.SetGCPercent(frugalPercent)
+	case !wanted && time.Since(c.since) > frugalTime:
+		c.stop()
+	}
+}
+
+func (c *frugalCollector) stop() {
+	if !c.since.IsZero() {
+		c.since = time.Time{}
+		debug.SetGCPercent(gcPercent)
 	}
 }
 

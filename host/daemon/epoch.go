@@ -37,7 +37,9 @@ type epoch struct {
 
 	loop   *masterLoop
 	timers *timers[master.TimerID]
-	driver *pluginallocator.Driver // nil without an allocator
+	// collector belongs to the loop.
+	collector frugalCollector
+	driver    *pluginallocator.Driver // nil without an allocator
 	// registering has a value for each registration that is on its way to the state machine.
 	registering chan struct{}
 
@@ -73,6 +75,7 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	})
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
+		e.collector.update(machine.NearLimit(), e.loop.State())
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
 			return nil
@@ -108,6 +111,7 @@ func orNone[T int | time.Duration](n T) T {
 func (e *epoch) start() {
 	e.loop.Post(master.Started{})
 	e.done.Go(func() {
+		defer e.collector.stop()
 		if err := e.loop.Run(e.ctx); err != nil {
 			e.fail(fmt.Errorf("run the master: %w", err))
 		}

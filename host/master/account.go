@@ -124,11 +124,38 @@ func (m *Master) charge(a *account, present, past int) {
 		if a.present == 0 && a.past == 0 {
 			m.accounts[a.holder] = a
 		}
+		switch a.kind {
+		case aPrincipal:
+			m.countLarge(a.present, present, m.cfg.MaxPrincipalBytes/2)
+		case aPeer:
+			m.countLargePeer(a.name, a.present, present)
+		case anAgent:
+		}
 		a.present += present
 		a.past += past
 		if a.present == 0 && a.past == 0 {
 			delete(m.accounts, a.holder)
 		}
+	}
+}
+
+// NearLimit reports whether somebody uses a large part of the memory that they may. Only the goroutine that calls Step may call it.
+func (m *Master) NearLimit() bool { return m.large > 0 }
+
+// countLarge notes when an amount that changes by more crosses a threshold.
+func (m *Master) countLarge(before, more, threshold int) {
+	switch was, is := before > threshold, before+more > threshold; {
+	case is && !was:
+		m.large++
+	case was && !is:
+		m.large--
+	}
+}
+
+// countLargePeer is countLarge for what a peer has registered, and for what is incoming.
+func (m *Master) countLargePeer(peer string, before, more int) {
+	if peer != "" {
+		m.countLarge(before, more, m.cfg.MaxAgentBytes/4)
 	}
 }
 

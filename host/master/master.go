@@ -58,6 +58,8 @@ type Master struct {
 	incoming map[string]int
 	// waiting has the size of the messages that wait in backlogs, by peer.
 	waiting map[string]int
+	// large counts the amounts that make NearLimit true.
+	large   int
 	pings   map[string]*pings // by connected agent
 	overdue overdueAgents
 	commits map[uint64]commit

@@ -52,6 +52,7 @@ func addTo(sizes map[string]int, peer string, size int) {
 // hold counts more of a connection's registration as incoming, or less.
 func (m *Master) hold(c *conn, size int) {
 	c.held += size
+	m.countLargePeer(c.peer, m.incoming[c.peer], size)
 	addTo(m.incoming, c.peer, size)
 }
 

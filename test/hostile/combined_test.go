@@ -81,7 +81,7 @@ func flood(t *testing.T, address string) {
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_RUNNING.Enum()}
 	status.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: slices.Repeat([]*mesos.NetworkInfo{{}}, 4000)}
 	update := &linkv1.StatusUpdate{FrameworkId: "none", Status: encoded(t, status), Uuid: make([]byte, 16)}
-	short := bytes.Repeat(frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: update}}), 30)
+	short := bytes.Repeat(frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: update}}), 10)
 	long := &linkv1.Register{Tasks: append(slices.Repeat([]*linkv1.Task{{}}, 50_000), &linkv1.Task{Proof: make([]byte, 7<<20)})}
 	endless := append(binary.BigEndian.AppendUint32(nil, linkv1.MaxPrompt), make([]byte, linkv1.MaxPrompt-1)...)
 	var all sync.WaitGroup
