@@ -71,3 +71,9 @@ func killRest(_ *initproto.Plan, command int) {
 func enterUsers(*syscall.SysProcAttr, *initproto.Plan) {}
 
 func resetAllTimers() {}
+
+// enlarge does nothing: pipes have a fixed size here.
+func enlarge(_, _ int) {}
+
+// forward passes a pipe's output to a socket, until either one is closed.
+func (p pump) forward(socket int) { p.runWhileRead(descriptor(socket)) }

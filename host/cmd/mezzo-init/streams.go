@@ -17,12 +17,21 @@ import (
 
 // streams are a command's standard input and output. Usually the command writes straight to the sandbox's files, and mezzo-init has
 // nothing to do.
+//
+// The agent never gets a pipe that the command has. splice keeps a pipe locked while it waits, and no signal interrupts those who
+// wait for that lock. But a command can't open a socket as /dev/stdout. So it gets pipes, the agent gets sockets, and mezzo-init copies.
 type streams struct {
-	files []uintptr // the command's descriptors 0, 1 and 2
-	input int       // what agents write to, or -1
-	piped bool      // the input is a pipe
-	pumps []pump
+	files   []uintptr // the command's descriptors 0, 1 and 2
+	theirs  []int     // those that are pipes made for the command
+	input   int       // what agents write to, or -1
+	piped   bool      // the input leads to a pipe
+	feed    relay     // from the other end of input to that pipe
+	outputs []relay   // from pipes to the agent's sockets
+	pumps   []pump
 }
+
+// relay is a pair of descriptors between which mezzo-init copies.
+type relay struct{ from, to int }
 
 // openStreams opens what the plan asks for, in a container that is set up.
 func openStreams(plan *initproto.Plan) (*streams, error) {
@@ -40,28 +49,71 @@ func openStreams(plan *initproto.Plan) (*streams, error) {
 			return nil, errors.New("rotate the output: " + err.Error())
 		}
 	}
-	switch {
-	case plan.Terminal:
+	if plan.Terminal {
 		master, slave, err := openTerminal(plan)
 		if err != nil {
 			return nil, errors.New("open a terminal: " + err.Error())
 		}
 		s.input, s.files = master, slices.Repeat([]uintptr{uintptr(slave)}, 3)
-		go s.addPump(master).run(os.Stdout)
-	case plan.Stdin:
-		r, w, err := newPipe()
-		if err != nil {
+		go s.addPump(master).run(descriptor(1))
+		return s, nil
+	}
+	if plan.Visit && isSocket(1) {
+		if err := errors.Join(s.pipeOutput(1), s.pipeOutput(2)); err != nil {
 			return nil, err
 		}
-		s.input, s.files[0], s.piped = w, uintptr(r), true
+		enlarge(int(s.files[1]), 1)
+	}
+	if plan.Stdin {
+		return s, s.pipeInput()
 	}
 	return s, nil
 }
 
-// started closes what only the command needs, so that a client notices if the command closes its input.
+func isSocket(fd int) bool {
+	var s unix.Stat_t
+	return unix.Fstat(fd, &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFSOCK
+}
+
+// pipeOutput gives the command a pipe that leads to one of mezzo-init's own descriptors.
+func (s *streams) pipeOutput(fd int) error {
+	r, w, err := newPipe()
+	if err != nil {
+		return err
+	}
+	s.files[fd], s.theirs, s.outputs = uintptr(w), append(s.theirs, w), append(s.outputs, relay{r, fd})
+	return nil
+}
+
+// pipeInput gives the command a pipe that is fed from a socket. No process may be started meanwhile.
+func (s *streams) pipeInput() error {
+	r, w, err := newPipe()
+	if err != nil {
+		return err
+	}
+	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return errors.New("make a socket for the input: " + err.Error())
+	}
+	syscall.CloseOnExec(ends[0])
+	syscall.CloseOnExec(ends[1])
+	s.files[0], s.theirs, s.feed = uintptr(r), append(s.theirs, r), relay{ends[0], w}
+	s.input, s.piped = ends[1], true
+	return nil
+}
+
+// started starts to copy. It closes what only the command needs, so that a client notices if the command closes its input.
 func (s *streams) started() {
+	closeAll(s.theirs...)
+	for _, r := range s.outputs {
+		go s.addPump(r.from).forward(r.to)
+	}
 	if s.piped {
-		closeAll(int(s.files[0]))
+		go func() {
+			pipe := pollable(s.feed.to)
+			newPump(s.feed.from).runWhileRead(pipe)
+			_ = pipe.Close()
+		}()
 	}
 }
 
@@ -92,16 +144,39 @@ func newPipe() (r, w int, err error) {
 	return ends[0], ends[1], nil
 }
 
-// pump passes on output.
+// pollable returns a file that owns the descriptor. Waiting for it needs no thread.
+func pollable(fd int) *os.File {
+	_ = syscall.SetNonblock(fd, true)
+	return os.NewFile(uintptr(fd), "stream")
+}
+
+// descriptor is a blocking descriptor. With os.Stdout, mezzo-init would die of SIGPIPE when the agent is gone, and leave its command behind.
+type descriptor int
+
+// Write writes all of b, or returns an error.
+func (d descriptor) Write(b []byte) (written int, err error) {
+	for written < len(b) {
+		n, err := syscall.Write(int(d), b[written:])
+		if err != nil && err != syscall.EINTR {
+			return written, err
+		}
+		written += max(n, 0)
+	}
+	return written, nil
+}
+
+// pump passes on input or output.
 type pump struct {
 	from *drain.Reader
 	done chan struct{}
 }
 
-// addPump returns a pump that owns the descriptor. The caller must run it.
+// newPump returns a pump that owns the descriptor.
+func newPump(from int) pump { return pump{drain.New(pollable(from)), make(chan struct{})} }
+
+// addPump returns a pump that finish waits for. The caller must run it.
 func (s *streams) addPump(from int) pump {
-	_ = syscall.SetNonblock(from, true)
-	p := pump{drain.New(os.NewFile(uintptr(from), "output")), make(chan struct{})}
+	p := newPump(from)
 	s.pumps = append(s.pumps, p)
 	return p
 }
@@ -116,4 +191,15 @@ func (p pump) run(to io.Writer) {
 		}
 		_, _ = to.Write(buffer[:n])
 	}
+}
+
+// runWhileRead closes its end when the reader is gone, so that the writer notices.
+func (p pump) runWhileRead(to io.Writer) {
+	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, p.from, make([]byte, 64<<10)) // a file's ReadFrom wouldn't use the buffer
+	p.close()
+}
+
+func (p pump) close() {
+	close(p.done)
+	_ = p.from.Close()
 }

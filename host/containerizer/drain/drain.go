@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package drain reads a command's output from a pipe or a terminal up to the command's end. Waiting for the end of the file isn't
+// Package drain reads a command's output from a pipe, a socket or a terminal up to the command's end. Waiting for the end of the file isn't
 // enough, because other processes may keep it open. The package imports only the standard library.
 package drain
 
@@ -15,7 +15,7 @@ import (
 // Capacity is the most that a pipe holds, unless root has enlarged it.
 const Capacity = 1 << 20
 
-// Reader reads a pipe or a terminal.
+// Reader reads a pipe, a socket or a terminal.
 type Reader struct {
 	file *os.File
 	late int // bytes read after Finish
@@ -29,21 +29,37 @@ func (r *Reader) Finish() { _ = r.file.SetReadDeadline(time.Unix(1, 0)) }
 
 // Read waits for output, until Finish or Close is called.
 func (r *Reader) Read(b []byte) (int, error) {
-	n, err := r.file.Read(b)
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		return n, err
-	}
+	return r.Take(func(fd int) (int, error) { return syscall.Read(fd, b) })
+}
+
+// Take is Read with another system call. take returns how many bytes it has removed from the descriptor, or EAGAIN if there are none.
+func (r *Reader) Take(take func(fd int) (int, error)) (n int, err error) {
 	raw, err := r.file.SyscallConn()
-	if err == nil && r.late < Capacity {
-		err = raw.Control(func(fd uintptr) { n, _ = syscall.Read(int(fd), b) })
-	}
 	if err != nil {
 		return 0, err
 	}
-	if n <= 0 {
+	var failure error
+	try := func(fd uintptr) (done bool) {
+		for failure = syscall.EINTR; errors.Is(failure, syscall.EINTR); {
+			n, failure = take(int(fd))
+		}
+		return !errors.Is(failure, syscall.EAGAIN)
+	}
+	if err = raw.Read(try); errors.Is(err, os.ErrDeadlineExceeded) {
+		if r.late >= Capacity {
+			return 0, io.EOF
+		}
+		err = raw.Control(func(fd uintptr) { try(fd) })
+		r.late, failure = r.late+max(n, 0), nil
+	}
+	switch {
+	case err != nil:
+		return 0, err
+	case failure != nil:
+		return 0, failure
+	case n <= 0:
 		return 0, io.EOF
 	}
-	r.late += n
 	return n, nil
 }
 

@@ -20,9 +20,9 @@ const (
 	// Recall asks for the note of the guest whose id is the body, or without a body for the plan's. It follows the reply, up to
 	// the end of the stream.
 	Recall = 4
-	// OpenInput asks for the command's input. The reply comes with the descriptor of a pipe or a terminal.
+	// OpenInput asks for the command's input. The reply comes with the descriptor of a socket or a terminal.
 	OpenInput = 5
-	// EndInput asks mezzo-init to close its own descriptor of that pipe.
+	// EndInput asks mezzo-init to close its own descriptor of that socket.
 	EndInput = 6
 )
 
@@ -83,6 +83,7 @@ type Nesting struct {
 	Idle bool
 	// Visit runs the command in a container that is already set up, whose mount namespace is the last of JoinNamespaces. mezzo-init
 	// stays out of its pid namespace. The start socket stays open, and the command is killed when the agent closes it.
+	// If stdout and stderr are sockets, the command gets pipes that lead to them.
 	Visit bool
 	// Cgroup is the cgroup of version 2 for the command of a Visit. mezzo-init stays out of it, where tasks can't starve it. With a
 	// Root, the command gets a cgroup namespace that starts there.

@@ -70,7 +70,7 @@ func socketPair() (ours, theirs *os.File, err error) {
 	}
 	syscall.ForkLock.RUnlock()
 	if err != nil {
-		return nil, nil, fmt.Errorf("make the start socket: %w", err)
+		return nil, nil, fmt.Errorf("make a socket: %w", err)
 	}
 	if err := syscall.SetNonblock(pair[0], true); err != nil {
 		return nil, nil, errors.Join(err, syscall.Close(pair[0]), syscall.Close(pair[1]))

@@ -40,7 +40,7 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	defer stop()
 	if err := l.converseInTurn(ctx, c, in.open); err != nil {
 		c.useInput(false)
-		if ctx.Err() != nil || errors.Is(err, syscall.EMFILE) {
+		if ctx.Err() != nil || errors.Is(err, syscall.EMFILE) || errors.Is(err, errOlder) {
 			return nil, fmt.Errorf("open the container's input: %w", err)
 		}
 		return nil, containerizer.ErrNoInput // mezzo-init says so, has ended, or there is none
@@ -49,7 +49,7 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	return in, nil
 }
 
-// open gets the descriptor. A container may control its mezzo-init, so the agent writes only to a pipe or a terminal.
+// open gets the descriptor. A container may control its mezzo-init, so the agent writes only to a socket or a terminal.
 func (in *input) open(conn *conversation) error {
 	if _, err := conn.ask(initproto.Request(initproto.OpenInput, nil)); err != nil {
 		return err
@@ -58,8 +58,11 @@ func (in *input) open(conn *conversation) error {
 	if len(conn.received) != 1 || unix.Fstat(conn.received[0], &s) != nil {
 		return containerizer.ErrNoInput
 	}
+	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // the task could lock it
+		return errOlder
+	}
 	const ptmx = 5<<8 | 2
-	if in.terminal = s.Mode&unix.S_IFMT == unix.S_IFCHR && s.Rdev == ptmx; !in.terminal && s.Mode&unix.S_IFMT != unix.S_IFIFO {
+	if in.terminal = s.Mode&unix.S_IFMT == unix.S_IFCHR && s.Rdev == ptmx; !in.terminal && s.Mode&unix.S_IFMT != unix.S_IFSOCK {
 		return containerizer.ErrNoInput
 	}
 	if err := unix.SetNonblock(conn.received[0], true); err != nil {
@@ -81,7 +84,7 @@ func (in *input) End() error {
 		_, err := in.Write([]byte("\x04"))
 		return err
 	}
-	defer in.file.Close() //nolint:errcheck // it's a pipe
+	defer in.file.Close() //nolint:errcheck // it's a socket
 	if err := in.runtime.request(in.c, initproto.Request(initproto.EndInput, nil)); err != nil {
 		if s, _ := readStatus(in.c.file); !s.Exited && in.c.ctx.Err() == nil {
 			return fmt.Errorf("end the container's input: %w", err)

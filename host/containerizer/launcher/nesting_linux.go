@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer/drain"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -57,6 +56,3 @@ func checkOwner(namespace *os.File) error {
 	}
 	return nil
 }
-
-// enlarge lets a pipe hold more. If that fails, it's only slower.
-func enlarge(pipe *os.File) { _, _ = unix.FcntlInt(pipe.Fd(), unix.F_SETPIPE_SZ, drain.Capacity) }

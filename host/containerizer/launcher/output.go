@@ -32,14 +32,12 @@ func preparePipes(_ context.Context, c *container, plan *merged) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, theirs := range []**os.File{&plan.stdout, &plan.stderr} {
-		r, w, err := os.Pipe()
+		r, w, err := outputPair()
 		if err != nil {
-			return fmt.Errorf("make a pipe for the output: %w", err)
+			return fmt.Errorf("prepare the output: %w", err)
 		}
-		_ = w.Chmod(0o666) // on Linux, the command needs that to open /dev/stdout
 		*theirs, c.attached.pipes = w, append(c.attached.pipes, drain.New(r))
 	}
-	enlarge(plan.stdout)
 	return nil
 }
 

@@ -74,6 +74,3 @@ func (l *Launcher) newUserNamespace() (*os.File, error) { return nil, errors.Err
 func (m *merged) openNamespaces(*container, ...isolator.NamespaceType) ([]initproto.Namespace, error) {
 	return nil, errors.ErrUnsupported
 }
-
-// enlarge does nothing: pipes have a fixed size here.
-func enlarge(*os.File) {}

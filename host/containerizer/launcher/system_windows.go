@@ -24,6 +24,9 @@ import (
 // containerSandbox is where a container with an image sees its sandbox by default, as in Mesos.
 const containerSandbox = `C:\mesos\sandbox`
 
+// outputPair returns the two ends of a debug container's stdout or stderr.
+var outputPair = os.Pipe
+
 // ownFiles returns what every container with an image has mounted.
 func (m *merged) ownFiles(sandbox string) []isolator.Mount {
 	return []isolator.Mount{{Type: "bind", Source: sandbox, Destination: m.sandboxInRoot}}

@@ -9,7 +9,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -156,4 +158,71 @@ func TestRotation(t *testing.T) {
 	if _, stdout, _ := r.runToEnd(stubborn); len(stdout) > size || !strings.HasSuffix(stdout, "\n100000\n") {
 		t.Errorf("a task that prevents rotation has %d bytes", len(stdout))
 	}
+}
+
+// Output and input work by name, although the agent has sockets. A command notices when its client is gone.
+func TestSessionHasPipes(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	task := r.shell("task", "sleep 1000")
+	task.User = "nobody"
+	r.launch(task)
+	r.launch(debug("task", "session", "head -n 1 /dev/stdin >/dev/stderr; exec yes >/dev/stdout"))
+	out := r.output("session", false)
+	io.WriteString(r.input("session"), "by name\n")
+	expect(t, out.Stderr, "by name\n")
+	expect(t, out.Stdout, "y\n")
+	out.Stdout.Close()
+	if status := r.end("session"); status != int(syscall.SIGPIPE) {
+		t.Errorf("status %d", status)
+	}
+}
+
+// lockStreams locks its input and output for good: splice keeps a pipe locked while it waits for room in a socket.
+const lockStreams = `exec /usr/bin/python3 -Sc '
+import os, socket, stat, time
+full, unread = socket.socketpair()
+try:
+	while True: full.send(bytes(4096), socket.MSG_DONTWAIT)
+except BlockingIOError: pass
+pipes = [os.open(f"/dev/fd/{n}", os.O_RDWR) for n in range(3) if stat.S_ISFIFO(os.fstat(n).st_mode)]
+for pipe in pipes:
+	if os.fork() == 0:
+		os.setsid()
+		while True: os.write(pipe, b"x"); os.splice(pipe, full.fileno(), 1)
+with open(f"pipes{len(pipes)}", "w") as f: f.write("".join(os.readlink(f"/proc/self/fd/{p}") + "\n" for p in pipes))
+time.sleep(1000)'`
+
+// The agent has none of the pipes that a task can lock, so it can end, and the next one can kill the task.
+func TestLockedStreams(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	task := r.shell("task", lockStreams)
+	task.Stdin = true
+	r.launch(task)
+	r.launch(debug("task", "session", lockStreams))
+	inputs, out := []containerizer.Input{r.input("task"), r.input("session")}, r.output("session", false)
+	var pipes []string
+	until(t, "the locks", func() bool {
+		ofTask, _ := os.ReadFile(r.sandbox("task") + "/pipes1")
+		ofSession, _ := os.ReadFile(r.sandbox("task") + "/pipes3")
+		pipes = strings.Fields(string(ofTask) + string(ofSession))
+		return len(pipes) == 4
+	})
+	open, _ := filepath.Glob("/proc/self/fd/*")
+	for _, fd := range open {
+		if file, _ := os.Readlink(fd); slices.Contains(pipes, file) {
+			t.Errorf("the agent has %s", file)
+		}
+	}
+	if t.Failed() {
+		r.c.Destroy(t.Context(), "task") // or the test would hang
+	}
+	for _, in := range inputs {
+		io.WriteString(in, "input\n")
+		in.Close()
+	}
+	out.Stdout.Close()
+	out.Stderr.Close()
+	r.restart()
 }
