@@ -84,7 +84,7 @@ func listenForAll(path string) (net.Listener, error) {
 		return nil, err
 	}
 	_ = os.Remove(path)
-	l, err := net.Listen("unix", path)
+	l, err := (&net.ListenConfig{Control: refuseFiles}).Listen(context.Background(), "unix", path)
 	if err != nil {
 		return nil, err
 	}

@@ -15,3 +15,5 @@ func keepMasterPort(string) (*os.File, *net.TCPAddr) { return nil, nil }
 func bindShared(*net.TCPAddr) (*os.File, error) { return nil, syscall.EAFNOSUPPORT }
 
 func keepPort(net.Listener) (*os.File, error) { return nil, nil } //nolint:nilnil // other systems don't keep ports
+
+func refuseFiles(_, _ string, _ syscall.RawConn) error { return nil }

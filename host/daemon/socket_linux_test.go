@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"log/slog"
 	"net"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/config"
 )
@@ -117,4 +120,38 @@ func TestStrangersCannotPoseAsMasters(t *testing.T) {
 	if err := connection(t, &config.Agent{}, socketPrefix+path); err == nil || !strings.Contains(err.Error(), "runs as user 65534") {
 		t.Errorf("connecting to another user's socket: %v", err)
 	}
+}
+
+// The agent would have to close what a task sends, and closing a locked pipe takes as long as the task likes.
+func TestExecutorSocketTakesNoFiles(t *testing.T) {
+	t.Parallel()
+	l, err := listenForAll(filepath.Join(t.TempDir(), "socket"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	task, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err == nil {
+		defer syscall.Close(task)
+		err = syscall.Connect(task, &syscall.SockaddrUnix{Name: l.Addr().String()})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want error = syscall.EPERM
+	if _, err := syscall.GetsockoptInt(task, syscall.SOL_SOCKET, unix.SO_PASSRIGHTS); err != nil {
+		want = nil // older kernels can't refuse them, but the socket must work there
+	}
+	send := func(when string) {
+		if err := syscall.Sendmsg(task, []byte("x"), syscall.UnixRights(2), nil, 0); !errors.Is(err, want) {
+			t.Errorf("%s it's accepted: %v, want %v", when, err, want)
+		}
+	}
+	send("before")
+	conn, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	send("after")
 }
