@@ -204,12 +204,12 @@ func TestCgroupsOfAnImage(t *testing.T) {
 	}
 }
 
-// Tasks without a container get the agent's default one, here with a /tmp of their own.
+// Tasks without a container get the agent's default one, here with a /srv of their own. The sandboxes are in /tmp.
 func TestDefaultContainer(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, cluster.Site{Agent: `default_container_info = jsonencode({ type = "MESOS", volumes = [{ container_path = "/tmp", host_path = "private", mode = "RW" }] })`})
+	c := cluster.Start(t, cluster.Site{Agent: `default_container_info = jsonencode({ type = "MESOS", volumes = [{ container_path = "/srv", host_path = "private", mode = "RW" }] })`})
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
-	f.Run(cluster.Shell("default", "echo mine >/tmp/file; ls /tmp; cat private/file"), cluster.Shell("own", "ls -d "+c.Dir, contained(&mesos.ContainerInfo{})))
+	f.Run(cluster.Shell("default", "echo mine >/srv/file; ls /srv; cat private/file"), cluster.Shell("own", "ls -d "+c.Dir, contained(&mesos.ContainerInfo{})))
 	f.End("default", "STARTING RUNNING FINISHED")
 	f.End("own", "STARTING RUNNING FINISHED")
 	if out := f.SandboxFile(a, "default", "stdout"); out != "file\nmine\n" {

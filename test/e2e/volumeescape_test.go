@@ -66,24 +66,3 @@ func TestOnlyTheVolumeIsUnmounted(t *testing.T) {
 	f.Operate(f.OfferWith(v), cluster.Launch(cluster.Shell("looks", "ls a/machine/work/slaves", cluster.In(e))))
 	f.End("looks", "DROPPED")
 }
-
-// An executor covers its sandbox with a volume, and puts a link to / in its place. When the agent takes away a persistent volume that is
-// called proc, it must not unmount the container's /proc, which hides that of the machine.
-func TestLinkInPlaceOfSandbox(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Site{Allocator: quickOffers})
-	f, v := storing(t, c), cluster.Edited(dbVolume("data", 10), func(r *mesos.Resource) { r.Disk.Volume.ContainerPath = new("proc") })
-	e := cluster.CustomExecutor("custom", cluster.Suite.Bin+"/executor")
-	e.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
-		Mode: mesos.Volume_RW.Enum(), ContainerPath: new(c.Agents[0].WorkDir() + "/slaves"),
-		Source: &mesos.Volume_Source{Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
-			Type: mesos.Volume_Source_SandboxPath_SELF.Enum(), Path: new("cover"),
-		}},
-	}}}
-	f.MustOperate(f.OfferWith(), cluster.Reserve(cluster.Disk(10, dbRole)), cluster.Create(v), cluster.Launch(
-		cluster.Shell("stays", "exec sleep 1000", cluster.In(e)),
-		cluster.Shell("links", `mkdir -p "${MESOS_SANDBOX%/*}" && ln -s / "$MESOS_SANDBOX"`, cluster.Using(v), cluster.In(e))))
-	f.Await("links", mesos.TaskState_TASK_FINISHED)
-	f.Operate(f.OfferWith(v), cluster.Launch(cluster.Shell("looks", "grep -q mezzod /proc/*/comm", cluster.In(e))))
-	f.End("looks", "DROPPED")
-}

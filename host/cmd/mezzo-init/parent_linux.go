@@ -97,8 +97,6 @@ func visit(plan *initproto.Plan) (spawner, error) {
 	if err != nil {
 		return nil, err
 	}
-	var sandbox unix.Stat_t
-	_ = unix.Stat(plan.Dir, &sandbox) // if it's missing, no folder is the same
 	if err := errors.Join(resetTimers(), leaveKeyring(), join(plan)); err != nil {
 		return nil, err
 	}
@@ -112,10 +110,7 @@ func visit(plan *initproto.Plan) (spawner, error) {
 		return nil, err
 	}
 	dir, err := top.open(plan.Dir)
-	// The sandbox may be gone or covered by a volume. Without an image, a link in that volume could take us into folders that the
-	// user can't enter.
-	if err != nil || plan.Root == nil && !isFile(dir, &sandbox) {
-		closeAll(dir)
+	if err != nil { // it's gone
 		dir = int(top)
 	}
 	if err := errors.Join(checkIDs(plan), unix.Fchdir(dir), forbidCalls(plan)); err != nil {
@@ -123,12 +118,6 @@ func visit(plan *initproto.Plan) (spawner, error) {
 	}
 	plan.Late = true
 	return lateSpawner{proc: int(proc), dir: dir}.spawn, nil
-}
-
-// isFile reports whether fd refers to the given file.
-func isFile(fd int, file *unix.Stat_t) bool {
-	var s unix.Stat_t
-	return unix.Fstat(fd, &s) == nil && s.Dev == file.Dev && s.Ino == file.Ino
 }
 
 // cgroupFD is where a visitor keeps the plan's Cgroup. It needn't hold the agent's ports, because it ends with the agent.

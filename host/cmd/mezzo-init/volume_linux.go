@@ -88,14 +88,18 @@ func openInSandbox(plan *initproto.Plan, path string) (int, error) {
 	return sandbox.open(path)
 }
 
-// mountVolumes makes bind mounts in a container that sees the machine's files. The working directory is the sandbox: a volume may cover
-// the folders above it, so its path isn't used.
+// mountVolumes makes bind mounts in a container that sees the machine's files. None may cover the sandbox: root enters it later by its
+// path, and a link in the volume could lead anywhere on the machine.
 func mountVolumes(plan *initproto.Plan, trees []tree) error {
 	hidden, sandbox := plan.Hidden, plan.Dir
 	for i, v := range plan.Volumes {
 		target, err := volumeTarget(v.Target, sandbox, trees[i])
 		if err == nil {
-			err = trees[i].attach(target)
+			if leadsThrough(sandbox, target) {
+				err = errors.New("it would hide the sandbox: use another container_path")
+			} else {
+				err = trees[i].attach(target)
+			}
 			_ = unix.Close(target)
 		}
 		if err == nil {
@@ -106,6 +110,32 @@ func mountVolumes(plan *initproto.Plan, trees []tree) error {
 		}
 	}
 	return nil
+}
+
+// leadsThrough reports whether an existing, absolute path ends at a folder or passes it, also on the way to where a link leads.
+func leadsThrough(path string, folder int) bool {
+	var wanted, s unix.Stat_t
+	if unix.Fstat(folder, &wanted) != nil {
+		return true
+	}
+	above := ""
+	for name := range strings.SplitSeq(path[1:], "/") {
+		step := above + "/" + name
+		if unix.Lstat(step, &s) != nil || s.Dev == wanted.Dev && s.Ino == wanted.Ino {
+			return true
+		}
+		if s.Mode&unix.S_IFMT == unix.S_IFLNK {
+			to, err := os.Readlink(step)
+			if !strings.HasPrefix(to, "/") {
+				to = above + "/" + to
+			}
+			if err != nil || leadsThrough(to, folder) {
+				return true
+			}
+		}
+		above = step
+	}
+	return false
 }
 
 // hideFolders covers the folders that a mounted volume must not show. source is the volume's path on the machine.
@@ -148,7 +178,7 @@ func volumeTarget(path, sandbox string, volume tree) (int, error) {
 		if err != nil {
 			return -1, err
 		}
-		top, err := openRoot(".")
+		top, err := openRoot(sandbox)
 		if err != nil {
 			return -1, err
 		}

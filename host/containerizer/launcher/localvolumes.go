@@ -206,11 +206,9 @@ func (m *merged) placeVolumes(sandbox string) error {
 		switch {
 		case !filepath.IsAbs(v.Destination):
 			v.Destination = filepath.Join(m.sandbox(sandbox), v.Destination)
-		case len(m.RootFS) > 0:
-			if within(m.sandboxInRoot, v.Destination) {
-				return fmt.Errorf("container_path %s would hide the sandbox: use another one", v.Destination)
-			}
-		default:
+		case within(m.sandbox(sandbox), v.Destination): // mezzo-init checks where links lead
+			return fmt.Errorf("container_path %s would hide the sandbox %s: use another one", v.Destination, m.sandbox(sandbox))
+		case len(m.RootFS) == 0:
 			// One in the sandbox may not exist yet. Then it's going to be a folder.
 			wanted := "folder"
 			if info, err := os.Lstat(v.Source); v.Type == initproto.SecretFile || err == nil && info.Mode().IsRegular() {

@@ -78,9 +78,9 @@ func inContainer(c *container, path string, resolve uint64, do func(folder int) 
 			return err
 		}
 		defer unix.Close(sandbox) //nolint:errcheck // it only names the folder
-		// A link in a volume above the sandbox can lead anywhere, even to the mounts that hide other containers.
+		// In an image, a task can put a link above the sandbox. It could lead to the mounts that hide the agent's folders in a volume.
 		if err := unix.Fstat(sandbox, &found); err != nil || found.Dev != own.Dev || found.Ino != own.Ino {
-			return cmp.Or(err, errors.New("one of the container's volumes covers its sandbox"))
+			return cmp.Or(err, errors.New("the container has replaced its sandbox"))
 		}
 		how.Resolve = unix.RESOLVE_NO_SYMLINKS | resolve
 		folder, err := unix.Openat2(sandbox, path, &how)

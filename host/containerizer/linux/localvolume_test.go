@@ -205,14 +205,14 @@ func TestSandboxPaths(t *testing.T) {
 			t.Errorf("image %t: stdout %q, stderr %q", image, stdout, stderr)
 		}
 		outside := machineFolder(t)
-		spec = r.shell("link", "cat /tmp/file")
+		spec = r.shell("link", "cat /srv/file")
 		if err := os.MkdirAll(spec.Sandbox, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Symlink(outside, filepath.Join(spec.Sandbox, "link")); err != nil {
 			t.Fatal(err)
 		}
-		spec.LocalVolumes = []containerizer.LocalVolume{{SandboxPath: "link", Path: "/tmp"}}
+		spec.LocalVolumes = []containerizer.LocalVolume{{SandboxPath: "link", Path: "/srv"}}
 		if status, stdout, stderr := r.runToEnd(spec); status == 0 {
 			t.Errorf("image %t: it leaves the sandbox: stdout %q, stderr %q", image, stdout, stderr)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 )
 
 func TestEnvironmentOfDebugContainers(t *testing.T) {
@@ -50,19 +51,31 @@ func TestParentStaysUnprivileged(t *testing.T) {
 	mustRefuse(t, r, root, "can't run as root")
 }
 
-// A task covers its sandbox with a volume, and puts a link in its place. That doesn't get a debug container past a closed folder.
-func TestLinkInPlaceOfSandbox(t *testing.T) {
+// No volume can cover a sandbox. A link in it would take a debug container, or the agent, past closed folders of the machine.
+func TestVolumeOverSandbox(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	other := filepath.Join(r.folder, "volumes", "other")
-	if err := errors.Join(os.Mkdir(filepath.Dir(other), 0o700), os.Mkdir(other, 0o755), os.WriteFile(other+"/secret", nil, 0o644)); err != nil {
+	var folder string
+	r := newRig(t, func(c *launcher.Config) {
+		folder = filepath.Dir(c.Sandboxes)
+		c.Sandboxes = folder + "/first/link/sandboxes"
+	})
+	if err := errors.Join(
+		os.Mkdir(folder+"/first", 0o755), os.Mkdir(folder+"/second", 0o755), os.MkdirAll(folder+"/real/work/sandboxes/in-sandbox", 0o755),
+		os.Mkdir(folder+"/other", 0o755), os.Symlink("../second/link", folder+"/first/link"), os.Symlink(folder+"/real/work", folder+"/second/link"),
+		os.Symlink("first", folder+"/shortcut"), os.Symlink(".", folder+"/real/work/sandboxes/in-sandbox/link"),
+	); err != nil {
 		t.Fatal(err)
 	}
-	s := r.shell("task", `mkdir -p "${MESOS_SANDBOX%/*}" && ln -s `+other+` "$MESOS_SANDBOX" && echo ready; sleep 1000`)
-	s.User, s.LocalVolumes = "nobody", []containerizer.LocalVolume{{SandboxPath: "cover", Path: r.config.Sandboxes}}
-	r.launch(s)
-	r.awaitOutput("task", "ready")
-	if out := r.exec(debug("task", "look", "test -e secret && echo found; pwd -P")); out != "/\n" {
-		t.Errorf("the debug container prints %q", out)
+	task := func(id, path string) containerizer.Spec {
+		s := r.shell(id, "true")
+		s.User, s.Sandbox, s.LocalVolumes = "nobody", r.config.Sandboxes+"/"+id, []containerizer.LocalVolume{{SandboxPath: "cover", Path: path}}
+		return s
 	}
+	for id, path := range map[string]string{
+		"all-sandboxes": r.config.Sandboxes, "above": folder, "own": ".", "in-sandbox": "link",
+		"by-link": folder + "/shortcut", "on-the-way": folder + "/second", "behind-links": folder + "/real",
+	} {
+		mustRefuse(t, r, task(id, path), "would hide the sandbox")
+	}
+	r.launch(task("beside", folder+"/other"))
 }
