@@ -93,7 +93,7 @@ func visit(plan *initproto.Plan) (spawner, error) {
 	if err != nil {
 		return nil, err
 	}
-	machine, err := readAccounts()
+	machine, err := readAccounts(proc)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,12 @@ func useOwnRoot(plan *initproto.Plan) error {
 		return err
 	}
 	defer closeTrees(volumes)
-	machine, err := readAccounts()
+	proc, err := openRoot("/proc")
+	if err != nil {
+		return err
+	}
+	defer proc.close()
+	machine, err := readAccounts(proc)
 	if err != nil {
 		return err
 	}

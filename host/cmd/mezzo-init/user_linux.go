@@ -2,22 +2,33 @@ package main
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"strconv"
 	"strings"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
 // accounts are lists of users and groups, in the format of /etc/passwd and /etc/group.
-type accounts struct{ users, groups string }
+type accounts struct {
+	users, groups string
+	proc          root // the machine's, through which they were opened
+}
 
-func readAccounts() (a accounts, err error) {
-	if a.users, err = readList("/etc/passwd"); err == nil {
-		a.groups, err = readList("/etc/group")
+// readAccounts reads the lists in this thread's root filesystem. proc is the machine's /proc.
+func readAccounts(proc root) (a accounts, err error) {
+	top, err := openRoot("/")
+	if err != nil {
+		return a, err
+	}
+	defer top.close()
+	a.proc = proc
+	if a.users, err = top.readList("/etc/passwd", proc); err == nil {
+		a.groups, err = top.readList("/etc/group", proc)
 	}
 	if err != nil {
 		return a, errors.New("read the users: " + err.Error())
@@ -45,7 +56,7 @@ func resolveUser(plan *initproto.Plan, machine accounts) error {
 // lookUpUser replaces the plan's ids by those that this thread's root filesystem has for the user.
 func lookUpUser(plan *initproto.Plan, machine accounts) error {
 	name := plan.Root.User
-	image, err := readAccounts()
+	image, err := readAccounts(machine.proc)
 	if err != nil {
 		return err
 	}
@@ -101,26 +112,33 @@ func holderOf(id uint32, list string) string {
 	return ""
 }
 
-// readList reads a list of users or groups, which may be missing. The file can be anything that an image contains.
-func readList(path string) (string, error) {
+// readList reads a list of users or groups, which may be missing. The file can be anything that an image contains, and opening a pipe or a
+// device can hang or have effects. So it's examined first, and then opened by its descriptor.
+func (r root) readList(path string, proc root) (string, error) {
 	const most = 16 << 20
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
-	if errors.Is(err, os.ErrNotExist) {
+	found, err := r.open(path)
+	if errors.Is(err, unix.ENOENT) {
 		return "", nil
 	}
 	if err != nil {
-		return "", err
+		return "", errors.New("open " + path + ": " + err.Error())
 	}
-	defer f.Close() //nolint:errcheck // only read
-	info, err := f.Stat()
-	if err == nil && (!info.Mode().IsRegular() || info.Size() > most) {
-		err = errors.New(path + " is not a file of at most 16 MiB")
+	defer closeAll(found)
+	var s unix.Stat_t
+	if err := unix.Fstat(found, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFREG || s.Size > most {
+		return "", errors.New(path + " is not a file of at most 16 MiB")
 	}
-	var b []byte
-	if err == nil {
-		b, err = io.ReadAll(io.LimitReader(f, most))
+	fd, err := unix.Openat(int(proc), "thread-self/fd/"+strconv.Itoa(found), unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0) // don't wait for a lease
+	if err != nil {
+		return "", errors.New("open " + path + ": " + err.Error())
 	}
-	return string(b), err
+	defer closeAll(fd)
+	b := make([]byte, s.Size)
+	n, err := unix.Read(fd, b)
+	if err != nil {
+		return "", errors.New("read " + path + ": " + err.Error())
+	}
+	return string(b[:n]), nil
 }
 
 // find returns the fields of an entry with at least n of them, or nil.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 )
@@ -73,5 +75,22 @@ func TestOverflowingValues(t *testing.T) {
 		spec := r.shell(id, "true")
 		spec.LocalVolumes = []containerizer.LocalVolume{v}
 		mustRefuse(t, r, spec, "invalid argument")
+	}
+}
+
+// Root doesn't open what an image has in place of its list of users. If it did, the message would be the device's or the socket's.
+func TestOddListOfUsers(t *testing.T) {
+	t.Parallel()
+	for name, kind := range map[string]uint32{"pipe": unix.S_IFIFO, "device": unix.S_IFCHR, "socket": unix.S_IFSOCK} {
+		files := image(t, map[string]string{"etc/group": ""})
+		if err := unix.Mknod(files+"/etc/passwd", kind|0o644, int(unix.Mkdev(240, 0))); err != nil {
+			t.Fatal(err)
+		}
+		r := newRig(t, func(c *launcher.Config) {
+			c.Isolators = []containerizer.IsolatorInstance{{Name: "image", Isolator: &rooted{newRecorder("image", &journal{}), files, t.TempDir()}}}
+		})
+		s := r.shell(name, "true")
+		s.User, s.Idle = "mezzo-stranger", true // without a command, a container may have a user that only its files know
+		mustRefuse(t, r, s, "/etc/passwd is not a file")
 	}
 }
