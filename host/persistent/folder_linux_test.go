@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -65,6 +66,33 @@ func TestMountDiskWithFiles(t *testing.T) {
 		}
 		open(os.Mkdir(filepath.Join(disk, file), 0o700))
 		open(os.MkdirAll(filepath.Join(disk, ownFolder), 0o700))
-		open(FolderOf(s.WorkDir, volume).Delete())
+	}
+}
+
+// The first tenant of a disk that came with files has its root. That's of no use after DESTROY, even to the same user as the next tenant's.
+func TestMountDiskWithFilesIsReclaimed(t *testing.T) {
+	t.Parallel()
+	const user = 65534
+	s := &Store{WorkDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Deleted: func(Folder) error { return nil }}
+	disk := t.TempDir()
+	volume := resource.Resource{Disk: &resource.Disk{Source: &resource.DiskSource{Type: resource.DiskMount, Root: disk}}}
+	use := func(before error) string {
+		folder, err := s.Open(t.Context(), volume, true)
+		if err = errors.Join(before, err, os.Chown(folder, user, user), os.WriteFile(folder+"/data", []byte("secret"), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		return folder
+	}
+	kept, err := os.Open(use(os.Mkdir(disk+"/earlier", 0o755)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kept.Close()
+	s.Apply(t.Context(), Change{Folder: FolderOf(s.WorkDir, volume), Destroyed: true})
+	use(nil)
+	spy := exec.Command("sh", "-c", "cd /proc/self/fd && { chmod 777 3; cat 3/data 3/"+ownFolder+"/data; }")
+	spy.ExtraFiles, spy.SysProcAttr = []*os.File{kept}, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
+	if out, _ := spy.CombinedOutput(); strings.Contains(string(out), "secret") || !strings.Contains(string(out), "data: Permission denied") {
+		t.Errorf("the earlier tenant gets %q", out)
 	}
 }

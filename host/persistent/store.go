@@ -91,6 +91,11 @@ func (s *Store) next(f Folder, j *job) func() error {
 			if err := f.Delete(); err != nil {
 				return err
 			}
+			if f.Whole() {
+				if err := s.reclaim(f.Disk); err != nil {
+					return err
+				}
+			}
 			return s.Deleted(f)
 		}
 	case j.create:

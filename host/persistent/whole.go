@@ -15,15 +15,29 @@ import (
 // in a subfolder, which is deleted with the volume.
 const ownFolder = "mezzo-volume"
 
-// openWhole returns the folder of the volume on a MOUNT disk. A disk that comes with files is used as it is. We record that
-// permanently, outside the disk: once a task has had the root, it could put anything there, such as a link in place of
-// ownFolder.
+// exposedNote returns the file that exists while the root of a MOUNT disk is its volume. It's outside the disk, because a task
+// that has the root could put anything there, such as a folder in place of ownFolder.
+func (s *Store) exposedNote(disk string) string {
+	return filepath.Join(s.WorkDir, "volumes", "exposed", fmt.Sprintf("%x", sha256.Sum256([]byte(disk))))
+}
+
+// reclaim lets the next volume of an emptied MOUNT disk have a folder of its own. The root belongs to the agent again, so those who
+// have kept it open can't enter it or change its mode.
+func (s *Store) reclaim(disk string) error {
+	if err := os.Remove(s.exposedNote(disk)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// openWhole returns the folder of the volume on a MOUNT disk. A disk that comes with files is used as it is, until that volume
+// is destroyed.
 func (s *Store) openWhole(disk string, mounted bool) (string, error) {
 	root, err := filepath.EvalSymlinks(disk)
 	if err != nil {
 		return "", err
 	}
-	note := filepath.Join(s.WorkDir, "volumes", "exposed", fmt.Sprintf("%x", sha256.Sum256([]byte(disk))))
+	note := s.exposedNote(disk)
 	if _, err := os.Lstat(note); !errors.Is(err, fs.ErrNotExist) {
 		return root, err
 	}
@@ -33,7 +47,7 @@ func (s *Store) openWhole(disk string, mounted bool) (string, error) {
 		case err != nil:
 			return "", err
 		case has && !isFolder(own): // another launch may have made it meanwhile
-			s.Log.Warn("MOUNT disk already has files; its tenants can keep access after their volumes are destroyed", "disk", disk)
+			s.Log.Info("MOUNT disk already has files; its root is the volume until that is destroyed", "disk", disk)
 			return root, writeNote(note, disk)
 		}
 	}
