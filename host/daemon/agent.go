@@ -76,6 +76,7 @@ type agentDaemon struct {
 	web        *webServer
 	executors  executorService
 	frameworks frameworkCopies
+	inbox      inbox
 	handler    http.Handler // the API
 	feed       agentapi.Feed
 	measured   *metrics.HTTP

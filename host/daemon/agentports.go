@@ -38,18 +38,24 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 }
 
 func (l agentLink) Received(conn string, msg *linkv1.ToAgent) {
-	if m := msg.GetMessage(); m != nil {
-		if !l.daemon.executors.messages.admit(m) {
-			return
-		}
-		defer func() { go l.daemon.executors.messages.release(l.daemon.loop, m) }()
+	a, m := l.daemon, msg.GetMessage()
+	if m != nil && !a.executors.messages.admit(m) {
+		return
 	}
-	l.daemon.frameworks.share(msg)
-	l.daemon.beginTrace(msg)
-	l.daemon.loop.Post(agent.MasterMessage{Conn: agent.ConnID(conn), Msg: msg})
+	a.frameworks.share(msg)
+	a.beginTrace(msg)
+	a.inbox.add(a.loop, msg, func() {
+		a.loop.Post(agent.MasterMessage{Conn: agent.ConnID(conn), Msg: msg})
+		if m != nil {
+			go a.executors.messages.release(a.loop, m)
+		}
+	})
 }
 
-func (l agentLink) Gone(conn string) { l.daemon.loop.Post(agent.MasterGone{Conn: agent.ConnID(conn)}) }
+func (l agentLink) Gone(conn string) {
+	l.daemon.inbox.flush()
+	l.daemon.loop.Post(agent.MasterGone{Conn: agent.ConnID(conn)})
+}
 
 // masterPort sends to the master.
 type masterPort struct{ daemon *agentDaemon }

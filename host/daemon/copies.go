@@ -19,10 +19,7 @@ type frameworkCopies struct {
 
 // share replaces the description in a launch by an equal one that an earlier launch had.
 func (c *frameworkCopies) share(msg *linkv1.ToAgent) {
-	run := msg.GetRunTask()
-	if group := msg.GetRunGroup().GetTasks(); len(group) > 0 {
-		run = group[0]
-	}
+	run := firstLaunch(msg)
 	if run == nil {
 		return
 	}
