@@ -79,6 +79,8 @@ type Spec struct {
 	ImageWrites []string
 	// Whether clients can write to the command's input. Always true if the command has a terminal.
 	Input bool
+	// The principal of the framework. Empty if it has none.
+	Principal string
 }
 
 // Network is a network that a task asked for.

@@ -115,6 +115,7 @@ func (m *merged) isolatorSpec(c *container, as isolator.Container) isolator.Spec
 	spec := isolator.Spec{
 		Container:   as,
 		Framework:   s.Framework,
+		Principal:   s.Principal,
 		Executor:    s.Executor,
 		Task:        s.Task,
 		CommandTask: s.CommandTask,

@@ -78,6 +78,7 @@ func SpecToProto(x isolator.Spec) *v1.Spec {
 		Hostname:     x.Hostname,
 		ImageWrites:  x.ImageWrites,
 		Input:        x.Input,
+		Principal:    x.Principal,
 	}
 }
 
@@ -104,6 +105,7 @@ func SpecFromProto(p *v1.Spec) (x isolator.Spec, err error) {
 		Hostname:     p.GetHostname(),
 		ImageWrites:  p.GetImageWrites(),
 		Input:        p.GetInput(),
+		Principal:    p.GetPrincipal(),
 	}
 	if x.Resources, err = resourceconv.FromProto(p.GetResources()); err != nil {
 		return x, fmt.Errorf("resources: %w", err)

@@ -221,7 +221,9 @@ type Spec struct {
 	// volumes. Empty if the container writes to copies of the images.
 	ImageWrites []string `protobuf:"bytes,21,rep,name=image_writes,json=imageWrites,proto3" json:"image_writes,omitempty"`
 	// Whether clients can write to the command's input. Always true if the command has a terminal.
-	Input         bool `protobuf:"varint,22,opt,name=input,proto3" json:"input,omitempty"`
+	Input bool `protobuf:"varint,22,opt,name=input,proto3" json:"input,omitempty"`
+	// The principal of the framework. Empty if it has none.
+	Principal     string `protobuf:"bytes,23,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -408,6 +410,13 @@ func (x *Spec) GetInput() bool {
 		return x.Input
 	}
 	return false
+}
+
+func (x *Spec) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
 }
 
 // Network is a network that a task asked for.
@@ -4461,7 +4470,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06plugin\x18\x01 \x01(\tR\x06plugin\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12%\n" +
 	"\x0ehandle_version\x18\x03 \x01(\rR\rhandleVersion\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xa4\a\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xc2\a\n" +
 	"\x04Spec\x12:\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x1c\n" +
 	"\tframework\x18\x02 \x01(\tR\tframework\x12\x1a\n" +
@@ -4485,7 +4494,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\bterminal\x18\x13 \x01(\v2\x1b.mezzo.isolator.v1.TerminalH\x01R\bterminal\x88\x01\x01\x12\x1a\n" +
 	"\bhostname\x18\x14 \x01(\tR\bhostname\x12!\n" +
 	"\fimage_writes\x18\x15 \x03(\tR\vimageWrites\x12\x14\n" +
-	"\x05input\x18\x16 \x01(\bR\x05input\x1a9\n" +
+	"\x05input\x18\x16 \x01(\bR\x05input\x12\x1c\n" +
+	"\tprincipal\x18\x17 \x01(\tR\tprincipal\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\b\n" +
