@@ -9,6 +9,7 @@
 package cgroups
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,6 +42,8 @@ type hierarchy interface {
 	removeParents(g group)
 	list(parent string) ([]string, error)
 	paths(g group) []string
+	// pids returns the folder in which the processes of a cgroup are counted.
+	pids(path string) string
 	// usage returns false if the container doesn't exist.
 	usage(g group) (isolator.Usage, bool)
 	outOfMemory(g group) memoryReport
@@ -57,12 +60,13 @@ type Isolator struct {
 	hierarchy hierarchy
 	log       *slog.Logger
 	machine   int64    // the machine's memory in bytes
-	pids      int64    // how many processes and threads all containers can have together; 0 if it isn't known
+	pids      int64    // see usablePids; 0 if it isn't known
 	classes   *classes // nil without the controller net_cls
 
 	mu      sync.Mutex
-	records map[string]*record // by group
-	owners  map[string]string  // of the cgroups of nested containers that have none of their own, by ID
+	records map[string]*record          // by group
+	members map[string]map[*member]bool // by parent cgroup
+	owners  map[string]string           // of the cgroups of nested containers that have none of their own, by ID
 }
 
 // New returns an isolator, or an error that says what is wrong with the machine or the configuration.
@@ -78,7 +82,10 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := &Isolator{config: c, hierarchy: h, log: host.Logger, machine: machine, pids: togetherPids(), records: map[string]*record{}, owners: map[string]string{}}
+	i := &Isolator{
+		config: c, hierarchy: h, log: host.Logger, machine: machine, pids: usablePids(machinePids()),
+		records: map[string]*record{}, members: map[string]map[*member]bool{}, owners: map[string]string{},
+	}
 	if v1, ok := h.(*separate); ok && v1.uses("net_cls") {
 		i.classes = &classes{folder: v1.at["net_cls"], taken: map[uint16]string{}}
 		if i.classes.first, err = c.firstClass(); err != nil {
@@ -102,6 +109,8 @@ type handle struct {
 	Devices     bool   `json:"devices,omitempty"` // the container's devices are to be limited
 	Class       uint32 `json:"class,omitempty"`   // of network packets
 	Owner       string `json:"owner,omitempty"`   // the container whose cgroups this one shares
+	Tenant      string `json:"tenant,omitempty"`  // the principal, or the framework if it has none
+	Memory      int64  `json:"memory,omitempty"`  // how many bytes it has requested at its start
 }
 
 // open decodes a container's handle. Without a handle, it uses the current configuration.
@@ -195,6 +204,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	}
 	h, err := newHandle(handle{
 		Root: g.root, OOMScoreAdj: set.oomScoreAdj(memoryOf(s.Resources.NonRevocable()), i.machine), Devices: i.config.LimitDevices, Class: class,
+		Tenant: cmp.Or(s.Principal, s.Framework), Memory: memoryOf(s.Resources),
 	})
 	if err != nil {
 		return isolator.Plan{}, err
@@ -242,6 +252,7 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 	if err != nil || h.Owner != "" {
 		return err
 	}
+	i.resize(g, memoryOf(r.Resources))
 	return i.hierarchy.apply(g, i.settingsOf(r.Resources, r.Limits), false)
 }
 

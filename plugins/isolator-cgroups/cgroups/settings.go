@@ -40,32 +40,40 @@ type settings struct {
 	pids    int64 // 0 doesn't change the limit
 }
 
-// machinePids returns how many processes and threads the machine can have, or 0 if the kernel doesn't say.
-func machinePids() int64 {
+// machinePids returns how many process IDs and how many threads the machine can have, or zeros if the kernel doesn't say.
+func machinePids() (ids, threads int64) {
 	const folder = "/proc/sys/kernel"
-	pids, threads := number(folder, "pid_max"), number(folder, "threads-max")
-	if pids == nil || threads == nil {
-		return 0
+	pidMax, threadsMax := number(folder, "pid_max"), number(folder, "threads-max")
+	if pidMax == nil || threadsMax == nil {
+		return 0, 0
 	}
-	return int64(min(*pids, *threads)) //nolint:gosec // both are 32-bit numbers
+	return int64(*pidMax), int64(*threadsMax) //nolint:gosec // both are 32-bit numbers
 }
 
 // leastPids is the lowest default for a container's processes and threads.
 const leastPids = 128
 
-// defaultPids returns how many of the processes and threads that containers can have together one may have: the same share as of the
-// machine's memory. So some containers can't keep others from starting processes, unless all have leastPids. It returns 0 if the
-// kernel doesn't say how many the machine can have.
-func defaultPids(request, machine, together int64) int64 {
-	if together == 0 || machine <= 0 {
+// defaultPids returns how many of the machine's usable processes and threads one container may have: the same share as of its memory.
+// It returns 0 if the kernel doesn't say how many the machine can have.
+func defaultPids(request, machine, usable int64) int64 {
+	if usable == 0 || machine <= 0 {
 		return 0
 	}
-	return max(int64(min(float64(request)/float64(machine), 1)*float64(together)), leastPids)
+	return max(shareOf(usable, request, machine), leastPids)
 }
 
-// togetherPids returns how many processes and threads all containers can have together. A quarter of what the machine can have is left
-// for everything else: otherwise a few containers could keep the agent and the machine's users from starting anything.
-func togetherPids() int64 { return machinePids() / 4 * 3 }
+// shareOf returns the share of all that goes with a request for some of the machine's memory.
+func shareOf(all, request, machine int64) int64 {
+	return int64(min(float64(request)/float64(machine), 1) * float64(all))
+}
+
+// usablePids leaves a quarter of the machine's processes and threads for everything else: otherwise a few containers could keep the agent
+// and the machine's users from starting anything.
+func usablePids(ids, threads int64) int64 { return min(ids, threads) / 4 * 3 }
+
+// togetherPids returns how many processes and threads all containers can have together. Cgroups don't count IDs, and a process can keep
+// three in use: its own, and those of its group and its session, whose leaders may have ended.
+func togetherPids(ids, threads int64) int64 { return usablePids(ids/3, threads) }
 
 // limitTogether limits the processes and threads of all containers together, in the cgroup above theirs.
 func limitTogether(parent string, most int64) error {

@@ -32,7 +32,7 @@ var optionalV1 = []string{"devices", "blkio", "cpuset", "hugetlb", "net_cls", "n
 
 // newSeparate opens the hierarchies. New containers get cgroups for the controllers in used.
 func newSeparate(c Config, used []string) (*separate, error) {
-	h := &separate{swap: c.LimitSwap, at: map[string]string{}, together: togetherPids()}
+	h := &separate{swap: c.LimitSwap, at: map[string]string{}, together: togetherPids(machinePids())}
 	// Containers that started with another configuration may have cgroups in the other hierarchies, which must be removed.
 	for _, name := range append(slices.Clone(used), optionalV1...) {
 		if !hasController(c.Hierarchy, name) {
@@ -359,3 +359,5 @@ func quotaOf(micros string) *float64 {
 	v := float64(n) / periodMicros
 	return &v
 }
+
+func (h *separate) pids(path string) string { return filepath.Join(h.at["pids"], path) }

@@ -31,7 +31,7 @@ func newUnified(c Config, more []string) (*unified, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &unified{base: c.Hierarchy, swap: c.LimitSwap, wanted: slices.Clone(controllers), events: events, together: togetherPids()}
+	h := &unified{base: c.Hierarchy, swap: c.LimitSwap, wanted: slices.Clone(controllers), events: events, together: togetherPids(machinePids())}
 	for _, name := range more {
 		if name != "perf_event" { // always on
 			h.wanted = append(h.wanted, onV2(name))
@@ -217,3 +217,5 @@ func (h *unified) pressure(group) (*pressure, error) { return nil, nil } //nolin
 func (h *unified) watch(g group) (<-chan struct{}, func(), error) {
 	return h.events.watch(filepath.Join(h.base, g.path(), "memory.events"))
 }
+
+func (h *unified) pids(path string) string { return filepath.Join(h.base, path) }

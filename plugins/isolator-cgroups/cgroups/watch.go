@@ -86,8 +86,8 @@ func (i *Isolator) close(g group) {
 	}
 }
 
-// Watch reports when the container runs out of memory. It does so only once, since the agent then destroys the
-// container.
+// Watch reports when the container runs out of memory, or must give up its processes. It does so only once, since the agent
+// then destroys the container.
 func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func(isolator.Limitation) error) error {
 	c := r.Container
 	g, h, err := i.open(c)
@@ -116,7 +116,9 @@ func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func
 		return sdk.Errorf(sdk.NotFound, "watch the cgroup of container %s: %w", c.ID, err)
 	}
 	i.countPressure(g, v)
-	if reached := i.wait(ctx, g, v, signals); reached != nil {
+	m := i.enroll(g, h)
+	defer i.drop(m)
+	if reached := i.wait(ctx, g, v, signals, m.evicted); reached != nil {
 		if err := emit(*reached); err != nil {
 			return err
 		}
@@ -174,7 +176,7 @@ func (i *Isolator) addCounts(u *isolator.Usage, g group) {
 }
 
 // wait returns the limitation when there is one, or nil if the container is cleaned up without one.
-func (i *Isolator) wait(ctx context.Context, g group, v *record, signals <-chan struct{}) *isolator.Limitation {
+func (i *Isolator) wait(ctx context.Context, g group, v *record, signals <-chan struct{}, evicted <-chan isolator.Limitation) *isolator.Limitation {
 	var again <-chan time.Time
 	checks := 0
 	for {
@@ -187,6 +189,8 @@ func (i *Isolator) wait(ctx context.Context, g group, v *record, signals <-chan 
 				signals = nil
 			}
 			checks = checksAfterSignal
+		case reached := <-evicted:
+			return &reached
 		case <-again:
 			checks--
 		case <-ctx.Done():

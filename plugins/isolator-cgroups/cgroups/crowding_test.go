@@ -1,0 +1,59 @@
+//go:build linux
+
+package cgroups
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// The machine keeps a quarter of its IDs, even if each process of the containers keeps three in use.
+func TestReserveOfProcessIDs(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ ids, threads, want int64 }{{32768, 192000, 8190}, {4194304, 192000, 144000}, {0, 0, 0}} {
+		if got := togetherPids(c.ids, c.threads); got != c.want {
+			t.Errorf("%d IDs and %d threads: containers can have %d, want %d", c.ids, c.threads, got, c.want)
+		}
+	}
+}
+
+// One principal can't take nearly all processes with small tasks. Larger tasks of others stay, even if they exceed their share, too.
+func TestCrowding(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	r.i.machine = 1 << 50 // so nobody has a share
+	start := func(id, principal string, processes int) <-chan isolator.Limitation {
+		s := r.spec(id, 1000, 64_000)
+		s.Principal, s.Framework = principal, id
+		c := r.prepare(s)
+		c.run(fmt.Sprintf("for n in $(seq %d); do sleep 1000 & done; exec sleep 1000", processes-1))
+		until(t, "the processes run", func() bool {
+			pid := fmt.Sprint("/proc/", c.command.Process.Pid)
+			return read(pid, "comm") == "sleep"
+		})
+		return c.watch(t.Context())
+	}
+	spared := []<-chan isolator.Limitation{start("shop", "shop", 10), start("small", "mallory", 3), start("medium", "mallory", 6)}
+	large := start("large", "mallory", 8)
+	parent := group{root: r.config.Root, instance: r.instance}.parent()
+	until(t, "all are watched", func() bool {
+		r.i.mu.Lock()
+		defer r.i.mu.Unlock()
+		return len(r.i.members[parent]) == 4
+	})
+	spared = append(spared, start("other", "other", 4))
+	if err := write(r.i.hierarchy.pids(parent), "pids.max", 40); err != nil {
+		t.Fatal(err)
+	}
+	if l, _ := receive(t, large); !strings.Contains(l.Message, "the tasks of mallory have 17 more than their share. This one has 8") {
+		t.Errorf("got %+v", l)
+	}
+	for n, watch := range spared {
+		if len(watch) > 0 {
+			t.Errorf("container %d: %+v", n, <-watch)
+		}
+	}
+}
