@@ -72,7 +72,8 @@ func calmInit(f func()) {
 // findProcess returns a process that an earlier agent started, or nil if it has ended.
 func findProcess(pid int, start uint64, _ string) (*osProcess, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
-	if errors.Is(err, unix.ESRCH) {
+	// If a thread has the number by now, older kernels answer EINVAL and newer ones ENOENT.
+	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
 		return nil, nil //nolint:nilnil // see above
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/prometheus/procfs"
@@ -35,5 +36,20 @@ func TestStartTime(t *testing.T) {
 	_ = cmd.Wait()
 	if _, err := startTime(-1); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("without such a process, got %v", err)
+	}
+}
+
+// While no agent runs, a task's thread can get the number of a container that has ended. The next agent must still start.
+func TestNumberOfAThread(t *testing.T) {
+	t.Parallel()
+	threads, err := os.ReadDir("/proc/self/task")
+	if err != nil || len(threads) < 2 {
+		t.Fatal(threads, err)
+	}
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		if p, err := findProcess(id, 1, ""); p != nil || err != nil {
+			t.Errorf("thread %d: got %v, %v; want no process", id, p, err)
+		}
 	}
 }
