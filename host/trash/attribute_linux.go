@@ -21,16 +21,25 @@ func links(info fs.FileInfo) uint64 {
 
 // clearAttributes undoes chattr +i and +a.
 func clearAttributes(root *os.Root, name string) {
+	const locked = 0x10 | 0x20 // FS_IMMUTABLE_FL and FS_APPEND_FL
+	clearFlags(root, name, locked)
+}
+
+// admitProjects undoes chattr +P, with which the owner of a folder keeps out the folders of other projects. It reports whether
+// it has changed anything.
+func admitProjects(folder *os.Root) bool {
+	const inherit = 0x20000000 // FS_PROJINHERIT_FL
+	return clearFlags(folder, ".", inherit)
+}
+
+func clearFlags(root *os.Root, name string, which uint32) (changed bool) {
 	f, err := plainfile.OpenIn(root, name)
 	if err != nil {
-		return
+		return false
 	}
 	defer f.Close() //nolint:errcheck // only read from
 	flags, err := unix.IoctlGetUint32(int(f.Fd()), unix.FS_IOC_GETFLAGS)
-	const locked = 0x10 | 0x20 // FS_IMMUTABLE_FL and FS_APPEND_FL
-	if err == nil && flags&locked != 0 {
-		_ = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, int(flags&^locked))
-	}
+	return err == nil && flags&which != 0 && unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, int(flags&^which)) == nil
 }
 
 // removeACLs removes the rights that a folder's owner has given to others, and those that new files would inherit.

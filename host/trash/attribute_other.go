@@ -12,3 +12,5 @@ func links(fs.FileInfo) uint64 { return 1 }
 func clearAttributes(*os.Root, string) {}
 
 func removeACLs(string) error { return nil }
+
+func admitProjects(*os.Root) bool { return false }

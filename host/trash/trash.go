@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -192,7 +193,11 @@ func seize(root *os.Root, name string) error {
 
 // move moves a folder to the top. It returns an error if something is mounted there.
 func (r *remover) move(name string) error {
-	err := r.top.Rename(name, r.mark+strconv.Itoa(r.moved))
+	to := r.mark + strconv.Itoa(r.moved)
+	err := r.top.Rename(name, to)
+	if errors.Is(err, syscall.EXDEV) && admitProjects(r.top) {
+		err = r.top.Rename(name, to)
+	}
 	if err == nil {
 		r.moved++
 	}

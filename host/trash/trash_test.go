@@ -266,3 +266,24 @@ func TestRemoveWhileFilled(t *testing.T) {
 		t.Fatal("Remove takes too long")
 	}
 }
+
+// On XFS, the owner of a folder can give it a project. It then refuses folders of other projects, even without quotas.
+func TestProjects(t *testing.T) {
+	t.Parallel()
+	root, image := t.TempDir(), write(t, filepath.Join(t.TempDir(), "image"))
+	if err := os.Truncate(image, 300<<20); err != nil {
+		t.Fatal(err)
+	}
+	run(t, "mkfs.xfs", "-q", image)
+	run(t, "mount", "-t", "xfs", image, root)
+	t.Cleanup(func() { run(t, "umount", root) })
+	box := filepath.Join(root, "box")
+	if err := os.MkdirAll(filepath.Join(box, "a", "b", "c"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	run(t, "chattr", "+P", "-p", "7", box)
+	run(t, "chattr", "+P", "-p", "8", filepath.Join(box, "a"))
+	if err := trash.Remove(root, box); err != nil {
+		t.Error(err)
+	}
+}
