@@ -3,6 +3,7 @@
 package image_test
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -376,6 +377,39 @@ func TestSlowRegistry(t *testing.T) {
 		t.Error(err)
 	}
 	checkLeftovers(t, s, folder)
+}
+
+// Whoever can push to a registry can claim that a huge download is a well-known layer. Others don't wait for that.
+func TestSlowLie(t *testing.T) {
+	t.Parallel()
+	h, honest, huge := newHub(t), build(t, "base"), build(t, "huge")
+	claim, _ := honest.ConfigFile()
+	lie, err := mutate.ConfigFile(huge, claim)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hostile, name := h.pushImage("liar/app", lie), h.pushImage("team/app", honest)
+	reached, release := make(chan struct{}), make(chan struct{})
+	h.answer(func(_ http.ResponseWriter, r *http.Request) bool {
+		if strings.HasPrefix(r.URL.Path, "/v2/liar/") && h.isLayer(path.Base(r.URL.Path)) {
+			close(reached)
+			<-release
+		}
+		return false
+	})
+	s, ended := open(t, t.TempDir()), make(chan error, 1)
+	go func() {
+		_, err := s.Pull(t.Context(), "liar", image.Request{Name: hostile}, func(string) {})
+		ended <- err
+	}()
+	<-reached
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if _, err := s.Pull(ctx, "honest", image.Request{Name: name}, func(string) {}); err != nil {
+		t.Error(err)
+	}
+	close(release)
+	mustFail(t, "the lie", <-ended, "its content has the digest")
 }
 
 // Layers come only from the registry, which the operator may have chosen.

@@ -24,7 +24,12 @@ import (
 // fetches it and the others wait. Pulls from other places don't wait: a hostile registry could send a well-known layer so slowly
 // that nobody gets it.
 func (p *puller) layer(found *source, digest string) error {
-	staging := image.StagingFolder(p.job.Folder, found.origin, digest)
+	blob, err := found.blob(digest)
+	if err != nil {
+		return err
+	}
+	// The download must be the same, too: an image in an honest registry can claim that a huge one has this layer.
+	staging := image.StagingFolder(p.job.Folder, found.origin+" "+blob, digest)
 	lock, err := lockFolder(staging)
 	if err != nil {
 		return err
