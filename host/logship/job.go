@@ -17,10 +17,12 @@ const (
 	failingPause  = 5 * time.Second
 )
 
-// job sends the output of one container.
+// job sends the output of one container. Its record lacks the labels, which stay on the disk: a principal can have thousands of
+// ended containers whose output isn't sent yet.
 type job struct {
 	*Shipper
 	record
+	labeled bool          // the container has labels
 	end     chan struct{} // closed when the container has ended
 	saved   [2]position
 	savedAt time.Time
@@ -64,7 +66,9 @@ func (j *job) turn(ctx context.Context) (more bool, err error) {
 	for i, at := range j.Streams {
 		p, err := at.read(j.Sandbox, buffer)
 		if err == nil && len(p.data) > 0 {
-			err = j.to.Write(ctx, logger.WriteRequest{Container: j.Container, Stream: at.Stream, Offset: at.Sent, Data: p.data})
+			err = j.withLabels(func(r record) error {
+				return j.to.Write(ctx, logger.WriteRequest{Container: r.Container, Stream: at.Stream, Offset: at.Sent, Data: p.data})
+			})
 		}
 		if err != nil {
 			return false, err
@@ -76,9 +80,22 @@ func (j *job) turn(ctx context.Context) (more bool, err error) {
 		}
 	}
 	if !more && j.end == nil {
-		return false, j.to.Close(ctx, logger.CloseRequest{Container: j.Container})
+		return false, j.withLabels(func(r record) error { return j.to.Close(ctx, logger.CloseRequest{Container: r.Container}) })
 	}
 	return more, nil
+}
+
+// withLabels calls f with the whole record. If somebody has removed the file, the labels are lost. The caller holds a buffer.
+func (j *job) withLabels(f func(record) error) error {
+	r := j.record
+	if j.labeled {
+		saved, err := load(j.path(r))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		r.Container.Labels = saved.Container.Labels
+	}
+	return f(r)
 }
 
 // sandboxGone keeps jobs from piling up while a logger is down: there are never more than sandboxes.
@@ -89,7 +106,12 @@ func (j *job) sandboxGone() bool {
 
 // checkpoint records the positions. If that fails, it's tried again later.
 func (j *job) checkpoint() {
-	if j.Streams != j.saved && j.save(j.record) == nil {
+	if j.Streams == j.saved {
+		return
+	}
+	buffer := <-j.buffers
+	defer func() { j.buffers <- buffer }()
+	if j.withLabels(j.save) == nil {
 		j.saved, j.savedAt = j.Streams, time.Now()
 	}
 }

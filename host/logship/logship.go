@@ -59,7 +59,7 @@ func (s *Shipper) Follow(ctx context.Context, c logger.Container, sandbox string
 	if err := s.save(r); err != nil {
 		return fmt.Errorf("record the container for a logger: %w", err)
 	}
-	s.start(ctx, r)
+	s.start(ctx, s.newJob(r))
 	return nil
 }
 
@@ -77,15 +77,14 @@ func (s *Shipper) Recover(ctx context.Context) (ids []string) {
 		s.log.Error("output of earlier containers not sent to the logger", "error", err)
 	}
 	for _, e := range entries {
-		var r record
 		path := filepath.Join(s.folder, e.Name())
-		data, err := os.ReadFile(path)
-		if err = cmp.Or(err, json.Unmarshal(data, &r)); err != nil || path != s.path(r) {
+		r, err := load(path)
+		if err != nil || path != s.path(r) {
 			s.log.Warn("unfinished record of a logger removed", "file", path, "error", errors.Join(err, os.Remove(path)))
 			continue
 		}
 		ids = append(ids, r.Container.ID)
-		defer s.start(ctx, r) // once the unfinished files are gone
+		defer s.start(ctx, s.newJob(r)) // once the unfinished files are gone
 	}
 	return ids
 }
@@ -93,9 +92,14 @@ func (s *Shipper) Recover(ctx context.Context) (ids []string) {
 // Wait returns when all work has stopped. End the contexts first.
 func (s *Shipper) Wait() { s.running.Wait() }
 
-func (s *Shipper) start(ctx context.Context, r record) {
-	j := &job{Shipper: s, record: r, saved: r.Streams, end: make(chan struct{})}
-	s.jobs.Store(r.Container.ID, j.end)
+func (s *Shipper) newJob(r record) *job {
+	j := &job{Shipper: s, record: r, labeled: len(r.Container.Labels) > 0, saved: r.Streams, end: make(chan struct{})}
+	j.Container.Labels = nil
+	return j
+}
+
+func (s *Shipper) start(ctx context.Context, j *job) {
+	s.jobs.Store(j.Container.ID, j.end)
 	s.running.Go(func() { j.run(ctx) })
 }
 
@@ -107,6 +111,14 @@ type record struct {
 }
 
 func (s *Shipper) path(r record) string { return filepath.Join(s.folder, r.Container.ID+".json") }
+
+func load(path string) (r record, err error) {
+	data, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(data, &r)
+	}
+	return r, err
+}
 
 // save writes a record. Like the output itself, it survives the agent, but perhaps not the machine.
 func (s *Shipper) save(r record) error {

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
@@ -19,6 +21,7 @@ type store struct {
 	full   func()
 	data   []byte
 	closed bool
+	labels map[string]string
 }
 
 func (s *store) Write(_ context.Context, r logger.WriteRequest) error {
@@ -26,7 +29,7 @@ func (s *store) Write(_ context.Context, r logger.WriteRequest) error {
 		s.full()
 		return errors.New("full")
 	}
-	s.data = append(s.data[:r.Offset], r.Data...)
+	s.data, s.labels = append(s.data[:r.Offset], r.Data...), r.Container.Labels
 	return nil
 }
 
@@ -82,11 +85,11 @@ func TestNextAgentContinues(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	to := &store{room: 1, full: stop}
 	s := New(to, folder, log)
-	if err := s.Follow(ctx, logger.Container{ID: "c"}, sandbox); err != nil {
+	if err := s.Follow(ctx, logger.Container{ID: "c", Labels: map[string]string{"team": "web"}}, sandbox); err != nil {
 		t.Fatal(err)
 	}
 	s.Wait()
-	to.full, to.data[0] = nil, 'A' // it stays if the byte isn't sent again
+	to.full, to.labels, to.data[0] = nil, nil, 'A' // it stays if the byte isn't sent again
 	shell(t, folder, "printf '{' >c.json.new")
 	s = New(to, folder, log)
 	for _, id := range s.Recover(t.Context()) {
@@ -95,5 +98,43 @@ func TestNextAgentContinues(t *testing.T) {
 	s.Wait()
 	if left, _ := os.ReadDir(folder); string(to.data) != "Ab" || !to.closed || len(left) > 0 {
 		t.Errorf("the logger has %q, closed: %v; records: %v", to.data, to.closed, left)
+	}
+	if to.labels["team"] != "web" {
+		t.Errorf("the logger got the labels %v", to.labels)
+	}
+}
+
+// stuck is a logger that never answers.
+type stuck struct{ logger.Logger }
+
+func (stuck) Write(ctx context.Context, _ logger.WriteRequest) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// Tasks can write faster than a logger reads. Nobody is charged for them after their end, so their labels must not take memory.
+// The test measures the whole process, so it isn't parallel.
+func TestLabelsOfWaitingContainers(t *testing.T) {
+	sandbox, labels := t.TempDir(), map[string]string{}
+	shell(t, sandbox, "printf a >stdout")
+	for i := range 4000 {
+		labels[strconv.Itoa(i)] = ""
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	s := New(stuck{}, t.TempDir(), slog.New(slog.DiscardHandler))
+	defer s.Wait()
+	defer stop()
+	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	for i := range 100 {
+		if err := s.Follow(ctx, logger.Container{ID: strconv.Itoa(i), Labels: labels}, sandbox); err != nil {
+			t.Fatal(err)
+		}
+		s.End(strconv.Itoa(i))
+	}
+	runtime.GC()
+	if runtime.ReadMemStats(&after); after.HeapAlloc > before.HeapAlloc+16<<20 {
+		t.Errorf("100 containers take %d MiB", (after.HeapAlloc-before.HeapAlloc)>>20)
 	}
 }
