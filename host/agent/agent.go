@@ -58,6 +58,7 @@ type Agent struct {
 	busy    bool
 
 	ops     []record.Op // of this step
+	written int         // bytes in ops
 	effects []Effect    // of this step
 
 	onStart []func() // work for Started, queued by recover
@@ -108,7 +109,7 @@ func (a *Agent) Step(t clock.Time, ev Event) []Effect {
 		// agent will know all of it.
 		effects = append([]Effect{Append{Ops: a.ops}}, effects...)
 	}
-	a.ops, a.effects = nil, nil
+	a.ops, a.written, a.effects = nil, 0, nil
 	a.publish()
 	return effects
 }
@@ -196,7 +197,13 @@ func (a *Agent) emit(e Effect) {
 	a.effects = append(a.effects, e)
 }
 
+// maxStepBytes ends a step that has written this much. The run store copies a step's records, and limits their size.
+const maxStepBytes = 4 << 20
+
 func (a *Agent) write(key string, value []byte) {
+	if a.written += len(value); a.written > maxStepBytes {
+		a.budget.End()
+	}
 	a.budget.Touch()
 	a.ops = append(a.ops, record.Op{Key: key, Value: value})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -47,5 +48,35 @@ func TestManyTasksTakeSeveralSteps(t *testing.T) {
 		if c := r.a.containers[c.ID]; c != nil && c.task.kill == nil {
 			t.Fatalf("task %s is not being killed", c.task.id)
 		}
+	}
+}
+
+// Events that have waited are handled in one step. The agent would end if that step's records didn't fit into the run store.
+func TestLargeRecordsTakeSeveralSteps(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.AuthorizeTasks = true })
+	r.register()
+	r.a.busy = true // as it is during any long piece of work
+	for i := range 3 {
+		id := fmt.Sprint(i)
+		m := inExecutor(id, true, with(func(ti *mesos.TaskInfo) {
+			ti.Executor.ExecutorId.Value, ti.Executor.Data = &id, make([]byte, 3900<<10)
+		}))
+		m.Epoch = testEpoch
+		r.stepOnce(MasterMessage{Conn: testConn, Msg: m})
+	}
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+	for _, e := range r.log {
+		written, _ := e.(Append)
+		size := 0
+		for _, op := range written.Ops {
+			size += len(op.Value)
+		}
+		if size > 24<<20 {
+			t.Errorf("a step writes %d MiB", size>>20)
+		}
+	}
+	if len(r.a.frameworks) > 0 {
+		t.Error("the framework wasn't removed")
 	}
 }

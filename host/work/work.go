@@ -17,13 +17,18 @@ type Budget struct {
 	rest           []Piece
 	// blocked is set while the current piece must wait for other work.
 	blocked bool
+	// ended is set from End until the next step.
+	ended bool
 }
 
 // NewBudget returns a Budget that allows limit objects per step.
 func NewBudget(limit int) *Budget { return &Budget{limit: limit} }
 
 // Begin starts a step.
-func (b *Budget) Begin() { b.touched = 0 }
+func (b *Budget) Begin() { b.touched, b.ended = 0, false }
+
+// End ends the step after the current piece, however few objects it has touched. It's for objects that are large.
+func (b *Budget) End() { b.ended = true }
 
 // Touch counts one object.
 func (b *Budget) Touch() { b.touched++ }
@@ -35,7 +40,7 @@ func (b *Budget) Touched() int { return b.touched }
 func (b *Budget) Room() int { return b.limit - MaxPiece - b.touched }
 
 // Full reports whether the step must end.
-func (b *Budget) Full() bool { return b.Room() <= 0 }
+func (b *Budget) Full() bool { return b.ended || b.Room() <= 0 }
 
 // Fits reports whether work that can't be split, and touches n objects, may start now. It always may early in a step,
 // because waiting would gain little.
