@@ -3,9 +3,11 @@ package adhoc
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -35,5 +37,15 @@ func TestLimitsOfAnOwner(t *testing.T) {
 	}
 	if _, err := add("other", 0); err != nil {
 		t.Errorf("another owner: %v", err)
+	}
+}
+
+// An image can make the reason for a failure long, and a principal can have a thousand containers that keep theirs.
+func TestLongFailure(t *testing.T) {
+	t.Parallel()
+	l := newLife()
+	l.advance(containerizer.Failed{Message: strings.Repeat("x", 64<<10)})
+	if n := len(l.End().Failure); n > maxFailure+100 {
+		t.Errorf("the container keeps %d bytes", n)
 	}
 }

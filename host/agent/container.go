@@ -223,9 +223,12 @@ func (a *Agent) finish(c *container) {
 	}
 	if c.task == nil {
 		a.finishExecutor(c.executor, a.executorEnd(c))
-		return
+	} else {
+		a.terminate(c.task, a.terminalStatus(c))
 	}
-	a.terminate(c.task, a.terminalStatus(c))
+	if c.end.failed != nil {
+		c.end.failed.Message = "" // the statuses have it, and it can be long
+	}
 }
 
 // stopped reports whether the agent has asked the container to end.

@@ -89,7 +89,7 @@ func (a *Agent) completeStatus(t *task, status *mesos.TaskStatus) *mesos.TaskSta
 func (a *Agent) trimUpdates(t *task, u update) {
 	s := &t.stream
 	i := s.acknowledged() - 1
-	if s.charged > 0 && a.lacks(t.framework(), 0) != "" {
+	if t.ofCustomExecutor() && a.lacks(t.framework(), 0) != "" {
 		s.statuses = slices.Clone(s.statuses)
 		s.statuses[i] = encode(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &t.id}, State: &u.state, Uuid: u.uuid})
 	}
@@ -104,20 +104,25 @@ func (a *Agent) trimUpdates(t *task, u update) {
 	a.chargeUpdates(t)
 }
 
-// chargeUpdates charges a principal for the updates of a task whose executor decides how large they are.
+// chargeUpdates charges a principal for the updates of a task that it can make large. Without a custom executor, that's only the
+// last one: its message can quote an image or a server.
 func (a *Agent) chargeUpdates(t *task) {
-	if t.group == nil || !t.executor.custom {
+	size, statuses := 0, t.stream.statuses
+	switch {
+	case t.ofCustomExecutor():
+		if !terminal(t.state) {
+			size = reservedForUpdates
+		}
+		for _, s := range statuses {
+			size += len(s)
+		}
+		for _, u := range t.stream.waiting {
+			size += len(u.status)
+		}
+	case terminal(t.state):
+		size = len(statuses[len(statuses)-1])
+	default:
 		return
-	}
-	size := 0
-	if !terminal(t.state) {
-		size = reservedForUpdates
-	}
-	for _, s := range t.stream.statuses {
-		size += len(s)
-	}
-	for _, u := range t.stream.waiting {
-		size += len(u.status)
 	}
 	a.charge(t.framework(), size-t.stream.charged)
 	t.size, t.stream.charged = t.size+size-t.stream.charged, size

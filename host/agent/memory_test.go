@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -46,4 +47,38 @@ func TestLargeTasks(t *testing.T) {
 	if kept := r.a.State().Framework("f1").Completed; len(kept) != 2 || kept[1].ID != "5" {
 		t.Errorf("the agent remembers %d large tasks, want the last two", len(kept))
 	}
+}
+
+// An image or a server can make the message of a tiny task long, and its framework needn't acknowledge it.
+func TestLongMessages(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	tiny := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
+	for i := range 5 {
+		r.run(fmt.Sprint("large", i), large) // so that fewer tasks fill the rest
+	}
+	var containers []string
+	for i := range 1000 {
+		containers = append(containers, r.launch(fmt.Sprint(i), tiny))
+	}
+	for _, c := range containers {
+		r.container(containerizer.Failed{ID: c, Message: strings.Repeat("x", 64<<10)})
+	}
+	if first, last := len(r.lastUpdate("0").GetMessage()), len(r.lastUpdate("999").GetMessage()); first < maxStatusMessage || last > 1000 {
+		t.Errorf("the first message has %d bytes and the last one %d; want only the last one to be short", first, last)
+	}
+	if kept := r.a.task("f1", "0").own.end.failed.Message; kept != "" {
+		t.Errorf("the container keeps %d bytes of the message", len(kept))
+	}
+	refuses := func(id string) {
+		t.Helper()
+		if r.say(runMessage("f1", id, tiny)); r.a.task("f1", id).container() != nil {
+			t.Errorf("task %s was launched, though the principal's memory is full", id)
+		}
+	}
+	refuses("more")
+	r.start()
+	r.register()
+	refuses("after a restart")
 }

@@ -183,6 +183,7 @@ func (a *Agent) recoverTask(r *recordedTask, frameworkInfo []byte) *task {
 	}
 	if r.Group == "" {
 		a.addTask(f.addCommandExecutor(r.info, t.facts.role()), t)
+		a.chargeUpdates(t)
 	} else {
 		a.rejoinGroup(f.executors[r.Executor], r.Group, t)
 	}

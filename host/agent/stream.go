@@ -80,6 +80,9 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 		status.Healthy = proto.Bool(false)
 	}
 	a.explainDrain(t, status)
+	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.memory[t.framework().principal] > maxPrincipalBytes {
+		status.Message = proto.String(excerpt.Of(status.GetMessage(), shortMessage))
+	}
 	uuid := a.randomUUID()
 	copy(uuid[:], status.GetUuid()) // a custom executor chooses its own
 	u := a.newUpdate(t.id, t.executor.id, uuid, status)
@@ -98,6 +101,9 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 // maxStatusMessage limits the length of a status's message, in bytes. The message may quote fields of the task, which
 // can have any length.
 const maxStatusMessage = 16 << 10
+
+// shortMessage is that limit once a principal has used up its memory. Its tasks were admitted before their messages were known.
+const shortMessage = 512
 
 // newUpdate fills in the fields that every status has, such as ids and the timestamp.
 func (a *Agent) newUpdate(task, executor string, uuid [16]byte, status *mesos.TaskStatus) update {

@@ -49,8 +49,10 @@ func (t *task) container() *container { return t.own }
 
 // delivered reports whether a custom executor is running the task.
 func (t *task) delivered() bool {
-	return t.group != nil && t.executor.custom && !t.group.queued && !terminal(t.state)
+	return t.ofCustomExecutor() && !t.group.queued && !terminal(t.state)
 }
+
+func (t *task) ofCustomExecutor() bool { return t.group != nil && t.executor.custom }
 
 func (t *task) framework() *framework { return t.executor.framework }
 
