@@ -16,6 +16,11 @@ func (l *Launcher) launch(c *container) error {
 	if err := c.admit(); err != nil {
 		return cause(c, err)
 	}
+	leave, err := l.takeRoom(c)
+	if err != nil {
+		return cause(c, err)
+	}
+	defer leave()
 	done, err := l.takeTurn(c)
 	if err != nil {
 		return cause(c, err)

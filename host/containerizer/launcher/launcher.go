@@ -35,6 +35,7 @@ type Launcher struct {
 	devices   []isolator.Device
 	own       *initRuntime
 	launching turns
+	holding   turns
 	probing   probe.Budget
 	fetching  turns
 	pulling   turns

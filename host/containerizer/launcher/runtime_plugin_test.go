@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
 // store keeps checkpoints in memory.
@@ -56,6 +57,7 @@ type rig struct {
 	store     *store
 	log       bytes.Buffer // read it after close
 	isolators []*fake
+	secrets   secret.Resolver
 	l         *launcher.Launcher
 	recovered []containerizer.Recovered
 }
@@ -79,7 +81,7 @@ func (r *rig) start() {
 	r.t.Helper()
 	config := launcher.Config{
 		Instance: "test", RuntimeDir: filepath.Join(r.dir, "run"), InitPath: "/bin/true", FetchPath: "/bin/true", Store: r.store, LaunchTimeout: 2 * time.Second,
-		Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
+		Logger: slog.New(slog.NewTextHandler(&r.log, nil)), Secrets: r.secrets,
 	}
 	for _, f := range r.isolators {
 		config.Isolators = append(config.Isolators, containerizer.IsolatorInstance{Name: f.name, Isolator: f, Launcher: f})

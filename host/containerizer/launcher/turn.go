@@ -70,3 +70,18 @@ func (l *Launcher) takeTurn(c *container) (done func(), err error) {
 	late := time.AfterFunc(launchPatience, leave)
 	return func() { late.Stop(); leave() }, nil
 }
+
+// largeAtOnce is how many launches of one principal may have images or referenced secrets in memory. Those can take over 2 MiB
+// that nobody is charged for, and the principal's own server can keep a launch waiting for good.
+const largeAtOnce = 32
+
+// takeRoom waits until the container's launch may load its images and secrets. The caller calls done when the launch is over.
+func (l *Launcher) takeRoom(c *container) (done func(), err error) {
+	s := &c.spec
+	if s.Image == nil && len(s.ImageVolumes) == 0 && len(references(s)) == 0 {
+		return func() {}, nil
+	}
+	c.wait("the principal's other launches")
+	defer c.wait("")
+	return l.holding.take(c.ctx, s, largeAtOnce)
+}
