@@ -33,8 +33,8 @@ func (m *masterDaemon) connectionOf(agent string) (string, error) {
 }
 
 // Answer implements link.TunnelHandler.
-func (h linkHandler) Answer(ctx context.Context, request string, question []byte) ([]byte, error) {
-	return h.epoch.daemon.proxy.Answer(ctx, request, question)
+func (h linkHandler) Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error) {
+	return h.epoch.daemon.proxy.Answer(ctx, request, question, admitted)
 }
 
 // Tunnel implements link.TunnelAgent.

@@ -32,7 +32,7 @@ func (s *sink) Queue(_ string, m *linkv1.ToMaster) int {
 }
 func (s *sink) Settle() { <-s.settled }
 
-func (*sink) Answer(_ context.Context, request string, question []byte) ([]byte, error) {
+func (*sink) Answer(_ context.Context, request string, question []byte, _ func()) ([]byte, error) {
 	if time.Sleep(time.Second); request == "ended" {
 		return nil, errors.New("the request has ended")
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 )
@@ -113,8 +114,9 @@ func (a *answerer) answer(t *tunnel, kind byte, length int) error {
 	slot, request, question := data[0], string(data[2:end]), bytes.Clone(data[end:])
 	go func() {
 		defer func() { <-a.busy }()
-		text, err := a.handler.Answer(t.ctx, request, question)
-		done() // the agent decides how long writing takes
+		admitted := sync.OnceFunc(done)
+		text, err := a.handler.Answer(t.ctx, request, question, admitted)
+		admitted() // the agent decides how long writing takes
 		if err == nil && len(text) >= linkv1.MaxMessage {
 			err = fmt.Errorf("an answer of %d bytes is too long", len(text))
 		}

@@ -30,6 +30,7 @@ type principalKey struct{}
 
 // withCaller adds what the master says about a request to its context.
 func withCaller(api http.Handler, ask Ask) http.Handler {
+	turns := access.NewShares(1)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var c caller
 		encoded, err := base64.StdEncoding.DecodeString(r.Header.Get(callerHeader))
@@ -39,13 +40,29 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 		}
 		ctx := context.WithValue(r.Context(), principalKey{}, c.Who)
 		if c.Request != "" {
-			ctx = access.WithSecond(ctx, secondOpinion(ask, c.Request))
+			ctx = access.WithSecond(ctx, secondOpinion(inTurn(ask, turns, c.Who), c.Request))
 		}
 		r = r.WithContext(ctx)
 		r.RemoteAddr = c.Address
 		api.ServeHTTP(keepOpen{w}, r)
 		w.Header().Del("Connection")
 	})
+}
+
+// inTurn lets a principal ask one question at a time. A tunnel has room for only a few, and a principal can make its own
+// take as long as it likes, by keeping the master's authorizer busy.
+func inTurn(ask Ask, turns *access.Shares, who access.Principal) Ask {
+	if who.Name == "" {
+		return ask
+	}
+	return func(ctx context.Context, request string, question []byte) ([]byte, error) {
+		release, err := turns.Take(ctx, who, 1)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+		return ask(ctx, request, question)
+	}
 }
 
 func secondOpinion(ask Ask, request string) access.Second {

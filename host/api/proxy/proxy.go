@@ -52,6 +52,10 @@ type caller struct {
 const (
 	maxOpen     = 256     // requests of each principal
 	maxQuestion = 1 << 20 // bytes
+	// maxAsked limits the memory for the decoded questions about each principal. Short ones don't count: a tunnel has only a few.
+	maxAsked, shortQuestion = 32 << 20, 64 << 10
+	// partSize is the memory for each value in a decoded question.
+	partSize = 256
 )
 
 // Config configures a Proxy.
@@ -68,18 +72,19 @@ type Proxy struct {
 	config   Config
 	tunnels  *tunnels
 	open     *endpoint.Allowance
+	asked    *access.Shares
 	requests sync.Map // *openRequest by caller.Request
 }
 
 // openRequest is a request that an agent may ask about.
 type openRequest struct {
-	who    access.Principal
-	asking sync.Mutex // decoded questions take much memory
+	who access.Principal
+	ctx context.Context //nolint:containedctx // ends with the request
 }
 
 // New returns a Proxy.
 func New(c Config) *Proxy {
-	return &Proxy{config: c, tunnels: newTunnels(c.OpenTunnel), open: endpoint.NewAllowance(maxOpen)}
+	return &Proxy{config: c, tunnels: newTunnels(c.OpenTunnel), open: endpoint.NewAllowance(maxOpen), asked: access.NewShares(maxAsked)}
 }
 
 // Do sends a principal's request to an agent. Of the URL, it uses the path and the query. The caller must close the body of
@@ -116,7 +121,7 @@ func (p *Proxy) outgoing(ctx context.Context, who access.Principal, r *http.Requ
 	c := caller{Who: who, Address: r.RemoteAddr}
 	if p.config.Control.Enabled() {
 		c.Request = rand.Text()
-		p.requests.Store(c.Request, &openRequest{who: who})
+		p.requests.Store(c.Request, &openRequest{who: who, ctx: ctx})
 		context.AfterFunc(ctx, func() { p.requests.Delete(c.Request) })
 	}
 	out := &http.Request{
@@ -128,8 +133,9 @@ func (p *Proxy) outgoing(ctx context.Context, who access.Principal, r *http.Requ
 	return out.WithContext(ctx)
 }
 
-// Answer tells an agent what the master's policies say about an open request.
-func (p *Proxy) Answer(ctx context.Context, request string, question []byte) ([]byte, error) {
+// Answer tells an agent what the master's policies say about an open request. That waits for the principal's other
+// questions to the authorizer, so it can take long. Answer calls admitted before, once the memory counts for the principal.
+func (p *Proxy) Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error) {
 	found, _ := p.requests.Load(request)
 	r, ok := found.(*openRequest)
 	if !ok {
@@ -138,17 +144,37 @@ func (p *Proxy) Answer(ctx context.Context, request string, question []byte) ([]
 	if len(question) > maxQuestion {
 		return nil, fmt.Errorf("the object has more than %d bytes", maxQuestion)
 	}
-	r.asking.Lock()
-	defer r.asking.Unlock()
+	if size := decodedSize(question); size > shortQuestion {
+		release := p.asked.TryTake(r.who, size)
+		if release == nil {
+			return nil, errors.New("the object has too many parts, or too many of the principal's requests are about large objects")
+		}
+		defer release()
+	}
 	var q access.Question
 	if err := json.Unmarshal(question, &q); err != nil {
 		return nil, fmt.Errorf("decode question: %w", err)
 	}
+	admitted()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)() // the agent has room for only a few questions
 	opinion, err := p.config.Control.Opinion(ctx, r.who, q)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(opinion)
+}
+
+// decodedSize estimates the memory that a question takes. Text may contain these characters, too, so it can be too high.
+func decodedSize(question []byte) int64 {
+	size := 2 * len(question)
+	for _, c := range question {
+		if c == ',' || c == '{' || c == '[' {
+			size += partSize
+		}
+	}
+	return int64(size)
 }
 
 func only(h http.Header, names []string) http.Header {

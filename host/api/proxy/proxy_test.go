@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -55,8 +56,8 @@ func (a agent) Tunnel(ctx context.Context, c net.Conn, ask link.Ask) {
 
 type alice struct{ access.NoAuthentication }
 
-func (alice) Authenticate(*http.Request) (access.Principal, error) {
-	return access.Principal{Name: "alice", Groups: []string{"ops"}, Claims: map[string]string{"city": "Zürich"}}, nil
+func (alice) Authenticate(r *http.Request) (access.Principal, error) {
+	return access.Principal{Name: cmp.Or(r.Header.Get("Name"), "alice"), Groups: []string{"ops"}, Claims: map[string]string{"city": "Zürich"}}, nil
 }
 
 func api(auth access.Authenticator, path string, h endpoint.Handler) http.Handler {
@@ -67,6 +68,11 @@ func api(auth access.Authenticator, path string, h endpoint.Handler) http.Handle
 
 func newRig(t *testing.T, h endpoint.Handler) *rig {
 	t.Helper()
+	return newRigWith(t, access.NewControl(nil), h)
+}
+
+func newRigWith(t *testing.T, control *access.Control, h endpoint.Handler) *rig {
+	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -74,7 +80,7 @@ func newRig(t *testing.T, h endpoint.Handler) *rig {
 	}
 	r := &rig{link: link.NewServer(nil, 2, log), connected: make(chan string, 10), messages: make(chan *linkv1.ToMaster, 1)}
 	r.Proxy = proxy.New(proxy.Config{
-		Connection: func(string) (string, error) { return r.conn, nil }, OpenTunnel: r.link.OpenTunnel, Control: access.NewControl(nil),
+		Connection: func(string) (string, error) { return r.conn, nil }, OpenTunnel: r.link.OpenTunnel, Control: control,
 	})
 	r.link.Lead(1, &linkv1.Welcome{}, r)
 	go func() { _ = r.link.Serve(l) }()
@@ -119,7 +125,7 @@ func TestAgentLearnsWhoCallsButNoCredentials(t *testing.T) {
 			t.Errorf("%s: status %d", path, got)
 		}
 	}
-	if _, err := r.Answer(t.Context(), "", []byte(`{"action":"view_task"}`)); err == nil {
+	if _, err := r.Answer(t.Context(), "", []byte(`{"action":"view_task"}`), func() {}); err == nil {
 		t.Error("an agent can ask without an open request")
 	}
 }

@@ -1,0 +1,79 @@
+package proxy_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// busy is an authorizer that never gets to the questions about mallory.
+type busy struct {
+	authorizer.Authorizer
+	began, ended chan struct{}
+}
+
+func (b busy) Authorize(ctx context.Context, r authorizer.Request) (authorizer.Answer, error) {
+	if r.Subject.Principal != "mallory" {
+		return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
+	}
+	b.began <- struct{}{}
+	<-ctx.Done()
+	b.ended <- struct{}{}
+	return authorizer.Answer{}, ctx.Err()
+}
+
+// A principal can keep its own questions waiting for the master's authorizer. That delays neither the requests of others nor
+// the agent's messages.
+func TestWaitingQuestionsDelayOnlyTheirPrincipal(t *testing.T) {
+	t.Parallel()
+	const requests = 6
+	long := strings.Repeat("x", 100<<10)
+	auth, arrived := busy{began: make(chan struct{}, requests), ended: make(chan struct{}, requests)}, make(chan struct{}, requests+1)
+	r := newRigWith(t, access.NewControl(auth), func(_ http.ResponseWriter, q *http.Request, who access.Principal) error {
+		arrived <- struct{}{}
+		_, err := access.NewControl(nil).Check(q.Context(), who, authorizer.AccessSandbox, &access.Executor{Name: long, Framework: &access.Framework{}})
+		return err
+	})
+	post := func(ctx context.Context, name string) (status int) {
+		req, _ := http.NewRequestWithContext(ctx, http.MethodPost, r.url, nil)
+		req.Header.Set("Name", name)
+		if resp, err := (&http.Transport{}).RoundTrip(req); err == nil {
+			defer resp.Body.Close()
+			return resp.StatusCode
+		}
+		return 0
+	}
+	patient, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	attack, end := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer end()
+	for range requests {
+		all.Go(func() { post(attack, "mallory") })
+		<-arrived
+	}
+	<-auth.began
+	if status := post(patient, "alice"); status != http.StatusOK {
+		t.Fatalf("another principal got status %d", status)
+	}
+	r.agent.Send(r.conn, &linkv1.ToMaster{Body: &linkv1.ToMaster_Message{Message: &linkv1.FrameworkMessage{Data: []byte(long)}}})
+	select {
+	case <-r.messages:
+	case <-patient.Done():
+		t.Fatal("the agent's message didn't arrive")
+	}
+	end()
+	select {
+	case <-auth.ended:
+	case <-patient.Done():
+		t.Error("the question is still waiting after its request has ended")
+	}
+}
