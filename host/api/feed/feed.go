@@ -8,10 +8,15 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 )
 
 // MaxBehind is how far a subscriber may fall behind, in bytes of changes.
 const MaxBehind = 64 << 20
+
+// grace is how long a subscriber may take for a change in any case. A tenant can cause more than MaxBehind at once, for example by
+// removing a large framework, and that must not end the subscriptions of others.
+const grace = time.Second
 
 // Reasons why a subscription ends.
 var (
@@ -36,9 +41,10 @@ type Feed[S any, C Change] struct {
 
 // batch has the changes of one Publish. Only subscribers refer to older batches.
 type batch[C any] struct {
-	offset  int64 // the size of all earlier changes
-	changes []C
-	next    *batch[C]
+	offset    int64 // the size of all earlier changes
+	published time.Time
+	changes   []C
+	next      *batch[C]
 }
 
 // Publish sets the state, and adds the changes that have led to it.
@@ -53,12 +59,10 @@ func (f *Feed[S, C]) Publish(state *S, changes []C) {
 	for _, c := range changes {
 		next.offset += int64(c.Size())
 	}
-	f.last.changes, f.last.next = changes, next
+	f.last.published, f.last.changes, f.last.next = time.Now(), changes, next
 	f.last = next
 	for s := range f.subscribers {
-		if next.offset-s.at.offset > MaxBehind {
-			s.end(ErrSlow)
-		}
+		s.endIfSlow()
 		s.wake()
 	}
 }
@@ -85,6 +89,7 @@ type Subscription[S any, C Change] struct {
 	feed   *Feed[S, C]
 	at     *batch[C] // the next one to take
 	ready  chan struct{}
+	warned bool            // a timer will call endIfSlow
 	ctx    context.Context //nolint:containedctx // ends with the subscription
 	cancel context.CancelCauseFunc
 }
@@ -137,6 +142,25 @@ func (s *Subscription[S, C]) Close() {
 	s.feed.mu.Lock()
 	defer s.feed.mu.Unlock()
 	s.end(context.Canceled)
+}
+
+// endIfSlow ends a subscription that is too far behind, now or when its grace is over. The caller holds the feed's lock.
+func (s *Subscription[S, C]) endIfSlow() {
+	if s.at == nil || s.feed.last.offset-s.at.offset <= MaxBehind {
+		return
+	}
+	switch left := grace - time.Since(s.at.published); {
+	case left <= 0:
+		s.end(ErrSlow)
+	case !s.warned:
+		s.warned = true
+		time.AfterFunc(left, func() {
+			s.feed.mu.Lock()
+			defer s.feed.mu.Unlock()
+			s.warned = false
+			s.endIfSlow()
+		})
+	}
 }
 
 // end ends the subscription. The caller holds the feed's lock.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 type size int
@@ -12,22 +14,28 @@ func (s size) Size() int { return int(s) }
 
 func TestOnlySlowSubscribersAreDropped(t *testing.T) {
 	t.Parallel()
-	var f Feed[int, size]
-	f.Publish(new(0), []size{7})
-	slow, _, _ := f.Subscribe(t.Context())
-	fast, _, _ := f.Subscribe(t.Context())
-	for i := range 3 {
-		f.Publish(new(-1), []size{1, 2})
-		f.Publish(&i, []size{MaxBehind / 2})
-		<-fast.Ready()
-		state, changes, err := fast.Take()
-		if err != nil || *state != i || !slices.Equal(changes, []size{1, 2, MaxBehind / 2}) {
-			t.Fatalf("round %d: %v, %v", i, changes, err)
+	synctest.Test(t, func(t *testing.T) {
+		var f Feed[int, size]
+		f.Publish(new(0), []size{7})
+		slow, _, _ := f.Subscribe(t.Context())
+		fast, _, _ := f.Subscribe(t.Context())
+		for i, burst := range []size{MaxBehind / 2, MaxBehind / 2, 2 * MaxBehind} {
+			f.Publish(new(-1), []size{1, 2})
+			f.Publish(&i, []size{burst})
+			<-fast.Ready()
+			state, changes, err := fast.Take()
+			if err != nil || *state != i || !slices.Equal(changes, []size{1, 2, burst}) {
+				t.Fatalf("round %d: %v, %v", i, changes, err)
+			}
 		}
-	}
-	if _, _, err := slow.Take(); !errors.Is(err, ErrSlow) || slow.Context().Err() == nil {
-		t.Errorf("the slow subscriber got %v", err)
-	}
+		time.Sleep(2 * grace)
+		if _, _, err := slow.Take(); !errors.Is(err, ErrSlow) || slow.Context().Err() == nil {
+			t.Errorf("the slow subscriber got %v", err)
+		}
+		if _, _, err := fast.Take(); err != nil {
+			t.Errorf("the fast subscriber got %v", err)
+		}
+	})
 }
 
 func TestEnd(t *testing.T) {
