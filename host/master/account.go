@@ -179,7 +179,7 @@ func (m *Master) checkMemory(principal string, more int) error {
 
 // sizeOf estimates the memory that a framework takes, without its tasks.
 func sizeOf(info *mesos.FrameworkInfo, constraints *scheduler.OfferConstraints) int {
-	size := frameworkOverhead*max(1, len(info.GetRoles())) + proto.Size(info) + proto.Size(constraints)
+	size := frameworkOverhead*max(1, len(info.GetRoles())) + proto.Size(info) + proto.Size(constraints) + minimumsSize(info)
 	for _, role := range append([]string{info.GetRole()}, info.GetRoles()...) { //nolint:staticcheck // old frameworks use it
 		size += ancestorOverhead * strings.Count(role, "/")
 	}

@@ -95,6 +95,7 @@ func (c FrameworkChange) Size() int {
 	}
 	if c.New == nil || !sameMemory(c.Old.Encoded, c.New.Encoded) {
 		size += 2*len(c.Old.Encoded) + stringHeader*len(c.Old.Roles) // parts of the description are also kept decoded
+		size += c.Old.constraints.leastSize
 	}
 	if c.New == nil || c.Old.Constraints != c.New.Constraints {
 		size += sizeOf(nil, c.Old.Constraints)

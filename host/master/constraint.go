@@ -20,10 +20,24 @@ import (
 type allocatorParts struct {
 	least       map[string][]resource.Quantities
 	constraints map[string]allocator.RoleConstraints
+	leastSize   int // see minimumsSize
 }
 
 // maxMinimums limits how many minimums a framework's offer_filters can have, for all roles together.
 const maxMinimums = 2 * MaxRoles
+
+// minimumsSize estimates the memory that the result of minAllocatableOf takes, here or in the allocator.
+func minimumsSize(info *mesos.FrameworkInfo) int {
+	const overhead = 128
+	parts := 0
+	for _, filters := range info.GetOfferFilters() {
+		parts++
+		for _, q := range filters.GetMinAllocatableResources().GetQuantities() {
+			parts += 1 + len(q.GetQuantities())
+		}
+	}
+	return overhead * parts
+}
 
 // minAllocatableOf reads FrameworkInfo.offer_filters: the smallest resources worth offering, by role.
 func minAllocatableOf(info *mesos.FrameworkInfo) (map[string][]resource.Quantities, error) {

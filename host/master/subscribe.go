@@ -92,7 +92,7 @@ func (m *Master) refuse(s Subscribe, why error) {
 	m.emit(SendScheduler{Stream: s.Stream, Event: errorEvent(why.Error())})
 	m.emit(CloseStream{Stream: s.Stream})
 	m.info("subscription refused", slog.String("framework", s.Info.GetId().GetValue()),
-		slog.String("name", s.Info.GetName()), slog.String("reason", why.Error()))
+		slog.String("name", s.Info.GetName()), slog.String("reason", truncate(why.Error())))
 }
 
 func errorEvent(why string) *scheduler.Event {
@@ -156,10 +156,11 @@ func rolesOf(info *mesos.FrameworkInfo) []string {
 	return []string{info.GetRole()} //nolint:staticcheck // the only field without MULTI_ROLE
 }
 
+// sortedCopy returns the distinct items. The result takes no more memory than they need, so it can be kept.
 func sortedCopy(in []string) []string {
 	out := slices.Clone(in)
 	slices.Sort(out)
-	return slices.Compact(out)
+	return append([]string(nil), slices.Compact(out)...)
 }
 
 // connect attaches a stream to a framework and sends SUBSCRIBED on it.

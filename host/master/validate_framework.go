@@ -101,7 +101,7 @@ func (m *Master) checkInfo(info *mesos.FrameworkInfo, suppressed []string,
 		return parts, err
 	}
 	compiled, err := constraintsOf(constraints)
-	return allocatorParts{least: least, constraints: compiled}, err
+	return allocatorParts{least: least, constraints: compiled, leastSize: minimumsSize(info)}, err
 }
 
 // checkAllowed checks a framework against the master's configuration.
@@ -164,8 +164,7 @@ func without(in, known []string) []string {
 		_, found := slices.BinarySearch(known, s)
 		return found
 	})
-	slices.Sort(out)
-	return slices.Compact(out)
+	return sortedCopy(out)
 }
 
 func duplicates(in []string) []string {

@@ -1,0 +1,48 @@
+package master
+
+import (
+	"runtime"
+	"slices"
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// No description takes more memory than its principal is charged for.
+func TestFrameworksAreChargedInFull(t *testing.T) { //nolint:paralleltest // it measures the heap
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	minimums := &mesos.OfferFilters{MinAllocatableResources: &mesos.OfferFilters_MinAllocatableResources{
+		Quantities: slices.Repeat([]*mesos.OfferFilters_ResourceQuantities{{}}, 1000),
+	}}
+	for name, one := range map[string]struct {
+		suppressed []string
+		filters    map[string]*mesos.OfferFilters
+	}{
+		"a role that is suppressed many times": {suppressed: slices.Repeat([]string{"*"}, MaxRoles)},
+		"empty minimums":                       {filters: map[string]*mesos.OfferFilters{"*": minimums}},
+	} {
+		m, all := newRig(t).m, make([]*Framework, 200)
+		before := heap()
+		for i := range all {
+			info := &mesos.FrameworkInfo{OfferFilters: one.filters}
+			parts, err := m.checkInfo(info, one.suppressed, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all[i] = &Framework{}
+			m.describe(all[i], info, one.suppressed, nil, parts)
+		}
+		each := (heap() - before) / len(all)
+		if each > all[0].charged {
+			t.Errorf("%s: a framework takes %d bytes and is charged for %d", name, each, all[0].charged)
+		}
+		if size := (FrameworkChange{Old: all[0]}).Size(); each > size {
+			t.Errorf("%s: a framework takes %d bytes, and its removal counts as %d", name, each, size)
+		}
+	}
+}
