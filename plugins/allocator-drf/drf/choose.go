@@ -77,7 +77,7 @@ func (s *search) ask(c *client) bool {
 	}
 	c.visit = s.visits
 	s.asked++
-	if !s.spend(s.now, c.framework.effort, fitEffort) {
+	if !s.spend(s.now, c.framework.effort, c.effort) {
 		s.mark(s.agent) // for the next cycle
 		return true
 	}

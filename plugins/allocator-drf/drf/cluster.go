@@ -135,6 +135,7 @@ type client struct {
 	subscribed  bool
 	suppressed  bool
 	constraints constraints
+	effort      int    // to ask whether it can be offered an agent
 	passed      bool   // has been in agent.passed
 	generation  uint64 // filters of earlier generations are no longer in effect
 	visit       uint64 // the last visit (see Allocator.visit) that considered the client

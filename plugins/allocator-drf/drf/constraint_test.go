@@ -2,6 +2,7 @@ package drf
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -148,4 +149,17 @@ func BenchmarkSlowConstraints(b *testing.B) {
 		c.Match(a)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(c.steps*(len(a.Hostname)+1))*maxEffort/1e6, "ms/interval")
+}
+
+// A long list of minimums takes long to compare with an agent, so it counts as more work.
+func TestManyMinimumsCountAsMoreWork(t *testing.T) {
+	t.Parallel()
+	w, f := newWorld(t), choosy(t, 1)
+	f.MinAllocatable["r000"] = slices.Repeat(f.MinAllocatable["r000"], 400)
+	w.agent("x", "cpus:1;mem:1024")
+	w.update(allocator.FrameworkAdded{Framework: f})
+	w.allocate()
+	if spent := w.a.efforts["choosy"].spent; spent < 100*fitEffort {
+		t.Errorf("400 minimums count as %d steps", spent)
+	}
 }

@@ -1,6 +1,10 @@
 package drf
 
-import "time"
+import (
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
 
 // A principal can have thousands of frameworks and roles that are never content with what an agent has. Nobody else
 // would get offers while the allocator asks them all about each agent, so it limits the work for each principal. Agents
@@ -17,6 +21,11 @@ const (
 	// maxFilters is how many filters of a principal may last longer than an interval. Each takes over 100 bytes.
 	maxFilters = 250_000
 )
+
+// effortOf returns the work to ask whether a client with these minimums can be offered an agent.
+func effortOf(minimums []resource.Quantities) int {
+	return fitEffort * (1 + len(minimums)/4)
+}
 
 // effort is the work for a principal since the given time.
 type effort struct {

@@ -48,7 +48,21 @@ func (a *Allocator) drop(c *client) {
 	f.clients = slices.Delete(f.clients, i, i+1)
 	delete(f.byRole, c.role)
 	delete(a.constrained, c)
-	if !f.known && len(f.clients) == 0 {
+	// Filters and proposals may point to the client for a long time, and nobody pays for its memory anymore.
+	c.node, c.constraints = nil, constraints{}
+	if isSparse(len(f.clients), cap(f.clients)) {
+		f.clients, f.byRole = append([]*client(nil), f.clients...), maps.Collect(maps.All(f.byRole))
+	}
+	a.forgetIfUnused(f)
+}
+
+// isSparse reports whether a slice or a map should be copied, because it has far fewer items than it once had. Neither ever
+// shrinks by itself.
+func isSparse(now, most int) bool { return most > 8 && now < most/4 }
+
+// forgetIfUnused removes a framework that has left and uses nothing.
+func (a *Allocator) forgetIfUnused(f *framework) {
+	if !f.known && len(f.clients) == 0 && a.frameworks[f.ID] == f {
 		delete(a.frameworks, f.ID)
 		a.unshare(f)
 	}
@@ -73,7 +87,7 @@ func (a *Allocator) setFramework(in allocator.Framework) {
 		if c.suppressed && !suppressed[role] {
 			c.generation++
 		}
-		c.subscribed, c.suppressed = true, suppressed[role]
+		c.subscribed, c.suppressed, c.effort = true, suppressed[role], effortOf(in.MinAllocatable[role])
 		changed = c.constrain(in.Constraints[role]) || changed
 	}
 	if a.settle(f) || changed {
@@ -147,13 +161,10 @@ func (a *Allocator) removeFramework(id string) {
 	if f == nil {
 		return
 	}
-	f.known = false
+	f.Framework, f.known = allocator.Framework{ID: id}, false
 	a.unsubscribe(f, nil)
 	a.settle(f)
-	if len(f.clients) == 0 && a.frameworks[id] == f {
-		delete(a.frameworks, id)
-		a.unshare(f)
-	}
+	a.forgetIfUnused(f)
 }
 
 // revive removes the filters and the suppression of a framework's roles.

@@ -2,6 +2,7 @@ package drf
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -46,6 +47,7 @@ type node struct {
 
 	kids   map[string]*node
 	order  []*node // the active children, the smallest share first
+	most   int     // number of kids since the map was made
 	client *client // set for a framework in a role
 }
 
@@ -108,12 +110,20 @@ func (t *tree) add(path, framework string, c *client) *node {
 // inactive and use nothing.
 func (t *tree) remove(path string, n *node) {
 	for n.parent != nil && len(n.kids) == 0 {
-		delete(n.parent.kids, n.name)
+		n.parent.disown(n)
 		if t.roles[path] == n {
 			delete(t.roles, path)
 			path, _ = resource.ParentRole(path)
 		}
 		n = n.parent
+	}
+}
+
+// disown removes a child that isn't active.
+func (n *node) disown(kid *node) {
+	n.most = max(n.most, len(n.kids))
+	if delete(n.kids, kid.name); isSparse(len(n.kids), n.most) {
+		n.kids, n.order, n.most = maps.Collect(maps.All(n.kids)), append([]*node(nil), n.order...), len(n.kids)
 	}
 }
 
