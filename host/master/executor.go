@@ -93,7 +93,7 @@ func (m *Master) dropExecutor(e *Executor) {
 func (m *Master) orphanExecutors(framework string) {
 	m.executorsOf.each(framework, func(e *Executor) {
 		m.dropExecutor(e)
-		m.leaveOrphan(executorRef(framework, e.ID), e.Agent, e.Resources)
+		m.leaveOrphan(executorRef(framework, e.ID), e.Agent, orphan{holds: e.Resources, executor: e})
 	})
 }
 
@@ -161,7 +161,7 @@ func (m *Master) reconcileExecutors(agent string, r *registration) {
 		switch {
 		case m.executors.get(e.key()) != nil:
 		case foreign || m.executorsAt.size(taskKey(e.Framework, agent)) >= maxExecutors:
-			m.orphansOn(agent).put(executorRef(e.Framework, e.ID), orphan{e.Resources, foreign})
+			m.orphansOn(agent).put(executorRef(e.Framework, e.ID), orphan{holds: e.Resources, foreign: foreign})
 		default:
 			a := m.editAgent(agent)
 			e.account, e.Resources = m.agentAccount(a), m.adoptUsed(a, e.Framework, e.Resources)

@@ -208,6 +208,16 @@ func (r *rig) checkAccounts(s *State) {
 	for e := range s.Executors("") {
 		add(e.account, e.size(), 0)
 	}
+	for _, on := range r.m.orphans {
+		for _, o := range on.tasks {
+			if t := o.task; t != nil && t.account.kind == aPrincipal {
+				add(t.account, t.size(), 0)
+			}
+			if e := o.executor; e != nil && e.account.kind == aPrincipal {
+				add(e.account, e.size(), 0)
+			}
+		}
+	}
 	for o := range s.Operations() {
 		add(o.account, o.size(), 0)
 	}

@@ -52,6 +52,20 @@ type orphan struct {
 	holds resource.Resources // what the task uses; nothing once it has ended
 	// foreign is set if the task belongs to another principal than the framework with that id.
 	foreign bool
+	// task or executor is what the orphan was in a framework that has been removed. Its principal pays for it until it ends.
+	// Otherwise, a tenant could pile up any number of launches on an agent by removing one framework after another.
+	task     *Task
+	executor *Executor
+}
+
+// countPaid charges an orphan's principal for it, or no longer if n is -1.
+func (m *Master) countPaid(t orphan, n int) {
+	if t.task != nil && t.task.account.kind == aPrincipal {
+		m.tasks.count(t.task, n)
+	}
+	if t.executor != nil && t.executor.account.kind == aPrincipal {
+		m.executors.count(t.executor, n)
+	}
 }
 
 // size estimates the memory that an orphan takes. Its ids are also in a key, and its resources in a sum.
@@ -65,6 +79,7 @@ func (o *orphans) put(ref taskRef, t orphan) {
 	o.held, t.holds = addApart(o.held, t.holds.Unallocate())
 	o.tasks[ref] = t
 	o.size += t.size(ref)
+	o.m.countPaid(t, 1)
 	if t.foreign {
 		o.of[ref.framework]++
 	}
@@ -87,6 +102,7 @@ func (o *orphans) drop(ref taskRef) {
 	o.size -= t.size(ref)
 	o.held = subtract(o.held, t.holds)
 	delete(o.tasks, ref)
+	o.m.countPaid(t, -1)
 	if _, found := o.listed.delete(taskKey(ref.framework, ref.task)); found {
 		o.publish()
 	}
@@ -110,6 +126,9 @@ func (m *Master) orphansOn(agent string) *orphans {
 func (m *Master) forgetOrphans(agent string) {
 	if m.orphans[agent] != nil {
 		m.changed()
+		for _, t := range m.orphans[agent].tasks {
+			m.countPaid(t, -1)
+		}
 		m.listedOrphans.delete(agent)
 		delete(m.orphans, agent)
 	}
@@ -172,7 +191,7 @@ func (m *Master) orphanTask(t *Task, foreign bool) {
 		holds = t.Resources
 		a.orphan(t.Framework, holds)
 	}
-	m.orphansOn(a.ID).put(t.ref(), orphan{holds, foreign})
+	m.orphansOn(a.ID).put(t.ref(), orphan{holds: holds, foreign: foreign})
 	m.dropTask(t)
 	if !holds.IsEmpty() && !a.joining {
 		m.updateAllocator(allocator.Recovered{Framework: t.Framework, Agent: a.ID, Resources: holds})
@@ -181,12 +200,13 @@ func (m *Master) orphanTask(t *Task, foreign bool) {
 }
 
 // leaveOrphan adds a task as an orphan after its framework was removed. Its resources must be free.
-func (m *Master) leaveOrphan(ref taskRef, agent string, holds resource.Resources) {
+func (m *Master) leaveOrphan(ref taskRef, agent string, t orphan) {
 	a := m.editAgent(agent)
 	if a == nil {
 		return
 	}
-	m.orphansOn(agent).put(ref, orphan{holds, true})
+	t.foreign = true
+	m.orphansOn(agent).put(ref, t)
 	m.excludeOrphans(a)
 	if !a.joining {
 		m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})

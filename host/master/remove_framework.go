@@ -60,7 +60,7 @@ func (m *Master) dropFramework(f *Framework) {
 // id next doesn't hear of it.
 func (m *Master) killForRemoval(t *Task) {
 	if !t.freed {
-		defer m.leaveOrphan(t.ref(), t.Agent, t.Resources)
+		defer m.leaveOrphan(t.ref(), t.Agent, orphan{holds: t.Resources, task: t})
 		s := m.ownStatus(t.ID, t.Agent, mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_FRAMEWORK_REMOVED,
 			"Framework "+t.Framework+" removed")
 		t.appendStatus(s)
