@@ -80,6 +80,9 @@ func Of(op *mesos.Offer_Operation) (c Conversion, err error) {
 	default:
 		err = refuse("Unknown operation")
 	}
+	if err == nil && op.GetType() == mesos.Offer_Operation_RESERVE && !c.From.Unallocate().Cardinalities().Equal(c.To.Unallocate().Cardinalities()) {
+		err = refuse("The same port or item cannot have two reservations")
+	}
 	if err == nil && !OfProvider(c.From, c.Provider()).Equal(c.From) {
 		err = refuse("The resources have multiple resource providers")
 	}
