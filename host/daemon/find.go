@@ -49,6 +49,8 @@ type finder struct {
 	// insecure allows TCP without TLS.
 	insecure bool
 	masters  int // how many are configured
+	// held is how long one master may keep the agent waiting before it also tries another.
+	held time.Duration
 
 	mu sync.Mutex // held during dial, which tunnels call, too
 	// attempts counts the calls of dial in this search for a leader.
@@ -66,7 +68,7 @@ func newFinder(c *config.Agent) (*finder, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &finder{scheme: "http", insecure: c.Insecure, masters: len(c.Masters), patience: findTimeout}
+	f := &finder{scheme: "http", insecure: c.Insecure, masters: len(c.Masters), held: heldTime, patience: findTimeout}
 	transport := &http.Transport{DisableKeepAlives: true, TLSHandshakeTimeout: maxPatience, DialContext: dialMaster}
 	if conf != nil {
 		f.scheme, transport.TLSClientConfig = "https", conf

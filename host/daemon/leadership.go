@@ -103,23 +103,45 @@ func (m *masterDaemon) announcing(next http.Handler) http.Handler {
 }
 
 // leaderListener closes the connections of agents unless this master is the leader. So an agent can try all masters for the price
-// of one TLS handshake.
+// of one TLS handshake. During an election, it leaves them in the kernel's queue, so that they needn't try again and again.
 type leaderListener struct {
 	net.Listener
 
-	daemon *masterDaemon
+	leads func() bool
+	// heard returns when another master last led this one, or got its vote.
+	heard func() time.Time
+	// patience is how long after that the election may take.
+	patience time.Duration
+	// following is until when another master is assumed to lead.
+	following time.Time
 }
 
-// Accept implements net.Listener.
-func (l leaderListener) Accept() (net.Conn, error) {
+// Accept implements net.Listener. It isn't safe for concurrent use.
+func (l *leaderListener) Accept() (net.Conn, error) {
 	for {
 		awaitCalm()
 		conn, err := l.Listener.Accept()
-		if err != nil || l.daemon.epoch.Load() != nil {
+		if err != nil || l.awaitElection() {
 			return conn, err
 		}
 		_ = conn.Close()
 	}
+}
+
+// awaitElection waits until it's clear whether this master leads, and returns that. Agents notice the end of a leader before the
+// other masters do, so only a new sign of life counts.
+func (l *leaderListener) awaitElection() bool {
+	const poll, trust = 5 * time.Millisecond, time.Second
+	for began := time.Now(); !l.leads(); time.Sleep(poll) {
+		switch heard := l.heard(); {
+		case began.Before(l.following), time.Since(heard) > l.patience:
+			return false
+		case heard.After(began):
+			l.following = heard.Add(trust)
+			return false
+		}
+	}
+	return true
 }
 
 // awaitCalm waits a moment if many goroutines are waiting for a CPU. When all agents come at once, most have to stay in the

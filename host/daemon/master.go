@@ -102,7 +102,8 @@ func (m *masterDaemon) openLink() error {
 		return err
 	}
 	if m.conf.RaftListen != "" {
-		l = leaderListener{l, m}
+		leads := func() bool { return m.epoch.Load() != nil }
+		l = &leaderListener{Listener: l, leads: leads, heard: m.store.LastContact, patience: 3 * m.conf.ElectionTimeout}
 	}
 	l = limitAgents(l, agentConnections(m.conf), handshake != nil, m.Log)
 	// Twice as many connections, because a broken one can take a while to end.

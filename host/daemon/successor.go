@@ -19,6 +19,8 @@ import (
 const (
 	// electionTime is how long an agent tries the listeners that it knows before it asks the masters again.
 	electionTime = 5 * time.Second
+	// turnTime is how long an agent waits for one listener before it also tries the next. If TCP has connected, it's heldTime.
+	turnTime, heldTime = time.Second, 10 * time.Second
 	// refusalTime is how long a follower may take to close a connection before the agent starts a handshake.
 	refusalTime = 20 * time.Millisecond
 	// settledTime is how long the last search for a leader must be over for the next attempt to count as a new search. It is more
@@ -46,38 +48,98 @@ func (f *finder) knocksNext() bool {
 	return f.attempts <= knocking
 }
 
-// successor tries the listeners of all masters at the same time, and returns a connection to the one that accepts agents, or nil.
-// Asking for the leader first would cost thousands of agents several TLS handshakes each.
-func (f *finder) successor(ctx context.Context) (leader net.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, maxPatience)
+// successor tries the listeners of the masters, and returns a connection to the one that accepts agents, or nil. Asking for the
+// leader first would cost thousands of agents several TLS handshakes each.
+//
+// It begins with the previous leader, and continues in the order in which the masters stand for election. They keep agents waiting
+// while they elect, so the second attempt usually succeeds.
+func (f *finder) successor(ctx context.Context) net.Conn {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan *knocker)
-	var open atomic.Int32
-	var all []*knocker
+	s := f.newSearch()
+	answers := make(chan *knocker)
+	for !s.over() {
+		k, wait := s.next()
+		if k != nil {
+			go k.run(ctx, answers)
+		}
+		for wait > 0 {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(wait):
+				wait = 0
+			case k := <-answers:
+				if k.err == nil {
+					f.leader = k.address
+					return k.conn
+				}
+				wait = s.failed(k)
+			}
+		}
+	}
+	return nil
+}
+
+// search decides which listener an agent tries next, and when.
+type search struct {
+	all []*knocker
+	// line has those that aren't being tried. The first is next.
+	line []*knocker
+	// knocks counts the attempts, and knocked is when the last one began.
+	knocks         int
+	began, knocked time.Time
+	held           time.Duration
+	wait           backoff.Backoff
+}
+
+func (f *finder) newSearch() *search {
+	s := &search{began: time.Now(), held: f.held, wait: backoff.Backoff{First: 100 * time.Millisecond, Last: turnTime}}
 	for _, address := range f.listeners {
-		k := &knocker{finder: f, address: address, previous: address == f.leader, open: &open}
-		all = append(all, k)
-		go func() { k.run(ctx); results <- k }()
-	}
-	go func() {
-		defer cancel()
-		// A master that doesn't answer may be busy with other agents. If it's the old leader, it is more likely dead.
-		busy := func(k *knocker) bool { return k.waiting.Load() && !k.previous }
-		for wait := electionTime; backoff.Sleep(ctx, wait) == nil && slices.ContainsFunc(all, busy); {
-			wait = time.Second
+		k, at := &knocker{finder: f, address: address, previous: address == f.leader}, len(s.all)
+		if k.previous {
+			at = 0
 		}
-	}()
-	for range f.listeners {
-		switch k := <-results; {
-		case k.conn == nil:
-		case leader == nil:
-			leader, f.leader = k.conn, k.address
-			cancel()
-		default:
-			_ = k.conn.Close()
-		}
+		s.all = slices.Insert(s.all, at, k)
 	}
-	return leader
+	s.line = slices.Clone(s.all)
+	return s
+}
+
+// next returns the listener to try now, or nil, and how long to wait for an answer. It waits longer while a master keeps a
+// connection open: that one is about to be elected, or a busy leader, unless it's frozen.
+func (s *search) next() (*knocker, time.Duration) {
+	holds := func(k *knocker) bool { return k.open.Load() && !k.previous }
+	if rest := s.held - time.Since(s.knocked); rest > 0 && slices.ContainsFunc(s.all, holds) {
+		return nil, rest
+	}
+	if len(s.line) == 0 {
+		return nil, turnTime
+	}
+	k := s.line[0]
+	s.line, s.knocks, s.knocked, k.silent = s.line[1:], s.knocks+1, time.Now(), true
+	return k, turnTime
+}
+
+// failed puts a listener back in line, and returns how long to wait until the next attempt.
+func (s *search) failed(k *knocker) time.Duration {
+	s.line, k.silent = append(s.line, k), os.IsTimeout(k.err)
+	if s.knocks >= len(s.all) {
+		pause := s.wait.Next()
+		return pause + rand.N(pause)
+	}
+	if !k.previous {
+		s.knocked = time.Time{} // whoever holds a connection has had its time
+	}
+	return 0
+}
+
+// over reports whether to give up. A master that doesn't answer may be busy with other agents. If it's the previous leader, it
+// is more likely dead.
+func (s *search) over() bool {
+	busy := func(k *knocker) bool { return k.silent && !k.previous }
+	took := time.Since(s.began)
+	return len(s.all) == 0 || took > maxPatience || took > electionTime && s.knocks >= len(s.all) && !slices.ContainsFunc(s.all, busy)
 }
 
 // knocker tries one master's listener.
@@ -85,41 +147,26 @@ type knocker struct {
 	*finder
 
 	address string
-	conn    net.Conn
 	// previous is set for the master of the last connection.
 	previous bool
-	// open counts the unanswered connections of all knockers, except to that master.
-	open *atomic.Int32
-	// waiting is set while the master has neither accepted nor refused the agent.
-	waiting atomic.Bool
+	// silent is set while the master has neither accepted nor refused the agent, and open while TCP is connected meanwhile.
+	silent bool
+	open   atomic.Bool
+
+	// The result of the last attempt.
+	conn net.Conn
+	err  error
 }
 
-// run sets conn when the master is the leader, unless ctx ends first.
-func (k *knocker) run(ctx context.Context) {
-	wait := backoff.Backoff{First: time.Second, Last: findTimeout} // the last leader either still leads, or won't soon
-	if !k.previous {
-		wait.First = 300 * time.Millisecond
-		k.rest(ctx, 800*time.Millisecond+rand.N(wait.Next())) // how long an election takes
-	}
-	for pause := wait.First; ctx.Err() == nil; k.rest(ctx, pause+rand.N(pause)) {
-		k.waiting.Store(true)
-		var err error
-		if k.conn, err = k.knock(ctx); err == nil {
-			return
+// run makes one attempt, and then sends the knocker to answers, unless ctx ends first.
+func (k *knocker) run(ctx context.Context, answers chan<- *knocker) {
+	k.conn, k.err = k.knock(ctx)
+	select {
+	case answers <- k:
+	case <-ctx.Done():
+		if k.err == nil {
+			_ = k.conn.Close()
 		}
-		if !os.IsTimeout(err) {
-			k.waiting.Store(false)
-			pause = wait.Next()
-		}
-	}
-}
-
-// rest waits between knocks. It waits up to findTimeout longer while another master keeps a connection open: that is a busy
-// leader, unless it's frozen.
-func (k *knocker) rest(ctx context.Context, pause time.Duration) {
-	until := time.Now().Add(pause + findTimeout)
-	for next := 50 * time.Millisecond; backoff.Sleep(ctx, pause) == nil && k.open.Load() > 0 && time.Now().Before(until); next *= 3 {
-		pause = min(next, time.Until(until))
 	}
 }
 
@@ -133,10 +180,8 @@ func (k *knocker) knock(ctx context.Context) (conn net.Conn, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if !k.previous {
-		k.open.Add(1)
-		defer k.open.Add(-1)
-	}
+	k.open.Store(true)
+	defer k.open.Store(false)
 	if plain {
 		return awaitGreeting(ctx, conn, k.address)
 	}

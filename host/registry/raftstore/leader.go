@@ -34,6 +34,9 @@ func (s *Store) Leads(epoch uint64) bool {
 // lease is how long a leader can count on a follower that has accepted one of its requests.
 func (s *Store) lease() time.Duration { return s.opts.ElectionTimeout * 2 / 3 }
 
+// LastContact returns when this master last heard from a leader, or voted for one. It is zero if that has never happened.
+func (s *Store) LastContact() time.Time { return s.raft.LastContact() }
+
 // released reports whether no leader can count on this master.
 func (s *Store) released() bool {
 	return s.raft.State() != raft.Leader && time.Since(s.raft.LastContact()) >= s.lease()
@@ -106,7 +109,8 @@ func (s *Store) watchLeader() {
 		if _, err := s.ask(s.ctx, hostPort(address)); !errors.Is(err, syscall.ECONNREFUSED) || !s.leaseIsOver() {
 			continue
 		}
-		// Followers take turns, so that they don't split the votes. Giving a vote counts as contact.
+		// Followers take turns, so that they don't split the votes. Giving a vote counts as contact. Agents try the
+		// masters in the same order.
 		rest := slices.DeleteFunc(voters(s.servers()), func(m raft.Server) bool { return m.ID == leader })
 		turn := slices.IndexFunc(rest, func(m raft.Server) bool { return string(m.ID) == s.id })
 		if turn >= 0 && backoff.Sleep(s.ctx, time.Duration(turn)*timeout/3) == nil && s.raft.State() == raft.Follower && s.raft.LastContact().Equal(heard) {
