@@ -120,7 +120,7 @@ func TestReportsCountWhatTheyTake(t *testing.T) {
 	}
 	long := task(0, nil)
 	long.Proof = make([]byte, 1<<20)
-	if rt, err := readTask(long); err != nil || rt.proof != nil {
+	if rt, err := readTask(&skimmer{}, long); err != nil || rt.proof != nil {
 		t.Errorf("a long proof is kept, or %v", err)
 	}
 }

@@ -214,8 +214,9 @@ func readReport(chunk *linkv1.Register) (*report, error) {
 		r.frameworks = append(r.frameworks, &reportedFramework{info: short, encoded: data})
 		r.size += sizeOf(info, nil) + len(data) + ownerSize(info.GetPrincipal())
 	}
+	var s skimmer
 	for _, lt := range chunk.GetTasks() {
-		t, err := readTask(lt)
+		t, err := readTask(&s, lt)
 		if err != nil {
 			r.malformed++
 			continue
@@ -329,13 +330,12 @@ func (r *report) checkLengths(chunk *linkv1.Register) error {
 	return nil
 }
 
-func readTask(lt *linkv1.Task) (*reportedTask, error) {
-	info := &mesos.TaskInfo{}
-	if err := decodeReported(lt.GetTaskInfo(), info); err != nil {
+func readTask(s *skimmer, lt *linkv1.Task) (*reportedTask, error) {
+	if err := s.skim(lt.GetTaskInfo()); err != nil {
 		return nil, err
 	}
 	t := &reportedTask{
-		taskRef: taskRef{lt.GetFrameworkId(), info.GetTaskId().GetValue()}, agent: info.GetAgentId().GetValue(),
+		taskRef: taskRef{lt.GetFrameworkId(), s.task}, agent: s.agent,
 		encoded: lt.GetTaskInfo(), state: stateOf(lt.GetLatestState()),
 	}
 	if len(lt.GetProof()) == proofSize && len(t.agent) <= maxIDLength {
@@ -346,13 +346,11 @@ func readTask(lt *linkv1.Task) (*reportedTask, error) {
 	if err := errors.Join(validateID(t.framework), validateID(t.task)); err != nil {
 		return nil, err
 	}
-	t.resources = readUsed(info.GetResources())
+	t.resources = s.resources
 	t.size = reportedSize(t.encoded, t.resources)
 	kept := Task{ID: t.task}
 	for _, data := range lastFew(lt.GetStatuses()) {
-		if s, _, err := decodeStatus(data); err == nil {
-			kept.appendStatus(s)
-		}
+		kept.appendReported(data)
 	}
 	t.statuses = kept.statuses
 	if len(lt.GetStatusUpdateUuid()) == 16 {

@@ -166,7 +166,7 @@ func (m *Master) awayElsewhere(ref taskRef, agent string) bool {
 const maxStatuses = 3072
 
 // shortStatus returns the part of a status that a task keeps. Data is left out, because readers never see it. Of a status
-// that is too long, only the essential parts remain.
+// that is too long, only the essential parts remain. shortEncoded must keep the same fields.
 func shortStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	short := &mesos.TaskStatus{
 		State: s.State, Message: s.Message, Source: s.Source, Reason: s.Reason, Timestamp: s.Timestamp,
@@ -194,7 +194,11 @@ func (t *Task) appendStatus(s *mesos.TaskStatus) {
 	if short.GetExecutorId().GetValue() == t.ID {
 		short.ExecutorId = nil
 	}
-	one := encode(short)
+	t.appendShort(encode(short))
+}
+
+// appendShort does the rest of appendStatus with what is kept of a status.
+func (t *Task) appendShort(one []byte) {
 	kept := t.statuses
 	_, _, state := protowire.ConsumeField(one) // the state is the first field
 	if at, last := t.lastStatus(); bytes.HasPrefix(last, one[:state]) {
