@@ -11,7 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mezzo-cluster/mezzo/host/crowd"
 	"github.com/mezzo-cluster/mezzo/host/daemon"
+	"github.com/mezzo-cluster/mezzo/host/link"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -21,7 +23,8 @@ import (
 type failover struct {
 	masters
 
-	rounds int
+	rounds   int
+	overflow overflow
 	// mastersCPU and agentsCPU are the CPU seconds of the last round.
 	mastersCPU, agentsCPU float64
 }
@@ -36,7 +39,7 @@ const mostDialing = 4000
 func newFailover(r *report, bin *string) *cobra.Command {
 	f := &failover{masters: masters{followers: 2, opa: true}}
 	cmd := f.command(r, bin, "failover", "Kill the leader of three masters, and time the first offer and the agents' return", f.run)
-	countFlag(cmd, &f.agents, "agents", 1, "number of simulated agents")
+	countFlag(cmd, &f.agents, "agents", 1, "number of simulated agents; those beyond the limit on open files disconnect after registering")
 	cmd.Flags().IntVar(&f.tasks, "tasks", 5, "number of tasks on all of them together")
 	cmd.Flags().IntVar(&f.rounds, "rounds", 9, "how often to kill the leader")
 	cmd.Flags().BoolVar(&f.secured, "tls", false, "use mutual TLS, and compare with bare handshakes")
@@ -44,7 +47,7 @@ func newFailover(r *report, bin *string) *cobra.Command {
 }
 
 func (f *failover) run(ctx context.Context) (figures []figure, err error) {
-	if f.agents > mostConnected() {
+	if f.agents > 2*mostConnected() {
 		return nil, errTooManyAgents()
 	}
 	var bare time.Duration
@@ -60,6 +63,7 @@ func (f *failover) run(ctx context.Context) (figures []figure, err error) {
 		offers[i], returns[i], err = f.round(ctx)
 	}
 	figures = []figure{
+		{"connected_agents", "", min(f.agents, mostConnected()), ""},
 		{"first_offer", "ms", quantilesOf(offers), "p50 < 1500"},
 		{"all_agents_registered", "ms", quantilesOf(returns), "10000 for 20,000 agents without TLS"},
 		{"masters_cpu", "s", f.mastersCPU, ""},
@@ -84,20 +88,35 @@ func (f *failover) startSearching(ctx context.Context) error {
 
 	_ = backoff.Sleep(ctx, time.Second) // the leader records the followers' addresses
 	dialing := make(chan struct{}, mostDialing)
-	for n := range f.agents {
+	add := func(to *crowd.Crowd, n int, when func(link.Dial) link.Dial) error {
 		r, err := f.registration(n)
 		dial, dialErr := daemon.NewDial(&f.agent)
 		if err := cmp.Or(err, dialErr); err != nil {
 			return err
 		}
-		err = f.crowd.Add(ctx, r, addresses, func(ctx context.Context, master string) (net.Conn, error) {
+		return to.Add(ctx, r, addresses, when(func(ctx context.Context, master string) (net.Conn, error) {
 			dialing <- struct{}{}
 			defer func() { <-dialing }()
 			return dial(ctx, master)
-		})
-		if err != nil {
-			return err
+		}))
+	}
+	extra := max(0, f.agents-mostConnected())
+	f.overflow.reserve()()
+	for n := 0; n < extra && err == nil; n++ {
+		err = add(&f.overflow.crowd, n, f.overflow.inTurn)
+	}
+	if err == nil {
+		err = f.overflow.leave(ctx, 0)
+	}
+	for n := extra; n < f.agents && err == nil; n++ {
+		if n < 2*extra {
+			err = add(&f.crowd, n, f.overflow.afterwards)
+		} else {
+			err = add(&f.crowd, n, func(dial link.Dial) link.Dial { return dial })
 		}
+	}
+	if err != nil {
+		return err
 	}
 	return f.crowd.Registered(ctx, 0)
 }
@@ -110,9 +129,10 @@ func (f *failover) round(ctx context.Context) (offer, back time.Duration, _ erro
 		return 0, 0, err
 	}
 	progress("killing the leader")
-	killed, began := f.crowd.Epoch(), time.Now()
+	killed, connect, began := f.crowd.Epoch(), f.overflow.reserve(), time.Now()
 	_ = leader.masterProcess.Process.Kill()
 	_ = leader.masterProcess.Wait()
+	connect()
 	cpu := f.countCPU()
 	offered := make(chan time.Duration, 1)
 	go func() {
@@ -120,7 +140,7 @@ func (f *failover) round(ctx context.Context) (offer, back time.Duration, _ erro
 		}
 		offered <- time.Since(began)
 	}()
-	if err := f.crowd.Registered(ctx, killed); err != nil {
+	if err := cmp.Or(f.overflow.leave(ctx, killed), f.crowd.Registered(ctx, killed)); err != nil {
 		return 0, 0, err
 	}
 	back = time.Since(began)
