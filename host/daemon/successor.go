@@ -51,12 +51,12 @@ func (f *finder) knocksNext() bool {
 // successor tries the listeners of the masters, and returns a connection to the one that accepts agents, or nil. Asking for the
 // leader first would cost thousands of agents several TLS handshakes each.
 //
-// It begins with the previous leader, and continues in the order in which the masters stand for election. They keep agents waiting
-// while they elect, so the second attempt usually succeeds.
+// It goes in the order in which the masters stand for election. They keep agents waiting while they elect, so the first attempt
+// usually succeeds. The previous leader comes last if the agent has just lost it, and otherwise first.
 func (f *finder) successor(ctx context.Context) net.Conn {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s := f.newSearch()
+	s := f.newSearch(link.LostMaster(ctx))
 	answers := make(chan *knocker)
 	for !s.over() {
 		k, wait := s.next()
@@ -93,14 +93,17 @@ type search struct {
 	wait           backoff.Backoff
 }
 
-func (f *finder) newSearch() *search {
+func (f *finder) newSearch(lost bool) *search {
 	s := &search{began: time.Now(), held: f.held, wait: backoff.Backoff{First: 100 * time.Millisecond, Last: turnTime}}
 	for _, address := range f.listeners {
-		k, at := &knocker{finder: f, address: address, previous: address == f.leader}, len(s.all)
-		if k.previous {
-			at = 0
+		s.all = append(s.all, &knocker{finder: f, address: address, previous: address == f.leader})
+	}
+	if i := slices.Index(f.listeners, f.leader); i >= 0 {
+		previous, at := s.all[i], 0
+		if lost {
+			at = len(s.all) - 1
 		}
-		s.all = slices.Insert(s.all, at, k)
+		s.all = slices.Insert(slices.Delete(s.all, i, i+1), at, previous)
 	}
 	s.line = slices.Clone(s.all)
 	return s

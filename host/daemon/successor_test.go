@@ -141,3 +141,17 @@ func TestMasterRefusesAgentsIfNobodyWins(t *testing.T) {
 		t.Errorf("the master sent %q, and then: %v", got, err)
 	}
 }
+
+func TestLostMasterIsTriedLast(t *testing.T) {
+	t.Parallel()
+	f := &finder{leader: "b", listeners: []string{"a", "b", "c"}}
+	for lost, want := range map[bool]string{false: "bac", true: "acb"} {
+		got := ""
+		for _, k := range f.newSearch(lost).line {
+			got += k.address
+		}
+		if got != want {
+			t.Errorf("with lost = %t, the order is %s, want %s", lost, got, want)
+		}
+	}
+}

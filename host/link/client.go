@@ -45,6 +45,11 @@ type Agent interface {
 // leader, it returns an error with the code FAILED_PRECONDITION.
 type Dial func(ctx context.Context, master string) (net.Conn, error)
 
+type lostKey struct{}
+
+// LostMaster reports whether the Dial with this context is the first since a master closed the agent's connection or fell silent.
+func LostMaster(ctx context.Context) bool { return ctx.Value(lostKey{}) != nil }
+
 // Client keeps an agent connected to the leading master. Its methods are safe for concurrent use.
 type Client struct {
 	masters []string
@@ -89,14 +94,15 @@ func NewClient(masters []string, dial Dial, a Agent, log *slog.Logger) *Client {
 func (c *Client) Run(ctx context.Context) {
 	wait := backoff.Backoff{First: minRedial, Last: maxRedial}
 	logged := map[string]string{} // the last error of each address, so that it's logged only once
-	for next := 0; ctx.Err() == nil; next++ {
+	for next, lost := 0, false; ctx.Err() == nil; next++ {
 		addr := c.masters[next%len(c.masters)]
-		welcomed, err := c.connect(ctx, addr)
+		welcomed, err := c.connect(ctx, addr, lost)
+		lost = welcomed && !errors.Is(err, errClosedByAgent)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case welcomed:
-			if !errors.Is(err, errClosedByAgent) { // if the agent closed it, it may do so again at once
+			if lost { // if the agent closed it, it may do so again at once
 				wait.Reset()
 			}
 			clear(logged)
@@ -186,8 +192,12 @@ func (c *Client) connection(id string) *connection {
 }
 
 // connect runs one connection until it ends. It reports whether a master welcomed the agent.
-func (c *Client) connect(ctx context.Context, addr string) (welcomed bool, err error) {
-	conn, err := c.dial(ctx, addr)
+func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed bool, err error) {
+	dialing := ctx
+	if lost {
+		dialing = context.WithValue(ctx, lostKey{}, true)
+	}
+	conn, err := c.dial(dialing, addr)
 	if err != nil {
 		return false, err
 	}

@@ -67,7 +67,7 @@ func TestBothEndsNoticeSilence(t *testing.T) {
 			go io.Copy(cable{far, &cut}, master)
 			go func() {
 				dial := func(context.Context, string) (net.Conn, error) { return near, nil }
-				_, _ = NewClient(masters, dial, idler{}, nil).connect(t.Context(), "a")
+				_, _ = NewClient(masters, dial, idler{}, nil).connect(t.Context(), "a", false)
 				ended.Store(true)
 			}()
 			if time.Sleep(time.Hour + time.Second); ended.Load() || m.open.Load() != 1 {
