@@ -44,7 +44,7 @@ func (x *Index) Next() <-chan struct{} {
 func (x *Index) Run(ctx context.Context, from *feed.Feed[master.State, master.Change]) {
 	for {
 		if sub, state, err := from.Subscribe(ctx); err == nil {
-			x.follow(ctx, sub, state)
+			x.follow(ctx, from, sub, state)
 		}
 		if !x.pause(ctx) {
 			return
@@ -53,7 +53,9 @@ func (x *Index) Run(ctx context.Context, from *feed.Feed[master.State, master.Ch
 }
 
 // follow returns when the master is no longer the leader, or if the Index has fallen too far behind.
-func (x *Index) follow(ctx context.Context, sub *feed.Subscription[master.State, master.Change], state *master.State) {
+func (x *Index) follow(ctx context.Context, from *feed.Feed[master.State, master.Change], sub *feed.Subscription[master.State, master.Change],
+	state *master.State,
+) {
 	defer x.out.End()
 	defer x.latest.Store(nil)
 	defer sub.Close()
@@ -64,19 +66,41 @@ func (x *Index) follow(ctx context.Context, sub *feed.Subscription[master.State,
 			x.out.Publish(c, made)
 			x.latest.Store(c)
 		}
-		rest := restAfter(time.Since(began), state)
-		for x.pause(ctx) && time.Since(began) < rest && !x.viewed() { //nolint:revive // pause waits
+		r := restAfter(time.Since(began), expectedAgents(state))
+		for x.pause(ctx) && !r.over(time.Since(began), expectedAgents(from.State())) && !x.viewed() { //nolint:revive // pause waits
 		}
 	}
 }
 
-// restAfter returns how long an Index without viewers waits after a step. In a busy cluster, it looks only as often as the history
-// needs it, so short tasks cost almost nothing. After a failover, thousands of returning agents go first.
-func restAfter(step time.Duration, s *master.State) time.Duration {
-	if _, expected := s.AgentCounts(); expected >= 1000 {
-		return 15 * time.Second
+func expectedAgents(s *master.State) (n int) {
+	if s != nil {
+		_, n = s.AgentCounts()
 	}
-	return min(100*step, shortestSpan)
+	return n
+}
+
+// rest is the time that an Index without viewers waits after a step.
+type rest struct {
+	length time.Duration
+	// expected is how many agents haven't returned yet, if it waits for them.
+	expected int
+}
+
+// restAfter returns the rest after a step. In a busy cluster, an Index looks only as often as the history needs it, so short tasks
+// cost almost nothing. After a failover, thousands of returning agents go first.
+func restAfter(step time.Duration, expected int) rest {
+	if expected >= 1000 {
+		return rest{15 * time.Second, expected}
+	}
+	return rest{length: min(100*step, shortestSpan)}
+}
+
+// over reports whether the rest is over after some time. It goes on while agents keep returning.
+func (r *rest) over(after time.Duration, expected int) bool {
+	if expected < r.expected {
+		r.length, r.expected = max(r.length, after+time.Second), expected
+	}
+	return after >= r.length
 }
 
 func (x *Index) viewed() bool {
