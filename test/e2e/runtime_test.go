@@ -15,6 +15,7 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -275,4 +276,23 @@ func TestBadRuntimes(t *testing.T) {
 	f.Run(cluster.Shell("fine", "true", byRuntime("crun")))
 	f.End("fine", "STARTING RUNNING FINISHED")
 	awaitNoRuntimeState(t, a)
+}
+
+// In no runtime can a task charge its files to another task's project, or take another process's open files.
+func TestRuntimesForbidCalls(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	f := cluster.Subscribe(t, c)
+	// Perl is essential in Debian. The descriptor is invalid, so the calls that get past the filter fail with EBADF.
+	line := fmt.Sprintf(`perl -e 'for ([%[1]d, -1, 0x401c5820], [%[1]d, -1, 0x1401c5820], [%[1]d, -1, 0x801c581f], [%d, -1, 0], [%d, -1, 0]) `+
+		`{ syscall($$_[0], $$_[1], $$_[2], 0, 0, 0); print $!+0, " " }'`, unix.SYS_IOCTL, unix.SYS_FILE_SETATTR, unix.SYS_PIDFD_GETFD)
+	want := fmt.Sprintf("%[1]d %[1]d %d %d %[1]d ", unix.EPERM, unix.EBADF, unix.ENOSYS)
+	for _, runtime := range []string{"", "runc", "crun"} {
+		id := "task-" + runtime
+		f.Run(cluster.Shell(id, line, byRuntime(runtime), cluster.User("nobody")))
+		f.End(id, "STARTING RUNNING FINISHED")
+		if got := f.SandboxFile(c.Agents[0], id, "stdout"); got != want {
+			t.Errorf("%s gets the errors %q, want %q", id, got, want)
+		}
+	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/callfilter"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -68,6 +69,11 @@ func (c *Container) Create() (int, error) {
 	}
 	if err := os.WriteFile(filepath.Join(c.Folder, configFile), config, 0o600); err != nil {
 		return 0, err
+	}
+	if c.Root.UID != 0 { // the container inherits this; a runtime's profile can't name calls that are newer than the runtime
+		if err := callfilter.Forbid(callfilter.Projects); err != nil {
+			return 0, err
+		}
 	}
 	if err := c.create(); err != nil {
 		return 0, err

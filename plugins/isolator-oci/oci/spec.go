@@ -130,7 +130,7 @@ func namespacesOf(wanted []isolator.Namespace, sharedIPC bool) ([]specs.LinuxNam
 
 // calls are system calls with which a user could reach other containers. The agent's own containers can't make them either, unless the
 // command runs as root.
-var calls = []string{"setns", "add_key", "request_key", "keyctl"}
+var calls = []string{"pidfd_getfd", "setns", "add_key", "request_key", "keyctl"}
 
 func seccompOf(limits isolator.Confinement) (*specs.LinuxSeccomp, error) {
 	var profile *specs.LinuxSeccomp

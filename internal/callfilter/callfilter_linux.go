@@ -1,0 +1,121 @@
+// Package callfilter forbids the system calls with which a task could harm other tasks. It imports only golang.org/x/sys/unix, and
+// little of the standard library, because mezzo-init links it.
+package callfilter
+
+import (
+	"errors"
+	"runtime"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Calls is a set of groups of system calls.
+type Calls uint8
+
+const (
+	// SameUser are the calls that reach other tasks of the same user:
+	//
+	//   - A pid namespace doesn't hide the process at the other end of a Unix socket. pidfd_getfd takes that process's open files, and
+	//     setns enters its namespaces if it made its own user namespace.
+	//   - Each user has one keyring on the whole machine. Programs do without it, as on a kernel that has none.
+	SameUser Calls = 1 << iota
+	// Projects are the calls with which a file's owner can move it to any project, and so charge it to another task's disk quota.
+	Projects
+	// UserNamespaces are the calls that make one. In it, a task can mount, and use up what the machine has only once: if it has as many
+	// mounts as the kernel allows, the machine's mounts can't reach its namespace, and fail.
+	UserNamespaces
+)
+
+// Forbid forbids calls to this thread and to the processes that it starts. It does nothing on a kernel without filters.
+func Forbid(calls Calls) error {
+	err := Install(program(calls))
+	if err == 0 || err == unix.ENOSYS || err == unix.EINVAL {
+		return nil
+	}
+	return errors.New("forbid system calls: " + err.Error())
+}
+
+// Install has the kernel check the system calls of this thread, and of the processes that it starts. The program must have 1 to
+// 65,535 instructions.
+func Install(program []unix.SockFilter) unix.Errno {
+	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} //nolint:gosec // callers check it
+	_, _, err := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW, uintptr(unsafe.Pointer(&filter)))
+	return err
+}
+
+// numbers are the numbers of system calls on one architecture. Newer calls have the same on all of them.
+type numbers struct{ setns, addKey, requestKey, keyctl, clone, unshare, ioctl, otherIoctl uint32 }
+
+// program returns the filter's program. Any program can also make the calls of the machine's 32-bit architecture, which have
+// other numbers.
+func program(calls Calls) []unix.SockFilter {
+	native := numbers{unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL, unix.SYS_CLONE, unix.SYS_UNSHARE, unix.SYS_IOCTL, unix.SYS_IOCTL}
+	var arch uint32
+	var short numbers
+	switch runtime.GOARCH {
+	case "amd64":
+		native.otherIoctl = 514 // that of x32
+		arch, short = unix.AUDIT_ARCH_I386, numbers{setns: 346, addKey: 286, requestKey: 287, keyctl: 288, clone: 120, unshare: 310, ioctl: 54, otherIoctl: 54}
+	case "arm64":
+		arch, short = unix.AUDIT_ARCH_ARM, numbers{setns: 375, addKey: 309, requestKey: 310, keyctl: 311, clone: 120, unshare: 337, ioctl: 54, otherIoctl: 54}
+	default:
+		return refuse(native, calls)
+	}
+	own := refuse(native, calls)
+	const archOffset = 4 // in the kernel's struct seccomp_data
+	return append([]unix.SockFilter{
+		load(archOffset),
+		{Code: equal, K: arch, Jt: uint8(len(own))}, //nolint:gosec // it's short
+	}, append(own, refuse(short, calls)...)...)
+}
+
+// refuse returns the part of the program for one architecture.
+func refuse(n numbers, calls Calls) []unix.SockFilter {
+	const x32 = 0x40000000 // set in the numbers of calls from programs for x32
+	// These are the lower halves of arguments. The kernel ignores the upper ones.
+	const number, first, second = 0, 16, 24
+	part := []unix.SockFilter{load(number), {Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: ^uint32(x32)}}
+	always := func(answer unix.Errno, all ...uint32) {
+		for _, call := range all {
+			part = append(part, unix.SockFilter{Code: equal, K: call, Jf: 1}, fail(answer))
+		}
+	}
+	// when refuses two calls if an argument passes a test, and allows them otherwise.
+	when := func(call, other, argument uint32, test uint16, value uint32) {
+		part = append(part, unix.SockFilter{Code: equal, K: call, Jt: 1}, unix.SockFilter{Code: equal, K: other, Jf: 4},
+			load(argument), unix.SockFilter{Code: test, K: value, Jf: 1}, fail(unix.EPERM), allow())
+	}
+	if calls&SameUser != 0 {
+		always(unix.EPERM, unix.SYS_PIDFD_GETFD, n.setns)
+		always(unix.ENOSYS, n.addKey, n.requestKey, n.keyctl)
+	}
+	if calls&Projects != 0 {
+		const setAttributes = 0x401c5820 // FS_IOC_FSSETXATTR
+		always(unix.ENOSYS, unix.SYS_FILE_SETATTR)
+		when(n.ioctl, n.otherIoctl, second, equal, setAttributes)
+	}
+	if calls&UserNamespaces != 0 {
+		always(unix.ENOSYS, unix.SYS_CLONE3) // a filter can't read its flags, so programs have to use clone, as on older kernels
+		when(n.clone, n.unshare, first, anyBit, unix.CLONE_NEWUSER)
+	}
+	return append(part, allow())
+}
+
+// Codes of conditional jumps.
+const (
+	equal  = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+	anyBit = unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K
+)
+
+func load(offset uint32) unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
+}
+
+func fail(answer unix.Errno) unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(answer)}
+}
+
+func allow() unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW}
+}
