@@ -55,6 +55,7 @@ type Isolator struct {
 	mu         sync.Mutex
 	containers map[string]*container // by ID
 	lastID     uint32                // the project that was given out last
+	warned     time.Time             // that no project is free
 }
 
 // container is what the plugin knows about a container. The handle never changes.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -73,7 +74,8 @@ func quotaOf(folder *os.File, id uint32) (quota, error) {
 	return q, nil
 }
 
-// startProject puts a container's folders into its owner's project, or into a new one with its limit.
+// startProject puts a container's folders into its owner's project, or into a new one with its limit. If no ID is free, the
+// container gets no project, and its files are added up instead: one tenant's sandboxes can take all IDs.
 func (i *Isolator) startProject(h *handle) error {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(h.Folders[0], &stat); err != nil {
@@ -89,7 +91,10 @@ func (i *Isolator) startProject(h *handle) error {
 	}
 	defer folder.Close()
 	if h.Project == 0 {
-		if h.Project, err = i.freeProject(folder); err != nil {
+		if h.Owner != "" { // which has none
+			return nil
+		}
+		if h.Project, err = i.takeProject(folder); err != nil || h.Project == 0 {
 			return err
 		}
 		if err := i.setQuota(folder, h.Project, h.Limit); err != nil {
@@ -118,8 +123,9 @@ func (i *Isolator) setQuota(folder *os.File, project uint32, limit uint64) error
 	return nil
 }
 
-// freeProject returns a project without files. Those of ended containers have some until the agent has deleted the sandbox.
-func (i *Isolator) freeProject(folder *os.File) (uint32, error) {
+// takeProject puts a folder into a project that had no files, or returns 0 if there is none. Those of ended containers have some until
+// the agent has deleted the sandbox.
+func (i *Isolator) takeProject(folder *os.File) (uint32, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	taken := map[uint32]bool{}
@@ -138,11 +144,15 @@ func (i *Isolator) freeProject(folder *os.File) (uint32, error) {
 			return 0, sdk.Errorf(sdk.FailedPrecondition, `%w; mount the file system of the agent's work_dir with the option prjquota, or set method = "du"`, err)
 		}
 		if q.Files == 0 && q.Blocks == 0 {
-			return i.lastID, nil
+			return i.lastID, setProject(folder, i.lastID) // at once, or the next container could get the same
 		}
 	}
-	return 0, sdk.Errorf(sdk.ResourceExhausted, "all project IDs from %d to %d are in use: raise last_project_id, or let the agent delete sandboxes earlier",
-		i.config.FirstID, i.config.LastID)
+	if time.Since(i.warned) > time.Minute {
+		i.warned = time.Now()
+		i.log.Warn("all project IDs are in use, so new tasks are measured as with du: raise last_project_id, or let the agent delete sandboxes earlier",
+			"first_project_id", i.config.FirstID, "last_project_id", i.config.LastID)
+	}
+	return 0, nil
 }
 
 // attributes is the kernel's struct fsxattr.
@@ -187,6 +197,10 @@ func joinFile(top *os.Root, name string, project uint32) error {
 		return err
 	}
 	defer f.Close()
+	return setProject(f, project)
+}
+
+func setProject(f *os.File, project uint32) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err

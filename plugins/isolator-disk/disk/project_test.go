@@ -4,10 +4,10 @@ package disk
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -74,7 +74,7 @@ func TestProjectQuotas(t *testing.T) {
 	if u, ok := i.usageOf(t, c); !ok || *u.DiskUsedBytes < 7<<20 || *u.DiskUsedBytes > 10<<20 || *u.DiskLimitBytes != 10<<20 {
 		t.Errorf("got usage %+v", u)
 	}
-	// The second container gets the other project. The third gets none until the first one's files are deleted.
+	// The second container gets the other project. Others get none until the first one's files are deleted.
 	two := specOf(t, filepath.Join(at, "two"), 1)
 	two.Container.ID = "two"
 	makeFile(t, 0, two.Sandbox, "x")
@@ -90,18 +90,44 @@ func TestProjectQuotas(t *testing.T) {
 	if err := i.Cleanup(t.Context(), isolator.CleanupRequest{Container: c}); err != nil {
 		t.Error(err)
 	}
-	three := specOf(t, filepath.Join(at, "three"), 1)
-	three.Container.ID = "three"
-	makeFile(t, 0, three.Sandbox, "x")
-	if _, err := i.Prepare(t.Context(), three); err == nil || !strings.Contains(err.Error(), "all project IDs from 7 to 8 are in use") {
-		t.Errorf("while both projects have files: %v", err)
+	n := 0
+	nextProject := func() uint32 {
+		n++
+		s := specOf(t, filepath.Join(at, fmt.Sprint(n)), 1)
+		s.Container.ID = fmt.Sprint(n)
+		makeFile(t, 0, s.Sandbox, "x")
+		if _, err := i.Prepare(t.Context(), s); err != nil {
+			t.Fatal(err)
+		}
+		return i.find(s.Container.ID).Project
+	}
+	if got := nextProject(); got != 0 {
+		t.Errorf("while both projects have files, a container gets project %d", got)
 	}
 	for _, dir := range []string{sandbox, layer} {
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
 	}
-	until(t, "the kernel has freed the files", func() bool { _, err := i.Prepare(t.Context(), three); return err == nil })
+	until(t, "the kernel has freed the files", func() bool { return nextProject() == 7 })
+}
+
+// Containers start even if others have taken all projects, and still have their limits.
+func TestProjectsUsedUp(t *testing.T) {
+	at := mountXFS(t, "loop,prjquota")
+	i := newIsolator(t, Config{Method: methodXFS, OverQuota: denyWrites, FirstID: 7, LastID: 7})
+	makeFile(t, 0, at, "first", "x")
+	i.start(t, specOf(t, filepath.Join(at, "first"), 1))
+	late := specOf(t, filepath.Join(at, "late"), 1)
+	late.Container.ID = "late"
+	makeFile(t, 0, late.Sandbox, "x")
+	_, reached := i.start(t, late)
+	if err := fill(t, 2, late.Sandbox, "two"); err != nil {
+		t.Error(err)
+	}
+	if l, ok := receive(t, reached); !ok || l.Used <= 1<<20 || l.Limit != 1<<20 {
+		t.Errorf("got limitation %+v", l)
+	}
 }
 
 // With headroom, a container that has too much is ended instead.

@@ -78,7 +78,7 @@ func (i *Isolator) limitVolume(v *volume) error {
 		v.Project = binary.BigEndian.Uint32(id[:])
 		return i.setQuota(folder, v.Project, v.Limit)
 	}
-	if v.Project, err = i.freeProject(folder); err != nil {
+	if v.Project, err = i.takeProject(folder); err != nil || v.Project == 0 {
 		return err
 	}
 	if err := errors.Join(i.setQuota(folder, v.Project, 0), join(v.Folder, v.Project)); err != nil {
@@ -110,7 +110,7 @@ func (i *Isolator) checkVolumes(ctx context.Context, c *container) (isolator.Lim
 	filled := map[string]uint64{}
 	for _, v := range i.volumesOf(c) {
 		used, err := i.measureVolume(ctx, v)
-		if l, reached := i.compare(v.Limit, used, err); reached && !v.Whole && !v.ReadOnly {
+		if l, reached := i.compare(v.Project, v.Limit, used, err); reached && !v.Whole && !v.ReadOnly {
 			l.Message += fmt.Sprintf(" in persistent volume '%s'", v.ID)
 			return l, true
 		}

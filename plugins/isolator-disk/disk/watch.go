@@ -38,7 +38,7 @@ func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func
 		if err != nil && !errors.Is(err, errTooDeep) {
 			i.log.Warn("can't measure a container's disk usage", "container", r.Container.ID, "error", err)
 		}
-		l, reached := i.compare(c.limit.Load(), used, err)
+		l, reached := i.compare(c.Project, c.limit.Load(), used, err)
 		if !reached {
 			l, reached = i.checkVolumes(ctx, c)
 		}
@@ -69,7 +69,7 @@ func (i *Isolator) measure(ctx context.Context, c *container) (uint64, error) {
 	}
 	var used uint64
 	enough := uint64(math.MaxUint64)
-	if limit := c.limit.Load(); limit > 0 && i.config.OverQuota == killTask {
+	if limit := c.limit.Load(); limit > 0 && i.kills(c.Project) {
 		enough = limit
 	}
 	for _, folder := range i.foldersOf(c) {
@@ -88,9 +88,14 @@ func (i *Isolator) measure(ctx context.Context, c *container) (uint64, error) {
 	return used, nil
 }
 
+// kills reports whether going over a limit ends a container. Without a project, its writes can't be denied.
+func (i *Isolator) kills(project uint32) bool {
+	return i.config.OverQuota == killTask || i.config.OverQuota == denyWrites && project == 0
+}
+
 // compare returns a limitation with Mesos's message if the container has to end.
-func (i *Isolator) compare(limit, used uint64, err error) (isolator.Limitation, bool) {
-	if i.config.OverQuota != killTask || limit == 0 || used <= limit && !errors.Is(err, errTooDeep) {
+func (i *Isolator) compare(project uint32, limit, used uint64, err error) (isolator.Limitation, bool) {
+	if !i.kills(project) || limit == 0 || used <= limit && !errors.Is(err, errTooDeep) {
 		return isolator.Limitation{}, false
 	}
 	l := isolator.Limitation{Reason: isolator.LimitationDisk, Used: used, Limit: limit}
