@@ -75,6 +75,7 @@ install: programs libmesos ## install into PREFIX (/usr/local), with configurati
 uninstall: ## remove everything that install installed, except /etc/mezzo
 	rm -rf '$(DESTDIR)$(PREFIX)/lib/mezzo' '$(DESTDIR)$(PREFIX)/share/mezzo'
 	rm -f '$(DESTDIR)$(UNITS)/mezzo-master.service' '$(DESTDIR)$(UNITS)/mezzo-agent.service' '$(DESTDIR)$(UNITS)/mezzo-jobs.service'
+	rm -f '$(DESTDIR)$(UNITS:/systemd/system=)/sysctl.d/60-mezzo.conf'
 	cd '$(DESTDIR)$(PREFIX)' && rm -f bin/mezzo \
 		share/bash-completion/completions/mezzo share/fish/vendor_completions.d/mezzo.fish share/zsh/site-functions/_mezzo
 

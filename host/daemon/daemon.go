@@ -159,6 +159,9 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	if err := securedAgent(o.Settings.Agent).start(o.Log); err != nil {
 		return err
 	}
+	if !o.Local {
+		warnOfLowLimits(os.DirFS("/proc/sys"), o.Log)
+	}
 	a, err := openAgent(o)
 	if err != nil {
 		return err

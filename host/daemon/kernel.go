@@ -1,0 +1,25 @@
+package daemon
+
+import (
+	"io/fs"
+	"log/slog"
+	"strconv"
+	"strings"
+)
+
+// sharedLimits are the kernel's limits that all tasks share, with the values below which a few tasks can take everything.
+var sharedLimits = []struct {
+	name  string
+	least uint64
+}{{"kernel.pty.max", 1 << 18}, {"fs.aio-max-nr", 1 << 30}, {"kernel.pid_max", 1 << 20}}
+
+// warnOfLowLimits logs a warning for each of them that is too low. settings is Linux's /proc/sys; other systems have none.
+func warnOfLowLimits(settings fs.FS, log *slog.Logger) {
+	for _, l := range sharedLimits {
+		text, _ := fs.ReadFile(settings, strings.ReplaceAll(l.name, ".", "/"))
+		if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil && n < l.least {
+			log.Warn("low kernel limit, which a few tasks can use up: raise it with sysctl, as Mezzo's sysctl.d/60-mezzo.conf does",
+				"setting", l.name, "limit", n, "minimum", l.least)
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package daemon
+
+import (
+	"log/slog"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// The agent warns about the kernel's defaults. The shipped file raises them, and the agent's unit applies it.
+func TestLowKernelLimits(t *testing.T) {
+	t.Parallel()
+	warnings := func(conf string) int {
+		settings, log := fstest.MapFS{}, &strings.Builder{}
+		for _, m := range regexp.MustCompile(`(?m)^(\S+) = (\d+)$`).FindAllStringSubmatch(conf, -1) {
+			settings[strings.ReplaceAll(m[1], ".", "/")] = &fstest.MapFile{Data: []byte(m[2] + "\n")}
+		}
+		warnOfLowLimits(settings, slog.New(slog.NewTextHandler(log, nil)))
+		return strings.Count(log.String(), "level=WARN")
+	}
+	read := func(name string) string {
+		text, err := os.ReadFile("../../configs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	const usual = "kernel.pty.max = 4096\nfs.aio-max-nr = 65536\nkernel.pid_max = 32768\n"
+	if none, low, shipped := warnings(""), warnings(usual), warnings(usual+read("sysctl/60-mezzo.conf")); none != 0 || low != 3 || shipped != 0 {
+		t.Errorf("got %d warnings without settings, %d with the usual ones, and %d with the shipped file", none, low, shipped)
+	}
+	for _, l := range sharedLimits {
+		if !strings.Contains(read("systemd/mezzo-agent.service"), " --prefix="+l.name) {
+			t.Errorf("the agent's unit doesn't apply %s", l.name)
+		}
+	}
+}
