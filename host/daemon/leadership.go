@@ -49,6 +49,7 @@ func (m *masterDaemon) openRegistry() error {
 		if o.Listener, err = listen(m.conf.RaftListen, "other masters"); err != nil {
 			return err
 		}
+		o.Listener = limitMasters(o.Listener, raftConnections(m.conf), m.Log)
 	}
 	if m.store, err = raftstore.Open(o); err == nil && !m.store.IsMember() {
 		m.Log.Warn("waiting to join a cluster", "help", m.notMember())

@@ -25,6 +25,7 @@ const (
 	// Beyond so many connections, a listener serves strangers rather than clients, however many files there are.
 	mostAgents = 100_000
 	mostHTTP   = 10_000
+	mostRaft   = 4096
 	// mostSpare is how many HTTP connections may be open on which no known client is being answered. A header can take
 	// 300 KB of memory.
 	mostSpare = 1000
@@ -48,9 +49,17 @@ func masterHTTPConnections(c *config.Master) int {
 	return min(cmp.Or(c.MaxHTTPConnections, httpConnections()), openFiles()*3/4)
 }
 
-// agentConnections returns the files that are left after HTTP clients, and a reserve for the registry, plugins and the log.
+// raftConnections returns the limit of raft_listen. Masters need only a few connections; the rest is room for strangers.
+func raftConnections(c *config.Master) int {
+	if c.RaftListen == "" {
+		return 0
+	}
+	return min(openFiles()/16, mostRaft)
+}
+
+// agentConnections returns the files that are left after HTTP clients, other masters, and a reserve for the registry, plugins and the log.
 func agentConnections(c *config.Master) int {
-	return min(openFiles()-masterHTTPConnections(c)-min(openFiles(), fewFiles)/8, mostAgents)
+	return min(openFiles()-masterHTTPConnections(c)-raftConnections(c)-min(openFiles(), fewFiles)/8, mostAgents)
 }
 
 // limitAgents limits the listener for agents. With TLS, unfinished handshakes make room for new connections: strangers could
@@ -60,7 +69,16 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 	if !secure {
 		return limited
 	}
-	handshakes := strangers.Limit(limited, strangers.Handshakes(64<<20))
+	return limitHandshakes(limited, 64<<20)
+}
+
+// limitMasters limits the listener for other masters in the same way.
+func limitMasters(l net.Listener, most int, log *slog.Logger) net.Listener {
+	return limitHandshakes(&limitedListener{Listener: l, most: int64(most), log: log}, 32<<20)
+}
+
+func limitHandshakes(limited *limitedListener, memory int) net.Listener {
+	handshakes := strangers.Limit(limited, strangers.Handshakes(memory))
 	limited.room = handshakes.CloseOne
 	return pacedListener{handshakes, newPacer()}
 }

@@ -3,6 +3,8 @@ package daemon
 import (
 	"net"
 	"runtime"
+
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // pacer limits how many TLS handshakes of a listener use or wait for a CPU. Go runs goroutines in turn, so Raft's heartbeats
@@ -64,6 +66,13 @@ func (c *pacedConn) release() {
 	if c.holds {
 		c.holds = false
 		<-c.pacer
+	}
+}
+
+// EndHandshake implements peer.Limited.
+func (c *pacedConn) EndHandshake(trusted bool) {
+	if endPacing(c); trusted {
+		strangers.Trust(c)
 	}
 }
 

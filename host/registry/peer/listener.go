@@ -7,17 +7,18 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"time"
 )
 
-const (
-	// greetingTime is how long a new connection may take for the handshake and the greeting.
-	greetingTime = 10 * time.Second
-	// maxStrangers is how many connections can be at that stage.
-	maxStrangers = 128
-)
+// greetingTime is how long a new connection may take for the handshake and the greeting.
+const greetingTime = 10 * time.Second
+
+// Limited is a connection from a listener that limits unfinished handshakes.
+type Limited interface {
+	// EndHandshake is called once, when the handshake has succeeded or failed.
+	EndHandshake(trusted bool)
+}
 
 // Listener is a net.Listener for the connections that masters open for Raft.
 type Listener struct {
@@ -29,12 +30,11 @@ type Listener struct {
 	closed   chan struct{}
 	once     sync.Once
 
-	mu        sync.Mutex
-	strangers []net.Conn // oldest first
-	warned    time.Time
+	mu     sync.Mutex
+	warned time.Time
 }
 
-// NewListener wraps a TCP listener. It accepts nothing until Serve is called.
+// NewListener wraps a TCP listener, which should return [Limited] connections. It accepts nothing until Serve is called.
 func NewListener(l net.Listener, key *Key, log *slog.Logger) *Listener {
 	return &Listener{Listener: l, key: key, log: log, accepted: make(chan net.Conn), closed: make(chan struct{})}
 }
@@ -50,7 +50,6 @@ func (l *Listener) Serve(greeted func(Hello) (Status, error)) {
 			time.Sleep(100 * time.Millisecond)
 			continue
 		}
-		l.enter(raw)
 		go l.serve(raw, greeted)
 	}
 }
@@ -58,7 +57,13 @@ func (l *Listener) Serve(greeted func(Hello) (Status, error)) {
 func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
 	conn, h := tls.Server(raw, l.key.tls), Hello{}
 	_ = conn.SetDeadline(time.Now().Add(greetingTime))
-	err := read(conn, &h)
+	err := conn.Handshake() //nolint:noctx // the connection has a deadline
+	if limited, ok := raw.(Limited); ok {
+		limited.EndHandshake(err == nil)
+	}
+	if err == nil {
+		err = read(conn, &h)
+	}
 	if err == nil {
 		var a answer
 		if a.Status, err = greeted(h); err != nil {
@@ -66,8 +71,9 @@ func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
 		}
 		err = errors.Join(err, write(conn, a), conn.SetDeadline(time.Time{}))
 	}
-	l.leave(raw, err)
-	if err == nil && h.Purpose == Raft {
+	if err != nil {
+		l.refused(raw, err)
+	} else if h.Purpose == Raft {
 		select {
 		case l.accepted <- conn:
 			return
@@ -77,31 +83,11 @@ func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
 	_ = raw.Close()
 }
 
-// enter adds a stranger. If there are too many, it closes the oldest connection of the host that has the most, so that no host
-// can lock out the masters.
-func (l *Listener) enter(conn net.Conn) {
+// refused logs at most one failure a minute.
+func (l *Listener) refused(conn net.Conn, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.strangers = append(l.strangers, conn); len(l.strangers) <= maxStrangers {
-		return
-	}
-	counts, most, oldest := map[string]int{}, 0, 0
-	for i, c := range slices.Backward(l.strangers) {
-		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
-		if counts[host]++; counts[host] >= most {
-			most, oldest = counts[host], i
-		}
-	}
-	_ = l.strangers[oldest].Close()
-	l.strangers = slices.Delete(l.strangers, oldest, oldest+1)
-}
-
-// leave removes a stranger. It logs at most one failure a minute.
-func (l *Listener) leave(conn net.Conn, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.strangers = slices.DeleteFunc(l.strangers, func(c net.Conn) bool { return c == conn })
-	if err != nil && !errors.Is(err, io.EOF) && time.Since(l.warned) > time.Minute {
+	if !errors.Is(err, io.EOF) && time.Since(l.warned) > time.Minute {
 		l.warned = time.Now()
 		l.log.Warn("refused a connection to raft_listen", "client", conn.RemoteAddr().String(), "reason", fmt.Sprintf("%.300s", err))
 	}

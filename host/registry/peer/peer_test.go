@@ -26,13 +26,6 @@ func TestOnlyMastersConnect(t *testing.T) {
 	l, address := NewListener(tcp, key("a", "b"), slog.New(slog.DiscardHandler)), tcp.Addr().String()
 	defer l.Close()
 	go l.Serve(func(Hello) (Status, error) { return Status{ID: "me"}, nil })
-	for range 2 * maxStrangers { // they say nothing
-		conn, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-	}
 	anonymous := key("a")
 	anonymous.tls.Certificates = nil
 	for name, k := range map[string]*Key{
