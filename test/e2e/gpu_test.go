@@ -225,6 +225,36 @@ func TestBrokenGPU(t *testing.T) {
 	}
 }
 
+// A task can pass an open GPU to another task. That one is killed if it uses the GPU, and nobody gets a GPU that is still in use.
+func TestGPUsInUse(t *testing.T) {
+	t.Parallel()
+	s, d := withGPUs(t, twoGPUs...)
+	s.Allocator = quickOffers
+	c := cluster.Start(t, s)
+	a, f := c.Agents[0], gpuUser(t, c)
+	pids := map[string]int{}
+	for _, task := range []*mesos.TaskInfo{
+		cluster.Program("owner", []string{"/bin/sleep", "100000"}, gpus(1)),
+		cluster.Program("early", []string{"/bin/sleep", "100000"}), cluster.Program("late", []string{"/bin/sleep", "100000"}),
+	} {
+		id := task.GetTaskId().GetValue()
+		f.Run(task)
+		pids[id] = sleeping(t, f.Await(id, mesos.TaskState_TASK_RUNNING))[1].PID
+	}
+	owned := nvml.GPU{UUID: "GPU-aaaa", Computing: pids["owner"], Drawing: pids["early"]}
+	d.Set(owned, nvml.GPU{UUID: "GPU-bbbb", Minor: 1, Computing: os.Getpid()})
+	f.End("early", "STARTING RUNNING FAILED")
+	mustOffer(f, 0)
+	a.Kill()
+	c.Restart(a)
+	owned.Drawing = pids["late"]
+	d.Set(owned, nvml.GPU{UUID: "GPU-bbbb", Minor: 1, Drawing: os.Getpid()}) // like a desktop
+	f.End("late", "STARTING RUNNING FAILED")
+	mustOffer(f, 1)
+	f.Kill("owner", -1)
+	f.End("owner", "STARTING RUNNING KILLED")
+}
+
 // Without isolator-cgroups, tasks could use each other's GPUs.
 func TestGPUsNeedCgroups(t *testing.T) {
 	t.Parallel()

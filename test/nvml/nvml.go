@@ -40,6 +40,8 @@ type GPU struct {
 	Condition string
 	// Utilization is in percent, and Used memory in MB.
 	Utilization, Used int
+	// Computing and Drawing are the IDs of processes that use it, or 0.
+	Computing, Drawing int
 	// MIG has the UUIDs of the MIG devices that the GPU is divided into.
 	MIG []string
 }
@@ -121,7 +123,7 @@ func (d *Driver) Set(gpus ...GPU) {
 		if g.Condition == "" {
 			g.Condition = "ok"
 		}
-		fmt.Fprintln(&text, "gpu", g.UUID, g.Minor, g.Condition, g.Utilization, g.Used)
+		fmt.Fprintln(&text, "gpu", g.UUID, g.Minor, g.Condition, g.Utilization, g.Used, g.Computing, g.Drawing)
 		for i, uuid := range g.MIG {
 			fmt.Fprintln(&text, "mig", uuid, i+1, 0)
 		}

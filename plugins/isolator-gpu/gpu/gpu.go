@@ -8,6 +8,7 @@
 package gpu
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -34,12 +35,17 @@ type GPU struct {
 	Devices []isolator.Device
 }
 
+// Users are the IDs of the processes that use a GPU.
+type Users struct{ Computing, Drawing []int }
+
 // Driver tells about the machine's GPUs. All calls can hang if the hardware is broken.
 type Driver interface {
 	// Find returns the GPUs with these UUIDs or indexes, or all if there are none, and the names that it doesn't know.
 	Find(names []string) (found []GPU, unknown []string, err error)
 	// Check measures a GPU. It returns an error if the GPU doesn't work.
 	Check(uuid string) (isolator.GPUUsage, error)
+	// Users returns the processes that use a GPU, as far as the driver knows.
+	Users(uuid string) Users
 	// Shared returns the device files that every container with a GPU needs.
 	Shared() ([]isolator.Device, error)
 	// Files returns the driver's libraries and programs.
@@ -91,8 +97,14 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 	if len(a.found)+len(missing) == 0 {
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPUs; remove this plugin from the configuration")
 	}
-	i.monitor = newMonitor(ctx, driver, a.found, missing)
+	i.monitor = newMonitor(ctx, i.check, a.found, missing)
 	return i, nil
+}
+
+// check measures a GPU. It returns an error if no task should get it.
+func (i *Isolator) check(uuid string) (isolator.GPUUsage, error) {
+	usage, err := i.driver.Check(uuid)
+	return usage, cmp.Or(err, i.evict(uuid, i.driver.Users(uuid)))
 }
 
 // handleVersion is the version of the handle's format.
@@ -107,7 +119,7 @@ type handle struct {
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	held := map[string][]string{}
 	for _, c := range r.Containers {
-		if len(c.Handle.Data) == 0 {
+		if held[c.ID] = nil; len(c.Handle.Data) == 0 {
 			continue
 		}
 		if c.Handle.HandleVersion != handleVersion {

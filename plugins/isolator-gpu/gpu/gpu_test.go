@@ -43,6 +43,8 @@ func (f *fake) Check(uuid string) (isolator.GPUUsage, error) {
 	return isolator.GPUUsage{}, nil
 }
 
+func (f *fake) Users(string) Users { return Users{} }
+
 func (f *fake) Shared() ([]isolator.Device, error) { return nil, errors.New("there is no nvidia-uvm") }
 
 func (f *fake) Files() ([]File, error) {

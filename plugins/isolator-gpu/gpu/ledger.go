@@ -13,8 +13,9 @@ import (
 type ledger struct {
 	gpus []GPU
 
-	mu   sync.Mutex
-	held map[string][]string // UUIDs by container
+	mu       sync.Mutex
+	held     map[string][]string // UUIDs by container, also of those that have none
+	restored bool
 }
 
 func newLedger(gpus []GPU) *ledger { return &ledger{gpus: gpus, held: map[string][]string{}} }
@@ -32,7 +33,7 @@ func (l *ledger) all() []string {
 func (l *ledger) restore(held map[string][]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.held = held
+	l.held, l.restored = held, true
 }
 
 // take gives GPUs that work to a container. If it has some already, it keeps them.
@@ -88,7 +89,7 @@ func (l *ledger) release(container string) {
 func (l *ledger) share(container, with string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if uuids := l.held[with]; len(uuids) > 0 {
+	if uuids := l.held[with]; len(uuids) > 0 || len(l.held[container]) == 0 {
 		l.held[container] = uuids
 	}
 }

@@ -28,13 +28,15 @@ const (
 
 // monitor checks the GPUs, each in a goroutine of its own, since a broken one can keep the driver from answering.
 type monitor struct {
-	driver  Driver
+	check   checker
 	gpus    []GPU
 	missing []string
 
 	mu    sync.Mutex
 	state map[string]*state // by UUID
 }
+
+type checker func(uuid string) (isolator.GPUUsage, error)
 
 type state struct {
 	usage  isolator.GPUUsage // at the last check
@@ -45,8 +47,8 @@ type state struct {
 var errUnknown = errors.New("the driver hasn't answered yet")
 
 // newMonitor returns when every GPU was checked, or when ctx ends.
-func newMonitor(ctx context.Context, driver Driver, gpus []GPU, missing []string) *monitor {
-	m := &monitor{driver: driver, gpus: gpus, missing: missing, state: map[string]*state{}}
+func newMonitor(ctx context.Context, check checker, gpus []GPU, missing []string) *monitor {
+	m := &monitor{check: check, gpus: gpus, missing: missing, state: map[string]*state{}}
 	for _, g := range gpus {
 		m.state[g.UUID] = &state{broken: errUnknown}
 	}
@@ -74,7 +76,7 @@ func (m *monitor) follow(uuid string, checked func()) {
 		m.mu.Lock()
 		s.asked = time.Now()
 		m.mu.Unlock()
-		usage, err := m.driver.Check(uuid)
+		usage, err := m.check(uuid)
 		m.mu.Lock()
 		s.usage, s.broken, s.asked = usage, err, time.Time{}
 		m.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -32,6 +33,21 @@ func (d *Driver) Check(uuid string) (isolator.GPUUsage, error) {
 		usage.Utilization = &share
 	}
 	return usage, d.problem(device, uuid)
+}
+
+// Users implements gpu.Driver. Not all GPUs can list their processes.
+func (d *Driver) Users(uuid string) gpu.Users {
+	device, ret := d.nvml.DeviceGetHandleByUUID(uuid)
+	if ret != nvml.SUCCESS {
+		return gpu.Users{}
+	}
+	ids := func(all []nvml.ProcessInfo, _ nvml.Return) (out []int) {
+		for _, p := range all {
+			out = append(out, int(p.Pid))
+		}
+		return out
+	}
+	return gpu.Users{Computing: ids(device.GetComputeRunningProcesses()), Drawing: ids(device.GetGraphicsRunningProcesses())}
 }
 
 // problem returns an error if a GPU answers, but doesn't work.

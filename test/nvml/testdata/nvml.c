@@ -2,7 +2,7 @@
  * A stand-in for NVIDIA's libnvidia-ml.so.1, for tests on machines without a GPU. It reads the file STATE at each call, one GPU
  * or MIG device a line:
  *
- *     gpu UUID MINOR CONDITION UTILIZATION MEGABYTES
+ *     gpu UUID MINOR CONDITION UTILIZATION MEGABYTES COMPUTING-PID DRAWING-PID
  *     mig UUID GPU-INSTANCE COMPUTE-INSTANCE
  *
  * A MIG device belongs to the GPU above it. CONDITION is ok, lost, hung, reset for one that has to be reset, or xidN for one that
@@ -20,7 +20,7 @@
 
 struct nvmlDevice_st {
 	char uuid[96], condition[16];
-	unsigned minor, utilization, used, gi, ci;
+	unsigned minor, utilization, used, gi, ci, computing, drawing;
 	struct nvmlDevice_st *parent; /* of a MIG device */
 	int reported;
 };
@@ -45,7 +45,7 @@ static struct nvmlDevice_st *named(const char *uuid)
 static int look(void)
 {
 	char line[256], uuid[96], condition[16];
-	unsigned a, b, c;
+	unsigned a, b, c, p, q;
 	struct nvmlDevice_st *gpu = NULL;
 	int n = 0;
 	FILE *f = fopen(STATE, "r");
@@ -53,9 +53,9 @@ static int look(void)
 	pthread_mutex_lock(&lock);
 	while (f && n < MOST && fgets(line, sizeof line, f)) {
 		struct nvmlDevice_st *d;
-		if (sscanf(line, "gpu %95s %u %15s %u %u", uuid, &a, condition, &b, &c) == 5) {
+		if (sscanf(line, "gpu %95s %u %15s %u %u %u %u", uuid, &a, condition, &b, &c, &p, &q) == 7) {
 			d = gpu = named(uuid);
-			d->minor = a, d->utilization = b, d->used = c;
+			d->minor = a, d->utilization = b, d->used = c, d->computing = p, d->drawing = q;
 			strcpy(d->condition, condition);
 		} else if (gpu && sscanf(line, "mig %95s %u %u", uuid, &a, &b) == 3) {
 			d = named(uuid);
@@ -325,4 +325,28 @@ EXPORT nvmlReturn_t nvmlGpuInstanceGetComputeInstanceProfileInfo(nvmlGpuInstance
 	memset(info, 0, sizeof *info);
 	info->sliceCount = 1;
 	return profile == 0 && engine == 0 ? NVML_SUCCESS : NVML_ERROR_NOT_SUPPORTED;
+}
+
+/* list answers with one process, or with none if pid is 0. */
+static nvmlReturn_t list(unsigned pid, unsigned int *count, nvmlProcessInfo_t *infos)
+{
+	unsigned room = *count;
+	*count = pid != 0;
+	if (*count > room)
+		return NVML_ERROR_INSUFFICIENT_SIZE;
+	if (pid)
+		infos[0] = (nvmlProcessInfo_t){.pid = pid};
+	return NVML_SUCCESS;
+}
+
+EXPORT nvmlReturn_t nvmlDeviceGetComputeRunningProcesses_v3(nvmlDevice_t d, unsigned int *count, nvmlProcessInfo_t *infos)
+{
+	CHECK(d);
+	return list(d.handle->computing, count, infos);
+}
+
+EXPORT nvmlReturn_t nvmlDeviceGetGraphicsRunningProcesses_v3(nvmlDevice_t d, unsigned int *count, nvmlProcessInfo_t *infos)
+{
+	CHECK(d);
+	return list(d.handle->drawing, count, infos);
 }
