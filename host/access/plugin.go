@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
@@ -27,6 +28,10 @@ type plugged struct {
 
 // Authenticate implements Authenticator. The plugin's errors aren't for strangers.
 func (p plugged) Authenticate(r *http.Request) (Principal, error) {
+	name, secret, basic := r.BasicAuth()
+	if scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Basic") && !basic {
+		return Anonymous, errBadCredentials // the plugin may be able to read them, and wrong ones wouldn't count
+	}
 	result, err := p.Plugin.Authenticate(r)
 	accepted := result.Principal != ""
 	switch {
@@ -35,7 +40,7 @@ func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 	case !accepted && result.Rejected == "":
 		return Anonymous, ErrNoCredentials
 	}
-	if name, secret, ok := r.BasicAuth(); ok && (!accepted || len(secret) < longSecret) {
+	if basic && (!accepted || len(secret) < longSecret) {
 		if err := p.guesses.check(guesserOf(r.RemoteAddr, name), accepted); err != nil && !errors.Is(err, errBadCredentials) {
 			return Anonymous, err
 		}

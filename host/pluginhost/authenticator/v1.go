@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"hash/maphash"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -23,6 +25,8 @@ import (
 const (
 	// maxCalls is how many credentials the plugin checks at a time. Anybody can send some.
 	maxCalls = 64
+	// maxAddressCalls is how many of them can be from one address. Addresses with the same hash share that.
+	maxAddressCalls, hashes = 8, 1024
 	// maxCached and maxValid limit how many accepted credentials are remembered, and for how long.
 	maxCached = 1024
 	maxValid  = 5 * time.Minute
@@ -33,6 +37,8 @@ type Client struct {
 	plugin   *pluginhost.Plugin
 	scheme   *pluginhost.Fact[contract.Scheme]
 	calls    chan struct{}
+	byHash   [hashes]chan struct{}
+	seed     maphash.Seed
 	accepted *lru.Cache[question, accepted]
 }
 
@@ -50,7 +56,10 @@ type accepted struct {
 
 // New returns the Client of a plugin of kind authenticator.
 func New(p *pluginhost.Plugin) *Client {
-	c := &Client{plugin: p, calls: make(chan struct{}, maxCalls)}
+	c := &Client{plugin: p, calls: make(chan struct{}, maxCalls), seed: maphash.MakeSeed()}
+	for i := range c.byHash {
+		c.byHash[i] = make(chan struct{}, maxAddressCalls)
+	}
 	c.accepted, _ = lru.New[question, accepted](maxCached) // the size is valid
 	c.scheme = pluginhost.NewFact(p, c.askScheme)
 	return c
@@ -101,13 +110,25 @@ func credentialsIn(h http.Header, s contract.Scheme) string {
 }
 
 func (c *Client) ask(ctx context.Context, r *authenticatorv1.AuthenticateRequest) (contract.Result, error) {
-	select {
-	case c.calls <- struct{}{}:
-		defer func() { <-c.calls }()
-	case <-time.After(time.Second):
-		return contract.Result{}, fmt.Errorf("%s is busy", c.plugin)
+	late := time.After(time.Second)
+	for _, slots := range []chan struct{}{c.slotsOf(r.GetAddress()), c.calls} {
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-late:
+			return contract.Result{}, fmt.Errorf("%s is busy", c.plugin)
+		}
 	}
 	response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(ctx, r)
 	result := authenticatorconv.ResultFromProto(response.GetResult())
 	return result, c.plugin.Check(err, result.Validate())
+}
+
+// slotsOf returns the calls in progress for an address. A host with IPv6 usually has a whole /64 network.
+func (c *Client) slotsOf(address string) chan struct{} {
+	ip, _ := netip.ParseAddr(address) // Unix sockets have none
+	if network, err := ip.WithZone("").Prefix(64); err == nil && !ip.Is4In6() {
+		ip = network.Addr()
+	}
+	return c.byHash[maphash.Comparable(c.seed, ip.As16())%hashes]
 }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
@@ -61,4 +62,23 @@ func TestBadPluginsLetNobodyIn(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", mode, got, err)
 		}
 	}
+}
+
+// If checking credentials is slow, one stranger can't keep the plugin from checking those of others.
+func TestOneAddressGetsFewCalls(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "hangs")
+	errs := make(chan error, maxCalls)
+	for range maxCalls {
+		go func() {
+			_, err := c.Authenticate(request("X-Test", "guess").WithContext(t.Context()))
+			errs <- err
+		}()
+	}
+	for range maxCalls {
+		if err := <-errs; err != nil && strings.Contains(err.Error(), "is busy") {
+			return
+		}
+	}
+	t.Error("one address got all calls")
 }

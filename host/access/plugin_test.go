@@ -1,0 +1,41 @@
+package access
+
+import (
+	"encoding/base64"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authenticator"
+)
+
+// onePassword is a plugin that accepts alice:right. As the real client does, it ignores spaces around the credentials.
+type onePassword struct{ Plugin }
+
+func (onePassword) Authenticate(r *http.Request) (authenticator.Result, error) {
+	if strings.HasSuffix(r.Header.Get("Authorization"), " "+base64.StdEncoding.EncodeToString([]byte("alice:right"))) {
+		return authenticator.Result{Principal: "alice"}, nil
+	}
+	return authenticator.Result{Rejected: "wrong"}, nil
+}
+
+// Another spelling of the header doesn't get around the limit on guesses.
+func TestGuessingAPluginsPassword(t *testing.T) {
+	t.Parallel()
+	a := FromPlugin(onePassword{}, slog.New(slog.DiscardHandler))
+	try := func(scheme, secret string) error {
+		header := http.Header{"Authorization": {scheme + base64.StdEncoding.EncodeToString([]byte("alice:"+secret))}}
+		_, err := a.Authenticate(&http.Request{Header: header, RemoteAddr: "192.0.2.1:1"})
+		return err
+	}
+	if err := try("Basic ", "right"); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 * freeGuesses {
+		_ = try("Basic  ", "wrong")
+	}
+	if try("Basic  ", "right") == nil {
+		t.Error("with two spaces, a client can guess without waiting")
+	}
+}
