@@ -1,7 +1,10 @@
 package about
 
 import (
-	"html/template"
+	"cmp"
+	"fmt"
+	"html"
+	"io"
 	"net/http"
 	"strings"
 
@@ -57,25 +60,49 @@ var described = map[string]string{
 	"/weights":               "Lists the weights of roles (GET), or sets some (PUT).",
 }
 
-var page = template.Must(template.New("page").Parse(`<!DOCTYPE html>
-<html lang="en"><head><meta charset="utf-8"><title>Mezzo {{.Name}}</title></head>
-<body><h1>Mezzo {{.Name}}</h1><p>Version {{.Version}}, compatible with the API of Mesos {{.Mesos}}.</p>
-{{with .Route}}<h2><a href="{{.Path}}">{{.Path}}</a></h2><p>{{index $.Described .Path}}</p>
-<p>Methods:{{range .Methods}} {{.}}{{else}} all{{end}}.</p>
-<p>{{with .Realm}}It requires credentials if authentication is on. The realm is {{.}}.{{else}}It has no authentication realm.{{end}}</p>
-{{else}}<ul>{{range .Paths}}<li><a href="/help{{.}}">{{.}}</a> {{index $.Described .}}</li>{{end}}</ul>{{end}}</body></html>
-`))
+// heading begins each page. Pages are made without package template, which would make the linker keep all exported methods.
+const heading = `<!DOCTYPE html>
+<html lang="en"><head><meta charset="utf-8"><title>Mezzo %[1]s</title></head>
+<body><h1>Mezzo %[1]s</h1><p>Version %s, compatible with the API of Mesos %s.</p>
+`
 
 // Help returns a handler for the page that lists the endpoints, and for those below it that describe one.
 func (d *Daemon) Help(mux *endpoint.Mux) endpoint.Handler {
 	return func(w http.ResponseWriter, r *http.Request, _ access.Principal) error {
-		data := map[string]any{"Name": d.Name, "Version": version.Mezzo(), "Mesos": version.Mesos, "Paths": mux.Paths(), "Described": described}
+		body := listEndpoints(mux.Paths())
 		_, path, _ := strings.Cut(r.URL.Path, "/help")
 		if route, ok := mux.Route(path); ok && path != "/" {
-			data["Route"] = route
+			body = describeEndpoint(route)
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		return page.Execute(w, data)
+		_, err := io.WriteString(w, htmlf(heading, d.Name, version.Mezzo(), version.Mesos)+body+"</body></html>\n")
+		return err
 	}
+}
+
+func listEndpoints(paths []string) string {
+	var items strings.Builder
+	for _, path := range paths {
+		items.WriteString(htmlf(`<li><a href="/help%s">%[1]s</a> %s</li>`, path, described[path]))
+	}
+	return "<ul>" + items.String() + "</ul>"
+}
+
+func describeEndpoint(route endpoint.Route) string {
+	realm := "It has no authentication realm."
+	if route.Realm != "" {
+		realm = fmt.Sprintf("It requires credentials if authentication is on. The realm is %s.", route.Realm)
+	}
+	return htmlf("<h2><a href=\"%s\">%[1]s</a></h2><p>%s</p>\n<p>Methods: %s.</p>\n<p>%s</p>\n",
+		route.Path, described[route.Path], cmp.Or(strings.Join(route.Methods, " "), "all"), realm)
+}
+
+// htmlf is fmt.Sprintf with escaped arguments.
+func htmlf(format string, texts ...string) string {
+	var escaped []any
+	for _, text := range texts {
+		escaped = append(escaped, html.EscapeString(text))
+	}
+	return fmt.Sprintf(format, escaped...)
 }
