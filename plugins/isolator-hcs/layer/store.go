@@ -23,6 +23,7 @@ import (
 
 	"github.com/Microsoft/go-winio"
 	"github.com/Microsoft/hcsshim"
+	"github.com/Microsoft/hcsshim/computestorage"
 	"github.com/Microsoft/hcsshim/pkg/ociwclayer"
 	"golang.org/x/sys/windows"
 
@@ -190,7 +191,7 @@ func destroy(folder string) error {
 	if missing(folder) {
 		return nil
 	}
-	if err := hcsshim.DestroyLayer(hcsshim.DriverInfo{}, folder); err != nil {
+	if err := computestorage.DestroyLayer(context.Background(), folder); err != nil {
 		return fmt.Errorf("remove layer %s: %w", folder, err)
 	}
 	return nil

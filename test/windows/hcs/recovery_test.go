@@ -21,6 +21,7 @@ func TestFailures(t *testing.T) {
 		{"ProcessBaseImage", "unpack layer 1 of 3"},
 		{"ImportLayer", "unpack layer 2 of 3"},
 		{"CreateSandboxLayer", "make the container's disk"},
+		{"ActivateLayer", "mount the container's disk"},
 		{"PrepareLayer", "mount the container's disk"},
 		{"HcsCreateComputeSystem", "start the container"},
 		{"HcsStartComputeSystem", "start the container"},
@@ -36,10 +37,12 @@ func TestFailures(t *testing.T) {
 
 	k := r.script("busy", "rem")
 	check(t, k.launch())
-	undo, before := r.fail("DestroyLayer", 0x80070020), r.calls("DestroyLayer")
+	undo := r.fail("HcsDestroyLayer", 0x80070020)
+	refusal(t, r.Cleanup(t.Context(), isolator.CleanupRequest{Container: k.id}), "remove layer", "Sharing violation")
+	before := r.calls("HcsDestroyLayer")
 	cleaned := make(chan error)
 	go func() { cleaned <- r.Cleanup(t.Context(), isolator.CleanupRequest{Container: k.id}) }()
-	until(t, "the disk can't be removed", func() bool { return r.calls("DestroyLayer") > before })
+	until(t, "the disk can't be removed", func() bool { return r.calls("HcsDestroyLayer") > before })
 	undo()
 	if <-cleaned != nil { // it has given up before undo
 		k.cleanUp()

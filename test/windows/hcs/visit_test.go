@@ -4,6 +4,7 @@ package hcs
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"fmt"
 	"io/fs"
@@ -16,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/Microsoft/hcsshim"
+	"github.com/Microsoft/hcsshim/computestorage"
 	"golang.org/x/sys/windows"
 	"google.golang.org/protobuf/proto"
 
@@ -61,7 +62,7 @@ func startSite(t *testing.T) site {
 func removeLayers(a *cluster.Agent) {
 	all, _ := filepath.Glob(filepath.Join(a.WorkDir(), `plugins\isolator-hcs\layers\*`))
 	for _, l := range all {
-		_ = hcsshim.DestroyLayer(hcsshim.DriverInfo{}, l) // the test fails if its folder stays
+		_ = computestorage.DestroyLayer(context.Background(), l) // the test fails if its folder stays
 	}
 }
 

@@ -13,16 +13,9 @@
  *
  * The processes are short-lived, so it frees no memory.
  */
-#define __USE_MINGW_ANSI_STDIO 0
-#include <stdio.h>
-#include <stdlib.h>
-#include <wchar.h>
-#include <windows.h>
+#include "vmcompute/text.h"
 #include <psapi.h>
 
-#define API __declspec(dllexport) HRESULT WINAPI
-
-#include "vmcompute/text.h"
 #include "vmcompute/state.h"
 #include "vmcompute/layer.h"
 #include "vmcompute/network.h"
@@ -45,10 +38,7 @@ BOOL WINAPI DllMain(HINSTANCE self, DWORD reason, void *unused)
 {
 	if (reason != DLL_PROCESS_ATTACH)
 		return TRUE;
-	for (text v = GetEnvironmentStringsW(); *v; v += wcslen(v) + 1)
-		if (wcsstr(v, L"HCS_STAND_IN") == v)
-			state = wcschr(v, '=') + 1;
-	if (state)
+	if (find_state())
 		replace_backup_write();
 	return state != NULL;
 }

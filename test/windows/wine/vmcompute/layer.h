@@ -151,11 +151,3 @@ API DeactivateLayer(void *driver, text path)
 		return HRESULT_FROM_WIN32(ERROR_BUSY);
 	return DeleteFileW(join(path, L"attached")) ? S_OK : LAST_ERROR;
 }
-
-API DestroyLayer(void *driver, text path)
-{
-	BEGIN;
-	if (exists(join(path, L"attached")))
-		return HRESULT_FROM_WIN32(ERROR_SHARING_VIOLATION);
-	return remove_tree(path) ? S_OK : LAST_ERROR;
-}

@@ -10,7 +10,17 @@
 #define LAST_ERROR HRESULT_FROM_WIN32(GetLastError())
 #define SHARE_ALL (FILE_SHARE_READ | FILE_SHARE_WRITE | FILE_SHARE_DELETE)
 
+#define API __declspec(dllexport) HRESULT WINAPI
+
 static text state;
+
+static BOOL find_state(void)
+{
+	for (text v = GetEnvironmentStringsW(); *v; v += wcslen(v) + 1)
+		if (wcsstr(v, L"HCS_STAND_IN") == v)
+			state = wcschr(v, '=') + 1;
+	return state != NULL;
+}
 
 static text join(text folder, text name) { return format(L"%ls\\%ls", folder, name); }
 

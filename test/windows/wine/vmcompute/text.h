@@ -1,5 +1,11 @@
 /* Strings, and just enough JSON for documents without white space. A JSON value is a pointer to its beginning, or NULL. */
 
+#define __USE_MINGW_ANSI_STDIO 0
+#include <stdio.h>
+#include <stdlib.h>
+#include <wchar.h>
+#include <windows.h>
+
 typedef const WCHAR *text;
 
 static WCHAR *format(text pattern, ...)
