@@ -125,6 +125,20 @@ func TestInputSecretsAndChecks(t *testing.T) {
 
 	s.Launch(s.task("leaks", "cat", fmt.Sprintf(commandCheck, secretVariable)))
 	contains(t, s.End("leaks", "FAILED").GetMessage(), "checks with secrets")
+	s.Launch(s.task("file", "cat", `"container": {"type": "DOCKER", "volumes": [{"container_path": "key", "mode": "RO",
+		"source": {"type": "SECRET", "secret": {"type": "VALUE", "value": {"data": "b3Blbi1zZXNhbWU="}}}}]}`))
+	contains(t, s.End("file", "FAILED").GetMessage(), "secrets in files")
+}
+
+// A task in a group can't have an image, and is told so.
+func TestTaskGroupIsRefused(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	task := cluster.Shell("member", "rem")
+	task.Container = &mesos.ContainerInfo{}
+	check(t, cluster.JSON.Unmarshal(fmt.Appendf(nil, `{"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": %q}}}}`, s.image), task.Container))
+	s.LaunchGroup(cluster.DefaultExecutor("pod"), task)
+	contains(t, s.Await("member", mesos.TaskState_TASK_FAILED).GetMessage(), "task group")
 }
 
 // A task and a command that a client runs in it have terminals, each with its own size.
