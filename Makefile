@@ -15,7 +15,7 @@ PLUGINS  += isolator-cgroups isolator-cni isolator-disk isolator-oci volume-loca
 EXAMPLES += isolator-process volume-tmpfs
 endif
 # The programs for Windows: those of an agent, and the command line. Masters run on Linux.
-EXE     ?= $(addprefix ./host/cmd/,mezzo mezzod mezzo-init mezzo-fetch) ./frameworks/jobs/cmd/... ./examples/framework \
+EXE     ?= $(addprefix ./host/cmd/,mezzo mezzod mezzo-agent mezzo-init mezzo-fetch) ./frameworks/jobs/cmd/... ./examples/framework \
            ./plugins/authorizer-opa ./plugins/isolator-hcs
 HAVE_CC  = $$($(GO) env CC) -E -include stdlib.h - </dev/null >/dev/null 2>&1
 PREFIX  ?= /usr/local
@@ -50,9 +50,10 @@ endif
 darwin: ## cross-compile the programs for macOS into bin/darwin/
 	GOOS=darwin $(MAKE) programs BIN=bin/darwin
 
+# gRPC's debug pages use templates, with which the linker keeps all exported methods. The tag leaves them out.
 .PHONY: exe
 exe: ## cross-compile the programs for Windows into bin/windows/
-	GOOS=windows GOARCH=amd64 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/windows/ $(EXE)
+	GOOS=windows GOARCH=amd64 $(GO) build -trimpath -tags grpcnotrace -ldflags '$(LDFLAGS)' -o bin/windows/ $(EXE)
 	GOOS= GOARCH= $(GO) run -trimpath ./windows/align bin/windows/*.exe
 
 .PHONY: libmesos jvm

@@ -77,7 +77,7 @@ function Install-Programs {
 }
 
 function Install-Service {
-    $command = '"{0}\mezzod.exe" agent --service "{1}\agent.hcl"' -f $Programs, $Data
+    $command = '"{0}\mezzo-agent.exe" --service "{1}\agent.hcl"' -f $Programs, $Data
     New-Service $name -BinaryPathName $command -DisplayName 'Mezzo agent' -StartupType Automatic | Out-Null
     Invoke-Program sc.exe failure $name reset= 3600 actions= restart/5000
     Invoke-Program sc.exe failureflag $name 1

@@ -75,13 +75,13 @@ if (-not $Image) {
 }
 $env:MEZZO_TEST_IMAGE = $Image
 $env:MEZZO_TEST_ISOLATIONS = if (Get-Service vmms -ErrorAction SilentlyContinue) { 'process hyperv' } else { 'process' }
-$programs = './host/cmd/mezzo', './host/cmd/mezzod', './host/cmd/mezzo-init', './host/cmd/mezzo-fetch', './frameworks/jobs/cmd/...',
-    './examples/framework', './plugins/authorizer-opa', './plugins/isolator-hcs'
+$programs = './host/cmd/mezzo', './host/cmd/mezzod', './host/cmd/mezzo-agent', './host/cmd/mezzo-init', './host/cmd/mezzo-fetch',
+    './frameworks/jobs/cmd/...', './examples/framework', './plugins/authorizer-opa', './plugins/isolator-hcs'
 
 Push-Location $root
 try {
     Invoke-Step 'Go' go version
-    Invoke-Step 'build the programs' go build '-o' bin/windows/ @programs
+    Invoke-Step 'build the programs' go build '-tags=grpcnotrace' '-o' bin/windows/ @programs
     Invoke-Step 'build the test plugin' go build '-o' $env:MEZZO_TEST_PLUGIN github.com/mezzo-cluster/mezzo/sdk/plugintest/testplugin
     if (-not $failed) {
         $mezzod = Join-Path $env:MEZZO_BIN 'mezzod.exe'

@@ -148,6 +148,15 @@ func RunMaster(ctx context.Context, o Options) (err error) {
 	return m.run(ctx)
 }
 
+// LoadAgent reads a configuration that has an agent block, and returns the options for RunAgent.
+func LoadAgent(path string, stderr io.Writer) (Options, error) {
+	settings, err := config.Load(path)
+	if err == nil && settings.Agent == nil {
+		err = fmt.Errorf("%s has no agent block", path)
+	}
+	return Options{Settings: settings, Path: path, Stderr: stderr}, err
+}
+
 // RunAgent runs an agent until ctx ends or it fails. Its containers keep running.
 func RunAgent(ctx context.Context, o Options) (err error) {
 	hangups := cmp.Or(o.reload, hangupSignal())

@@ -12,8 +12,6 @@ import (
 
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/eventlog"
-
-	"github.com/mezzo-cluster/mezzo/host/config"
 )
 
 // leaveControl is the code for `sc control` that makes the agent end its tasks and leave the cluster.
@@ -31,14 +29,10 @@ type service struct{ path string }
 
 // Execute implements svc.Handler. The first argument is the service's name.
 func (s service) Execute(args []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (ownCode bool, code uint32) {
-	settings, err := config.Load(s.path)
-	if err == nil && settings.Agent == nil {
-		err = fmt.Errorf("%s has no agent block", s.path)
-	}
+	o, err := LoadAgent(s.path, io.Discard) // nobody reads a service's stderr
 	if err == nil {
-		// Nobody reads a service's stderr.
-		settings.Log.File = cmp.Or(settings.Log.File, filepath.Join(settings.Agent.WorkDir, "agent.log"))
-		err = obey(Options{Settings: settings, Path: s.path, Stderr: io.Discard}, requests, status)
+		o.Settings.Log.File = cmp.Or(o.Settings.Log.File, filepath.Join(o.Settings.Agent.WorkDir, "agent.log"))
+		err = obey(o, requests, status)
 	}
 	if err == nil {
 		return false, 0

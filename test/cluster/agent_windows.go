@@ -63,7 +63,7 @@ func (a *Agent) install() {
 		a.T.Fatal(err)
 	}
 	defer m.Disconnect()
-	if a.Service, err = m.CreateService(a.Name, Path(a.T, "mezzod"), mgr.Config{}, "agent", "--service", a.Config); err != nil {
+	if a.Service, err = m.CreateService(a.Name, Path(a.T, "mezzo-agent"), mgr.Config{}, "--service", a.Config); err != nil {
 		a.T.Fatal(err)
 	}
 	a.T.Cleanup(func() { _, _ = alone(a.Service.Delete), alone(a.Service.Close) })
@@ -85,7 +85,10 @@ func (a *Agent) Start() {
 		a.T.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.Command(Path(a.T, "mezzod"), "agent", a.Config)
+	cmd := exec.Command(Path(a.T, "mezzo-agent"), a.Config)
+	if a.Site.CommandLine {
+		cmd = exec.Command(Path(a.T, "mezzod"), "agent", a.Config)
+	}
 	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(os.Environ(), a.Site.Env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NO_WINDOW} // a console of its own
 	if err := cmd.Start(); err != nil {

@@ -32,6 +32,8 @@ type Site struct {
 	Resources string
 	// Service runs the agent as a Windows service instead of in a console.
 	Service bool
+	// CommandLine runs the agent in a console as `mezzo agent` does, instead of with mezzo-agent.
+	CommandLine bool
 	// Env is more environment variables for an agent in a console.
 	Env []string
 	// WorkDir is the work_dir, relative to the agent's folder; empty for "work".

@@ -66,7 +66,7 @@ func (e *Endpoints) table() []call {
 		{kind: master.Call_SUBSCRIBE, stream: e.subscribe},
 		{kind: master.Call_GET_OPERATIONS, list: listOperations},
 		{kind: master.Call_GET_ROLES, path: "/roles", list: listRoles, document: writeRoles},
-	}, changes, drainCalls, maintenanceCalls, quotaCalls, e.weightCalls(), e.logCalls())
+	}, changes, drainCalls, maintenanceCalls(), quotaCalls, e.weightCalls(), e.logCalls())
 }
 
 // find returns the call with the given type. If there is none, the result can't be called.

@@ -26,27 +26,30 @@ import (
 
 const scheduleField = "update_maintenance_schedule.schedule"
 
-var maintenanceCalls = []call{
-	{kind: operator.Call_GET_MAINTENANCE_SCHEDULE, path: "/maintenance/schedule", method: http.MethodGet, list: listSchedule, document: writeSchedule},
-	{kind: operator.Call_GET_MAINTENANCE_STATUS, path: "/maintenance/status", method: http.MethodGet, list: listMaintenance, document: writeMaintenance},
-	{
-		kind: operator.Call_UPDATE_MAINTENANCE_SCHEDULE, needs: "update_maintenance_schedule", path: "/maintenance/schedule",
-		method: http.MethodPost, body: scheduleField, change: schedule(master.ReplaceSchedule),
-	},
-	{
-		kind: operator.Call_START_MAINTENANCE, needs: "start_maintenance", path: "/machine/down",
-		method: http.MethodPost, body: "start_maintenance.machines", change: maintain(master.StartMaintenance, authorizer.StartMaintenance),
-	},
-	{
-		kind: operator.Call_STOP_MAINTENANCE, needs: "stop_maintenance", path: "/machine/up",
-		method: http.MethodPost, body: "stop_maintenance.machines", change: maintain(master.StopMaintenance, authorizer.StopMaintenance),
-	},
-	// Mesos can only replace the whole schedule, so two operators could undo each other's changes.
-	{path: "/maintenance/add", method: http.MethodPost, body: scheduleField, change: schedule(master.AddToSchedule)},
-	{
-		path: "/maintenance/cancel", method: http.MethodPost, body: "stop_maintenance.machines",
-		change: maintain(master.CancelMaintenance, authorizer.UpdateMaintenanceSchedule),
-	},
+// maintenanceCalls is a function because the code that fills a variable would link the master into mezzo-agent.
+func maintenanceCalls() []call {
+	return []call{
+		{kind: operator.Call_GET_MAINTENANCE_SCHEDULE, path: "/maintenance/schedule", method: http.MethodGet, list: listSchedule, document: writeSchedule},
+		{kind: operator.Call_GET_MAINTENANCE_STATUS, path: "/maintenance/status", method: http.MethodGet, list: listMaintenance, document: writeMaintenance},
+		{
+			kind: operator.Call_UPDATE_MAINTENANCE_SCHEDULE, needs: "update_maintenance_schedule", path: "/maintenance/schedule",
+			method: http.MethodPost, body: scheduleField, change: schedule(master.ReplaceSchedule),
+		},
+		{
+			kind: operator.Call_START_MAINTENANCE, needs: "start_maintenance", path: "/machine/down",
+			method: http.MethodPost, body: "start_maintenance.machines", change: maintain(master.StartMaintenance, authorizer.StartMaintenance),
+		},
+		{
+			kind: operator.Call_STOP_MAINTENANCE, needs: "stop_maintenance", path: "/machine/up",
+			method: http.MethodPost, body: "stop_maintenance.machines", change: maintain(master.StopMaintenance, authorizer.StopMaintenance),
+		},
+		// Mesos can only replace the whole schedule, so two operators could undo each other's changes.
+		{path: "/maintenance/add", method: http.MethodPost, body: scheduleField, change: schedule(master.AddToSchedule)},
+		{
+			path: "/maintenance/cancel", method: http.MethodPost, body: "stop_maintenance.machines",
+			change: maintain(master.CancelMaintenance, authorizer.UpdateMaintenanceSchedule),
+		},
+	}
 }
 
 func listSchedule(ctx context.Context, v *view.Viewer) endpoint.Part {

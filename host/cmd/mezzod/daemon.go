@@ -75,16 +75,13 @@ When the agent stops, its tasks keep running, and the next agent recovers them. 
 agent from the cluster.`,
 		Example: "  mezzo agent /etc/mezzo/agent.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			settings, err := config.Load(a[0])
+			options, err := daemon.LoadAgent(a[0], cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			if settings.Agent == nil {
-				return fmt.Errorf("%s has no agent block", a[0])
-			}
-			return daemon.RunAgent(cmd.Context(), daemon.Options{Settings: settings, Path: a[0], Stderr: cmd.ErrOrStderr()})
+			return daemon.RunAgent(cmd.Context(), options)
 		},
 	}
 	cmd.AddCommand(cli.AgentCommands(o)...)
-	return withService(cmd)
+	return cmd
 }

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -47,6 +48,12 @@ func TestFigures(t *testing.T) {
 	// Wine's working set also has Wine itself, and the parts of the program that Linux has mapped although they weren't used.
 	if cluster.UnderWine() && counters.private > 40<<20 || !cluster.UnderWine() && counters.workingSet > 40<<20 {
 		t.Error("the idle agent takes more than 40 MiB")
+	}
+	// Most of that working set is the program. selftest.ps1 builds it with symbols, so it's larger there.
+	if program, err := os.Stat(cluster.Path(t, "mezzo-agent")); err != nil {
+		t.Error(err)
+	} else if cluster.UnderWine() && program.Size() > 30<<20 {
+		t.Errorf("mezzo-agent.exe has %d MiB: see DECISIONS.md for what makes it grow", program.Size()>>20)
 	}
 	t.Logf("the idle agent: a working set of %.1f MiB, %.1f MiB of private memory, and %.1f MiB that Go has allocated",
 		float64(counters.workingSet)/(1<<20), float64(counters.private)/(1<<20), (taken-returned)/(1<<20))

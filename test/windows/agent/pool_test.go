@@ -142,6 +142,8 @@ func TestShippedConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	config := cluster.Write(t, dir, "agent.hcl", string(text))
+	matches(t, cluster.Command(t, "mezzo-agent", "--help"), 2, "Usage: mezzo-agent")
+	matches(t, cluster.Command(t, "mezzo-agent", config+".missing"), 1, `agent\.hcl\.missing`)
 	matches(t, cluster.Command(t, "mezzo", "plugin", "lock", config), 0) // install.ps1 does this first
 	matches(t, cluster.Command(t, "mezzo", "tls", "init", "--dir", filepath.Join(dir, "all"), "--host", "windows1,10.0.0.3"), 0)
 	if err := os.Rename(filepath.Join(dir, `all\windows1`), filepath.Join(dir, "tls")); err != nil {

@@ -42,8 +42,13 @@ func TestAgentKilled(t *testing.T) {
 
 func TestCtrlC(t *testing.T) {
 	t.Parallel()
-	r := start(t, cluster.Site{})
-	survive(r, r.a.Stop)
+	for name, site := range map[string]cluster.Site{"mezzo-agent": {}, "mezzo agent": {CommandLine: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := start(t, site)
+			survive(r, r.a.Stop)
+		})
+	}
 }
 
 // Tasks outlast a stop of the service. With control code 128, the agent ends them and leaves the cluster.
