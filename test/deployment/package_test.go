@@ -3,7 +3,11 @@
 package deployment
 
 import (
+	"archive/zip"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"regexp"
 	"testing"
 )
 
@@ -50,6 +54,29 @@ func TestImage(t *testing.T) {
 		systemd-run --unit mezzo-client mezzo --master 127.0.0.1:6060 run --user root --mem 512 --image mezzo:1.1.0
 		mezzo wait --agents 0 --timeout 3m
 		dpkg --remove mezzo`)
+}
+
+// The zip for Windows has the install script, and the files that the script and the agent need.
+func TestWindowsZip(t *testing.T) {
+	found, _ := filepath.Glob(filepath.Join(os.Getenv("MEZZO_RELEASES"), "1.0.0", "*_windows_amd64.zip"))
+	if len(found) != 1 {
+		t.Fatalf("found %q, want one zip", found)
+	}
+	archive, err := zip.OpenReader(found[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	script, err := fs.ReadFile(archive, "mezzo/install.ps1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	programs := regexp.MustCompile(`mezzo[\w-]*\.exe`).FindAllString(string(script), -1)
+	for _, name := range append(programs, "mezzo.exe", "mezzo-fetch.exe", "authorizer-opa.exe", "isolator-hcs.exe", "agent.hcl", "policies/authz.rego") {
+		if _, err := fs.Stat(archive, "mezzo/"+name); err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 // A build in another folder, at another time and with another umask gives the same bytes.

@@ -64,7 +64,7 @@ func TestWindowsShare(t *testing.T) {
 	var all, windows int
 	host := os.DirFS("../../host")
 	err := fs.WalkDir(host, ".", func(path string, _ fs.DirEntry, err error) error {
-		forWindows := strings.HasSuffix(path, "_windows.go")
+		forWindows := strings.HasSuffix(path, "_windows.go") || strings.HasPrefix(path, "cmd/mezzo-agent/")
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || !forWindows && !agent.MatchString(path) {
 			return err
 		}
