@@ -55,11 +55,14 @@ func newAgents(r *report, bin *string) *cobra.Command {
 	return cmd
 }
 
+// reservedFiles is how many open files are kept for other things than agents.
+const reservedFiles = 1000
+
 // mostConnected returns how many agents the limit on open files has room for, here and in a master.
 func mostConnected() int {
 	var files syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
-	return max(1, int(min(files.Cur, 1<<20))-1000) //nolint:gosec // it is small
+	return max(1, int(min(files.Cur, 1<<20))-reservedFiles) //nolint:gosec // it is small
 }
 
 // registerAndLeave registers the first n agents, and disconnects them. The master keeps them and their tasks for ten minutes.
@@ -77,7 +80,7 @@ func (m *masters) registerAndLeave(ctx context.Context, n int) (err error) {
 // startAgents registers a range of the agents. They dial the listener of the only master, without asking for its address.
 func (m *masters) startAgents(ctx context.Context, c *crowd.Crowd, from, to int) error {
 	if to-from > mostConnected() {
-		return errTooManyAgents()
+		return errTooManyAgents(mostConnected())
 	}
 	progress("registering %d agents", to-from)
 	dial := crowd.Direct("tcp", m.listeners[0])
@@ -97,8 +100,8 @@ func (m *masters) startAgents(ctx context.Context, c *crowd.Crowd, from, to int)
 	return c.Registered(ctx, 0)
 }
 
-func errTooManyAgents() error {
-	return fmt.Errorf("there are only open files for %d agents; raise `ulimit -n`", mostConnected())
+func errTooManyAgents(most int) error {
+	return fmt.Errorf("there are only open files for %d agents; raise `ulimit -n`", most)
 }
 
 // longRunning returns the framework whose tasks the agents have from the start.

@@ -36,6 +36,12 @@ const quietTime = 7 * time.Second
 // their half of the handshake.
 const mostDialing = 4000
 
+// mostWithRaft is like mostConnected, for a master that also keeps files for raft_listen.
+func mostWithRaft() int {
+	files := mostConnected() + reservedFiles
+	return max(1, mostConnected()-min(files/16, 4096))
+}
+
 func newFailover(r *report, bin *string) *cobra.Command {
 	f := &failover{masters: masters{followers: 2, opa: true}}
 	cmd := f.command(r, bin, "failover", "Kill the leader of three masters, and time the first offer and the agents' return", f.run)
@@ -47,8 +53,8 @@ func newFailover(r *report, bin *string) *cobra.Command {
 }
 
 func (f *failover) run(ctx context.Context) (figures []figure, err error) {
-	if f.agents > 2*mostConnected() {
-		return nil, errTooManyAgents()
+	if f.agents > 2*mostWithRaft() {
+		return nil, errTooManyAgents(2 * mostWithRaft())
 	}
 	var bare time.Duration
 	if f.secured {
@@ -63,7 +69,7 @@ func (f *failover) run(ctx context.Context) (figures []figure, err error) {
 		offers[i], returns[i], err = f.round(ctx)
 	}
 	figures = []figure{
-		{"connected_agents", "", min(f.agents, mostConnected()), ""},
+		{"connected_agents", "", min(f.agents, mostWithRaft()), ""},
 		{"first_offer", "ms", quantilesOf(offers), "p50 < 1500"},
 		{"all_agents_registered", "ms", quantilesOf(returns), "10000 for 20,000 agents without TLS"},
 		{"masters_cpu", "s", f.mastersCPU, ""},
@@ -100,7 +106,7 @@ func (f *failover) startSearching(ctx context.Context) error {
 			return dial(ctx, master)
 		}))
 	}
-	extra := max(0, f.agents-mostConnected())
+	extra := max(0, f.agents-mostWithRaft())
 	f.overflow.reserve()()
 	for n := 0; n < extra && err == nil; n++ {
 		err = add(&f.overflow.crowd, n, f.overflow.inTurn)
