@@ -271,6 +271,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	if err != nil {
 		return err
 	}
+	go find.keepSession(ctx)
 	dial := find.dial
 	if a.local != "" {
 		dial = func(ctx context.Context, _ string) (net.Conn, error) { return find.connect(ctx, a.local) }

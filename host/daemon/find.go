@@ -73,6 +73,7 @@ func newFinder(c *config.Agent) (*finder, error) {
 	if conf != nil {
 		f.scheme, transport.TLSClientConfig = "https", conf
 		f.tls = conf.Clone()
+		f.tls.ClientSessionCache = &lastSession{}
 	}
 	f.http = &http.Client{Transport: transport}
 	return f, nil

@@ -100,12 +100,12 @@ func dialTLS(ctx context.Context, conf *tls.Config, address string) (net.Conn, e
 }
 
 // startTLS does the rest of dialTLS on a TCP connection.
-func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address string) (_ net.Conn, err error) {
-	conf = conf.Clone()
-	if conf.ServerName, _, err = net.SplitHostPort(address); err != nil {
+func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address string) (net.Conn, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
-	conn := tls.Client(raw, conf)
+	conn := tls.Client(raw, forMaster(conf, host))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, err

@@ -106,7 +106,7 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	}
 	out.await(t, "client sent an HTTP request to an HTTPS server")
 
-	handshake, err := linkHandshake(ours, log)
+	handshake, err := linkHandshake(ours, nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +153,7 @@ func TestRefusedAgentLearnsWhy(t *testing.T) {
 	t.Parallel()
 	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")
 	log := slog.New(slog.DiscardHandler)
-	handshake, err := linkHandshake(ours, log)
+	handshake, err := linkHandshake(ours, nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}

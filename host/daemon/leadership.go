@@ -39,7 +39,7 @@ func (m *masterDaemon) openRegistry() error {
 	if err != nil {
 		return err
 	}
-	o.Problems = m.plugins.Problems
+	m.key, o.Problems = o.Key, m.plugins.Problems
 	o.Member = registry.Member{HTTP: m.advertised, Hostname: m.hostname, Version: version.Mezzo(), Agents: socketPrefix + agentSocket(m.conf.DataDir)}
 	o.Member.Region = m.conf.Region
 	if m.conf.AgentListen != "" {

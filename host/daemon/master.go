@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
 	pluginhook "github.com/mezzo-cluster/mezzo/host/pluginhost/hook"
+	"github.com/mezzo-cluster/mezzo/host/registry/peer"
 	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/tracing"
 	"github.com/mezzo-cluster/mezzo/host/version"
@@ -46,7 +47,8 @@ type masterDaemon struct {
 	listener   net.Listener
 	advertised string
 	hostname   string
-	agents     string // the address that agents have to connect to
+	agents     string    // the address that agents have to connect to
+	key        *peer.Key // nil without raft_key_file
 	store      *raftstore.Store
 	link       *link.Server
 	linkErr    chan error
@@ -120,7 +122,7 @@ func (m *masterDaemon) listenForAgents() (net.Listener, link.Handshake, error) {
 		l, err := listenSocket(path, m.Log)
 		return l, nil, err
 	}
-	handshake, err := linkHandshake(m.conf.TLS, m.Log)
+	handshake, err := linkHandshake(m.conf.TLS, m.key, m.Log)
 	if err != nil {
 		return nil, nil, err
 	}

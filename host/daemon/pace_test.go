@@ -48,7 +48,7 @@ func TestStalledAndFailedHandshakesHoldNoSlot(t *testing.T) {
 	s, err := serveHTTP(web, http.NotFoundHandler(), metrics.NewHTTP(), secured{tls: files}, log)
 	check(err)
 	defer s.stop()
-	handshake, err := linkHandshake(files, log)
+	handshake, err := linkHandshake(files, nil, log)
 	check(err)
 	server := link.NewServer(handshake, 10, log)
 	go func() { _ = server.Serve(pacedListener{agents, newPacer()}) }()

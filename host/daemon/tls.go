@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/link"
+	"github.com/mezzo-cluster/mezzo/host/registry/peer"
 )
 
 // serverTLS returns the TLS settings with the daemon's certificate, or nil without a tls block.
@@ -41,10 +42,14 @@ func mutualTLS(c *config.TLS) (*tls.Config, error) {
 }
 
 // linkHandshake returns the handshake for agents, with the settings of mutualTLS, or nil without a tls block. It logs failures.
-func linkHandshake(c *config.TLS, log *slog.Logger) (link.Handshake, error) {
+// With the masters' key, which may be nil, agents can resume sessions that they began with other masters.
+func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handshake, error) {
 	conf, err := mutualTLS(c)
 	if conf == nil || err != nil {
 		return nil, err
+	}
+	if key != nil {
+		conf.SetSessionTicketKeys(key.TicketKeys())
 	}
 	handshakes := newHandshakeLog(log)
 	return func(conn net.Conn) (*tls.Conn, error) { return handshakes.serve(conn, conf) }, nil

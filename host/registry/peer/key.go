@@ -3,6 +3,8 @@
 package peer
 
 import (
+	"crypto/hkdf"
+	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
 	"os"
@@ -12,7 +14,10 @@ import (
 )
 
 // Key proves that a process is a master. A certificate from the cluster's CA can't prove that, because every agent has one.
-type Key struct{ tls *tls.Config }
+type Key struct {
+	tls     *tls.Config
+	tickets [][32]byte
+}
 
 // ReadKey reads a file with a key on each line. This master uses the first one and accepts all of them.
 func ReadKey(path string) (*Key, error) {
@@ -33,5 +38,16 @@ func NewKey(secrets ...string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Key{config}, nil
+	key := &Key{tls: config}
+	for _, secret := range secrets {
+		derived, err := hkdf.Key(sha256.New, []byte(secret), nil, "mezzo agent tickets v1", 32)
+		if err != nil {
+			return nil, fmt.Errorf("derive key: %w", err)
+		}
+		key.tickets = append(key.tickets, [32]byte(derived))
+	}
+	return key, nil
 }
+
+// TicketKeys returns the keys for tls.Config.SetSessionTicketKeys with which all masters can resume an agent's session.
+func (k *Key) TicketKeys() [][32]byte { return k.tickets }
