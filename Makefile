@@ -50,10 +50,11 @@ endif
 darwin: ## cross-compile the programs for macOS into bin/darwin/
 	GOOS=darwin $(MAKE) programs BIN=bin/darwin
 
-# gRPC's debug pages use templates, with which the linker keeps all exported methods. The tag leaves them out.
+# The flags make the programs smaller, which saves the agent memory. The tag leaves out gRPC's debug pages, whose templates would make
+# the linker keep all exported methods.
 .PHONY: exe
 exe: ## cross-compile the programs for Windows into bin/windows/
-	GOOS=windows GOARCH=amd64 $(GO) build -trimpath -tags grpcnotrace -ldflags '$(LDFLAGS)' -o bin/windows/ $(EXE)
+	GOOS=windows GOARCH=amd64 $(GO) build -trimpath -tags grpcnotrace -gcflags all=-l -ldflags '$(LDFLAGS) -funcalign 4' -o bin/windows/ $(EXE)
 	GOOS= GOARCH= $(GO) run -trimpath ./windows/align bin/windows/*.exe
 
 .PHONY: libmesos jvm
