@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -42,6 +43,8 @@ type acceptance struct {
 	held string
 	// offered is when the latest of the offers was made.
 	offered int64
+	// since is when the oldest was made, on the monotonic clock.
+	since time.Duration
 
 	failed failedOperations
 }
@@ -94,9 +97,10 @@ func (x *acceptance) takeOffers() {
 		x.wrong = noLongerValid(x.held)
 		return
 	}
+	x.since = offers[0].since
 	for _, o := range offers {
 		x.m.dropOffer(o)
-		x.left, x.offered = sumOf(x.left, o.Resources), max(x.offered, o.Made)
+		x.left, x.offered, x.since = sumOf(x.left, o.Resources), max(x.offered, o.Made), min(x.since, o.since)
 	}
 }
 
@@ -177,6 +181,7 @@ func (x *acceptance) operate() (done bool) {
 		x.agent.unoffer(x.f.ID, x.left)
 		x.m.updateAllocator(allocator.Recovered{
 			Framework: x.f.ID, Agent: x.agent.ID, Resources: x.left, Filter: x.m.filter(x.call.GetFilters()),
+			Offered: x.m.offeredFor(x.since),
 		})
 	}
 	return true
@@ -191,7 +196,7 @@ func (x *acceptance) nextFits() bool {
 // pause turns what is left into an offer until the next step.
 func (x *acceptance) pause() {
 	if x.wrong == "" {
-		x.m.offers.put(&Offer{ID: x.held, Framework: x.f.ID, Agent: x.agent.ID, Role: x.role, Resources: x.left, accepted: true})
+		x.m.offers.put(&Offer{ID: x.held, Framework: x.f.ID, Agent: x.agent.ID, Role: x.role, Resources: x.left, since: x.since, accepted: true})
 		x.left, x.agent = resource.Resources{}, nil
 	}
 }

@@ -115,7 +115,7 @@ func (x *acceptance) convert(op *mesos.Offer_Operation, c conversion.Conversion)
 func (x *acceptance) giveBack(r resource.Resources) {
 	x.left = subtract(x.left, r)
 	x.agent.unoffer(x.f.ID, r)
-	x.m.updateAllocator(allocator.Recovered{Framework: x.f.ID, Agent: x.agent.ID, Resources: r})
+	x.m.updateAllocator(allocator.Recovered{Framework: x.f.ID, Agent: x.agent.ID, Resources: r, Offered: x.m.offeredFor(x.since)})
 }
 
 // checkReservation checks what only frameworks must observe.

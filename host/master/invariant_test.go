@@ -3,6 +3,7 @@ package master
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -254,7 +255,8 @@ func mustAdd(t failer, a, b resource.Resources) resource.Resources {
 // mirror is what an allocator knows from a snapshot and the updates after it.
 type mirror struct {
 	seq        uint64
-	expected   int // agents
+	expected   int           // agents
+	offered    time.Duration // of the latest Recovered
 	agents     map[string]allocator.Agent
 	frameworks map[string]allocator.Framework
 	uses       map[string]resource.Resources // by agent and framework
@@ -344,6 +346,7 @@ func (m *mirror) apply(t failer, u allocator.Update) {
 		if _, known := m.agents[u.Agent]; !known {
 			t.Fatalf("resources were returned on unknown agent %s", u.Agent)
 		}
+		m.offered = u.Offered
 		key := u.Agent + "/" + u.Framework
 		rest, err := m.uses[key].Sub(u.Resources)
 		if err != nil {

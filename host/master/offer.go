@@ -1,6 +1,10 @@
 package master
 
-import "github.com/mezzo-cluster/mezzo/sdk/resource"
+import (
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
 
 // Offer is an outstanding offer of one agent's resources to a framework, for one of its roles. It never changes.
 type Offer struct {
@@ -13,6 +17,8 @@ type Offer struct {
 	// Made is when the offer was made, in Unix milliseconds.
 	Made int64
 
+	// since is the same on the monotonic clock.
+	since time.Duration
 	// accepted is set if the offer holds what is left between the steps of an ACCEPT.
 	accepted bool
 }

@@ -2,6 +2,7 @@ package master
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -74,7 +75,7 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 	agent = m.editAgent(p.Agent)
 	o = &Offer{
 		ID: fmt.Sprintf("%s-O%d", m.cfg.ID, m.nextOffer), Framework: p.Framework, Agent: p.Agent, Role: p.Role,
-		Resources: agent.asCreated(p.Resources).Allocate(p.Role), Made: m.now.Wall.UnixMilli(),
+		Resources: agent.asCreated(p.Resources).Allocate(p.Role), Made: m.now.Wall.UnixMilli(), since: m.now.Mono,
 	}
 	m.nextOffer++
 	agent.offer(o.Framework, o.Resources)
@@ -177,7 +178,7 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 	if !o.Resources.IsEmpty() {
 		m.editAgent(o.Agent).unoffer(o.Framework, o.Resources)
 		m.updateAllocator(allocator.Recovered{
-			Framework: o.Framework, Agent: o.Agent, Resources: o.Resources, Filter: filter,
+			Framework: o.Framework, Agent: o.Agent, Resources: o.Resources, Filter: filter, Offered: m.offeredFor(o.since),
 		})
 	}
 	if !rescind {
@@ -189,6 +190,9 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 		}})
 	}
 }
+
+// offeredFor returns the age of an offer for the allocator, to which 0 means that there was none.
+func (m *Master) offeredFor(since time.Duration) time.Duration { return max(m.now.Mono-since, 1) }
 
 // offerTimer takes back an offer that has expired. Others are asked before the framework gets the resources again.
 func (m *Master) offerTimer(id string) {

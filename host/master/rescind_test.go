@@ -3,6 +3,7 @@ package master
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
@@ -54,5 +55,30 @@ func TestFloodOfRescissions(t *testing.T) {
 	}
 	if n := r.m.backlogs[subject{kind: subjectAllocator}].Waiting(); n != maxBeforeRescissions {
 		t.Fatalf("%d batches are waiting, want %d", n, maxBeforeRescissions)
+	}
+}
+
+// However an offer comes back, the allocator learns how long it was out.
+func TestAllocatorLearnsAgeOfOffers(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"teardown", "subscribe", "invalid", "launch"} {
+		r := newRig(t)
+		_, agent := r.agent("h1")
+		stream, id := r.subscribe(framework("x"))
+		offer := r.mustOffer(id, "*", agent, "cpus:2")
+		r.advance(3 * time.Second)
+		switch how {
+		case "teardown":
+			r.step(Teardown{Framework: id})
+		case "subscribe":
+			r.subscribe(withID(framework("x"), id))
+		case "invalid":
+			r.call(id, stream, accepting([]string{offer, "unknown"}))
+		case "launch":
+			r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "mem:32"), offer}, command("t", agent, "cpus:1;mem:32")))
+		}
+		if got := r.mirror.offered; got != 3*time.Second {
+			t.Errorf("%s: the resources were offered for %v, want 3s", how, got)
+		}
 	}
 }

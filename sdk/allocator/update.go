@@ -78,6 +78,8 @@ type Recovered struct {
 	Resources resource.Resources // with the role they were allocated to
 	// Filter, if it isn't nil, means that the framework has returned these resources unused.
 	Filter *Filter
+	// Offered is how long the resources were in an offer, if they come back unused, for whatever reason. Otherwise it's 0.
+	Offered time.Duration
 }
 
 // Filter says how long to wait before offering the refused resources, or part of them, to the framework again. It

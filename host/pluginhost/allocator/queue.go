@@ -161,7 +161,7 @@ func merge(first, second contract.Update) (contract.Update, bool) {
 		}
 	case contract.Recovered:
 		a, ok := first.(contract.Recovered)
-		if !ok || a.Framework != b.Framework || a.Filter != nil || b.Filter != nil {
+		if !ok || a.Framework != b.Framework || a.Filter != nil || b.Filter != nil || a.Offered != 0 || b.Offered != 0 {
 			return nil, false
 		}
 		sum, err := a.Resources.Add(b.Resources)

@@ -16,24 +16,31 @@ type search struct {
 	plain   bool
 	skipped bool // a client has been skipped because it had passed
 
+	last        []string // principals that come after all others
+	skippedLast bool     // one of their clients has been skipped
+	askedAll    bool     // none of the others wants what is free
+
 	client *client
 	offer  resource.Resources
 }
 
 // choose returns the next client that can be offered something on the agent, and what. Those that have passed come
-// after all others.
-func (a *Allocator) choose(now time.Time, ag *agent) (*client, resource.Resources) {
+// after all others. first is set unless this visit has already made an offer.
+func (a *Allocator) choose(now time.Time, ag *agent, first bool) (*client, resource.Resources) {
 	s, free := search{Allocator: a, now: now, agent: ag}, ag.available()
 	s.plain = !a.quotas.isEmpty() && ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
-	switch s.run(); {
+	switch s.runInOrder(); {
 	case s.client != nil:
 	case s.skipped && a.cycle.prompt && ag.declined:
 		a.mark(ag)
 	default:
-		ag.restarts = 0
+		ag.restarts, s.askedAll = 0, true
 		if clear(ag.passed); s.skipped {
 			s.run()
 		}
+	}
+	if s.askedAll && first { // it means nothing that nobody wants the rest
+		ag.forgive(now)
 	}
 	return s.client, s.offer
 }
@@ -69,6 +76,10 @@ func (s *search) hasRoom(n *node) bool {
 // search has to continue.
 func (s *search) ask(c *client) bool {
 	if c.visit == s.visits {
+		return true
+	}
+	if s.isLast(c) {
+		s.skippedLast = true
 		return true
 	}
 	if s.agent.passed[c] {

@@ -20,8 +20,9 @@ type agent struct {
 	spare   vector              // unreserved total minus use, if there are guarantees
 	// passed are the clients that have declined some of the resources since all others were asked.
 	passed   map[*client]bool
-	restarts int // how often passed was cleared before all had been asked
-	index    int // in Allocator.list
+	restarts int              // how often passed was cleared before all had been asked
+	index    int              // in Allocator.list
+	wastes   map[string]waste // by principal
 	// longest is the length of the longest text that constraints compare.
 	longest int
 

@@ -124,11 +124,11 @@ func (a *Allocator) work(now time.Time, out []allocator.Allocation, most int) ([
 func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, most int) ([]allocator.Allocation, bool, error) {
 	a.visits++
 	a.skipDecliners(now, ag)
-	for {
+	for first := true; ; first = false {
 		if len(out) >= most {
 			return out, false, nil
 		}
-		c, offer := a.choose(now, ag)
+		c, offer := a.choose(now, ag, first)
 		if c == nil {
 			return out, true, nil
 		}

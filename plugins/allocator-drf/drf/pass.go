@@ -1,5 +1,7 @@
 package drf
 
+import "time"
+
 // A framework that uses little comes first. If it declines an agent, all others are asked before it gets that agent
 // again. When a task starts or ends there, the shares decide anew; otherwise frameworks would just take turns, whatever
 // their weights. That could keep a busy agent from ever reaching the last frameworks, so now and then it goes around
@@ -20,9 +22,10 @@ func (a *agent) pass(c *client) {
 func (a *Allocator) mustGoAround(ag *agent) bool { return ag.restarts > restartsEach*len(a.frameworks) }
 
 // startOver lets the shares decide again who gets the agent.
-func (a *Allocator) startOver(ag *agent) {
+func (a *Allocator) startOver(now time.Time, ag *agent) {
 	if !a.mustGoAround(ag) {
 		ag.restarts++
 		clear(ag.passed)
+		ag.forgive(now)
 	}
 }

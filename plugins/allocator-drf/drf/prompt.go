@@ -45,7 +45,6 @@ func (a *Allocator) returned(ag *agent, declined bool) {
 	switch {
 	case !declined:
 		ag.declines = promptDeclines
-		a.startOver(ag)
 	case ag.declines == 0:
 		a.mark(ag)
 		return

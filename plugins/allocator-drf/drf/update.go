@@ -198,6 +198,10 @@ func (a *Allocator) recovered(now time.Time, u allocator.Recovered) error {
 		}
 		part := u.Resources.AllocatedTo(role).Unallocate()
 		declined := u.Filter != nil && ag.untouched(c, part)
+		ag.wasted(now, f.Principal, u.Offered)
+		if takenBack := u.Filter == nil && u.Offered > 0; !declined && !takenBack { // a task has started or ended
+			a.startOver(now, ag)
+		}
 		a.returned(ag, declined)
 		if err := a.free(ag, c, part); err != nil {
 			return err

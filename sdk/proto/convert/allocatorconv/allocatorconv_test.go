@@ -102,7 +102,8 @@ func drawUpdate(t *rapid.T) allocator.Update {
 	case 7:
 		return allocator.Allocated{Framework: "f", Agent: "a", Resources: drawResources(t)}
 	case 8:
-		return allocator.Recovered{Framework: "f", Agent: "a", Resources: drawResources(t), Filter: drawFilter(t)}
+		return allocator.Recovered{Framework: "f", Agent: "a", Resources: drawResources(t), Filter: drawFilter(t),
+			Offered: time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "offered"))}
 	case 9:
 		return allocator.Converted{Framework: "f", Agent: "a", From: drawResources(t), To: drawResources(t)}
 	case 10:

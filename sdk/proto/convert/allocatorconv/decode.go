@@ -2,6 +2,7 @@ package allocatorconv
 
 import (
 	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -259,6 +260,8 @@ func (d *Decoder) heldAt(b []byte, resources protowire.Number) (allocator.Recove
 			var p allocatorv1.Filter
 			err = proto.Unmarshal(f.Bytes, &p)
 			u.Filter = filterFromProto(&p)
+		case 5:
+			u.Offered = time.Duration(f.Varint) //nolint:gosec // that's how an int64 is encoded
 		}
 		return err
 	})

@@ -236,5 +236,6 @@ func appendHeld(b []byte, number protowire.Number, framework, agent string, u al
 	if u.Filter != nil {
 		b = appendMessage(b, 4, filterToProto(u.Filter))
 	}
+	b = resourceconv.AppendVarint(b, 5, uint64(u.Offered)) //nolint:gosec // that's how an int64 is encoded
 	return resourceconv.EndField(b, at)
 }

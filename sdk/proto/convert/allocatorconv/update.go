@@ -3,6 +3,7 @@ package allocatorconv
 import (
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/resourceconv"
@@ -48,7 +49,8 @@ func resourceUpdateToProto(out *allocatorv1.Update, u allocator.Update) {
 			FrameworkId: u.Framework, AgentId: u.Agent, Resources: resourceconv.ToProto(u.Resources)}}
 	case allocator.Recovered:
 		out.Update = &allocatorv1.Update_Recovered{Recovered: &allocatorv1.Recovered{
-			FrameworkId: u.Framework, AgentId: u.Agent, Resources: resourceconv.ToProto(u.Resources), Filter: filterToProto(u.Filter)}}
+			FrameworkId: u.Framework, AgentId: u.Agent, Resources: resourceconv.ToProto(u.Resources), Filter: filterToProto(u.Filter),
+			OfferedNanoseconds: int64(u.Offered)}}
 	case allocator.Converted:
 		out.Update = &allocatorv1.Update_Converted{Converted: &allocatorv1.Converted{
 			FrameworkId: u.Framework, AgentId: u.Agent, From: resourceconv.ToProto(u.From), To: resourceconv.ToProto(u.To)}}
@@ -122,6 +124,7 @@ func resourceUpdateFromProto(p *allocatorv1.Update) (allocator.Update, error) {
 		r, err := resourceconv.FromProto(x.GetResources())
 		return allocator.Recovered{
 			Framework: x.GetFrameworkId(), Agent: x.GetAgentId(), Resources: r, Filter: filterFromProto(x.GetFilter()),
+			Offered: time.Duration(x.GetOfferedNanoseconds()),
 		}, err
 	case *allocatorv1.Update_Converted:
 		return convertedFromProto(u.Converted)

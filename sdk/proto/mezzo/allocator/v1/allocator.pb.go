@@ -1125,9 +1125,11 @@ type Recovered struct {
 	// With the role they were allocated to.
 	Resources *v1.Resources `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
 	// If set, the framework doesn't want these resources for some time.
-	Filter        *Filter `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Filter *Filter `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
+	// How long the resources were in an offer, if they come back unused, for whatever reason. Otherwise 0.
+	OfferedNanoseconds int64 `protobuf:"varint,5,opt,name=offered_nanoseconds,json=offeredNanoseconds,proto3" json:"offered_nanoseconds,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Recovered) Reset() {
@@ -1186,6 +1188,13 @@ func (x *Recovered) GetFilter() *Filter {
 		return x.Filter
 	}
 	return nil
+}
+
+func (x *Recovered) GetOfferedNanoseconds() int64 {
+	if x != nil {
+		return x.OfferedNanoseconds
+	}
+	return 0
 }
 
 // Filter says how long to wait before offering the refused resources, or part of them, to the framework again. It
@@ -3039,12 +3048,13 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\tAllocated\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
-	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\xb9\x01\n" +
+	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\xea\x01\n" +
 	"\tRecovered\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
 	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\x122\n" +
-	"\x06filter\x18\x04 \x01(\v2\x1a.mezzo.allocator.v1.FilterR\x06filter\";\n" +
+	"\x06filter\x18\x04 \x01(\v2\x1a.mezzo.allocator.v1.FilterR\x06filter\x12/\n" +
+	"\x13offered_nanoseconds\x18\x05 \x01(\x03R\x12offeredNanoseconds\";\n" +
 	"\x06Filter\x121\n" +
 	"\x06refuse\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06refuse\"\xa9\x01\n" +
 	"\tConverted\x12!\n" +
