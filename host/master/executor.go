@@ -8,7 +8,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/work"
-	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -37,7 +36,7 @@ func (e *Executor) Info() *mesos.ExecutorInfo {
 	return info
 }
 
-// Executors returns a framework's executors, sorted by agent and id. An empty id means those of all frameworks.
+// Executors returns an evicted framework's executors, sorted by agent and id. An empty id means those of all frameworks.
 func (s *State) Executors(framework string) iter.Seq[*Executor] {
 	return s.executors.below(taskPrefix(framework))
 }
@@ -102,11 +101,9 @@ func (m *Master) executorExited(a *Agent, msg *linkv1.ExecutorExited) {
 	m.count(countExitedExecutor)
 	framework, id := msg.GetFrameworkId(), msg.GetExecutorId()
 	if o := m.orphans[a.ID]; o != nil {
-		if _, found := o.tasks[executorRef(framework, id)]; found {
+		if t, found := o.tasks[executorRef(framework, id)]; found {
 			o.drop(executorRef(framework, id))
-			a = m.editAgent(a.ID)
-			m.excludeOrphans(a)
-			m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
+			m.orphanChanged(m.editAgent(a.ID), t)
 			return
 		}
 	}

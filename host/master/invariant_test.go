@@ -76,7 +76,10 @@ func (r *rig) checkAgent(s *State, a *Agent, used, offered map[string]resource.R
 	all := a.Free
 	for _, u := range a.Uses {
 		key := a.ID + "/" + u.Framework
-		if !u.Used.Equal(used[key]) || !u.Offered.Equal(offered[key]) {
+		if ending := r.ending(a.ID, u.Framework); !r.m.Unfinished() && !u.Ending.Equal(ending) {
+			r.t.Fatalf("agent %s: %s of framework %s are ending, but its orphans have %s", a.ID, u.Ending, u.Framework, ending)
+		}
+		if !u.Used.Equal(mustAdd(r.t, used[key], u.Ending)) || !u.Offered.Equal(offered[key]) {
 			r.t.Fatalf("agent %s: framework %s uses %s and is offered %s, but its tasks and offers have %s and %s",
 				a.ID, u.Framework, u.Used, u.Offered, used[key], offered[key])
 		}
@@ -110,6 +113,18 @@ func (r *rig) checkAgent(s *State, a *Agent, used, offered map[string]resource.R
 	if unreachable || s.recoveredAgents.get(a.ID) != nil {
 		r.t.Fatalf("agent %s is registered, but also unreachable or recovered", a.ID)
 	}
+}
+
+// ending adds up what the orphans of a removed framework use on an agent.
+func (r *rig) ending(agent, framework string) (sum resource.Resources) {
+	if o := r.m.orphans[agent]; o != nil {
+		for ref, t := range o.tasks {
+			if ref.framework == framework {
+				sum = mustAdd(r.t, sum, t.ending)
+			}
+		}
+	}
+	return sum
 }
 
 // checkIndexes checks that the indexes agree with the state.

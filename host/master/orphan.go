@@ -3,9 +3,11 @@ package master
 import (
 	"cmp"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -15,6 +17,9 @@ import (
 // a moment ago, or the framework's id belongs to another principal. So is a task that another agent has already reported as its own, since
 // the master can't know who is right. Orphans keep running. Until they end, the master doesn't offer their
 // resources, and acknowledges their updates itself. It keeps no more of them than the agent reports.
+//
+// What orphans use is missing from the agent's total. The exception are those that this master is ending because it has removed their
+// framework. They stay uses of their roles, or a tenant could exceed its quota by removing one framework after another.
 
 // Orphan is what the master knows about a task that belongs to no framework.
 type Orphan struct {
@@ -50,6 +55,8 @@ type orphans struct {
 
 type orphan struct {
 	holds resource.Resources // what the task uses; nothing once it has ended
+	// ending is set instead of holds if the resources are part of the agent's Use.Ending.
+	ending resource.Resources
 	// foreign is set if the task belongs to another principal than the framework with that id.
 	foreign bool
 	// task or executor is what the orphan was in a framework that has been removed. Its principal pays for it until it ends.
@@ -70,7 +77,7 @@ func (m *Master) countPaid(t orphan, n int) {
 
 // size estimates the memory that an orphan takes. Its ids are also in a key, and its resources in a sum.
 func (t orphan) size(ref taskRef) int {
-	return orphanOverhead + 2*(len(ref.framework)+len(ref.task)+decodedSize(t.holds))
+	return orphanOverhead + 2*(len(ref.framework)+len(ref.task)+decodedSize(t.holds)+decodedSize(t.ending))
 }
 
 // put adds an orphan, or replaces it.
@@ -84,7 +91,7 @@ func (o *orphans) put(ref taskRef, t orphan) {
 		o.of[ref.framework]++
 	}
 	if !strings.HasPrefix(ref.task, executorPrefix) {
-		o.listed.set(taskKey(ref.framework, ref.task), &Orphan{o.agent, ref.framework, ref.task, t.holds})
+		o.listed.set(taskKey(ref.framework, ref.task), &Orphan{o.agent, ref.framework, ref.task, sumOf(t.holds, t.ending.Unallocate())})
 		o.publish()
 	}
 }
@@ -103,6 +110,7 @@ func (o *orphans) drop(ref taskRef) {
 	o.held = subtract(o.held, t.holds)
 	delete(o.tasks, ref)
 	o.m.countPaid(t, -1)
+	o.m.freeEnding(ref.framework, o.agent, t.ending)
 	if _, found := o.listed.delete(taskKey(ref.framework, ref.task)); found {
 		o.publish()
 	}
@@ -122,7 +130,19 @@ func (m *Master) orphansOn(agent string) *orphans {
 	return m.orphans[agent]
 }
 
-// forgetOrphans forgets all orphans of an agent.
+// freeEnding releases resources that a removed framework has used.
+func (m *Master) freeEnding(framework, agent string, r resource.Resources) {
+	if r.IsEmpty() {
+		return
+	}
+	if a := m.editAgent(agent); a != nil {
+		u := a.editUse(framework)
+		u.Ending = subtract(u.Ending, r)
+		m.freeUsed(framework, agent, r)
+	}
+}
+
+// forgetOrphans forgets all orphans of an agent. Releasing their resources may take several steps.
 func (m *Master) forgetOrphans(agent string) {
 	if m.orphans[agent] != nil {
 		m.changed()
@@ -131,6 +151,10 @@ func (m *Master) forgetOrphans(agent string) {
 		}
 		m.listedOrphans.delete(agent)
 		delete(m.orphans, agent)
+	}
+	if a := m.agents.get(agent); a != nil {
+		ending := slices.DeleteFunc(slices.Clone(a.Uses), func(u Use) bool { return u.Ending.IsEmpty() })
+		work.Each(m.budget, ending, func(u Use) { m.freeEnding(u.Framework, agent, u.Ending) })
 	}
 }
 
@@ -199,7 +223,8 @@ func (m *Master) orphanTask(t *Task, foreign bool) {
 	}
 }
 
-// leaveOrphan adds a task as an orphan after its framework was removed. Its resources must be free.
+// leaveOrphan adds a task as an orphan after its framework was removed or evicted. What it holds must be free, and what is ending must
+// still be in use.
 func (m *Master) leaveOrphan(ref taskRef, agent string, t orphan) {
 	a := m.editAgent(agent)
 	if a == nil {
@@ -207,6 +232,19 @@ func (m *Master) leaveOrphan(ref taskRef, agent string, t orphan) {
 	}
 	t.foreign = true
 	m.orphansOn(agent).put(ref, t)
+	if !t.ending.IsEmpty() {
+		u := a.editUse(ref.framework)
+		u.Ending = sumOf(u.Ending, t.ending)
+	}
+	m.orphanChanged(a, t)
+}
+
+// orphanChanged updates an agent, which the caller may modify, after an orphan has come or ended.
+func (m *Master) orphanChanged(a *Agent, t orphan) {
+	if t.holds.IsEmpty() {
+		m.chargeAgent(a)
+		return
+	}
 	m.excludeOrphans(a)
 	if !a.joining {
 		m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
@@ -244,11 +282,7 @@ func (m *Master) orphanStatus(a *Agent, u *linkv1.StatusUpdate, status *mesos.Ta
 	default:
 		return true
 	}
-	if !t.holds.IsEmpty() {
-		a = m.editAgent(a.ID)
-		m.excludeOrphans(a)
-		m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
-	}
+	m.orphanChanged(m.editAgent(a.ID), t)
 	return true
 }
 

@@ -22,7 +22,10 @@ func (m *Master) removeFramework(f *Framework) {
 		}
 		return t == nil
 	})
-	m.orphanExecutors(id)
+	m.executorsOf.each(id, func(e *Executor) {
+		m.executors.remove(e.key())
+		m.leaveOrphan(executorRef(id, e.ID), e.Agent, orphan{ending: e.Resources, executor: e})
+	})
 	m.dropOperations(id)
 	m.budget.Then(func() {
 		f := m.editFramework(id)
@@ -56,15 +59,16 @@ func (m *Master) dropFramework(f *Framework) {
 }
 
 // killForRemoval ends a task of a framework that is being removed. There is no stream on which to report it. On its agent,
-// the task may take a while to end. Until then, it is an orphan: its resources aren't free, and whoever gets the framework's
+// the task may take a while to end. Until then, it is an orphan: its resources still count for its role, and whoever gets the framework's
 // id next doesn't hear of it.
 func (m *Master) killForRemoval(t *Task) {
 	if !t.freed {
-		defer m.leaveOrphan(t.ref(), t.Agent, orphan{holds: t.Resources, task: t})
+		defer m.leaveOrphan(t.ref(), t.Agent, orphan{ending: t.Resources, task: t})
 		s := m.ownStatus(t.ID, t.Agent, mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_FRAMEWORK_REMOVED,
 			"Framework "+t.Framework+" removed")
 		t.appendStatus(s)
-		m.setState(t, mesos.TaskState_TASK_KILLED, s)
+		m.countState(t, mesos.TaskState_TASK_KILLED, s)
+		t.freed = true // the orphan has them now
 	}
 	m.completeTask(t)
 }

@@ -37,16 +37,20 @@ func (m *Master) setState(t *Task, state mesos.TaskState, why *mesos.TaskStatus)
 	if t.freed {
 		return
 	}
+	if m.countState(t, state, why); Terminal(state) {
+		m.freeTask(t)
+	}
+}
+
+// countState is setState for a task that hasn't ended, but leaves its resources as they are.
+func (m *Master) countState(t *Task, state mesos.TaskState, why *mesos.TaskStatus) {
 	if f := m.editFramework(t.Framework); f != nil {
 		f.TasksByState[t.State]--
 		f.TasksByState[state]++
 	}
-	t.State = state
-	if !Terminal(state) {
-		return
+	if t.State = state; Terminal(state) {
+		m.countEnd(state, why)
 	}
-	m.countEnd(state, why)
-	m.freeTask(t)
 }
 
 func (m *Master) countEnd(state mesos.TaskState, why *mesos.TaskStatus) {

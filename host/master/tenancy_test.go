@@ -69,3 +69,28 @@ func TestTeardownMakesNoRoom(t *testing.T) {
 		t.Errorf("without the agent, the master still counts %v", l)
 	}
 }
+
+// Otherwise, a tenant could exceed its quota by removing one framework after another.
+func TestRemovedTasksCountForTheirRole(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:3;mem:64")},
+		command("a", agent, "cpus:1;mem:32"), command("b", agent, "cpus:2;mem:32")))
+	expect := func(when string, used, free float64) {
+		t.Helper()
+		s := r.m.State()
+		allocated, shown := r.mirror.uses[agent+"/"+id].Amount("cpus").Float(), s.RoleUsage().Roles["*"].Consumed.Get("cpus").Float()
+		if is := s.Agent(agent).Free.Amount("cpus").Float(); allocated != used || shown != used || is != free {
+			t.Errorf("%s, the allocator counts %v cpus, the role has %v, and %v are free; want %v and %v free", when, allocated, shown, is, used, free)
+		}
+	}
+	r.step(Teardown{Framework: id})
+	expect("after the teardown", 3, 5)
+	r.say(conn, update(id, agent, "a", 1, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_KILLED))
+	expect("after a task has ended", 2, 6)
+	r.step(AgentGone{Conn: conn})
+	r.say(r.connect("instance-h1"), registering(agentInfo(agent, "h1"), nil))
+	expect("after the agent has come back without tasks", 0, 8)
+}

@@ -279,7 +279,7 @@ func (c *masterCheck) everything(s *master.State) {
 	for a := range s.Agents() {
 		for _, u := range a.Uses {
 			h := holding{u.Framework, a.ID}
-			if !u.Used.Equal(used[h]) || !u.Offered.Equal(offered[h]) {
+			if add(used, h, u.Ending); !u.Used.Equal(used[h]) || !u.Offered.Equal(offered[h]) {
 				c.l.w.violate("%s: agent %s has %s used and %s offered by framework %s, but its tasks and offers have %s and %s",
 					c.l.name, a.ID, u.Used, u.Offered, u.Framework, used[h], offered[h])
 			}

@@ -86,7 +86,7 @@ var plantedBugs = []planted{
 	},
 	{
 		"an ended task keeps its resources until its end is acknowledged", "master/tasks.go",
-		"m.countEnd(state, why)\n\tm.freeTask(t)", "m.countEnd(state, why)",
+		"why); Terminal(state) {\n\t\tm.freeTask(t)", "why); Terminal(state) {",
 	},
 	{
 		"a framework isn't told that an offer was lost with its agent", "master/agents.go",

@@ -231,7 +231,7 @@ func (v *Viewer) usages(ctx context.Context, frameworks []*master.Framework) map
 	for a := range v.State.Agents() {
 		for _, use := range a.Uses {
 			if u := all[use.Framework]; u != nil {
-				u.Used, u.Offered = plus(u.Used, use.Used), plus(u.Offered, use.Offered)
+				u.Used, u.Offered = plus(u.Used, use.Used.Minus(use.Ending)), plus(u.Offered, use.Offered)
 			}
 		}
 	}
