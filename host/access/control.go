@@ -32,6 +32,8 @@ type Control struct {
 	// asking limits how many requests of each principal the authorizer has at a time, so that nobody keeps it from
 	// answering others.
 	asking *Shares
+	// sent limits their size together to requestSize. The authorizer needs many times as much memory.
+	sent *Shares
 }
 
 // maxAsking returns how many requests of one principal the authorizer may have at a time. That leaves half of the CPUs to
@@ -40,7 +42,7 @@ func maxAsking() int64 { return int64(max(1, runtime.NumCPU()/2)) }
 
 // NewControl returns a Control that asks auth. If auth is nil, everything is allowed.
 func NewControl(auth authorizer.Authorizer) *Control {
-	return &Control{auth: auth, cache: newCache(), asking: NewShares(maxAsking())}
+	return &Control{auth: auth, cache: newCache(), asking: NewShares(maxAsking()), sent: NewShares(requestSize)}
 }
 
 // Enabled reports whether there is an authorizer. Agents must check requests even if there is none; see WithSecond.
@@ -216,7 +218,14 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 		return authorizer.Answer{}, err
 	}
 	defer release()
-	request := nextRequest(who, action, objects) // only now, because it takes memory
+	request, size := nextRequest(who, action, objects) // only now, because it takes memory
+	if who.Name != "" {
+		release, err := c.sent.Take(ctx, who, int64(min(size, requestSize)))
+		if err != nil {
+			return authorizer.Answer{}, err
+		}
+		defer release()
+	}
 	answer, err := c.auth.Authorize(ctx, request)
 	if err != nil {
 		return answer, unavailable(ctx, err)
@@ -227,12 +236,11 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 	return answer, nil
 }
 
-// nextRequest returns a request with as many of the first objects as fit.
-func nextRequest(who Principal, action authorizer.Action, objects []Object) authorizer.Request {
+// nextRequest returns a request with as many of the first objects as fit, and its approximate size.
+func nextRequest(who Principal, action authorizer.Action, objects []Object) (request authorizer.Request, size int) {
 	objects = objects[:min(len(objects), batch)]
-	request := authorizer.Request{Subject: subject(who), Action: action, Objects: make([]authorizer.Object, 0, len(objects))}
+	request = authorizer.Request{Subject: subject(who), Action: action, Objects: make([]authorizer.Object, 0, len(objects))}
 	_, request.Filtering = objects[0].(partial)
-	size := 0
 	for i, o := range objects {
 		fields := fieldMap(o)
 		if size += sizeOf(fields); i > 0 && size > requestSize {
@@ -240,7 +248,7 @@ func nextRequest(who Principal, action authorizer.Action, objects []Object) auth
 		}
 		request.Objects = append(request.Objects, authorizer.Object{Kind: o.Kind(), Fields: fields})
 	}
-	return request
+	return request, size
 }
 
 // sizeOf returns the approximate size of a value in a request, in bytes.
