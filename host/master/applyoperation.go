@@ -49,7 +49,7 @@ func (ev ApplyOperation) handle(m *Master) {
 		case a == nil || !a.ready || !a.lacks(c.From).IsEmpty() || a.checkVolumes(c) != nil:
 			m.reply(ev.Reply, ReplyConflict, "The resources are in use, or the agent has disconnected")
 		default:
-			if err := m.operate(a, nil, ev.Operation, c); err != nil {
+			if err := m.operate(a, nil, ev.Principal, ev.Operation, c); err != nil {
 				m.reply(ev.Reply, ReplyConflict, truncate(err.Error()))
 				return
 			}

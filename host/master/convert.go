@@ -101,7 +101,7 @@ func (x *acceptance) convert(op *mesos.Offer_Operation, c conversion.Conversion)
 			return mesosErrorf("The shared volume has been offered again in the meantime")
 		}
 	}
-	if err := x.m.operate(x.agent, x.f, op, c); err != nil {
+	if err := x.m.operate(x.agent, x.f, x.f.Principal, op, c); err != nil {
 		return err
 	}
 	x.left = replace(x.left, c)
@@ -183,11 +183,12 @@ func (m *Master) checkOperationID(f *Framework, op *mesos.Offer_Operation) error
 }
 
 // maxReserved limits the size of an agent's dynamic reservations and volumes, in bytes. The agent's offers contain them, and each
-// operation takes longer the more there are.
+// operation takes longer the more there are. A principal can have three quarters of the room that others leave.
 const maxReserved = 64 << 10
 
-// checkRoomFor checks whether an agent can carry out a conversion, whose resources aren't allocated.
-func (a *Agent) checkRoomFor(c conversion.Conversion) error {
+// checkRoomFor checks whether an agent can carry out a conversion, whose resources aren't allocated. The principal who wants
+// it may be empty.
+func (a *Agent) checkRoomFor(principal string, c conversion.Conversion) error {
 	if !slices.Contains(a.Capabilities, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) {
 		return mesosErrorf("Agent %s does not support operations: upgrade it", a.ID)
 	}
@@ -208,5 +209,21 @@ func (a *Agent) checkRoomFor(c conversion.Conversion) error {
 	if after > max(before, maxReserved) || total.Size() > max(a.reported.Size(), maxTotal) {
 		return mesosErrorf("Agent %s has no room for more reservations: their descriptions, with those of volumes, may take %d bytes", a.ID, maxReserved)
 	}
+	if principal == "" || after <= before {
+		return nil
+	}
+	own := conversion.Kept(total).Filter(func(r resource.Resource) bool { return madeBy(&r) == principal }).Size()
+	if most := (maxReserved - (after - own)) / 4 * 3; own > most {
+		return mesosErrorf("Agent %s has no room for more reservations of principal '%s': their descriptions, with those of its volumes, may take %d bytes",
+			a.ID, principal, most)
+	}
 	return nil
+}
+
+// madeBy returns the principal who has made a volume or a dynamic reservation.
+func madeBy(r *resource.Resource) string {
+	if r.IsPersistentVolume() {
+		return r.Disk.Persistence.Principal
+	}
+	return r.Reservations[len(r.Reservations)-1].Principal
 }

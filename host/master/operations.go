@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -42,6 +43,7 @@ type Operation struct {
 	provider  string // that carries it out; empty for the agent
 	converted []byte // see linkv1.OperationStatus
 	principal string // of the framework
+	operator  string // the principal who has called the operator API, if this master knows it
 	account   *account
 	reported  bool // the master learned of it from its agent
 	proven    bool // the agent has proved that a master has sent it
@@ -84,7 +86,7 @@ func (o *Operation) size() int {
 func (o *Operation) key() string { return hex.EncodeToString(o.UUID[:]) }
 
 // queue names the operations that count together for maxPending.
-func (o *Operation) queue() string { return o.Agent + "/" + o.principal }
+func (o *Operation) queue() string { return o.Agent + "/" + cmp.Or(o.principal, o.operator) }
 
 func (t *tables) initOperations(m *Master) {
 	t.operations = newTable(m, (*Operation).key)
@@ -105,10 +107,10 @@ func (t *tables) initOperations(m *Master) {
 	})
 }
 
-// operate makes an agent carry out an operation. The framework is nil if an operator wants it; the resources are then free
-// and not allocated. Otherwise, the framework has been offered them.
-func (m *Master) operate(a *Agent, f *Framework, op *mesos.Offer_Operation, c conversion.Conversion) error {
-	if err := a.checkRoomFor(c.Unallocate()); err != nil {
+// operate makes an agent carry out a principal's operation. The framework is nil if it comes from the operator API; the resources are
+// then free and not allocated. Otherwise, the framework has been offered them.
+func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Offer_Operation, c conversion.Conversion) error {
+	if err := a.checkRoomFor(principal, c.Unallocate()); err != nil {
 		return err
 	}
 	o := &Operation{
@@ -116,16 +118,17 @@ func (m *Master) operate(a *Agent, f *Framework, op *mesos.Offer_Operation, c co
 		State: mesos.OperationState_OPERATION_PENDING, provider: c.Provider(),
 	}
 	if f == nil {
-		o.account = m.agentAccount(a) // for a moment; an operator needs no limit
+		o.operator = principal
 	} else {
-		o.Framework, o.principal, o.account = f.ID, f.Principal, f.account
-		if err := m.checkMemory(f.Principal, o.size()); err != nil {
-			return err
-		}
+		o.Framework, o.principal = f.ID, principal
+	}
+	if err := m.checkMemory(principal, o.size()); err != nil && (f != nil || principal != "") {
+		return err
 	}
 	if m.operationsPending.size(o.queue()) >= maxPending {
 		return mesosErrorf("%d operations are already waiting for agent %s: try again when they have ended", maxPending, a.ID)
 	}
+	o.account = m.accountOf(principal)
 	m.nextOperation++
 	o.UUID = m.operationUUID(sha256.Sum256(fmt.Appendf(nil, "%s-operation-%d", m.cfg.ID, m.nextOperation)), a.ID, o.Framework, o.Encoded)
 	a.convert(o.Framework, c)

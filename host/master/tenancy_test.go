@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -93,4 +95,34 @@ func TestRemovedTasksCountForTheirRole(t *testing.T) {
 	r.step(AgentGone{Conn: conn})
 	r.say(r.connect("instance-h1"), registering(agentInfo(agent, "h1"), nil))
 	expect("after the agent has come back without tasks", 0, 8)
+}
+
+// A team that may reserve can't use up an agent's room for reservations, or for operations that wait.
+func TestTenantLeavesRoomForReservations(t *testing.T) {
+	t.Parallel()
+	for want, label := range map[string]func(n int) string{
+		"no room for more reservations": func(n int) string { return fmt.Sprintf("%02000d", n) },
+		"already waiting":               func(int) string { return "same" },
+	} {
+		r := newRig(t)
+		_, agent := r.agent("h1")
+		var id ReplyID
+		reserve := func(principal string) Reply {
+			id++
+			op := reserving("", reservedFor("mem:1", principal, principal))
+			op.Reserve.Resources[0].Reservations[0].Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String(label(int(id)))}}}
+			r.step(ApplyOperation{Agent: agent, Operation: op, Principal: principal, Reply: id})
+			return r.replies[id]
+		}
+		got := reserve("greedy")
+		for got.Code == ReplyOK {
+			got = reserve("greedy")
+		}
+		if !strings.Contains(got.Message, want) {
+			t.Errorf("got %q, want %q", got.Message, want)
+		}
+		if got := reserve("modest"); got.Code != ReplyOK {
+			t.Errorf("another principal is refused: %s", got.Message)
+		}
+	}
 }
