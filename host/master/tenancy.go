@@ -9,8 +9,12 @@ import (
 // An agent that reconnects reports all its tasks, and is refused if they take too much memory. So the master must never
 // launch more than an agent can report, or a tenant could lock the agent out.
 
-// occupant is a principal on the agents that share limits.
-type occupant struct{ principal, peer string }
+// occupant is a principal on the agents that share limits, or on one agent on the master's machine.
+type occupant struct{ principal, peer, agent string }
+
+// maxLocalTasks limits a principal's tasks and executors on an agent on the master's machine, which can report any number. However
+// small they are, each takes about 6 KB of the agent's memory, even if the agent refuses it.
+const maxLocalTasks = 10_000
 
 // tenancy says whose limit a task or an executor counts against. It is zero unless this master has launched it.
 type tenancy = unique.Handle[occupant]
@@ -19,6 +23,7 @@ type tenancy = unique.Handle[occupant]
 type launchedBytes struct {
 	ofTenant map[occupant]int
 	onPeer   map[string]int
+	local    map[occupant]int // how many there are, instead, on an agent on the master's machine
 }
 
 // reportedSize returns the memory for a task or an executor in a report. Go rounds the size of a long description up by as much as
@@ -33,6 +38,12 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 		return
 	}
 	t, size := of.Value(), n*reportedSize(encoded, r)
+	if t.peer == "" {
+		if l.local[t] += n; l.local[t] == 0 {
+			delete(l.local, t)
+		}
+		return
+	}
 	if l.ofTenant[t] += size; l.ofTenant[t] == 0 {
 		delete(l.ofTenant, t)
 	}
@@ -44,15 +55,25 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 // checkTenancy returns an error unless there is room for a launch. A tenant can have two fifths of the room that others leave.
 // The rest is for later tenants, and for the frameworks and operations in reports.
 func (x *acceptance) checkTenancy(l *launching) error {
-	t, more := occupant{x.f.Principal, x.agent.peer}, 0
+	t, more := occupant{principal: x.f.Principal, peer: x.agent.peer}, 0
+	if t == (occupant{}) {
+		return nil // without authentication, there are no other tenants
+	}
 	if t.peer == "" {
-		return nil // agents on the master's machine have no limit
+		t.agent = x.agent.ID
 	}
 	for _, task := range l.tasks {
 		task.tenancy, more = unique.Make(t), more+reportedSize(task.Encoded, task.Resources)
 	}
 	if e := l.executor; e != nil {
 		e.tenancy, more = unique.Make(t), more+reportedSize(e.Encoded, e.Resources)
+	}
+	if t.peer == "" {
+		if x.m.launched.local[t]+len(l.tasks) > maxLocalTasks {
+			return mesosErrorf("Principal '%s' may have only %d tasks and executors on this agent: acknowledge the tasks that have ended, or use other agents",
+				t.principal, maxLocalTasks)
+		}
+		return nil
 	}
 	own := x.m.launched.ofTenant[t]
 	others := x.m.launched.onPeer[t.peer] - own + x.m.present(holder{aPeer, t.peer})

@@ -126,3 +126,30 @@ func TestTenantLeavesRoomForReservations(t *testing.T) {
 		}
 	}
 }
+
+// Tiny tasks can't fill the memory of an agent on the master's machine.
+func TestTasksOnLocalAgentAreLimited(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, agent := r.agent("h1")
+	_, other := r.agent("h2")
+	launch := func(principal, agent string, n int) (launched int) {
+		stream, id := r.subscribe(of(principal, ""))
+		tasks := make([]*mesos.TaskInfo, n)
+		for i := range tasks {
+			tasks[i] = command(fmt.Sprint(i), agent, "mem:0.01")
+		}
+		before := r.m.tasks.len()
+		r.stepOn(Call{Framework: id, Stream: stream, Call: accepting([]string{r.mustOffer(id, "*", agent, "mem:1000")}, tasks...)})
+		for r.m.Unfinished() { // without the rig's checks, which would take long
+			r.stepOn(TimerFired{ID: TimerID{Kind: TimerWork}})
+		}
+		return r.m.tasks.len() - before
+	}
+	if n := launch("greedy", agent, maxLocalTasks+1); n != maxLocalTasks {
+		t.Errorf("%d tasks were launched, want %d", n, maxLocalTasks)
+	}
+	if launch("modest", agent, 1) != 1 || launch("greedy", other, 1) != 1 {
+		t.Error("the limit applies to other principals or agents")
+	}
+}
