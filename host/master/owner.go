@@ -165,9 +165,14 @@ func (m *Master) forgetAbandonedOwners(after string) {
 	})
 }
 
+// abandoned reports whether an owner's time to return is over. A principal doesn't pay for frameworks that haven't returned, so
+// it could add more after each failover. Those beyond the number that it can have at once get no more time than agents.
 func (m *Master) abandoned(id string, o *owner) bool {
-	f := m.frameworks.get(id)
-	return f == nil && o.recorded && !m.paused && m.timerClock(TimerRecovery)-m.epochStart > m.timeToReturn(o, m.leader.Elected)
+	wait := m.timeToReturn(o, m.leader.Elected)
+	if m.ownersByPrincipal.size("/"+o.Principal) > m.cfg.MaxPrincipalBytes/frameworkOverhead {
+		wait = m.cfg.ReregisterTimeout
+	}
+	return m.frameworks.get(id) == nil && o.recorded && !m.paused && m.timerClock(TimerRecovery)-m.epochStart > wait
 }
 
 // recordReportedOwner records the owner of a framework that an agent reports. It returns whether the agent's

@@ -268,3 +268,27 @@ func TestClaimsBecomeFinal(t *testing.T) {
 		r.subscribe(of("web", "late"))
 	}
 }
+
+// A principal can't fill the registry by leaving frameworks behind at each failover.
+func TestOwnersDoNotPileUp(t *testing.T) {
+	t.Parallel()
+	const most = 10
+	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = most * frameworkOverhead })
+	leave := func(principal string) string {
+		info := of(principal, "")
+		info.FailoverTimeout = proto.Float64(3e7)
+		_, id := r.subscribe(info)
+		return id
+	}
+	kept := leave("modest")
+	for range 3 {
+		for range most - 2 {
+			leave("greedy")
+		}
+		r.elect()
+	}
+	r.advance(time.Hour)
+	if _, there := r.reg.Frameworks[kept]; !there || len(r.reg.Frameworks) != most+1 {
+		t.Errorf("the registry has %d frameworks, want %d of one principal, and %s", len(r.reg.Frameworks), most, kept)
+	}
+}

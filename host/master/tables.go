@@ -14,7 +14,8 @@ type tables struct {
 	completedFrameworks     table[Framework]
 	completedFrameworksByID *index[Framework]
 	// owners has the owner of each framework id, including those that are still being committed.
-	owners table[owner]
+	owners            table[owner]
+	ownersByPrincipal *index[owner]
 
 	agents   table[Agent]
 	agentsAt *index[Agent] // by HTTP address
@@ -78,6 +79,7 @@ func (t *tables) initFrameworks(m *Master) {
 	t.completedFrameworksByID = newIndex(&t.completedFrameworks, func(f *Framework) place { return place{group: f.ID} })
 	t.owners = newTable(m, func(o *owner) string { return o.id })
 	t.owners.count = func(o *owner, n int) { m.chargePeer(o.peer, n*ownerSize(o.Principal)) }
+	t.ownersByPrincipal = newIndex(&t.owners, func(o *owner) place { return place{group: "/" + o.Principal} })
 }
 
 func (t *tables) initAgents(m *Master) {
