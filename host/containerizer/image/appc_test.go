@@ -8,6 +8,7 @@ import (
 	"compress/gzip"
 	"crypto/sha512"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -96,6 +97,11 @@ func TestAppc(t *testing.T) {
 	}
 	if s.Cached("c", image.Request{Name: r.Name, Appc: &image.Appc{}}) != nil || s.Cached("c", image.Request{Name: r.Name}) != nil {
 		t.Error("the agent takes it for another image")
+	}
+	described, _ := json.Marshal(r.Appc)
+	if s.Cached("c", image.Request{Name: r.Name, DockerConfig: "\x00" + string(described)}) != nil ||
+		s.Cached("c", image.Request{Name: r.Name + "\x00", DockerConfig: string(described)}) != nil {
+		t.Error("a request for a Docker image can pose as one for this image")
 	}
 	checkLeftovers(t, s, folder)
 }

@@ -61,7 +61,8 @@ type Request struct {
 // key identifies the images that a request may use. An image that was pulled with a task's credentials is only for tasks that
 // have them.
 func (r Request) key() string {
-	text := r.Name + "\x00" + r.DockerConfig
+	escape := strings.NewReplacer("\x00", "\x010", "\x01", "\x011").Replace // or one part could pose as the next
+	text := escape(r.Name) + "\x00" + escape(r.DockerConfig)
 	if r.Appc != nil {
 		more, _ := json.Marshal(r.Appc) // it has only texts
 		text += "\x00" + string(more)
