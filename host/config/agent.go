@@ -75,6 +75,7 @@ func (a *Agent) sandboxFields() []field {
 			return nil
 		}),
 		text("frameworks_home", &a.FrameworksHome),
+		duration("fetcher_timeout", &a.FetcherTimeout),
 		duration("fetcher_stall_timeout", &a.FetcherStallTimeout).positive(&a.FetcherStallTimeout),
 		size("fetcher_max_size", &a.FetcherMaxSize),
 		count("fetcher_max_files", &a.FetcherMaxFiles, 1),

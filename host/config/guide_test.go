@@ -59,6 +59,7 @@ func TestGuide(t *testing.T) {
 		{"`agent`", a.fields(), []string{"images", "tls", "authentication"}, map[string]any{
 			"listen": a.Listen, "default_role": a.DefaultRole, "executor_shutdown_grace_period": a.ExecutorShutdownGracePeriod,
 			"launch_timeout": a.LaunchTimeout, "strict": a.Strict, "reconfiguration_policy": a.ReconfigurationPolicy, "switch_user": a.SwitchUser, "volume_gid": a.VolumeGID, "docker_volume_chown": a.DockerVolumeChown,
+			"fetcher_timeout":       a.FetcherTimeout,
 			"fetcher_stall_timeout": a.FetcherStallTimeout, "gc_delay": a.GCDelay, "recovery_timeout": a.RecoveryTimeout,
 			"executor_reregistration_timeout": a.ExecutorReregistrationTimeout, "executor_heartbeat_interval": a.ExecutorHeartbeatInterval,
 		}},

@@ -173,6 +173,8 @@ type Agent struct {
 	// FrameworksHome is the folder that relative URIs are fetched from. If it is empty, relative URIs fail.
 	FrameworksHome      string
 	FetcherStallTimeout time.Duration
+	// FetcherTimeout limits the time to fetch the URIs of a task, or an image. 0 means that there is no limit.
+	FetcherTimeout time.Duration
 	// FetcherMaxSize (in bytes) and FetcherMaxFiles limit what the URIs of one task can add to its sandbox.
 	FetcherMaxSize  int64
 	FetcherMaxFiles int
@@ -273,6 +275,7 @@ func newAgent() *Agent {
 		Strict:                        true,
 		ReconfigurationPolicy:         "equal",
 		SwitchUser:                    true,
+		FetcherTimeout:                2 * time.Hour,
 		FetcherStallTimeout:           time.Minute,
 		FetcherMaxSize:                16 << 30,
 		FetcherMaxFiles:               1_000_000,

@@ -92,8 +92,9 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: a.conf.FetcherMaxSize, MaxFiles: a.conf.FetcherMaxFiles,
 			FrameworksHome: a.conf.FrameworksHome, Programs: a.conf.FetcherPrograms,
 		},
-		Rotation:    initproto.Rotation{Size: uint64(a.conf.MaxOutputSize), Files: uint32(a.conf.MaxOutputFiles)}, //nolint:gosec // they're checked
-		CacheFolder: filepath.Join(a.conf.WorkDir, "fetch"), CacheSize: a.conf.FetcherCacheSize,
+		FetchTimeout: a.conf.FetcherTimeout,
+		Rotation:     initproto.Rotation{Size: uint64(a.conf.MaxOutputSize), Files: uint32(a.conf.MaxOutputFiles)}, //nolint:gosec // they're checked
+		CacheFolder:  filepath.Join(a.conf.WorkDir, "fetch"), CacheSize: a.conf.FetcherCacheSize,
 		Sandboxes: filepath.Join(a.conf.WorkDir, agent.SandboxFolder), WorkDir: a.conf.WorkDir, CreatePaths: a.conf.HostPathVolumeForceCreation,
 		SandboxInRoot:  a.conf.SandboxDirectory,
 		AllowedDevices: a.conf.AllowedDevices, IgnoreRuntime: a.conf.Images.DockerIgnoreRuntime,

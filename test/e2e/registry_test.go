@@ -196,6 +196,21 @@ func TestStalledRegistry(t *testing.T) {
 	mustNotStart(f, "task", name, "nothing for 1s")
 }
 
+// Downloads end even if they don't count as stalled.
+func TestSlowDownloads(t *testing.T) {
+	t.Parallel()
+	var stall front = func(_ http.ResponseWriter, r *http.Request, _ http.Handler) { <-r.Context().Done() }
+	name := serveBehind(t, busybox(t, v1.Config{}), stall.only("/blobs/"))
+	registry, _, _ := strings.Cut(name, "/")
+	f := cluster.Subscribe(t, cluster.Start(t, cluster.Site{Agent: "fetcher_timeout = \"1s\"\nfetcher_stall_timeout = \"1h\""}))
+	f.Launch(cluster.Shell("image", "true", inImage(name)), cluster.Shell("uri", "true", cluster.Fetching(uri("http://"+registry+"/blobs/x"))))
+	for _, id := range []string{"image", "uri"} {
+		if why := f.End(id, "FAILED").GetMessage(); !strings.Contains(why, "longer than 1s") {
+			t.Errorf("%s: %s", id, why)
+		}
+	}
+}
+
 // awaitImageFiles waits until a folder of the agent's store of images has n entries.
 func awaitImageFiles(t *testing.T, a *cluster.Agent, folder string, n int) {
 	t.Helper()

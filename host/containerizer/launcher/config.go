@@ -66,6 +66,8 @@ type Config struct {
 	// Namespaces, containers can't have images.
 	Images *image.Config
 	Store  containerizer.Store
+	// FetchTimeout is how long mezzo-fetch may run each time. 0 means that there is no limit.
+	FetchTimeout time.Duration
 	// FetchPath is the absolute path of mezzo-fetch. Fetcher is its configuration, and Fetches counts the results.
 	FetchPath string
 	Fetcher   fetcher.Config

@@ -1,11 +1,13 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	goruntime "runtime"
 
@@ -95,7 +97,18 @@ func (l *Launcher) sendJob(ctx context.Context, c *container, plan *merged, job 
 	job.Config, job.Owner, job.Private, job.Environment = l.config.Fetcher, plan.owner, l.config.Namespaces, environmentOf(passedOn)
 	job.Sandboxes, job.LogFD = l.config.Sandboxes, inherited(plan.stderr, 0)
 	args, files := []string{"mezzo-fetch", l.config.Instance + "/" + c.id}, append([]*os.File{plan.stderr}, open...)
-	return l.talkToFetch(ctx, args, fetchEnv, files, func(socket io.ReadWriter) error { return runJob(socket, job) })
+	return l.talkInTime(ctx, args, fetchEnv, files, func(socket io.ReadWriter) error { return runJob(socket, job) })
+}
+
+// talkInTime is talkToFetch with a deadline. A server could otherwise keep mezzo-fetch busy forever, with a byte now and then.
+func (l *Launcher) talkInTime(ctx context.Context, args, env []string, more []*os.File, talk func(io.ReadWriter) error) error {
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(l.config.FetchTimeout, math.MaxInt64))
+	defer cancel()
+	err := l.talkToFetch(limited, args, env, more, talk)
+	if err != nil && ctx.Err() == nil && limited.Err() != nil {
+		return fmt.Errorf("it took longer than %v (an operator can raise fetcher_timeout)", l.config.FetchTimeout)
+	}
+	return err
 }
 
 // runJob sends a job to mezzo-fetch and waits for the answer.

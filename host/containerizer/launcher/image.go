@@ -187,7 +187,7 @@ func (l *Launcher) copyImage(ctx context.Context, job image.CopyJob) error {
 
 // runImageJob runs mezzo-fetch until it has finished or ctx ends. It passes the last update to finish, and then ends mezzo-fetch.
 func (l *Launcher) runImageJob(ctx context.Context, kind string, job any, progress func(string), finish func(image.Update) error) error {
-	return l.talkToFetch(ctx, []string{"mezzo-fetch", l.config.Instance + "/image", kind}, nil, nil, func(socket io.ReadWriter) error {
+	return l.talkInTime(ctx, []string{"mezzo-fetch", l.config.Instance + "/image", kind}, nil, nil, func(socket io.ReadWriter) error {
 		if err := json.NewEncoder(socket).Encode(job); err != nil {
 			return fmt.Errorf("send the job to mezzo-fetch: %w", err)
 		}
