@@ -22,6 +22,8 @@ const (
 	SameUser Calls = 1 << iota
 	// Projects are the calls with which a file's owner can move it to any project, and so charge it to another task's disk quota.
 	Projects
+	// Subvolumes are the calls that create subvolumes and snapshots on Btrfs. The agent can't delete a sandbox that has some.
+	Subvolumes
 	// UserNamespaces are the calls that make one. In it, a task can mount, and use up what the machine has only once: if it has as many
 	// mounts as the kernel allows, the machine's mounts can't reach its namespace, and fail.
 	UserNamespaces
@@ -81,11 +83,17 @@ func refuse(n numbers, calls Calls) []unix.SockFilter {
 			part = append(part, unix.SockFilter{Code: equal, K: call, Jf: 1}, fail(answer))
 		}
 	}
-	// when refuses two calls if an argument passes a test, and allows them otherwise.
-	when := func(call, other, argument uint32, test uint16, value uint32) {
-		part = append(part, unix.SockFilter{Code: equal, K: call, Jt: 1}, unix.SockFilter{Code: equal, K: other, Jf: 4},
-			load(argument), unix.SockFilter{Code: test, K: value, Jf: 1}, fail(unix.EPERM), allow())
+	// when refuses two calls if an argument passes a test with any of the values, and allows them otherwise.
+	when := func(call, other, argument uint32, test uint16, values ...uint32) {
+		tests := []unix.SockFilter{load(argument)}
+		for _, value := range values {
+			tests = append(tests, unix.SockFilter{Code: test, K: value, Jf: 1}, fail(unix.EPERM))
+		}
+		tests = append(tests, allow())
+		part = append(part, unix.SockFilter{Code: equal, K: call, Jt: 1}, unix.SockFilter{Code: equal, K: other, Jf: uint8(len(tests))}) //nolint:gosec // it's short
+		part = append(part, tests...)
 	}
+	var requests []uint32 // of ioctl
 	if calls&SameUser != 0 {
 		always(unix.EPERM, unix.SYS_PIDFD_GETFD, n.setns)
 		always(unix.ENOSYS, n.addKey, n.requestKey, n.keyctl)
@@ -93,8 +101,13 @@ func refuse(n numbers, calls Calls) []unix.SockFilter {
 	if calls&Projects != 0 {
 		const setAttributes = 0x401c5820 // FS_IOC_FSSETXATTR
 		always(unix.ENOSYS, unix.SYS_FILE_SETATTR)
-		when(n.ioctl, n.otherIoctl, second, equal, setAttributes)
+		requests = append(requests, setAttributes)
 	}
+	if calls&Subvolumes != 0 {
+		// BTRFS_IOC_SNAP_CREATE and BTRFS_IOC_SUBVOL_CREATE, and their second versions
+		requests = append(requests, 0x50009401, 0x5000940e, 0x50009417, 0x50009418)
+	}
+	when(n.ioctl, n.otherIoctl, second, equal, requests...)
 	if calls&UserNamespaces != 0 {
 		always(unix.ENOSYS, unix.SYS_CLONE3) // a filter can't read its flags, so programs have to use clone, as on older kernels
 		when(n.clone, n.unshare, first, anyBit, unix.CLONE_NEWUSER)

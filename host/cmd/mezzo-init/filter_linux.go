@@ -17,7 +17,7 @@ func forbidCalls(plan *initproto.Plan) error {
 	if !plan.Namespaces || !plan.SwitchUser || plan.Late { // the thread still has the filter then
 		return nil
 	}
-	calls := callfilter.SameUser | callfilter.Projects
+	calls := callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes
 	if plan.NoUserNamespaces && plan.Cgroup == "" {
 		calls |= callfilter.UserNamespaces
 	}
@@ -29,7 +29,7 @@ func forbidRest(plan *initproto.Plan) error {
 	if !plan.NoUserNamespaces || plan.Cgroup == "" {
 		return nil
 	}
-	return callfilter.Forbid(callfilter.SameUser | callfilter.Projects | callfilter.UserNamespaces)
+	return callfilter.Forbid(callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes | callfilter.UserNamespaces)
 }
 
 // checkCalls has the kernel check the system calls of this thread, and of the processes that it starts.
