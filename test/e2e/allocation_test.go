@@ -207,3 +207,31 @@ func TestScopeOfFilters(t *testing.T) {
 	f.Revive()
 	holdsOffers(f, 2)
 }
+
+// A tenant can't keep an agent's offers by replacing its framework again and again.
+func TestReplacedFrameworksGetNoNewTurn(t *testing.T) {
+	t.Parallel()
+	p := newPool(t)
+	large := p.subscribe("large")[0]
+	p.add(1, "cpus:100")
+	large.Offer(nil)
+	subscribe := func() *cluster.Framework {
+		return cluster.Subscribe(t, p.Cluster, multiRole("greedy"), ofPrincipal("greedy"))
+	}
+	f := subscribe()
+	p.add(1, "cpus:1")
+	for turns := 0; len(large.Offers()) == 0; turns++ {
+		if turns > 20 {
+			t.Fatalf("one principal has got %d offers in a row", turns)
+		}
+		next := subscribe()
+		f.Teardown()
+		f = next
+		cluster.Eventually(t, "the agent is offered again", func() error {
+			if len(f.Offers())+len(large.Offers()) == 0 {
+				return errNotYet("nobody has an offer")
+			}
+			return nil
+		})
+	}
+}
