@@ -36,7 +36,7 @@ func (e *Executor) Info() *mesos.ExecutorInfo {
 	return info
 }
 
-// Executors returns an evicted framework's executors, sorted by agent and id. An empty id means those of all frameworks.
+// Executors returns a framework's executors, sorted by agent and id. An empty id means those of all frameworks.
 func (s *State) Executors(framework string) iter.Seq[*Executor] {
 	return s.executors.below(taskPrefix(framework))
 }
@@ -88,7 +88,7 @@ func (m *Master) dropExecutor(e *Executor) {
 	m.freeUsed(e.Framework, e.Agent, e.Resources)
 }
 
-// orphanExecutors turns a framework's executors into orphans. It may take several steps.
+// orphanExecutors turns an evicted framework's executors into orphans. It may take several steps.
 func (m *Master) orphanExecutors(framework string) {
 	m.executorsOf.each(framework, func(e *Executor) {
 		m.dropExecutor(e)
