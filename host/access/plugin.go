@@ -30,7 +30,7 @@ type plugged struct {
 func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 	name, secret, basic := r.BasicAuth()
 	if scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Basic") && !basic {
-		return Anonymous, errBadCredentials // the plugin may be able to read them, and wrong ones wouldn't count
+		return Anonymous, errBadCredentials // the plugin might accept them, and then wrong guesses wouldn't be counted
 	}
 	result, err := p.Plugin.Authenticate(r)
 	accepted := result.Principal != ""

@@ -33,8 +33,8 @@ const (
 	frugalTime    = time.Minute
 )
 
-// frugalCollector collects more often while a principal or the agents of a certificate use much of the master's memory. Garbage would
-// add half as much again. Large clusters are left to relaxCollector.
+// frugalCollector collects more often while a principal or the agents of a certificate use much of the master's memory. Otherwise, garbage
+// would add another 50%. Large clusters are left to relaxCollector.
 type frugalCollector struct {
 	since time.Time // zero unless it's frugal
 }

@@ -11,7 +11,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// messagesPerTurn is how many of a principal's messages go to the state machine at a time. They take it a few milliseconds.
+// messagesPerTurn is how many of a principal's messages go to the state machine at a time. It handles them in a few milliseconds.
 const messagesPerTurn = 64
 
 // inbox passes the master's messages to the agent's loop. When launches come faster than the loop handles them, principals take
@@ -19,7 +19,7 @@ const messagesPerTurn = 64
 // a message about the whole agent. The zero value is ready.
 type inbox struct {
 	mu       sync.Mutex
-	launches int // that went straight to the loop; from messagesPerTurn on, they wait here
+	launches int // how many went straight to the loop; after messagesPerTurn, further ones wait here
 
 	queues     map[string]*queue // by principal, or by framework if it has none
 	frameworks map[string]*queue // by ID

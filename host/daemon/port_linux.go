@@ -137,8 +137,8 @@ func withDescriptor(c syscall.RawConn, f func(fd int) error) error {
 	return inner
 }
 
-// refuseFiles keeps clients of a Unix socket from sending descriptors. The kernel closes those in the thread that reads, which waits
-// for good if one is a pipe that a task has locked. Kernels before 6.16 lack the option.
+// refuseFiles keeps clients of a Unix socket from sending descriptors. The kernel closes those in the thread that reads, which blocks
+// forever if one is a pipe that a task has locked. Kernels before 6.16 lack the option.
 func refuseFiles(_, _ string, socket syscall.RawConn) error {
 	return socket.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSRIGHTS, 0) })
 }

@@ -23,7 +23,7 @@ const (
 	turnTime, heldTime = time.Second, 10 * time.Second
 	// refusalTime is how long a follower may take to close a connection before the agent starts a handshake.
 	refusalTime = 20 * time.Millisecond
-	// settledTime is how long the last search for a leader must be over for the next attempt to count as a new search. It is more
+	// An attempt counts as a new search for a leader if the last one ended more than settledTime ago. That is longer
 	// than the longest wait between attempts.
 	settledTime = 6 * time.Second
 )

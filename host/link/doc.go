@@ -23,7 +23,7 @@ const (
 	ownQueue = 256 << 10
 	// itemOverhead is about how much memory a decoded message takes besides its content.
 	itemOverhead = 256
-	// reactionWeight is how many times a message counts that an agent can provoke, so that it can't take much memory that way.
+	// reactionWeight multiplies the size of messages that an agent can make the master send, so that they can't take much memory.
 	reactionWeight = 4
 	// helloTimeout limits how long a new connection may take to send Hello.
 	helloTimeout = 10 * time.Second

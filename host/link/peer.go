@@ -13,7 +13,7 @@ import (
 // A decoded message can take a hundred times its length. These limits are in bytes on the wire.
 const (
 	// tinyMessage is the longest message that is decoded without waiting for others. Those of up to shortMessage bytes wait only
-	// for each other: a peer has room for as much as if all its connections sent a tiny one.
+	// for each other: a peer has tinyMessage bytes of room for each connection that it may have.
 	tinyMessage, shortMessage = 1 << 10, 8 << 10
 	// maxDecoded is how much of a peer's longer messages is decoded at a time. A message that is even longer is decoded alone.
 	maxDecoded = 64 << 10

@@ -157,7 +157,7 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 		// These may get lost, so they don't count against the agent. Otherwise a framework could get it disconnected.
 		c.data.push(msg, messageOverhead+size, maxQueuedBytes/2)
 	case msg.GetAcknowledge() != nil:
-		// So may these, because the agent repeats its update. They have room that messages can't take.
+		// These may get lost, too, because the agent repeats its update. They have extra room that framework messages can't take.
 		c.data.push(msg, reactionWeight*(itemOverhead+size), maxQueuedBytes/4*3)
 	case msg.GetRunTask() != nil, msg.GetRunGroup() != nil:
 		c.push(s, &c.data, msg, 0) // the master keeps the task in memory anyway, and counts its secrets

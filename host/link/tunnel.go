@@ -28,7 +28,7 @@ type TunnelAgent interface {
 // TunnelHandler is a Handler that answers what a TunnelAgent asks.
 type TunnelHandler interface {
 	// Answer is the other end of Ask. Calls are concurrent, and may come from any agent. Long messages of that
-	// agent and its peers wait until Answer returns or calls admitted. It must call that before it waits for anything.
+	// agent and its peers wait until Answer returns or calls admitted. Answer must call admitted before it blocks.
 	Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error)
 }
 

@@ -61,8 +61,8 @@ const (
 // decodedSize estimates the memory that resources take.
 func decodedSize(r resource.Resources) int { return 3 * r.Size() }
 
-// excessOf estimates the memory that the resources of a task or an executor take beyond the usual. What its framework uses on the
-// agent has a copy.
+// excessOf estimates the memory that the resources of a task or an executor take beyond usualResources. They count twice, because
+// the framework's Use on the agent has a copy.
 func excessOf(r resource.Resources) int { return 2 * max(0, decodedSize(r)-usualResources) }
 
 // account returns somebody's account. The caller must charge something to it.
@@ -139,10 +139,10 @@ func (m *Master) charge(a *account, present, past int) {
 	}
 }
 
-// NearLimit reports whether somebody uses a large part of the memory that they may. Only the goroutine that calls Step may call it.
+// NearLimit reports whether somebody uses a large part of their memory limit. Only the goroutine that calls Step may call it.
 func (m *Master) NearLimit() bool { return m.large > 0 }
 
-// countLarge notes when an amount that changes by more crosses a threshold.
+// countLarge updates m.large if adding more to before crosses the threshold, in either direction.
 func (m *Master) countLarge(before, more, threshold int) {
 	switch was, is := before > threshold, before+more > threshold; {
 	case is && !was:

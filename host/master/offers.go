@@ -191,7 +191,7 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 	}
 }
 
-// offeredFor returns the age of an offer for the allocator, to which 0 means that there was none.
+// offeredFor returns the age of an offer for the allocator. It's never 0, which would mean that there was no offer.
 func (m *Master) offeredFor(since time.Duration) time.Duration { return max(m.now.Mono-since, 1) }
 
 // offerTimer takes back an offer that has expired. Others are asked before the framework gets the resources again.

@@ -18,8 +18,8 @@ import (
 // the master can't know who is right. Orphans keep running. Until they end, the master doesn't offer their
 // resources, and acknowledges their updates itself. It keeps no more of them than the agent reports.
 //
-// What orphans use is missing from the agent's total. The exception are those that this master is ending because it has removed their
-// framework. They stay uses of their roles, or a tenant could exceed its quota by removing one framework after another.
+// What orphans use is subtracted from the agent's total, unless this master is ending them because it has removed their
+// framework. Those still count for their roles. Otherwise a tenant could exceed its quota by removing one framework after another.
 
 // Orphan is what the master knows about a task that belongs to no framework.
 type Orphan struct {
@@ -65,7 +65,7 @@ type orphan struct {
 	executor *Executor
 }
 
-// countPaid charges an orphan's principal for it, or no longer if n is -1.
+// countPaid charges an orphan's principal for it, or removes the charge if n is -1.
 func (m *Master) countPaid(t orphan, n int) {
 	if t.task != nil && t.task.account.kind == aPrincipal {
 		m.tasks.count(t.task, n)
@@ -223,8 +223,8 @@ func (m *Master) orphanTask(t *Task, foreign bool) {
 	}
 }
 
-// leaveOrphan adds a task as an orphan after its framework was removed or evicted. What it holds must be free, and what is ending must
-// still be in use.
+// leaveOrphan adds a task as an orphan after its framework was removed or evicted. The caller must have freed t.holds, but not
+// t.ending.
 func (m *Master) leaveOrphan(ref taskRef, agent string, t orphan) {
 	a := m.editAgent(agent)
 	if a == nil {

@@ -166,7 +166,7 @@ func (m *Master) forgetAbandonedOwners(after string) {
 }
 
 // abandoned reports whether an owner's time to return is over. A principal doesn't pay for frameworks that haven't returned, so
-// it could add more after each failover. Those beyond the number that it can have at once get no more time than agents.
+// it could add more after each failover. If it has more IDs than it can have frameworks, they get only as much time as agents.
 func (m *Master) abandoned(id string, o *owner) bool {
 	wait := m.timeToReturn(o, m.leader.Elected)
 	if m.ownersByPrincipal.size("/"+o.Principal) > m.cfg.MaxPrincipalBytes/frameworkOverhead {

@@ -37,7 +37,7 @@ func (m *Master) chargePeer(peer string, size int) {
 	}
 }
 
-// hasTooMuchPast reports whether an account is an agent's whose peer has more completed tasks than it may.
+// hasTooMuchPast reports whether an account belongs to an agent whose peer is over its limit for completed tasks.
 func (m *Master) hasTooMuchPast(a *account) bool {
 	return a.shared != nil && a.shared.name != "" && a.shared.past > m.cfg.MaxAgentBytes/pastShare
 }
@@ -68,8 +68,8 @@ func (m *Master) release(c *conn) {
 	m.hold(c, -c.held)
 }
 
-// chargeReported charges for a task or an executor, or stops if n is -1. If a registration may still refer to it, that pays from
-// then on.
+// chargeReported charges for a task or an executor, or removes the charge if n is -1. If a registration may still refer to it,
+// the registration pays from then on.
 func (m *Master) chargeReported(a *account, size, n int) {
 	if m.charge(a, n*size, 0); n < 0 && a.returning != nil {
 		m.hold(a.returning, size)
@@ -83,7 +83,7 @@ const (
 	maxDiscounted = 4096
 )
 
-// discount makes a chunk refer to the tasks and executors that its agent already pays for, in place of having copies. Otherwise an
+// discount makes a chunk refer to the tasks and executors that its agent already pays for, instead of holding copies. Otherwise an
 // agent that uses more than half of the budget could never reconnect. Only one connection of an agent gets this at a time.
 func (m *Master) discount(c *conn, agent string, chunk *report) {
 	own := m.accounts[holder{anAgent, agent}]

@@ -163,7 +163,7 @@ type report struct {
 	malformed int
 	// size estimates how much memory the master needs for all of it.
 	size int
-	// excess is the part of that for unusual resources of tasks and executors.
+	// excess is the part of size that is for unusually large resources of tasks and executors; see excessOf.
 	excess int
 }
 

@@ -60,7 +60,7 @@ type skimmer struct {
 	task, agent string
 	resources   resource.Resources
 
-	// encoded has the fields with these resources. The next task often has the same.
+	// encoded is the encoded form of resources. The next task often has the same ones.
 	encoded, spare []byte
 }
 

@@ -23,7 +23,7 @@ type tenancy = unique.Handle[occupant]
 type launchedBytes struct {
 	ofTenant map[occupant]int
 	onPeer   map[string]int
-	local    map[occupant]int // how many there are, instead, on an agent on the master's machine
+	local    map[occupant]int // counts tasks and executors, not bytes, for agents on the master's machine
 }
 
 // reportedSize returns the memory for a task or an executor in a report. Go rounds the size of a long description up by as much as

@@ -38,7 +38,7 @@ func readNewTotal(m *linkv1.ResourcesChanged) (*newTotal, error) {
 	return t, cmp.Or(err, err2)
 }
 
-// growth returns at most how much more memory an agent takes with the total that has this number.
+// growth returns an upper bound for the extra memory that an agent takes with this total.
 func (t *newTotal) growth(a *Agent, number uint64) int {
 	more := totalSize(t.all) - totalSize(a.reported)
 	if number != 0 && number == a.totals {

@@ -21,7 +21,7 @@ func (s *Store) exposedNote(disk string) string {
 	return filepath.Join(s.WorkDir, "volumes", "exposed", fmt.Sprintf("%x", sha256.Sum256([]byte(disk))))
 }
 
-// reclaim lets the next volume of an emptied MOUNT disk have a folder of its own. The root belongs to the agent again, so those who
+// reclaim lets the next volume of an emptied MOUNT disk have a folder of its own. The root belongs to the agent again, so tasks that
 // have kept it open can't enter it or change its mode.
 func (s *Store) reclaim(disk string) error {
 	if err := os.Remove(s.exposedNote(disk)); !errors.Is(err, fs.ErrNotExist) {

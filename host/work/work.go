@@ -27,7 +27,7 @@ func NewBudget(limit int) *Budget { return &Budget{limit: limit} }
 // Begin starts a step.
 func (b *Budget) Begin() { b.touched, b.ended = 0, false }
 
-// End ends the step after the current piece, however few objects it has touched. It's for objects that are large.
+// End ends the step after the current piece, even if it has touched only a few objects. Use it after a large one.
 func (b *Budget) End() { b.ended = true }
 
 // Touch counts one object.

@@ -24,7 +24,7 @@ const (
 	Projects
 	// Subvolumes are the calls that create subvolumes and snapshots on Btrfs. The agent can't delete a sandbox that has some.
 	Subvolumes
-	// UserNamespaces are the calls that make one. In it, a task can mount, and use up what the machine has only once: if it has as many
+	// UserNamespaces are the calls that create a user namespace. In one, a task can mount and use up shared limits: if it has as many
 	// mounts as the kernel allows, the machine's mounts can't reach its namespace, and fail.
 	UserNamespaces
 )

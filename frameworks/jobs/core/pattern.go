@@ -19,7 +19,7 @@ const (
 type patterns struct {
 	byText map[string]*pattern
 	size   int
-	// steps is at most how many the matches have taken since the core has last charged for them.
+	// steps is an upper bound for the steps that matches have taken since the core last charged for them.
 	steps int
 }
 
@@ -64,7 +64,7 @@ func (c *Core) chargeMatches() {
 	c.budget, c.matched, c.patterns.steps = c.budget-changes, c.matched+changes, c.patterns.steps%stepsPerChange
 }
 
-// wasSlow reports whether matching has taken a large part of a step's budget since it last said so.
+// wasSlow reports whether matching has taken a large part of a step's budget since it last returned true.
 func (c *Core) wasSlow() bool {
 	slow := c.matched >= stepBudget/4
 	if slow {

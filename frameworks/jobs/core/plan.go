@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Planner says what a submission would do to a state. After each job it calls next, which learns what Output.Slow says, and can end
-// it with an error.
+// Planner says what a submission would do to a state. After each job it calls next, where slow means the same as Output.Slow.
+// If next returns an error, planning stops.
 type Planner func(state *job.State, s job.Submission, next func(slow bool) error) ([]job.Plan, error)
 
 // Planner returns a function for the agents as they are now. Planning can take long, so the

@@ -62,7 +62,7 @@ func (t *Team) Problem() string {
 	return ""
 }
 
-// ask calls the core, and waits until the result is stored. If ctx ends first, it leaves out the call, but still waits for its turn.
+// ask calls the core, and waits until the result is stored. If ctx ends first, it skips the call, but still waits for its turn.
 // The API limits a team's requests, so a client that hangs up must not leave work behind.
 func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) (none T, _ error) {
 	s := t.session.Load()

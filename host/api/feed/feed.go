@@ -14,7 +14,7 @@ import (
 // MaxBehind is how far a subscriber may fall behind, in bytes of changes.
 const MaxBehind = 64 << 20
 
-// grace is how long a subscriber may take for a change in any case. A tenant can cause more than MaxBehind at once, for example by
+// grace is how long a subscriber always has to read a change. A tenant can cause more than MaxBehind at once, for example by
 // removing a large framework, and that must not end the subscriptions of others.
 const grace = time.Second
 

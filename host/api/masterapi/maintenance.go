@@ -26,7 +26,7 @@ import (
 
 const scheduleField = "update_maintenance_schedule.schedule"
 
-// maintenanceCalls is a function because the code that fills a variable would link the master into mezzo-agent.
+// maintenanceCalls is a function because a package variable's initializer would link the master into mezzo-agent.
 func maintenanceCalls() []call {
 	return []call{
 		{kind: operator.Call_GET_MAINTENANCE_SCHEDULE, path: "/maintenance/schedule", method: http.MethodGet, list: listSchedule, document: writeSchedule},

@@ -55,7 +55,7 @@ func newAgents(r *report, bin *string) *cobra.Command {
 	return cmd
 }
 
-// reservedFiles is how many open files are kept for other things than agents.
+// reservedFiles is how many open files are kept for things other than agents.
 const reservedFiles = 1000
 
 // mostConnected returns how many agents the limit on open files has room for, here and in a master.

@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/link"
 )
 
-// overflow is the agents that the limit on open files has no room for. They register with each leader, and then leave their files
-// to as many others, which wait for that. The master keeps them and their tasks.
+// overflow is the agents that the limit on open files has no room for. They register with each leader, and then disconnect, so that
+// the same number of waiting agents can connect. The master keeps them and their tasks.
 type overflow struct {
 	crowd crowd.Crowd
 

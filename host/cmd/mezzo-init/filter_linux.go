@@ -24,7 +24,7 @@ func forbidCalls(plan *initproto.Plan) error {
 	return callfilter.Forbid(calls)
 }
 
-// forbidRest is for the stage. To start that in a cgroup takes clone3, so forbidCalls had to allow it.
+// forbidRest forbids user namespaces from within the stage. forbidCalls can't if the stage starts in a cgroup, which needs clone3.
 func forbidRest(plan *initproto.Plan) error {
 	if !plan.NoUserNamespaces || plan.Cgroup == "" {
 		return nil

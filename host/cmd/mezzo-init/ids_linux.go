@@ -28,9 +28,9 @@ func enterUsers(attributes *syscall.SysProcAttr, plan *initproto.Plan) {
 	attributes.Credential = &syscall.Credential{}
 }
 
-// asOwnerOfUsers calls start as the user who is to own the plan's user namespace, if it has one. The kernel counts a namespace's
+// asOwnerOfUsers calls start as the user who will own the plan's user namespace, if it has one. The kernel counts a namespace's
 // pending signals, inotify watches and so on for its owner, too. So it's a random one of the containers' IDs. Otherwise, a task
-// could use up those of the agent or of other tasks, and their mezzo-init would hang.
+// could use up the limits of the agent or of other tasks, and their mezzo-init would hang.
 func asOwnerOfUsers(plan *initproto.Plan, start func() error) error {
 	if plan.Users == nil {
 		return start()

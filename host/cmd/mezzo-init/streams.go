@@ -18,8 +18,8 @@ import (
 // streams are a command's standard input and output. Usually the command writes straight to the sandbox's files, and mezzo-init has
 // nothing to do.
 //
-// The agent never gets a pipe that the command has. splice keeps a pipe locked while it waits, and no signal interrupts those who
-// wait for that lock. But a command can't open a socket as /dev/stdout. So it gets pipes, the agent gets sockets, and mezzo-init copies.
+// The agent never gets a pipe that the command has. splice keeps a pipe locked while it waits, and no signal interrupts a thread that
+// waits for that lock. But a command can't open a socket as /dev/stdout. So it gets pipes, the agent gets sockets, and mezzo-init copies.
 type streams struct {
 	files   []uintptr // the command's descriptors 0, 1 and 2
 	theirs  []int     // those that are pipes made for the command

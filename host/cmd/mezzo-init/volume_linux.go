@@ -112,7 +112,7 @@ func mountVolumes(plan *initproto.Plan, trees []tree) error {
 	return nil
 }
 
-// leadsThrough reports whether an existing, absolute path ends at a folder or passes it, also on the way to where a link leads.
+// leadsThrough reports whether an existing, absolute path ends at a folder or passes through it. It follows links.
 func leadsThrough(path string, folder int) bool {
 	var wanted, s unix.Stat_t
 	if unix.Fstat(folder, &wanted) != nil {

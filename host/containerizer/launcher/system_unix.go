@@ -29,7 +29,7 @@ var realPath = filepath.EvalSymlinks
 // openRegular opens a file that a task may have replaced by a link to somebody else's.
 var openRegular = plainfile.OpenOwn
 
-// outputPair returns the two ends of a debug container's stdout or stderr. They're sockets, because a task can lock a pipe for good.
+// outputPair returns the two ends of a debug container's stdout or stderr. They're sockets, because a task can lock a pipe forever.
 var outputPair = socketPair
 
 // openCached opens a file in the cache. It belongs to a task's user, who could put a lease on it: a blocking open would then take 45

@@ -81,7 +81,7 @@ func (c *container) awaitStart(ctx context.Context) error {
 	return c.failure
 }
 
-// awaitParent returns when the container's parent has started, or why it hasn't. It returns early once enough is closed.
+// awaitParent returns when the container's parent has started, or why it hasn't. It returns nil early if the channel is closed.
 func (c *container) awaitParent(enough <-chan struct{}) error {
 	if c.parent == nil {
 		return nil

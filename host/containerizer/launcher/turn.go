@@ -72,7 +72,7 @@ func (l *Launcher) takeTurn(c *container) (done func(), err error) {
 }
 
 // largeAtOnce is how many launches of one principal may have images or referenced secrets in memory. Those can take over 2 MiB
-// that nobody is charged for, and the principal's own server can keep a launch waiting for good.
+// that nobody is charged for, and the principal's own server can keep a launch waiting for a long time.
 const largeAtOnce = 32
 
 // takeRoom waits until the container's launch may load its images and secrets. The caller calls done when the launch is over.

@@ -3,5 +3,5 @@ package linkv1
 // Executors is the capability in Hello of agents that can run custom executors and task groups.
 const Executors = "executors"
 
-// ByMaster is KillTask.KilledBy if nobody has asked the master to kill the task.
+// ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.
 const ByMaster = "the master"

@@ -39,7 +39,7 @@ func (a *Allocator) choose(now time.Time, ag *agent, first bool) (*client, resou
 			s.run()
 		}
 	}
-	if s.askedAll && first { // it means nothing that nobody wants the rest
+	if s.askedAll && first { // later in a visit, only leftovers were refused, which doesn't count
 		ag.forgive(now)
 	}
 	return s.client, s.offer

@@ -11,11 +11,11 @@ import (
 // that answer promptly never get that far, so their shares alone decide.
 
 const (
-	// turnCost is what an unused offer counts as in addition to its age, because the next offer may have to wait for the interval.
+	// turnCost is added to the age of an unused offer, because the next offer may have to wait for the interval.
 	turnCost = time.Second
 	// maxRound is how long a principal's offers may keep an agent before all others are asked.
 	maxRound = 16 * turnCost
-	// grace is how much longer a principal may sit on an agent's offers than go without them.
+	// grace is by how much a principal's time holding an agent's offers may exceed its time without them.
 	grace = 10 * time.Second
 )
 

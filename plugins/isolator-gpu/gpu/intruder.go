@@ -37,7 +37,8 @@ func (i *Isolator) evict(uuid string, users Users) (busy error) {
 	return busy
 }
 
-// judge returns the container among names, unless that has the GPU, and whether the GPU is free. Before restore, it returns neither.
+// judge takes the names in a process's cgroup paths. It returns the container among them if none of them has the GPU, and whether
+// the GPU is free. Before restore, it returns "" and false.
 func (l *ledger) judge(uuid string, names []string) (intruder string, free bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

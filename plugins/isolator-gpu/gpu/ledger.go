@@ -14,7 +14,7 @@ type ledger struct {
 	gpus []GPU
 
 	mu       sync.Mutex
-	held     map[string][]string // UUIDs by container, also of those that have none
+	held     map[string][]string // UUIDs by container, including containers that have none
 	restored bool
 }
 
