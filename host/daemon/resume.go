@@ -25,8 +25,13 @@ func (l *lastSession) Get(string) (*tls.ClientSessionState, bool) {
 	return session, session != nil
 }
 
-// Put implements tls.ClientSessionCache.
-func (l *lastSession) Put(_ string, session *tls.ClientSessionState) { l.Store(session) }
+// Put implements tls.ClientSessionCache. It keeps the session when a handshake fails: a master that loses an election closes
+// the connections that have waited for it.
+func (l *lastSession) Put(_ string, session *tls.ClientSessionState) {
+	if session != nil {
+		l.Store(session)
+	}
+}
 
 // forMaster returns the settings for a connection to one host. Package tls resumes a session only with the host that began it,
 // unless we check certificates ourselves.

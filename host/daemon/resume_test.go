@@ -80,6 +80,7 @@ func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 		return s.DidResume, nil
 	}
 	first, second := newGreeter(t, files("master1"), "a"), newGreeter(t, files("master2"), "a")
+	rekeyed := newGreeter(t, files("master1"), "b")
 	for _, step := range []struct {
 		what    string
 		master  greeter
@@ -89,9 +90,10 @@ func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 	}{
 		{"the first master", first, "master1", false, ""},
 		{"the next leader", second, "master2", true, ""},
-		{"a master with a new key", newGreeter(t, files("master1"), "b"), "master1", false, ""},
+		{"a master with a new key", rekeyed, "master1", false, ""},
 		{"an agent that poses as a master", newGreeter(t, files("agent1"), "c"), "master2", false, "not master2"},
 		{"a master with another CA", newGreeter(t, tlsOf(t, "master2"), "c"), "master2", false, "unknown authority"},
+		{"a master after these failures", rekeyed, "master1", true, ""},
 	} {
 		resumed, err := connect(step.master, step.name)
 		if resumed != step.resumed || (err == nil) != (step.err == "") || err != nil && !strings.Contains(err.Error(), step.err) {
