@@ -84,7 +84,7 @@ func bindShared(to *net.TCPAddr) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(sharePort(fd), unix.Bind(fd, at)); err != nil {
+	if err := bindToKeep(fd, at); err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
 	return os.NewFile(uintptr(fd), "kept port"), nil //nolint:gosec // a descriptor
@@ -119,10 +119,14 @@ func bindLike(other int) (_ *os.File, err error) {
 			return nil, err
 		}
 	}
-	if err := sharePort(fd); err != nil {
-		return nil, err
-	}
-	return kept, unix.Bind(fd, address)
+	return kept, bindToKeep(fd, address)
+}
+
+// bindToKeep binds a socket so that only this user can listen at the address. It needs SO_REUSEADDR while connections of an earlier
+// server linger. But afterwards, that option would let anybody listen.
+func bindToKeep(fd int, address unix.Sockaddr) error {
+	reuse := func(on int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, on) }
+	return errors.Join(sharePort(fd), reuse(1), unix.Bind(fd, address), reuse(0))
 }
 
 // sharePort lets other sockets of the same user be bound to the same port.
