@@ -498,6 +498,9 @@ type Confinement struct {
 	SharedIPC bool
 	// Folders on the machine that the container must not see, except for its sandbox.
 	Hidden []string
+	// The command shouldn't be able to create user namespaces, in which it could use up the machine's mounts. It's only set without
+	// Seccomp. Ignore it if the container has its own kernel, or if the launcher is only for tasks that trust each other.
+	NoUserNamespaces bool
 }
 
 // StartRequest names the container to start.

@@ -46,15 +46,12 @@ func (l *Launcher) confinement(s containerizer.Spec, m *merged) (isolator.Confin
 	}
 	out := isolator.Confinement{
 		UID: p.UID, GID: p.GID, GIDs: p.Groups, Cwd: s.Sandbox, Capabilities: namedCapabilities(p.Capabilities),
-		NoNewPrivileges: p.NoNewPrivs, ShmSize: p.ShmSize, SharedIPC: p.SharedIPC,
+		NoNewPrivileges: p.NoNewPrivs, ShmSize: p.ShmSize, SharedIPC: p.SharedIPC, NoUserNamespaces: p.NoUserNamespaces,
 	}
 	if len(m.RootFS) > 0 {
 		out.Cwd = m.workingDir()
 	} else if l.config.Sandboxes != "" {
 		out.Hidden = []string{l.config.Sandboxes, l.controlFolder()}
-	}
-	if p.NoUserNamespaces {
-		out.Seccomp = withoutUserNamespaces
 	}
 	if p.Seccomp == "" {
 		return out, nil
@@ -63,13 +60,6 @@ func (l *Launcher) confinement(s containerizer.Spec, m *merged) (isolator.Confin
 	out.Seccomp, err = profileFor(l.config.Privileges, s.Linux, p.Capabilities)
 	return out, err
 }
-
-// withoutUserNamespaces is the seccomp profile that does what mezzo-init does for initproto.Plan.NoUserNamespaces. The numbers
-// are CLONE_NEWUSER and ENOSYS.
-const withoutUserNamespaces = `{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [
-	{"names": ["clone", "unshare"], "action": "SCMP_ACT_ERRNO",
-		"args": [{"index": 0, "op": "SCMP_CMP_MASKED_EQ", "value": 268435456, "valueTwo": 268435456}]},
-	{"names": ["clone3"], "action": "SCMP_ACT_ERRNO", "errnoRet": 38}]}`
 
 // workingDir returns the command's working directory in a container with its own root filesystem.
 func (m *merged) workingDir() string {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/moby/sys/capability"
 	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -153,7 +154,20 @@ func seccompOf(limits isolator.Confinement) (*specs.LinuxSeccomp, error) {
 	if profile.DefaultAction == specs.ActAllow || profile.DefaultAction == specs.ActLog {
 		profile.Syscalls = append(profile.Syscalls, specs.LinuxSyscall{Names: calls, Action: specs.ActErrno})
 	}
+	if limits.NoUserNamespaces {
+		profile.Syscalls = append(profile.Syscalls, withoutUserNamespaces()...)
+	}
 	return profile, nil
+}
+
+// withoutUserNamespaces returns the rules that refuse new user namespaces. A filter can't read the flags of clone3, so programs have
+// to use clone, as on older kernels.
+func withoutUserNamespaces() []specs.LinuxSyscall {
+	flag := specs.LinuxSeccompArg{Op: specs.OpMaskedEqual, Value: unix.CLONE_NEWUSER, ValueTwo: unix.CLONE_NEWUSER}
+	return []specs.LinuxSyscall{
+		{Names: []string{"clone", "unshare"}, Action: specs.ActErrno, Args: []specs.LinuxSeccompArg{flag}},
+		{Names: []string{"clone3"}, Action: specs.ActErrno, ErrnoRet: new(uint(unix.ENOSYS))},
+	}
 }
 
 func hooksOf(hooks []isolator.Hook) *specs.Hooks {

@@ -881,32 +881,34 @@ func LaunchRequestFromProto(p *v1.LaunchRequest) (x isolator.LaunchRequest, err 
 // ConfinementToProto encodes a value of the type Confinement.
 func ConfinementToProto(x isolator.Confinement) *v1.Confinement {
 	return &v1.Confinement{
-		Uid:             x.UID,
-		Gid:             x.GID,
-		Gids:            x.GIDs,
-		Cwd:             x.Cwd,
-		Capabilities:    convert.ToOptional(x.Capabilities, CapabilitiesToProto),
-		NoNewPrivileges: x.NoNewPrivileges,
-		Seccomp:         x.Seccomp,
-		ShmSize:         x.ShmSize,
-		SharedIpc:       x.SharedIPC,
-		Hidden:          x.Hidden,
+		Uid:              x.UID,
+		Gid:              x.GID,
+		Gids:             x.GIDs,
+		Cwd:              x.Cwd,
+		Capabilities:     convert.ToOptional(x.Capabilities, CapabilitiesToProto),
+		NoNewPrivileges:  x.NoNewPrivileges,
+		Seccomp:          x.Seccomp,
+		ShmSize:          x.ShmSize,
+		SharedIpc:        x.SharedIPC,
+		Hidden:           x.Hidden,
+		NoUserNamespaces: x.NoUserNamespaces,
 	}
 }
 
 // ConfinementFromProto decodes a message. nil is an empty one.
 func ConfinementFromProto(p *v1.Confinement) isolator.Confinement {
 	return isolator.Confinement{
-		UID:             p.GetUid(),
-		GID:             p.GetGid(),
-		GIDs:            p.GetGids(),
-		Cwd:             p.GetCwd(),
-		Capabilities:    convert.FromOptional(p.GetCapabilities(), CapabilitiesFromProto),
-		NoNewPrivileges: p.GetNoNewPrivileges(),
-		Seccomp:         p.GetSeccomp(),
-		ShmSize:         p.GetShmSize(),
-		SharedIPC:       p.GetSharedIpc(),
-		Hidden:          p.GetHidden(),
+		UID:              p.GetUid(),
+		GID:              p.GetGid(),
+		GIDs:             p.GetGids(),
+		Cwd:              p.GetCwd(),
+		Capabilities:     convert.FromOptional(p.GetCapabilities(), CapabilitiesFromProto),
+		NoNewPrivileges:  p.GetNoNewPrivileges(),
+		Seccomp:          p.GetSeccomp(),
+		ShmSize:          p.GetShmSize(),
+		SharedIPC:        p.GetSharedIpc(),
+		Hidden:           p.GetHidden(),
+		NoUserNamespaces: p.GetNoUserNamespaces(),
 	}
 }
 

@@ -3571,9 +3571,12 @@ type Confinement struct {
 	// The container uses the IPC namespace and the /dev/shm of the machine.
 	SharedIpc bool `protobuf:"varint,9,opt,name=shared_ipc,json=sharedIpc,proto3" json:"shared_ipc,omitempty"`
 	// Folders on the machine that the container must not see, except for its sandbox.
-	Hidden        []string `protobuf:"bytes,10,rep,name=hidden,proto3" json:"hidden,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Hidden []string `protobuf:"bytes,10,rep,name=hidden,proto3" json:"hidden,omitempty"`
+	// The command shouldn't be able to create user namespaces, in which it could use up the machine's mounts. It's only set without
+	// `seccomp`. Ignore it if the container has its own kernel, or if the launcher is only for tasks that trust each other.
+	NoUserNamespaces bool `protobuf:"varint,11,opt,name=no_user_namespaces,json=noUserNamespaces,proto3" json:"no_user_namespaces,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Confinement) Reset() {
@@ -3674,6 +3677,13 @@ func (x *Confinement) GetHidden() []string {
 		return x.Hidden
 	}
 	return nil
+}
+
+func (x *Confinement) GetNoUserNamespaces() bool {
+	if x != nil {
+		return x.NoUserNamespaces
+	}
+	return false
 }
 
 // LaunchResponse means that the container exists. Its command hasn't started.
@@ -4806,7 +4816,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12+\n" +
 	"\x04spec\x18\x02 \x01(\v2\x17.mezzo.isolator.v1.SpecR\x04spec\x12+\n" +
 	"\x04plan\x18\x03 \x01(\v2\x17.mezzo.isolator.v1.PlanR\x04plan\x12@\n" +
-	"\vconfinement\x18\x04 \x01(\v2\x1e.mezzo.isolator.v1.ConfinementR\vconfinement\"\xca\x02\n" +
+	"\vconfinement\x18\x04 \x01(\v2\x1e.mezzo.isolator.v1.ConfinementR\vconfinement\"\xf8\x02\n" +
 	"\vConfinement\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x02 \x01(\rR\x03gid\x12\x12\n" +
@@ -4819,7 +4829,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\n" +
 	"shared_ipc\x18\t \x01(\bR\tsharedIpc\x12\x16\n" +
 	"\x06hidden\x18\n" +
-	" \x03(\tR\x06hiddenB\x0f\n" +
+	" \x03(\tR\x06hidden\x12,\n" +
+	"\x12no_user_namespaces\x18\v \x01(\bR\x10noUserNamespacesB\x0f\n" +
 	"\r_capabilities\"\"\n" +
 	"\x0eLaunchResponse\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x05R\x03pid\"m\n" +
