@@ -49,7 +49,7 @@ type finder struct {
 	// insecure allows TCP without TLS.
 	insecure bool
 	masters  int // how many are configured
-	// held is how long one master may keep the agent waiting before it also tries another.
+	// held is how long the agent waits for one master before it also tries another.
 	held time.Duration
 
 	mu sync.Mutex // held during dial, which tunnels call, too

@@ -109,11 +109,11 @@ type leaderListener struct {
 	net.Listener
 
 	leads func() bool
-	// heard returns when another master last led this one, or got its vote.
+	// heard returns when this master last heard from a leader or voted for a candidate.
 	heard func() time.Time
 	// patience is how long after that the election may take.
 	patience time.Duration
-	// following is until when another master is assumed to lead.
+	// Until following, we assume that another master leads.
 	following time.Time
 }
 

@@ -162,11 +162,11 @@ type spareConn struct {
 	inOrder, inHost *list.Element
 }
 
-// fewSpare is how many spare connections a host can have without losing them first. Below that, age decides: one machine can
-// have many addresses, and fewer connections from each than an honest client has.
+// A host with more than fewSpare spare connections loses its own first. If no host has that many, the oldest connection is closed,
+// because an attacker can spread connections over many addresses.
 const fewSpare = 8
 
-// newSpareConns returns the spare connections of a server that is about to start. Of more than most, one is closed.
+// newSpareConns returns the spare connections of a server that is about to start. It keeps at most that many.
 func newSpareConns(s *http.Server, most int) *spareConns {
 	c := &spareConns{most: most, order: list.New(), byHost: map[string]*list.List{}, at: map[net.Conn]spareConn{}}
 	s.ConnState = c.changed

@@ -19,7 +19,7 @@ import (
 const (
 	// electionTime is how long an agent tries the listeners that it knows before it asks the masters again.
 	electionTime = 5 * time.Second
-	// turnTime is how long an agent waits for one listener before it also tries the next. If TCP has connected, it's heldTime.
+	// An agent waits turnTime for one listener before it also tries the next, or heldTime if TCP has connected.
 	turnTime, heldTime = time.Second, 10 * time.Second
 	// refusalTime is how long a follower may take to close a connection before the agent starts a handshake.
 	refusalTime = 20 * time.Millisecond
@@ -110,7 +110,7 @@ func (f *finder) newSearch(lost bool) *search {
 }
 
 // next returns the listener to try now, or nil, and how long to wait for an answer. It waits longer while a master keeps a
-// connection open: that one is about to be elected, or a busy leader, unless it's frozen.
+// connection open, because that master is probably about to win or is a busy leader.
 func (s *search) next() (*knocker, time.Duration) {
 	holds := func(k *knocker) bool { return k.open.Load() && !k.previous }
 	if rest := s.held - time.Since(s.knocked); rest > 0 && slices.ContainsFunc(s.all, holds) {

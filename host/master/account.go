@@ -17,7 +17,7 @@ type account struct {
 	shared *account
 	// present counts what hasn't completed, such as frameworks, tasks and agents. past counts completed tasks.
 	present, past int
-	// returning is the connection whose registration refers to what an agent's account pays for, or nil. See discount.
+	// returning is the agent's new connection while its registration reuses memory that this account pays for, or nil. See discount.
 	returning *conn
 }
 

@@ -186,8 +186,8 @@ func (m *Master) checkOperationID(f *Framework, op *mesos.Offer_Operation) error
 // operation takes longer the more there are. A principal can have three quarters of the room that others leave.
 const maxReserved = 64 << 10
 
-// checkRoomFor checks whether an agent can carry out a conversion, whose resources aren't allocated. The principal who wants
-// it may be empty.
+// checkRoomFor returns an error if the agent has no room for the result of a conversion. The conversion's resources must be
+// unallocated. principal may be empty.
 func (a *Agent) checkRoomFor(principal string, c conversion.Conversion) error {
 	if !slices.Contains(a.Capabilities, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) {
 		return mesosErrorf("Agent %s does not support operations: upgrade it", a.ID)

@@ -29,7 +29,7 @@ type conn struct {
 	pending *registration
 	// held is the size of the registration that the master isn't done with yet. The connection may already have ended.
 	held int
-	// refersTo is the account whose returning connection this is, or nil.
+	// refersTo is the account that has this connection in its returning field, or nil.
 	refersTo *account
 	// waiting is the size of the messages that wait for the master to finish earlier work on the agent.
 	waiting int

@@ -150,6 +150,6 @@ func TestTasksOnLocalAgentAreLimited(t *testing.T) {
 		t.Errorf("%d tasks were launched, want %d", n, maxLocalTasks)
 	}
 	if launch("modest", agent, 1) != 1 || launch("greedy", other, 1) != 1 {
-		t.Error("the limit applies to other principals or agents")
+		t.Error("the limit also blocked another principal, or a launch on another agent")
 	}
 }

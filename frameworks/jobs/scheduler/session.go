@@ -27,7 +27,7 @@ const (
 	// restFactor is how many times longer than a step took the next one waits, up to maxRest, while events keep coming.
 	restFactor = 8
 	maxRest    = 50 * time.Millisecond
-	// slowFactor makes a team wait this many times as long as its slow regular expressions took, because all teams share the CPUs.
+	// After a step with slow regular expressions, a team pauses for slowFactor times as long as the step took. All teams share the CPUs.
 	slowFactor = 3
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/link"
 )
 
-// overflow is the agents that the limit on open files has no room for. They register with each leader, and then disconnect, so that
+// overflow holds the agents that don't fit into the limit on open files. They register with each leader, and then disconnect, so that
 // the same number of waiting agents can connect. The master keeps them and their tasks.
 type overflow struct {
 	crowd crowd.Crowd

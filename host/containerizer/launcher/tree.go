@@ -81,7 +81,7 @@ func (c *container) awaitStart(ctx context.Context) error {
 	return c.failure
 }
 
-// awaitParent returns when the container's parent has started, or why it hasn't. It returns nil early if the channel is closed.
+// awaitParent waits until the container's parent has started, and returns an error if it failed to. It returns nil early if the channel is closed.
 func (c *container) awaitParent(enough <-chan struct{}) error {
 	if c.parent == nil {
 		return nil
@@ -107,7 +107,7 @@ func (c *container) failureForChildren() error {
 	return fmt.Errorf("start the parent container: %w", c.failure)
 }
 
-// admit returns when the container's stages can run, or why it can't be launched in its parent. The stages run while the parent's
+// admit waits until the container's stages can run, and returns an error if its parent can't host it. The stages run while the parent's
 // first process is still setting itself up.
 func (c *container) admit() error {
 	if c.parent == nil {

@@ -15,14 +15,14 @@ const (
 	turnCost = time.Second
 	// maxRound is how long a principal's offers may keep an agent before all others are asked.
 	maxRound = 16 * turnCost
-	// grace is by how much a principal's time holding an agent's offers may exceed its time without them.
+	// A principal may hold an agent's offers for up to grace longer than it goes without them.
 	grace = 10 * time.Second
 )
 
 // waste is how long a principal has been offered resources of an agent without using them.
 type waste struct {
 	round time.Duration // since all others were asked, or a task started or ended
-	// until is when it has gone without offers for as long as it had them. Unlike round, a tiny task doesn't reset it.
+	// until is when the principal will have gone without offers for as long as it held them. Starting a task resets round, but not this.
 	until time.Time
 	last  bool // it has exceeded grace, and comes last until then
 }

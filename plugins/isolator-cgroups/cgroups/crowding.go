@@ -84,7 +84,7 @@ func count(folder, name string) int64 {
 	return 0
 }
 
-// makeRoom ends the largest containers of tenants that exceed their share of the limit by more than a quarter of it.
+// makeRoom ends the largest containers of tenants that are over their share by more than a quarter of the limit.
 func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 	type counted struct {
 		*member

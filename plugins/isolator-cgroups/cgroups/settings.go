@@ -62,7 +62,7 @@ func defaultPids(request, machine, usable int64) int64 {
 	return max(shareOf(usable, request, machine), leastPids)
 }
 
-// shareOf returns the share of all that goes with a request for some of the machine's memory.
+// shareOf returns the same fraction of all as request is of the machine's memory.
 func shareOf(all, request, machine int64) int64 {
 	return int64(min(float64(request)/float64(machine), 1) * float64(all))
 }

@@ -28,7 +28,7 @@ func (p *puller) layer(found *source, digest string) error {
 	if err != nil {
 		return err
 	}
-	// The download must be the same, too: an image in an honest registry can claim that a huge one has this layer.
+	// Only pulls of the same blob wait for each other. A hostile image could otherwise pass off a huge blob as this layer.
 	staging := image.StagingFolder(p.job.Folder, found.origin+" "+blob, digest)
 	lock, err := lockFolder(staging)
 	if err != nil {
