@@ -51,6 +51,10 @@ func (i *Isolator) start(t *testing.T, s isolator.Spec) (isolator.Container, <-c
 // follow returns a channel with the container's limitations, which is closed when Watch returns.
 func (i *Isolator) follow(t *testing.T, c isolator.Container) <-chan isolator.Limitation {
 	out := make(chan isolator.Limitation, 1)
+	t.Cleanup(func() { // Watch opens the sandbox, which can't be unmounted then
+		for range out {
+		}
+	})
 	go func() {
 		defer close(out)
 		if err := i.Watch(t.Context(), isolator.WatchRequest{Container: c}, func(l isolator.Limitation) error { out <- l; return nil }); err != nil {
