@@ -29,29 +29,29 @@ const (
 	UserNamespaces
 )
 
-// Forbid forbids calls to this thread and to the processes that it starts. It does nothing on a kernel without filters.
-func Forbid(calls Calls) error {
-	err := Install(program(calls))
-	if err == 0 || err == unix.ENOSYS || err == unix.EINVAL {
-		return nil
-	}
-	return errors.New("forbid system calls: " + err.Error())
+// Available reports whether the kernel has filters.
+func Available() bool {
+	_, _, err := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW, 0)
+	return err != unix.ENOSYS && err != unix.EINVAL
 }
 
-// Install has the kernel check the system calls of this thread, and of the processes that it starts. The program must have 1 to
-// 65,535 instructions.
-func Install(program []unix.SockFilter) unix.Errno {
-	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} //nolint:gosec // callers check it
+// Forbid forbids calls to this thread and to the processes that it starts. It does nothing on a kernel without filters.
+func Forbid(calls Calls) error {
+	program := Program(calls)
+	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} //nolint:gosec // it's short
 	_, _, err := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW, uintptr(unsafe.Pointer(&filter)))
-	return err
+	if err != 0 && Available() {
+		return errors.New("forbid system calls: " + err.Error())
+	}
+	return nil
 }
 
 // numbers are the numbers of system calls on one architecture. Newer calls have the same on all of them.
 type numbers struct{ setns, addKey, requestKey, keyctl, clone, unshare, ioctl, otherIoctl uint32 }
 
-// program returns the filter's program. Any program can also make the calls of the machine's 32-bit architecture, which have
+// Program returns the filter's program. Any program can also make the calls of the machine's 32-bit architecture, which have
 // other numbers.
-func program(calls Calls) []unix.SockFilter {
+func Program(calls Calls) []unix.SockFilter {
 	native := numbers{unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL, unix.SYS_CLONE, unix.SYS_UNSHARE, unix.SYS_IOCTL, unix.SYS_IOCTL}
 	var arch uint32
 	var short numbers

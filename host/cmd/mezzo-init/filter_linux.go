@@ -14,7 +14,7 @@ import (
 // forbidCalls forbids some system calls to the processes that this thread starts, unless they run as root. With them, a task could
 // harm other tasks.
 func forbidCalls(plan *initproto.Plan) error {
-	if !plan.Namespaces || !plan.SwitchUser || plan.Late { // the thread still has the filter then
+	if !plan.Namespaces || !plan.SwitchUser {
 		return nil
 	}
 	calls := callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes
@@ -25,15 +25,14 @@ func forbidCalls(plan *initproto.Plan) error {
 }
 
 // forbidRest forbids user namespaces from within the stage. forbidCalls can't if the stage starts in a cgroup, which needs clone3.
-func forbidRest(plan *initproto.Plan) error {
-	if !plan.NoUserNamespaces || plan.Cgroup == "" {
-		return nil
+func (s *script) forbidRest(plan *initproto.Plan) {
+	if plan.NoUserNamespaces && plan.Cgroup != "" && callfilter.Available() {
+		s.filter("forbid system calls", callfilter.Program(callfilter.SameUser|callfilter.Projects|callfilter.Subvolumes|callfilter.UserNamespaces))
 	}
-	return callfilter.Forbid(callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes | callfilter.UserNamespaces)
 }
 
-// checkCalls has the kernel check the system calls of this thread, and of the processes that it starts.
-func checkCalls(program string) error {
+// checkCalls has the kernel check system calls with a seccomp profile's program, if there is one.
+func (s *script) checkCalls(program string) error {
 	if program == "" {
 		return nil
 	}
@@ -43,8 +42,11 @@ func checkCalls(program string) error {
 		return errors.New("the seccomp profile has a wrong length")
 	}
 	copy(unsafe.Slice((*byte)(unsafe.Pointer(&filters[0])), len(filters)*size), program)
-	if err := callfilter.Install(filters); err != 0 {
-		return errors.New("use the seccomp profile: " + err.Error())
-	}
+	s.filter("use the seccomp profile", filters)
 	return nil
+}
+
+func (s *script) filter(what string, program []unix.SockFilter) {
+	filter := &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} //nolint:gosec // callers check it
+	s.must(what, unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW, address(s, filter))
 }

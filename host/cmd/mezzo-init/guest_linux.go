@@ -177,7 +177,7 @@ func beGuest(socket, status *os.File) {
 	}
 	record(status, initproto.Released, 0)
 	if err = errors.Join(status.Close(), forbidCalls(plan)); err == nil {
-		err = become(plan, os.Getpid())
+		err = become(plan)
 	}
 	complain(err.Error())
 	_ = socket.Close()

@@ -37,9 +37,13 @@ func runHook(h initproto.Hook, state string) error {
 		return executeError(h.Path, err)
 	}
 	if status := reap(pid); !status.Exited() || status.ExitStatus() != 0 {
-		return errors.New("'" + h.Path + "', which an isolator runs before the command, failed")
+		return errors.New(hookFailure(h))
 	}
 	return nil
+}
+
+func hookFailure(h initproto.Hook) string {
+	return "'" + h.Path + "', which an isolator runs before the command, failed"
 }
 
 // withPid adds a process ID to a container's state, which is a JSON object with other members.

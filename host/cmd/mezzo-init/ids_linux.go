@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"strconv"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -13,19 +12,16 @@ import (
 // Only the command enters a user namespace, not mezzo-init. So the container's mounts and its other namespaces belong to the
 // machine, and no capability in the container can change them.
 
-// enterUsers makes a new process root of a user namespace, if the plan has one.
-func enterUsers(attributes *syscall.SysProcAttr, plan *initproto.Plan) {
+// realProc is /proc, opened before the container's command could put something else there.
+var realProc root = -1
+
+// mapUsers gives IDs to the user namespace of a new process, if the plan has one.
+func mapUsers(plan *initproto.Plan, pid int) error {
 	if plan.Users == nil {
-		return
+		return nil
 	}
-	ids := []syscall.SysProcIDMap{{HostID: plan.MachineID(0), Size: initproto.UserIDs}}
-	attributes.Cloneflags |= unix.CLONE_NEWUSER
-	if plan.Late {
-		attributes.AmbientCaps = allCapabilities() // it has no IDs until mapLate, so exec would drop them
-		return
-	}
-	attributes.UidMappings, attributes.GidMappings, attributes.GidMappingsEnableSetgroups = ids, ids, true
-	attributes.Credential = &syscall.Credential{}
+	process, ids := strconv.Itoa(pid), "0 "+strconv.Itoa(plan.MachineID(0))+" "+strconv.Itoa(initproto.UserIDs)
+	return errors.Join(writeIn(int(realProc), process+"/uid_map", ids), writeIn(int(realProc), process+"/gid_map", ids))
 }
 
 // asOwnerOfUsers calls start as the user who will own the plan's user namespace, if it has one. The kernel counts a namespace's
@@ -86,7 +82,9 @@ func useMappedRoot(plan *initproto.Plan) error {
 	if err := useOwnRoot(plan); err != nil {
 		return err
 	}
-	return createAs(0)
+	proc, err := openRoot("/proc")
+	realProc = proc
+	return errors.Join(err, createAs(0))
 }
 
 // checkIDs returns an error if the command's user doesn't fit into its user namespace.

@@ -22,22 +22,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// stageArg is the argument for the process that sets the command's limits and rights, which must not apply to mezzo-init,
-// and then becomes the command.
-const stageArg = "stage"
-
 // failedStatus is the exit status if the command can't be executed, as in Mesos.
 const failedStatus = 1
 
 // Each thread has its own rights, cgroups and namespaces, and the command inherits those of the one that starts it. Agents look for
-// them in the first thread, and only a lock keeps main there. The stage runs in init, which is on the first thread anyway, because
-// locking starts another thread.
-func init() { //nolint:gochecknoinits // see above
-	if len(os.Args) == 2 && os.Args[1] == stageArg {
-		stage()
-	}
-	runtime.LockOSThread()
-}
+// them in the first thread, and only a lock keeps main there.
+func init() { runtime.LockOSThread() } //nolint:gochecknoinits // see above
 
 func main() {
 	if err := hide(); err != nil {
@@ -54,41 +44,41 @@ func main() {
 		beGuest(socket, status)
 		os.Exit(failedStatus)
 	}
-	s, start, err := prepare(socket)
+	s, err := prepare(socket)
 	if !released(socket, err) {
 		os.Exit(failedStatus)
 	}
 	record(status, initproto.Released, 0)
-	ended := s.run(start, socket, status)
+	ended := s.run(socket, status)
 	s.streams.finish()
 	record(status, initproto.Exited, uint32(ended)) //nolint:gosec // a wait status has 16 bits
 	os.Exit(0)
 }
 
 // prepare reads the plan and sets up the container.
-func prepare(socket *os.File) (s *server, start spawner, err error) {
+func prepare(socket *os.File) (s *server, err error) {
 	plan, err := readPlan(socket)
 	if err != nil {
-		return nil, nil, errors.New("read the plan: " + err.Error())
+		return nil, errors.New("read the plan: " + err.Error())
 	}
 	if isBusy(plan) {
 		resetAllTimers() // while /proc is the machine's
 	}
 	surviveSignals(plan)
 	if err := openCgroup(plan); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if plan.Outside() {
-		start, err = visit(plan)
+		err = visit(plan)
 	} else {
-		start, err = spawn, setUp(plan)
+		err = setUp(plan)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	s = &server{plan: plan, probes: newProber(plan), guests: newGuests()}
 	s.streams, err = openStreams(plan)
-	return s, start, err
+	return s, err
 }
 
 // isBusy reports whether mezzo-init has more to do than to wait for its children.

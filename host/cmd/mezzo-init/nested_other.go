@@ -27,12 +27,10 @@ func (*guests) ended(int, syscall.WaitStatus) {}
 
 func beGuest(_, _ *os.File) {}
 
-func visit(*initproto.Plan) (spawner, error) { return nil, errNeedsLinux }
+func visit(*initproto.Plan) error { return errNeedsLinux }
 
 func openTerminal(*initproto.Plan) (master, slave int, err error) { return -1, -1, errNeedsLinux }
 
 func actAsOwner(int) error { return errNeedsLinux }
 
 func openCgroup(*initproto.Plan) error { return nil }
-
-func enterCgroup(*syscall.SysProcAttr, *initproto.Plan) {}

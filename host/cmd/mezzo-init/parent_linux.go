@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"runtime"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -86,38 +85,32 @@ func shareParentIPC(plan *initproto.Plan) error {
 	return unix.MoveMount(int(shm), "", unix.AT_FDCWD, "/dev/shm", unix.MOVE_MOUNT_F_EMPTY_PATH)
 }
 
-// visit moves this thread into a running container, and returns what starts the command there. From then on, the container controls
-// every path, also /proc.
-func visit(plan *initproto.Plan) (spawner, error) {
-	proc, err := openRoot("/proc")
-	if err != nil {
-		return nil, err
+// visit moves this thread into a running container. From then on, the container controls every path, also /proc.
+func visit(plan *initproto.Plan) (err error) {
+	if realProc, err = openRoot("/proc"); err != nil {
+		return err
 	}
-	machine, err := readAccounts(proc)
+	machine, err := readAccounts(realProc)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := errors.Join(resetTimers(), leaveKeyring(), join(plan)); err != nil {
-		return nil, err
+		return err
 	}
 	if plan.Root != nil && plan.Root.User != "" {
 		if err := lookUpUser(plan, machine); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	top, err := openRoot("/")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	dir, err := top.open(plan.Dir)
 	if err != nil { // it's gone
 		dir = int(top)
 	}
-	if err := errors.Join(checkIDs(plan), unix.Fchdir(dir), forbidCalls(plan)); err != nil {
-		return nil, err
-	}
-	plan.Late = true
-	return lateSpawner{proc: int(proc), dir: dir}.spawn, nil
+	return errors.Join(checkIDs(plan), unix.Fchdir(dir))
 }
 
 // cgroupFD is where a visitor keeps the plan's Cgroup. It needn't hold the agent's ports, because it ends with the agent.
@@ -134,15 +127,4 @@ func openCgroup(plan *initproto.Plan) error {
 	}
 	defer folder.close()
 	return unix.Dup3(int(folder), cgroupFD, unix.O_CLOEXEC)
-}
-
-// enterCgroup starts a new process in the plan's Cgroup, if it has one.
-func enterCgroup(attributes *syscall.SysProcAttr, plan *initproto.Plan) {
-	if plan.Cgroup == "" {
-		return
-	}
-	attributes.UseCgroupFD, attributes.CgroupFD = true, cgroupFD
-	if plan.Root != nil {
-		attributes.Cloneflags |= unix.CLONE_NEWCGROUP
-	}
 }

@@ -17,17 +17,16 @@ import (
 // that thread does all the work, and others wait for events.
 type prober struct {
 	plan    *initproto.Plan
-	late    lateSpawner
 	work    chan func()
 	waiting map[int]*os.File // the agent's connections, by the process id of their probe
 }
 
-// newProber returns nil if the plan has no probes. Call it before the container's command starts.
+// newProber returns nil if the plan has no probes.
 func newProber(plan *initproto.Plan) *prober {
 	if len(plan.Probes) == 0 {
 		return nil
 	}
-	return &prober{plan: plan, late: newLateSpawner(), work: make(chan func()), waiting: map[int]*os.File{}}
+	return &prober{plan: plan, work: make(chan func()), waiting: map[int]*os.File{}}
 }
 
 // serve runs probes until the container's command has ended, and returns its wait status. It reports all other children
@@ -77,12 +76,12 @@ func (p *prober) request(conn *os.File, index uint32) error {
 func (p *prober) start(command initproto.Hook, conn *os.File) error {
 	plan := *p.plan
 	plan.Path, plan.Args, plan.Env = command.Path, command.Args, command.Env
-	plan.Late, plan.Probes, plan.Volumes, plan.Terminal = true, nil, nil, false
+	plan.Terminal = false
 	if plan.Root != nil {
 		root := *plan.Root
 		root.Start, plan.Root = nil, &root
 	}
-	pid, err := p.late.spawn(&plan, []uintptr{0, 2, 2}) // all that probes print goes to stderr, as in Mesos
+	pid, err := spawn(&plan, []uintptr{0, 2, 2}) // all that probes print goes to stderr, as in Mesos
 	if err != nil {
 		return err
 	}

@@ -16,12 +16,15 @@ import (
 var fatal = []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM}
 
 // run runs the command to its end and returns its raw wait status.
-func (s *server) run(start spawner, socket, status *os.File) syscall.WaitStatus {
+func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 	plan := s.plan
 	if plan.Idle {
 		return s.idle(socket)
 	}
-	pid, err := start(plan, s.streams.files)
+	pid, err := 0, forbidCalls(plan) // also for probes, which this thread starts
+	if err == nil {
+		pid, err = spawn(plan, s.streams.files)
+	}
 	if err != nil {
 		complain(err.Error())
 		_, _ = socket.Write([]byte{initproto.ReplySpawned})
@@ -93,14 +96,8 @@ func reapAll(command int, other func(pid int, status syscall.WaitStatus)) syscal
 	}
 }
 
-// spawner starts a plan's command with these descriptors as 0, 1 and 2, and returns its process id.
-type spawner func(plan *initproto.Plan, files []uintptr) (int, error)
-
-// spawn starts the command in its own session and process group.
+// spawn starts a plan's command in its own session, with these descriptors as 0, 1 and 2. It returns the process ID.
 func spawn(plan *initproto.Plan, files []uintptr) (int, error) {
-	if err := forbidCalls(plan); err != nil {
-		return 0, err
-	}
 	if needsStage(plan) {
 		return spawnStage(plan, files)
 	}
@@ -133,34 +130,45 @@ func lookUp(program string, env []string) (string, error) {
 	if program == "" {
 		return "", syscall.ENOENT
 	}
-	if strings.Contains(program, "/") {
+	if isPath(program) {
 		return program, nil
 	}
 	found := syscall.ENOENT
-	for _, variable := range env {
-		list, ok := strings.CutPrefix(variable, "PATH=")
-		if !ok {
+	list, ok := searchPath(env)
+	if !ok {
+		return "", found
+	}
+	for folder := range strings.SplitSeq(list, ":") {
+		name := folder + "/" + program
+		if folder == "" {
+			name = "./" + program
+		}
+		info, err := os.Stat(name)
+		if err != nil || info.IsDir() {
 			continue
 		}
-		for folder := range strings.SplitSeq(list, ":") {
-			name := folder + "/" + program
-			if folder == "" {
-				name = "./" + program
-			}
-			info, err := os.Stat(name)
-			if err != nil || info.IsDir() {
-				continue
-			}
-			if info.Mode()&0o111 != 0 {
-				return name, nil
-			}
-			found = syscall.EACCES
+		if info.Mode()&0o111 != 0 {
+			return name, nil
 		}
-		break
+		found = syscall.EACCES
 	}
 	return "", found
 }
 
+func isPath(program string) bool { return strings.Contains(program, "/") }
+
+// searchPath returns the value of PATH.
+func searchPath(env []string) (string, bool) {
+	for _, variable := range env {
+		if list, ok := strings.CutPrefix(variable, "PATH="); ok {
+			return list, true
+		}
+	}
+	return "", false
+}
+
+func cannotExecute(program string) string { return "Failed to execute '" + program + "'" }
+
 func executeError(program string, err error) error {
-	return errors.New("Failed to execute '" + program + "': " + err.Error())
+	return errors.New(cannotExecute(program) + ": " + err.Error())
 }

@@ -182,8 +182,11 @@ func joinNamespace(n initproto.Namespace) error {
 }
 
 // writeTo writes to a file of the kernel. Package os would set up the runtime's poller for it.
-func writeTo(path, text string) error {
-	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_CLOEXEC, 0)
+func writeTo(path, text string) error { return writeIn(unix.AT_FDCWD, path, text) }
+
+// writeIn is writeTo for a path in a folder.
+func writeIn(folder int, path, text string) error {
+	fd, err := unix.Openat(folder, path, unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err == nil {
 		_, err = unix.Write(fd, []byte(text))
 		_ = unix.Close(fd)
@@ -194,12 +197,11 @@ func writeTo(path, text string) error {
 	return nil
 }
 
-// ownProgram returns a path that leads to this program even where a volume covers its folder.
-func ownProgram() (string, error) { return "/proc/self/exe", nil }
+// diesWithParent reports whether the command has to ask for a signal when mezzo-init is killed. In a pid namespace, it dies anyway.
+func diesWithParent(plan *initproto.Plan) bool { return !plan.OwnProcesses() && !plan.Outside() }
 
-// dieWithParent makes the command die when mezzo-init is killed. In a pid namespace that happens anyway.
 func dieWithParent(attributes *syscall.SysProcAttr, plan *initproto.Plan) {
-	if !plan.OwnProcesses() && !plan.Outside() {
+	if diesWithParent(plan) {
 		attributes.Pdeathsig = syscall.SIGKILL
 	}
 }

@@ -8,8 +8,6 @@ import (
 	"os/signal"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
@@ -40,35 +38,12 @@ func setUp(plan *initproto.Plan) error {
 
 func forbidCalls(*initproto.Plan) error { return nil }
 
-func asOwnerOfUsers(_ *initproto.Plan, start func() error) error { return start() }
-
-func ownProgram() (string, error) { return os.Executable() }
-
-func needsStage(plan *initproto.Plan) bool { return len(plan.Rlimits) > 0 }
-
-func applyRights(plan *initproto.Plan) error {
-	for _, l := range plan.Rlimits {
-		limit := unix.Rlimit{}
-		setRlimit(&limit.Cur, l.Soft)
-		setRlimit(&limit.Max, l.Hard)
-		if err := unix.Setrlimit(int(l.Resource), &limit); err != nil {
-			return errors.New("set limits: " + err.Error())
-		}
-	}
-	return nil
-}
-
-// setRlimit sets a limit's field, whose type differs between systems.
-func setRlimit[T int64 | uint64](dst *T, v uint64) { *dst = T(v) }
-
 func dieWithParent(*syscall.SysProcAttr, *initproto.Plan) {}
 
 // killRest kills the command's process group. Processes that left the group survive.
 func killRest(_ *initproto.Plan, command int) {
 	_ = syscall.Kill(-command, syscall.SIGKILL)
 }
-
-func enterUsers(*syscall.SysProcAttr, *initproto.Plan) {}
 
 func resetAllTimers() {}
 

@@ -20,7 +20,7 @@ import (
 // the container. Increase it if an older agent couldn't understand the new records. Every agent must read all versions up
 // to its own.
 const (
-	PlanVersion   = 13
+	PlanVersion   = 14
 	StatusVersion = 1
 )
 
@@ -66,8 +66,6 @@ type Plan struct {
 	// Probes are the commands that agents can have run like the command itself. They have no State. If there are any,
 	// mezzo-init keeps its rights.
 	Probes []Hook
-	// Late is set by mezzo-init, in the plan for a process that starts while the container's command runs.
-	Late bool
 	// SwitchUser runs the command with UID, GID and Groups.
 	SwitchUser bool
 	UID, GID   uint32

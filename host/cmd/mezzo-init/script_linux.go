@@ -1,0 +1,209 @@
+package main
+
+import (
+	"runtime"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// script is a list of system calls that turn a process into a command. Package syscall can't set limits, capabilities or seccomp
+// filters between fork and exec, and starting another Go program for that would take longer than all the rest of a launch.
+//
+// A forked copy of a Go program has no working runtime. So everything is prepared first, and the functions that run in the copy
+// allocate nothing and never grow the stack.
+type script struct {
+	steps  []step
+	kept   []any // what the steps' arguments point to
+	path   [unix.PathMax]byte
+	status syscall.WaitStatus // of the last hook
+}
+
+// step is a system call, unless it has a program.
+type step struct {
+	call    uintptr
+	args    [5]uintptr
+	program *program
+	failure string // what the process says before it exits; if it's empty, the step may fail
+	skip    int    // for a fork: how many of the following steps only the child takes
+}
+
+// program is what execvp(3) needs.
+type program struct {
+	name, folders string
+	search        bool
+	args, env     uintptr
+}
+
+// reasons are the texts of error numbers.
+var reasons [unix.EHWPOISON + 1]string
+
+func newScript() *script {
+	for n := range reasons[1:] {
+		reasons[n+1] = syscall.Errno(n + 1).Error()
+	}
+	return &script{steps: make([]step, 0, 128)}
+}
+
+// must adds a call. If it fails, the process says what it was trying to do, and exits.
+func (s *script) must(what string, call uintptr, args ...uintptr) {
+	s.try(call, args...)
+	s.steps[len(s.steps)-1].failure = what
+}
+
+// try adds a call that may fail.
+func (s *script) try(call uintptr, args ...uintptr) {
+	next := step{call: call}
+	copy(next.args[:], args)
+	s.steps = append(s.steps, next)
+}
+
+// address returns a pointer as an argument of a call. It stays valid as long as the script.
+func address[T any](s *script, p *T) uintptr {
+	s.kept = append(s.kept, p)
+	return uintptr(unsafe.Pointer(p))
+}
+
+// execute adds the start of a program. If its name has no slash, it's looked up in the PATH of env.
+func (s *script) execute(name string, args, env []string) error {
+	c, err := syscall.SlicePtrFromStrings(append([]string{name}, args...))
+	if err != nil {
+		return executeError(name, err)
+	}
+	e, err := syscall.SlicePtrFromStrings(env)
+	if err != nil {
+		return executeError(name, err)
+	}
+	p := &program{name: name, args: address(s, &c[1]), env: address(s, &e[0])}
+	if p.folders, p.search = searchPath(env); isPath(name) {
+		p.search = false
+	} else if !p.search || name == "" {
+		return executeError(name, unix.ENOENT)
+	}
+	s.steps = append(s.steps, step{program: p, failure: cannotExecute(name)})
+	return nil
+}
+
+// inChild adds steps that a child of the process takes. The process waits for it, and exits if it has failed.
+func (s *script) inChild(failure string, add func() error) error {
+	s.must("start a process", unix.SYS_CLONE, uintptr(unix.SIGCHLD))
+	fork := len(s.steps) - 1
+	err := add()
+	s.steps[fork].skip = len(s.steps) - 1 - fork
+	s.must(failure, unix.SYS_WAIT4, ^uintptr(0), address(s, &s.status))
+	return err
+}
+
+// cloneArgs is the kernel's struct clone_args.
+type cloneArgs struct{ flags, _, _, _, signal, _, _, _, _, _, cgroup uint64 }
+
+// fork runs the script in a new process, and returns its ID. flags are those of clone(2).
+func (s *script) fork(flags uint64) (int, error) {
+	start := step{call: unix.SYS_CLONE, args: [5]uintptr{uintptr(flags) | uintptr(unix.SIGCHLD)}}
+	if flags&unix.CLONE_INTO_CGROUP != 0 {
+		args := &cloneArgs{flags: flags, signal: uint64(unix.SIGCHLD), cgroup: cgroupFD}
+		start = step{call: unix.SYS_CLONE3, args: [5]uintptr{address(s, args), unsafe.Sizeof(*args)}}
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	all, before := allSignals(), unix.Sigset_t{}
+	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &all, &before); err != nil { // until the child has no handlers
+		return 0, err
+	}
+	pid, errno := s.runAfter(&start)
+	_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil) // it has just worked
+	runtime.KeepAlive(s)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(pid), nil //nolint:gosec // process IDs are small
+}
+
+func allSignals() (set unix.Sigset_t) {
+	for i := range set.Val {
+		set.Val[i] = ^set.Val[i]
+	}
+	return set
+}
+
+// runAfter forks, and returns only in the parent.
+//
+//go:nosplit
+//go:norace
+func (s *script) runAfter(fork *step) (uintptr, syscall.Errno) {
+	pid, _, errno := syscall.RawSyscall6(fork.call, fork.args[0], fork.args[1], 0, 0, 0, 0)
+	if errno == 0 && pid == 0 {
+		s.run()
+	}
+	return pid, errno
+}
+
+// run takes the steps. It doesn't return.
+//
+//go:nosplit
+//go:norace
+func (s *script) run() {
+	for i := 0; i < len(s.steps); i++ {
+		next := &s.steps[i]
+		result, errno := uintptr(0), unix.EINTR
+		for errno == unix.EINTR {
+			if next.program != nil {
+				errno = s.search(next.program)
+			} else {
+				result, _, errno = syscall.RawSyscall6(next.call, next.args[0], next.args[1], next.args[2], next.args[3], next.args[4], 0)
+			}
+		}
+		if next.failure != "" && (errno != 0 || s.status != 0) {
+			say("mezzo-init: ")
+			say(next.failure)
+			if errno != 0 && int(errno) < len(reasons) { //nolint:gosec // small numbers
+				say(": ")
+				say(reasons[errno])
+			}
+			say("\n")
+			break
+		}
+		if result != 0 {
+			i += next.skip
+		}
+	}
+	for {
+		_, _, _ = syscall.RawSyscall6(unix.SYS_EXIT_GROUP, failedStatus, 0, 0, 0, 0, 0)
+	}
+}
+
+// search executes a program from the first folder that has it. It returns only if that fails.
+//
+//go:nosplit
+//go:norace
+func (s *script) search(p *program) syscall.Errno {
+	found := unix.ENOENT
+	for from, to := 0, 0; to <= len(p.folders); from, to = to+1, to+1 {
+		for p.search && to < len(p.folders) && p.folders[to] != ':' {
+			to++
+		}
+		errno := unix.ENAMETOOLONG
+		if n := copy(s.path[:], p.folders[from:to]); n+len(p.name)+2 <= len(s.path) {
+			if n > 0 {
+				s.path[n] = '/'
+				n++
+			}
+			s.path[n+copy(s.path[n:], p.name)] = 0
+			_, _, errno = syscall.RawSyscall6(unix.SYS_EXECVE, uintptr(unsafe.Pointer(&s.path)), p.args, p.env, 0, 0, 0)
+		}
+		if !p.search || errno != unix.ENOENT && errno != unix.ENOTDIR && errno != unix.EACCES && errno != unix.ELOOP {
+			return errno
+		}
+		if errno == unix.EACCES {
+			found = errno
+		}
+	}
+	return found
+}
+
+//go:nosplit
+//go:norace
+func say(text string) {
+	_, _, _ = syscall.RawSyscall6(unix.SYS_WRITE, 2, uintptr(unsafe.Pointer(unsafe.StringData(text))), uintptr(len(text)), 0, 0, 0)
+}
