@@ -16,6 +16,8 @@ import (
 const (
 	// maxVolumeName is the most bytes that a volume's name can have.
 	maxVolumeName = 1024
+	// maxVolumePath is the most bytes that each of its paths can have, as in Linux.
+	maxVolumePath = 4096
 	// maxVolumes is how many volumes a task can have. The agent mounts them one by one, and keeps the layers of each image in memory.
 	maxVolumes = 100
 )
@@ -27,6 +29,9 @@ func checkVolumes(all []*mesos.Volume) error {
 	}
 	volumes, paths := map[string]bool{}, map[string]bool{}
 	for _, v := range all {
+		if max(len(v.GetContainerPath()), len(v.GetHostPath()), len(v.GetSource().GetHostPath().GetPath()), len(v.GetSource().GetSandboxPath().GetPath())) > maxVolumePath {
+			return fmt.Errorf("a path of a volume has more than %d bytes", maxVolumePath)
+		}
 		if v.Image != nil {
 			if err := checkImageVolume(v, paths); err != nil {
 				return err

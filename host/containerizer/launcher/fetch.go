@@ -47,6 +47,9 @@ func (l *Launcher) fetch(ctx context.Context, c *container, plan *merged) error 
 
 // runFetch fetches a container's URIs.
 func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) error {
+	if err := checkURIText(c.spec.URIs); err != nil {
+		return err
+	}
 	done, err := l.fetching.take(ctx, &c.spec, fetchesAtOnce)
 	if err != nil {
 		return err

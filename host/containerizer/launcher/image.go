@@ -77,6 +77,9 @@ func (l *Launcher) mountImage(ctx context.Context, c *container, destination str
 
 // findImage returns an image for the container, which is pulled if necessary.
 func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer.Image, log io.Writer) (*image.Image, error) {
+	if err := checkImageText(i); err != nil {
+		return nil, err
+	}
 	want := image.Request{Name: i.Name, Appc: (*image.Appc)(i.Appc), DockerConfig: i.DockerConfig, Refresh: i.Refresh}
 	if found := l.images.Cached(c.id, want); found != nil {
 		return found, nil

@@ -69,6 +69,9 @@ func (m *merged) hasNamespace(kind isolator.NamespaceType) bool {
 func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err error) {
 	p.Idle, p.ParentDir = c.spec.Idle, m.parent.Sandbox
 	h, guest := m.heritage(p), false
+	if err := checkVolumeRecord(h.Volumes); err != nil {
+		return err
+	}
 	if c.parent == nil {
 		h.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // others have no rights left for that
 	} else if p.Namespaces {

@@ -155,6 +155,9 @@ func (l *Launcher) claimVolumes(c *container) error {
 	if !l.config.mounts() {
 		return errors.New("mount volumes: that needs an agent that runs as root on Linux, with the linux launcher")
 	}
+	if err := checkVolumeRecord(ids); err != nil {
+		return err
+	}
 	c.mu.Lock()
 	c.record.Volumes = ids
 	c.mu.Unlock()
