@@ -89,6 +89,11 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	if err := l.isolate(ctx, c, plan); err != nil {
 		return err
 	}
+	if c.parent != nil && (c.record.Debug || c.spec.ShareCgroups) {
+		if err := l.inheritScore(c.parent, c.process.number()); err != nil {
+			return err
+		}
+	}
 	close(c.isolated)
 	l.watch(c)
 	if err := h.ready(ctx); err != nil {

@@ -165,14 +165,14 @@ func (l *initRuntime) probeGuest(ctx context.Context, c *container, index int) (
 		defer f.Close() //nolint:errcheck // nothing is written through it here
 		output = f
 	}
-	return runVisitor(ctx, &initProcess{
+	return l.runVisitor(ctx, c, &initProcess{
 		path: l.config.InitPath, name: l.config.Instance + "/" + c.id, message: initproto.AppendPlan(nil, start),
 		files: [7]*os.File{l.null, output, output, nil, nil, l.null, l.null},
 	})
 }
 
-// runVisitor runs a command until it or ctx ends, and returns its wait status.
-func runVisitor(ctx context.Context, i *initProcess) (int, error) {
+// runVisitor runs a command in a container until it or ctx ends, and returns its wait status.
+func (l *initRuntime) runVisitor(ctx context.Context, c *container, i *initProcess) (int, error) {
 	records, status, err := os.Pipe()
 	if err != nil {
 		return 0, err
@@ -187,8 +187,10 @@ func runVisitor(ctx context.Context, i *initProcess) (int, error) {
 	v, h := &visitor{p, socket}, &heldInit{socket: socket}
 	defer v.close()
 	defer context.AfterFunc(ctx, v.dismiss)()
-	if err = h.ready(ctx); err == nil {
+	if err = errors.Join(l.inheritScore(c, p.pid), h.ready(ctx)); err == nil {
 		err = h.release(ctx)
+	} else {
+		v.dismiss()
 	}
 	if err = errors.Join(err, p.wait(context.WithoutCancel(ctx)), ctx.Err()); err != nil {
 		return 0, err

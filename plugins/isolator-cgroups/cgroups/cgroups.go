@@ -253,7 +253,26 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 		return err
 	}
 	i.resize(g, memoryOf(r.Resources))
-	return i.hierarchy.apply(g, i.settingsOf(r.Resources, r.Limits), false)
+	set := i.settingsOf(r.Resources, r.Limits)
+	if err = i.hierarchy.apply(g, set, false); sdk.CodeOf(err) == sdk.ResourceExhausted {
+		set.memory = unlimited // it has more than its request
+	}
+	i.raiseScores(g, set.oomScoreAdj(memoryOf(r.Resources.NonRevocable()), i.machine))
+	return err
+}
+
+// raiseScores raises the oom_score_adj of a running container's processes. It may miss those that are just starting, but once the kernel
+// has killed one of the others, the whole container is ended.
+func (i *Isolator) raiseScores(g group, score int) {
+	if score == 0 {
+		return
+	}
+	pids, _ := members(i.hierarchy.pids(g.path())) // the container may have ended, and so may each process
+	for _, pid := range pids {
+		if folder := "/proc/" + strconv.Itoa(pid); count(folder, "oom_score_adj") < int64(score) {
+			_ = write(folder, "oom_score_adj", int64(score))
+		}
+	}
 }
 
 func usesMore(s settings) error {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -353,6 +354,24 @@ func TestOOMScoreIsSet(t *testing.T) {
 	b, err := os.ReadFile("/proc/" + strconv.Itoa(c.command.Process.Pid) + "/oom_score_adj")
 	if n, e := strconv.Atoi(strings.TrimSpace(string(b))); err != nil || e != nil || n < 500 || n > 1000 {
 		t.Errorf("got oom_score_adj %q, %v", b, err)
+	}
+}
+
+// Others get the memory that a container has to give back. If it keeps that, the kernel must kill it and not them.
+func TestOOMScoreFollowsUpdates(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	c, full := r.prepare(r.spec("hoarder", 100, 200_000)), filepath.Join(t.TempDir(), "full")
+	c.run("x=$(head -c 40000000 /dev/zero | tr '\\0' x); : >" + full + "; sleep 1000; :")
+	for deadline := time.Now().Add(time.Minute); missing(full) && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	process := "/proc/" + strconv.Itoa(c.command.Process.Pid)
+	for _, mem := range []resource.Scalar{300_000, 32_000} {
+		err := r.i.Update(t.Context(), isolator.UpdateRequest{Container: c.Container, Resources: given(t, 100, mem, false)})
+		if score := count(process, "oom_score_adj"); (score > 500) != (mem == 32_000) {
+			t.Errorf("with %v MB: oom_score_adj is %d, and the error %v", mem, score, err)
+		}
 	}
 }
 
