@@ -27,6 +27,9 @@ const (
 	// UserNamespaces are the calls that create a user namespace. In one, a task can mount and use up shared limits: if it has as many
 	// mounts as the kernel allows, the machine's mounts can't reach its namespace, and fail.
 	UserNamespaces
+	// Counters is the call that opens performance events. No cgroup counts their buffers: each process can have as much as its
+	// RLIMIT_MEMLOCK, which a task can choose.
+	Counters
 )
 
 // Available reports whether the kernel has filters.
@@ -47,20 +50,23 @@ func Forbid(calls Calls) error {
 }
 
 // numbers are the numbers of system calls on one architecture. Newer calls have the same on all of them.
-type numbers struct{ setns, addKey, requestKey, keyctl, clone, unshare, ioctl, otherIoctl uint32 }
+type numbers struct{ setns, addKey, requestKey, keyctl, clone, unshare, ioctl, otherIoctl, perf uint32 }
 
 // Program returns the filter's program. Any program can also make the calls of the machine's 32-bit architecture, which have
 // other numbers.
 func Program(calls Calls) []unix.SockFilter {
-	native := numbers{unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL, unix.SYS_CLONE, unix.SYS_UNSHARE, unix.SYS_IOCTL, unix.SYS_IOCTL}
+	native := numbers{
+		unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL, unix.SYS_CLONE, unix.SYS_UNSHARE, unix.SYS_IOCTL, unix.SYS_IOCTL,
+		unix.SYS_PERF_EVENT_OPEN,
+	}
 	var arch uint32
 	var short numbers
 	switch runtime.GOARCH {
 	case "amd64":
 		native.otherIoctl = 514 // that of x32
-		arch, short = unix.AUDIT_ARCH_I386, numbers{setns: 346, addKey: 286, requestKey: 287, keyctl: 288, clone: 120, unshare: 310, ioctl: 54, otherIoctl: 54}
+		arch, short = unix.AUDIT_ARCH_I386, numbers{setns: 346, addKey: 286, requestKey: 287, keyctl: 288, clone: 120, unshare: 310, ioctl: 54, otherIoctl: 54, perf: 336}
 	case "arm64":
-		arch, short = unix.AUDIT_ARCH_ARM, numbers{setns: 375, addKey: 309, requestKey: 310, keyctl: 311, clone: 120, unshare: 337, ioctl: 54, otherIoctl: 54}
+		arch, short = unix.AUDIT_ARCH_ARM, numbers{setns: 375, addKey: 309, requestKey: 310, keyctl: 311, clone: 120, unshare: 337, ioctl: 54, otherIoctl: 54, perf: 364}
 	default:
 		return refuse(native, calls)
 	}
@@ -97,6 +103,9 @@ func refuse(n numbers, calls Calls) []unix.SockFilter {
 	if calls&SameUser != 0 {
 		always(unix.EPERM, unix.SYS_PIDFD_GETFD, n.setns)
 		always(unix.ENOSYS, n.addKey, n.requestKey, n.keyctl)
+	}
+	if calls&Counters != 0 {
+		always(unix.EPERM, n.perf)
 	}
 	if calls&Projects != 0 {
 		const setAttributes = 0x401c5820 // FS_IOC_FSSETXATTR

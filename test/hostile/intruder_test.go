@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -24,7 +25,7 @@ import (
 // intrude runs in a task, as `intruder intrude NAME LISTENER...`. The name is that of an attack, or the path for a GET
 // request. It prints "harm" for each listener with which it succeeds.
 func intrude(name string, listeners []string) {
-	try, ok := map[string]func(network, address string) error{"shutdown": shutPluginDown, "raft": depose}[name]
+	try, ok := map[string]func(network, address string) error{"shutdown": shutPluginDown, "raft": depose, "perf": countEvents}[name]
 	if !ok {
 		try = get(name)
 	}
@@ -53,6 +54,14 @@ func shutPluginDown(network, address string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	return conn.Invoke(ctx, "/plugin.GRPCController/Shutdown", &emptypb.Empty{}, &emptypb.Empty{})
+}
+
+// countEvents opens a performance event of this process, which the kernel allows by default.
+func countEvents(_, _ string) error {
+	_, err := unix.PerfEventOpen(&unix.PerfEventAttr{
+		Type: unix.PERF_TYPE_SOFTWARE, Size: unix.PERF_ATTR_SIZE_VER5, Bits: unix.PerfBitExcludeKernel | unix.PerfBitExcludeHv,
+	}, 0, -1, -1, 0)
+	return err
 }
 
 // get returns an attack that requests a path without credentials.

@@ -29,6 +29,7 @@ var intrusions = []struct{ name, line string }{
 	{"depose the master", `$INTRUDE raft $LISTENERS`},
 	{"register as an agent", registerAsAgent},
 	{"make a user namespace, to use up the machine's mounts", `unshare -Urm true && echo harm: it can mount`},
+	{"take memory that no cgroup counts, with the buffers of performance events", `$INTRUDE perf once`},
 	{"take all terminals of the machine", `bash -c 'for i in $(seq 300); do exec {t}<>/dev/ptmx || exit; done; echo harm: $i terminals'`},
 }
 

@@ -18,6 +18,9 @@ func forbidCalls(plan *initproto.Plan) error {
 		return nil
 	}
 	calls := callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes
+	if plan.NoUserNamespaces { // so no profile decides
+		calls |= callfilter.Counters
+	}
 	if plan.NoUserNamespaces && plan.Cgroup == "" {
 		calls |= callfilter.UserNamespaces
 	}

@@ -156,6 +156,8 @@ func seccompOf(limits isolator.Confinement) (*specs.LinuxSeccomp, error) {
 	}
 	if limits.NoUserNamespaces {
 		profile.Syscalls = append(profile.Syscalls, withoutUserNamespaces()...)
+		// No cgroup counts the buffers of performance events.
+		profile.Syscalls = append(profile.Syscalls, specs.LinuxSyscall{Names: []string{"perf_event_open"}, Action: specs.ActErrno})
 	}
 	return profile, nil
 }

@@ -50,3 +50,13 @@ func TestForbiddenCalls(t *testing.T) {
 		}
 	}
 }
+
+// No cgroup counts the buffers of performance events, so a task needs a profile that allows them.
+func TestNoPerformanceEvents(t *testing.T) {
+	got, err := seccompOf(isolator.Confinement{UID: 65534, NoUserNamespaces: true})
+	if err != nil || !slices.ContainsFunc(got.Syscalls, func(rule specs.LinuxSyscall) bool {
+		return slices.Contains(rule.Names, "perf_event_open") && rule.Action == specs.ActErrno
+	}) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
