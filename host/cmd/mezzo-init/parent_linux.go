@@ -90,7 +90,7 @@ func visit(plan *initproto.Plan) (err error) {
 	if realProc, err = openRoot("/proc"); err != nil {
 		return err
 	}
-	machine, err := readAccounts(realProc)
+	machine, err := readAccounts(realProc, machineList)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func useOwnRoot(plan *initproto.Plan) error {
 		return err
 	}
 	defer proc.close()
-	machine, err := readAccounts(proc)
+	machine, err := readAccounts(proc, machineList)
 	if err != nil {
 		return err
 	}

@@ -19,16 +19,19 @@ type accounts struct {
 	proc          root // the machine's, through which they were opened
 }
 
+// The longest lists, in bytes. Those of an image are read for every session, and no cgroup may count that memory.
+const machineList, imageList = 16 << 20, 256 << 10
+
 // readAccounts reads the lists in this thread's root filesystem. proc is the machine's /proc.
-func readAccounts(proc root) (a accounts, err error) {
+func readAccounts(proc root, most int64) (a accounts, err error) {
 	top, err := openRoot("/")
 	if err != nil {
 		return a, err
 	}
 	defer top.close()
 	a.proc = proc
-	if a.users, err = top.readList("/etc/passwd", proc); err == nil {
-		a.groups, err = top.readList("/etc/group", proc)
+	if a.users, err = top.readList("/etc/passwd", proc, most); err == nil {
+		a.groups, err = top.readList("/etc/group", proc, most)
 	}
 	if err != nil {
 		return a, errors.New("read the users: " + err.Error())
@@ -56,7 +59,7 @@ func resolveUser(plan *initproto.Plan, machine accounts) error {
 // lookUpUser replaces the plan's ids by those that this thread's root filesystem has for the user.
 func lookUpUser(plan *initproto.Plan, machine accounts) error {
 	name := plan.Root.User
-	image, err := readAccounts(machine.proc)
+	image, err := readAccounts(machine.proc, imageList)
 	if err != nil {
 		return err
 	}
@@ -114,8 +117,7 @@ func holderOf(id uint32, list string) string {
 
 // readList reads a list of users or groups, which may be missing. The file can be anything that an image contains, and opening a pipe or a
 // device can hang or have effects. So it's examined first, and then opened by its descriptor.
-func (r root) readList(path string, proc root) (string, error) {
-	const most = 16 << 20
+func (r root) readList(path string, proc root, most int64) (string, error) {
 	found, err := r.open(path)
 	if errors.Is(err, unix.ENOENT) {
 		return "", nil
@@ -126,7 +128,7 @@ func (r root) readList(path string, proc root) (string, error) {
 	defer closeAll(found)
 	var s unix.Stat_t
 	if err := unix.Fstat(found, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFREG || s.Size > most {
-		return "", errors.New(path + " is not a file of at most 16 MiB")
+		return "", errors.New(path + " is not a file of at most " + strconv.FormatInt(most>>10, 10) + " KiB")
 	}
 	fd, err := unix.Openat(int(proc), "thread-self/fd/"+strconv.Itoa(found), unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0) // don't wait for a lease
 	if err != nil {
@@ -145,7 +147,7 @@ func (r root) readList(path string, proc root) (string, error) {
 func find(list, name string, n int) []string {
 	for line := range strings.Lines(list) {
 		if strings.HasPrefix(line, name+":") {
-			if fields := strings.Split(strings.TrimSuffix(line, "\n"), ":"); len(fields) >= n {
+			if fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", n+1); len(fields) >= n {
 				return fields
 			}
 		}
@@ -157,7 +159,10 @@ func find(list, name string, n int) []string {
 func groupsOf(list, name string) []uint32 {
 	var groups []uint32
 	for line := range strings.Lines(list) {
-		fields := strings.Split(strings.TrimSuffix(line, "\n"), ":")
+		if !strings.Contains(line, name) { // the collector is off, so make no garbage
+			continue
+		}
+		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 5)
 		if len(fields) < 4 {
 			continue
 		}

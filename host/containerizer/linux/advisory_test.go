@@ -94,3 +94,15 @@ func TestOddListOfUsers(t *testing.T) {
 		mustRefuse(t, r, s, "/etc/passwd is not a file")
 	}
 }
+
+// The mezzo-init of a session reads the lists, and no cgroup counts its memory.
+func TestLongListOfGroups(t *testing.T) {
+	t.Parallel()
+	files := image(t, map[string]string{"etc/passwd": "mezzo-stranger:x:54321:54321::/:/bin/sh\n", "etc/group": strings.Repeat(":", 1<<20)})
+	r := newRig(t, func(c *launcher.Config) {
+		c.Isolators = []containerizer.IsolatorInstance{{Name: "image", Isolator: &rooted{newRecorder("image", &journal{}), files, t.TempDir()}}}
+	})
+	s := r.shell("long", "true")
+	s.User, s.Idle = "mezzo-stranger", true
+	mustRefuse(t, r, s, "/etc/group is not a file of at most 256 KiB")
+}
