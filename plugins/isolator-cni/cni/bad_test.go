@@ -3,8 +3,12 @@
 package cni
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -50,6 +54,39 @@ func TestBadPlugins(t *testing.T) {
 		f.cleanup(s)
 		f.wantNothingLeft("bad-" + name)
 	}
+}
+
+// A principal whose tasks keep CNI plugins busy doesn't keep others waiting.
+func TestBusyPrincipal(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.config.Timeout = 10 * time.Minute
+	f.restart()
+	f.bridge("blue", 0)
+	f.plugin("slow", `cat >/dev/null; test $CNI_COMMAND = DEL && exit; : >`+f.path("busy-$CNI_CONTAINERID")+`; sleep 1000`)
+	f.network("slow", map[string]any{"type": "slow"})
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	var busy sync.WaitGroup
+	defer busy.Wait()
+	defer stop()
+	all := cap(f.i.runner.slotsOf(""))
+	for n := range all {
+		s := f.spec(fmt.Sprint("busy", n), "slow")
+		s.Principal = "mallory"
+		busy.Go(func() {
+			_, _ = f.i.Prepare(ctx, s)
+			f.cleanup(s)
+		})
+	}
+	for started := []string{}; len(started) < all && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+		started, _ = filepath.Glob(f.path("busy-*"))
+	}
+	s := f.spec("bystander", "blue")
+	s.Principal = "shop"
+	if _, err := f.i.Prepare(ctx, s); err != nil {
+		t.Error(err)
+	}
+	f.cleanup(s)
 }
 
 // If a CNI plugin can't disconnect a container, everything stays for the next try.

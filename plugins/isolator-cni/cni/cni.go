@@ -47,7 +47,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 		return nil, err
 	}
 	c.warn(host)
-	i := &Isolator{config: c, runner: newRunner(c.Timeout), log: host.Logger, data: host.DataDir}
+	i := &Isolator{config: c, runner: &runner{timeout: c.Timeout}, log: host.Logger, data: host.DataDir}
 	if c.Ports != nil {
 		i.checked, _ = c.Ports.bounds() // which check has found valid
 		i.listeners.every = c.Ports.Interval
@@ -112,7 +112,7 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 	if err != nil {
 		return nil, err
 	}
-	r := &record{Version: recordVersion, Hostname: name, PluginDirs: i.config.PluginDirs, Connections: connections}
+	r := &record{Version: recordVersion, Principal: s.Principal, Hostname: name, PluginDirs: i.config.PluginDirs, Connections: connections}
 	if err := os.MkdirAll(i.folder(s.Container), 0o700); err != nil {
 		return nil, full(err)
 	}

@@ -19,6 +19,7 @@ const recordVersion = 1
 // if this process or the machine stops at any moment, and the configuration has changed since.
 type record struct {
 	Version     int          `json:"version"`
+	Principal   string       `json:"principal,omitempty"`
 	Hostname    string       `json:"hostname"`
 	PluginDirs  []string     `json:"plugin_dirs"`
 	Connections []connection `json:"connections"`

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -34,21 +35,24 @@ const (
 type runner struct {
 	version.PluginDecoder
 	timeout time.Duration
-	slots   chan struct{} // has room for the plugins that run at the same time
+	slots   sync.Map // see slotsOf
 }
 
-// newRunner returns a runner that starts so many plugins at a time that they don't slow each other down until they time out.
-func newRunner(timeout time.Duration) *runner {
+// slotsOf returns a channel with room for as many plugins as can run at a time without slowing each other down until they time out.
+// Each principal has its own, because a task can keep a plugin busy for long, with many port mappings for example.
+func (r *runner) slotsOf(principal string) chan struct{} {
 	const least, perCPU = 8, 4
-	return &runner{timeout: timeout, slots: make(chan struct{}, max(least, perCPU*runtime.NumCPU()))}
+	slots, _ := r.slots.LoadOrStore(principal, make(chan struct{}, max(least, perCPU*runtime.NumCPU())))
+	return slots.(chan struct{})
 }
 
-// ExecPlugin runs a CNI plugin and returns what it prints. If the plugin takes too long, ExecPlugin kills it with everything that
+// run runs a CNI plugin for a principal and returns what it prints. If the plugin takes too long, run kills it with everything that
 // it has started.
-func (r *runner) ExecPlugin(ctx context.Context, path string, stdin []byte, env []string) ([]byte, error) {
+func (r *runner) run(ctx context.Context, principal, path string, stdin []byte, env []string) ([]byte, error) {
+	slots := r.slotsOf(principal)
 	select {
-	case r.slots <- struct{}{}:
-		defer func() { <-r.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
