@@ -2,7 +2,11 @@ package bearer
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -16,8 +20,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
 	other "github.com/golang-jwt/jwt/v5"
-	"github.com/lestrrat-go/jwx/v3/jwk"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 )
@@ -90,6 +94,8 @@ func TestBadTokens(t *testing.T) {
 		"line break":           {with("sub", "a\nb"), "control"},
 		"large":                {with("x", strings.Repeat("x", 9000)), "limit"},
 		"odd groups":           {with("realm.roles", 1), "groups"},
+		"odd expiry":           {with("exp", "soon"), "malformed"},
+		"expiry in capitals":   {sign(t, other.SigningMethodEdDSA, key, other.MapClaims{"exp": nil, "EXP": 1 << 33}), "claim exp"},
 		"garbage":              {"a.b.c", "malformed"},
 		"empty":                {"", "isn't a signed"},
 	} {
@@ -103,13 +109,53 @@ func TestBadTokens(t *testing.T) {
 	}
 }
 
+func TestKindsOfKeys(t *testing.T) {
+	t.Parallel()
+	large, _ := rsa.GenerateKey(rand.Reader, 2048)
+	small, _ := rsa.GenerateKey(rand.Reader, 1024) //nolint:gosec // it must be refused
+	curved, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	point, _ := curved.PublicKey.Bytes()
+	encode := base64.RawURLEncoding.EncodeToString
+	public := func(k *rsa.PrivateKey, more string) string {
+		return fmt.Sprintf(`{"kty":"RSA","e":"AQAB","n":%q%s}`, encode(k.N.Bytes()), more)
+	}
+	_, another := newKey()
+	for name, c := range map[string]struct {
+		public   string
+		method   other.SigningMethod
+		key      any
+		accepted bool
+	}{
+		"RSA":               {public(large, `,"use":"sig","alg":"RS256","kid":"1"`), other.SigningMethodRS256, large, true},
+		"PSS":               {public(large, ""), other.SigningMethodPS512, large, true},
+		"ECDSA":             {fmt.Sprintf(`{"kty":"EC","crv":"P-256","x":%q,"y":%q}`, encode(point[1:33]), encode(point[33:])), other.SigningMethodES256, curved, true},
+		"another algorithm": {public(large, `,"alg":"RS256"`), other.SigningMethodPS256, large, false},
+		"for encryption":    {public(large, `,"use":"enc"`), other.SigningMethodRS256, large, false},
+		"small":             {public(small, ""), other.SigningMethodRS256, small, false},
+	} {
+		keys, err := KeyFile(file(t, `{"keys":[{"kty":"new"},`+another+","+c.public+`]}`), quiet)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		if _, err := present(&JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}, sign(t, c.method, c.key, nil)); (err == nil) != c.accepted {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if _, err := KeyFile(file(t, another), quiet); err != nil {
+		t.Errorf("a key without a set: %v", err)
+	}
+	if _, err := KeyFile(file(t, `{"kty":"OKP","crv":"Ed25519","x":""}`), quiet); err == nil {
+		t.Error("an empty key is accepted")
+	}
+}
+
 func TestKeysAreRotated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		first, served := newKey()
 		second, next := newKey()
 		reads := 0
-		j := &JWT{Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (jwk.Set, error) {
+		j := &JWT{Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
 			reads++
 			return publicKeys([]byte(`{"keys":[` + served + "]}"))
 		}}}

@@ -14,7 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lestrrat-go/jwx/v3/jwt"
+	exactjson "github.com/go-jose/go-jose/v4/json"
+	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 )
@@ -58,9 +59,9 @@ func (j *JWT) verify(ctx context.Context, text string) (access.Principal, claims
 		return access.Anonymous, nil, errors.New("the token isn't a signed JWT")
 	}
 	var all claims
-	token := jwt.New()
+	var token jwt.Claims // encoding/json would take EXP for exp
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil || json.Unmarshal(payload, &all) != nil || json.Unmarshal(payload, token) != nil {
+	if err != nil || json.Unmarshal(payload, &all) != nil || exactjson.Unmarshal(payload, &token) != nil {
 		return access.Anonymous, nil, errors.New("the token is malformed")
 	}
 	if err := j.validate(token); err != nil {
@@ -70,20 +71,17 @@ func (j *JWT) verify(ctx context.Context, text string) (access.Principal, claims
 		return access.Anonymous, nil, err
 	}
 	who, err := j.principal(all)
-	who.Expires, _ = token.Expiration()
+	who.Expires = token.Expiry.Time()
 	return who, all, err
 }
 
-func (j *JWT) validate(token jwt.Token) error {
-	issuer, _ := token.Issuer()
-	audience, _ := token.Audience()
-	begins, _ := token.NotBefore()
-	switch expires, ok := token.Expiration(); {
-	case j.Issuer != "" && issuer != j.Issuer:
+func (j *JWT) validate(token jwt.Claims) error {
+	switch begins, expires := token.NotBefore.Time(), token.Expiry.Time(); {
+	case j.Issuer != "" && token.Issuer != j.Issuer:
 		return errors.New("the token is from another issuer (claim iss)")
-	case (j.Audience != "" || len(audience) > 0) && !slices.Contains(audience, j.Audience):
+	case (j.Audience != "" || len(token.Audience) > 0) && !token.Audience.Contains(j.Audience):
 		return errors.New("the token is for another audience (claim aud)")
-	case !ok:
+	case token.Expiry == nil:
 		return errors.New("the token doesn't say when it expires (claim exp)")
 	case time.Until(expires) <= 0:
 		return fmt.Errorf("the token expired at %s", expires.UTC().Format(time.RFC3339))

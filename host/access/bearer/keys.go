@@ -3,15 +3,18 @@ package bearer
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/rsa"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/lestrrat-go/jwx/v3/jwk"
-	"github.com/lestrrat-go/jwx/v3/jws"
+	"github.com/go-jose/go-jose/v4"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 )
@@ -26,6 +29,8 @@ const (
 	readTimeout = 5 * time.Second
 	// minSharedKey is the size of the smallest key that HS256 allows, in bytes.
 	minSharedKey = 32
+	// minRSABits is the size of the smallest key that RS256 allows.
+	minRSABits = 2048
 	// maxKeys limits the work for a forged token.
 	maxKeys = 32
 )
@@ -33,11 +38,11 @@ const (
 // Keys are the keys that sign tokens. They're read again from time to time, so they can be rotated. Keys is safe for
 // concurrent use.
 type Keys struct {
-	read func(context.Context) (jwk.Set, error)
+	read func(context.Context) (*jose.JSONWebKeySet, error)
 	log  *slog.Logger
 
 	mu            sync.Mutex
-	set           jwk.Set
+	set           *jose.JSONWebKeySet
 	loaded, tried time.Time
 	failing       bool
 	reading       chan struct{} // closed when the attempt ends; nil between attempts
@@ -45,27 +50,22 @@ type Keys struct {
 
 // SharedKey returns the key in a file, for HS256, HS384 and HS512. A final line break isn't part of it.
 func SharedKey(path string, log *slog.Logger) (*Keys, error) {
-	return keysIn(path, log, func(data []byte) (jwk.Set, error) {
+	return keysIn(path, log, func(data []byte) (*jose.JSONWebKeySet, error) {
 		switch data = bytes.TrimRight(data, "\r\n"); {
 		case len(data) < minSharedKey:
 			return nil, fmt.Errorf("the key has %d bytes, and needs %d; make one with `openssl rand -hex 32`", len(data), minSharedKey)
 		case bytes.Contains(data, []byte("-----BEGIN")), bytes.Contains(data, []byte(`"kty"`)):
 			return nil, errors.New("this isn't a shared secret; for public keys, use jwks_file")
 		}
-		key, err := jwk.Import(data)
-		if err != nil {
-			return nil, err
-		}
-		set := jwk.NewSet()
-		return set, set.AddKey(key)
+		return &jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: data}}}, nil
 	})
 }
 
 // KeyFile returns the public keys in a JWKS file.
 func KeyFile(path string, log *slog.Logger) (*Keys, error) { return keysIn(path, log, publicKeys) }
 
-func keysIn(path string, log *slog.Logger, parse func([]byte) (jwk.Set, error)) (*Keys, error) {
-	k := &Keys{log: log.With("file", path), loaded: time.Now(), read: func(context.Context) (jwk.Set, error) {
+func keysIn(path string, log *slog.Logger, parse func([]byte) (*jose.JSONWebKeySet, error)) (*Keys, error) {
+	k := &Keys{log: log.With("file", path), loaded: time.Now(), read: func(context.Context) (*jose.JSONWebKeySet, error) {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return nil, err
@@ -78,27 +78,58 @@ func keysIn(path string, log *slog.Logger, parse func([]byte) (jwk.Set, error)) 
 }
 
 // publicKeys parses a JWKS. It leaves out shared keys: whoever can read the set could sign with them.
-func publicKeys(data []byte) (jwk.Set, error) {
-	all, err := jwk.Parse(data, jwk.WithIgnoreParseError(true))
-	if err != nil {
+func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
+	var all struct {
+		Keys []json.RawMessage `json:"keys"`
+	}
+	if err := json.Unmarshal(data, &all); err != nil {
 		return nil, fmt.Errorf("parse JWKS: %w", err)
 	}
-	set := jwk.NewSet()
-	for i := range all.Len() {
-		key, _ := all.Key(i)
-		if _, ok := key.(jwk.AsymmetricKey); ok {
-			_ = set.AddKey(key) // fails only for a key that it has
+	if all.Keys == nil { // a single key
+		all.Keys = []json.RawMessage{data}
+	}
+	set := &jose.JSONWebKeySet{}
+	for _, text := range all.Keys {
+		var key jose.JSONWebKey
+		if key.UnmarshalJSON(text) == nil && strong(key.Public().Key) { // a kind that we don't know must not spoil the others
+			set.Keys = append(set.Keys, key.Public())
 		}
 	}
-	if set.Len() == 0 || set.Len() > maxKeys {
-		return nil, fmt.Errorf("the JWKS has %d public keys, and must have 1 to %d", set.Len(), maxKeys)
+	if len(set.Keys) == 0 || len(set.Keys) > maxKeys {
+		return nil, fmt.Errorf("the JWKS has %d public keys, and must have 1 to %d", len(set.Keys), maxKeys)
 	}
 	return set, nil
 }
 
+// strong reports whether key is a public key whose signatures can't be forged.
+func strong(key any) bool {
+	switch key := key.(type) {
+	case *rsa.PublicKey:
+		return key.N.BitLen() >= minRSABits
+	case ed25519.PublicKey:
+		return len(bytes.Trim(key, "\x00")) > 0 // the library fills an empty one with zeros
+	}
+	return key != nil
+}
+
+// signedBy reports whether a token has the signature of one of the keys.
+func signedBy(set *jose.JSONWebKeySet, token string) bool {
+	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{
+		jose.HS256, jose.HS384, jose.HS512, jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
+		jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+	})
+	return err == nil && slices.ContainsFunc(set.Keys, func(key jose.JSONWebKey) bool {
+		if key.Use != "" && key.Use != "sig" || key.Algorithm != "" && key.Algorithm != signed.Signatures[0].Header.Algorithm {
+			return false
+		}
+		_, err := signed.Verify(key.Key)
+		return err == nil
+	})
+}
+
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
 func (k *Keys) verify(ctx context.Context, token string) error {
-	var tried jwk.Set
+	var tried *jose.JSONWebKeySet
 	for _, age := range []time.Duration{refreshAfter, retryAfter} {
 		set, err := k.current(ctx, age)
 		if err != nil {
@@ -108,8 +139,7 @@ func (k *Keys) verify(ctx context.Context, token string) error {
 			break
 		}
 		tried = set
-		keys := jws.WithKeySet(set, jws.WithRequireKid(false), jws.WithInferAlgorithmFromKey(true))
-		if _, err := jws.Verify([]byte(token), jws.WithCompact(), keys); err == nil {
+		if signedBy(set, token) {
 			return nil
 		}
 	}
@@ -118,7 +148,7 @@ func (k *Keys) verify(ctx context.Context, token string) error {
 
 // current returns the keys, and first reads them again if the last attempt is older than age. While reading fails, it doesn't
 // wait for that if it has keys.
-func (k *Keys) current(ctx context.Context, age time.Duration) (jwk.Set, error) {
+func (k *Keys) current(ctx context.Context, age time.Duration) (*jose.JSONWebKeySet, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if time.Since(k.loaded) > staleAfter {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/lestrrat-go/jwx/v3/jwk"
+	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/oauth2"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -45,7 +45,7 @@ func NewProvider(tokens JWT, c Client, log *slog.Logger) (*Provider, error) {
 }
 
 // discover reads the provider's addresses, and then its keys.
-func (p *Provider) discover(ctx context.Context) (jwk.Set, error) {
+func (p *Provider) discover(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	data, err := fetch(ctx, p.reading, strings.TrimSuffix(p.Issuer, "/")+"/.well-known/openid-configuration")
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/lestrrat-go/jwx/v3/jwk"
+	"github.com/go-jose/go-jose/v4"
 )
 
 // maxDocument limits what is read from an issuer, in bytes.
@@ -22,7 +22,8 @@ const maxDocument = 1 << 20
 // CAs are trusted.
 func KeyURL(address string, roots *x509.CertPool, log *slog.Logger) (*Keys, error) {
 	client := newClient(roots)
-	return &Keys{log: log, read: func(ctx context.Context) (jwk.Set, error) { return fetchKeys(ctx, client, address) }}, checkURL(address)
+	read := func(ctx context.Context) (*jose.JSONWebKeySet, error) { return fetchKeys(ctx, client, address) }
+	return &Keys{log: log, read: read}, checkURL(address)
 }
 
 // checkURL refuses addresses at which others on the network could answer.
@@ -46,7 +47,7 @@ func newClient(roots *x509.CertPool) *http.Client {
 	}
 }
 
-func fetchKeys(ctx context.Context, client *http.Client, address string) (jwk.Set, error) {
+func fetchKeys(ctx context.Context, client *http.Client, address string) (*jose.JSONWebKeySet, error) {
 	data, err := fetch(ctx, client, address)
 	if err != nil {
 		return nil, err
