@@ -29,6 +29,10 @@ func generateDecoder(g *protogen.GeneratedFile, m *protogen.Message) {
 }
 
 func decodeField(g *protogen.GeneratedFile, f *protogen.Field) {
+	if f.Message != nil && !f.Desc.IsMap() && f.Message.Desc.FullName() != "google.protobuf.Duration" {
+		decodeMessage(g, f)
+		return
+	}
 	if f.Oneof == nil {
 		g.P(append([]any{"x.", f.GoName, " = "}, decodeCall(g, f)...)...)
 		return
@@ -39,6 +43,31 @@ func decodeField(g *protogen.GeneratedFile, f *protogen.Field) {
 	}
 	g.P(append(append([]any{"if v := "}, decodeCall(g, f)...), "; v != nil {")...)
 	g.P("x.", f.Oneof.GoName, " = &", f.GoIdent, "{", f.GoName, ": ", value, "}")
+	g.P("}")
+}
+
+// decodeMessage reads a field of messages. If the JSON has the field twice, the last one counts.
+func decodeMessage(g *protogen.GeneratedFile, f *protogen.Field) {
+	name, field := strconv.Quote(string(f.Desc.Name())), "x."+f.GoName
+	switch {
+	case f.Desc.IsList():
+		g.P(field, " = nil")
+		g.P("for a := d.Array(); a.Next() && d.EnterElement(", name, ", len(", field, ")); d.Leave() {")
+		g.P("v := new(", f.Message.GoIdent, ")")
+		g.P("v.DecodeMesosJSON(d)")
+		g.P(field, " = append(", field, ", v)")
+	case f.Oneof != nil:
+		g.P("if d.Enter(", name, ") {")
+		g.P("v := new(", f.Message.GoIdent, ")")
+		g.P("v.DecodeMesosJSON(d)")
+		g.P("x.", f.Oneof.GoName, " = &", f.GoIdent, "{", f.GoName, ": v}")
+		g.P("d.Leave()")
+	default:
+		g.P("if ", field, " = nil; d.Enter(", name, ") {")
+		g.P(field, " = new(", f.Message.GoIdent, ")")
+		g.P(field, ".DecodeMesosJSON(d)")
+		g.P("d.Leave()")
+	}
 	g.P("}")
 }
 
@@ -58,12 +87,8 @@ func decodeCall(g *protogen.GeneratedFile, f *protogen.Field) []any {
 		return []any{jsonwire.Ident("Enum" + list), "[", f.Enum.GoIdent, "](d, ", name, ", ", enumTable(f, "_value"), ")"}
 	case f.Message == nil:
 		return []any{"d.", scalarMethod(f) + list, "(", name, ")"}
-	case f.Message.Desc.FullName() == "google.protobuf.Duration":
-		return []any{"d.Duration(", name, ")"}
-	case f.Desc.IsList():
-		return []any{jsonwire.Ident("Many"), "[", f.Message.GoIdent, "](d, ", name, ")"}
 	}
-	return []any{jsonwire.Ident("One"), "[", f.Message.GoIdent, "](d, ", name, ")"}
+	return []any{"d.Duration(", name, ")"}
 }
 
 func scalarMethod(f *protogen.Field) string {

@@ -165,7 +165,11 @@ func (x *ContainerID) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "value":
 			x.Value = d.String("value")
 		case "parent":
-			x.Parent = jsonwire.One[ContainerID](d, "parent")
+			if x.Parent = nil; d.Enter("parent") {
+				x.Parent = new(ContainerID)
+				x.Parent.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -360,11 +364,20 @@ func (x *URL) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "scheme":
 			x.Scheme = d.String("scheme")
 		case "address":
-			x.Address = jsonwire.One[Address](d, "address")
+			if x.Address = nil; d.Enter("address") {
+				x.Address = new(Address)
+				x.Address.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "path":
 			x.Path = d.String("path")
 		case "query":
-			x.Query = jsonwire.Many[Parameter](d, "query")
+			x.Query = nil
+			for a := d.Array(); a.Next() && d.EnterElement("query", len(x.Query)); d.Leave() {
+				v := new(Parameter)
+				v.DecodeMesosJSON(d)
+				x.Query = append(x.Query, v)
+			}
 		case "fragment":
 			x.Fragment = d.String("fragment")
 		default:
@@ -397,9 +410,17 @@ func (x *Unavailability) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "start":
-			x.Start = jsonwire.One[TimeInfo](d, "start")
+			if x.Start = nil; d.Enter("start") {
+				x.Start = new(TimeInfo)
+				x.Start.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "duration":
-			x.Duration = jsonwire.One[DurationInfo](d, "duration")
+			if x.Duration = nil; d.Enter("duration") {
+				x.Duration = new(DurationInfo)
+				x.Duration.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -468,11 +489,19 @@ func (x *MachineInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "id":
-			x.Id = jsonwire.One[MachineID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(MachineID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "mode":
 			x.Mode = jsonwire.Enum[MachineInfo_Mode](d, "mode", MachineInfo_Mode_value)
 		case "unavailability":
-			x.Unavailability = jsonwire.One[Unavailability](d, "unavailability")
+			if x.Unavailability = nil; d.Enter("unavailability") {
+				x.Unavailability = new(Unavailability)
+				x.Unavailability.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -572,7 +601,11 @@ func (x *FrameworkInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "name":
 			x.Name = d.String("name")
 		case "id":
-			x.Id = jsonwire.One[FrameworkID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(FrameworkID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "failover_timeout":
 			x.FailoverTimeout = d.Double("failover_timeout")
 		case "checkpoint":
@@ -588,9 +621,18 @@ func (x *FrameworkInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "webui_url":
 			x.WebuiUrl = d.String("webui_url")
 		case "capabilities":
-			x.Capabilities = jsonwire.Many[FrameworkInfo_Capability](d, "capabilities")
+			x.Capabilities = nil
+			for a := d.Array(); a.Next() && d.EnterElement("capabilities", len(x.Capabilities)); d.Leave() {
+				v := new(FrameworkInfo_Capability)
+				v.DecodeMesosJSON(d)
+				x.Capabilities = append(x.Capabilities, v)
+			}
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "offer_filters":
 			x.OfferFilters = jsonwire.Map[OfferFilters](d, "offer_filters")
 		default:
@@ -676,11 +718,23 @@ func (x *CheckInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[CheckInfo_Type](d, "type", CheckInfo_Type_value)
 		case "command":
-			x.Command = jsonwire.One[CheckInfo_Command](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(CheckInfo_Command)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "http":
-			x.Http = jsonwire.One[CheckInfo_Http](d, "http")
+			if x.Http = nil; d.Enter("http") {
+				x.Http = new(CheckInfo_Http)
+				x.Http.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tcp":
-			x.Tcp = jsonwire.One[CheckInfo_Tcp](d, "tcp")
+			if x.Tcp = nil; d.Enter("tcp") {
+				x.Tcp = new(CheckInfo_Tcp)
+				x.Tcp.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "delay_seconds":
 			x.DelaySeconds = d.Double("delay_seconds")
 		case "interval_seconds":
@@ -712,7 +766,11 @@ func (x *CheckInfo_Command) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "command":
-			x.Command = jsonwire.One[CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -849,11 +907,23 @@ func (x *HealthCheck) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[HealthCheck_Type](d, "type", HealthCheck_Type_value)
 		case "command":
-			x.Command = jsonwire.One[CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "http":
-			x.Http = jsonwire.One[HealthCheck_HTTPCheckInfo](d, "http")
+			if x.Http = nil; d.Enter("http") {
+				x.Http = new(HealthCheck_HTTPCheckInfo)
+				x.Http.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tcp":
-			x.Tcp = jsonwire.One[HealthCheck_TCPCheckInfo](d, "tcp")
+			if x.Tcp = nil; d.Enter("tcp") {
+				x.Tcp = new(HealthCheck_TCPCheckInfo)
+				x.Tcp.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -969,7 +1039,11 @@ func (x *KillPolicy) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "grace_period":
-			x.GracePeriod = jsonwire.One[DurationInfo](d, "grace_period")
+			if x.GracePeriod = nil; d.Enter("grace_period") {
+				x.GracePeriod = new(DurationInfo)
+				x.GracePeriod.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1026,9 +1100,18 @@ func (x *CommandInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "uris":
-			x.Uris = jsonwire.Many[CommandInfo_URI](d, "uris")
+			x.Uris = nil
+			for a := d.Array(); a.Next() && d.EnterElement("uris", len(x.Uris)); d.Leave() {
+				v := new(CommandInfo_URI)
+				v.DecodeMesosJSON(d)
+				x.Uris = append(x.Uris, v)
+			}
 		case "environment":
-			x.Environment = jsonwire.One[Environment](d, "environment")
+			if x.Environment = nil; d.Enter("environment") {
+				x.Environment = new(Environment)
+				x.Environment.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "shell":
 			x.Shell = d.Bool("shell")
 		case "value":
@@ -1176,15 +1259,36 @@ func (x *ExecutorInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[ExecutorInfo_Type](d, "type", ExecutorInfo_Type_value)
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "command":
-			x.Command = jsonwire.One[CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container":
-			x.Container = jsonwire.One[ContainerInfo](d, "container")
+			if x.Container = nil; d.Enter("container") {
+				x.Container = new(ContainerInfo)
+				x.Container.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "name":
 			x.Name = d.String("name")
 		case "source":
@@ -1192,11 +1296,23 @@ func (x *ExecutorInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "data":
 			x.Data = d.Bytes("data")
 		case "discovery":
-			x.Discovery = jsonwire.One[DiscoveryInfo](d, "discovery")
+			if x.Discovery = nil; d.Enter("discovery") {
+				x.Discovery = new(DiscoveryInfo)
+				x.Discovery.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "shutdown_grace_period":
-			x.ShutdownGracePeriod = jsonwire.One[DurationInfo](d, "shutdown_grace_period")
+			if x.ShutdownGracePeriod = nil; d.Enter("shutdown_grace_period") {
+				x.ShutdownGracePeriod = new(DurationInfo)
+				x.ShutdownGracePeriod.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1222,7 +1338,11 @@ func (x *DomainInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "fault_domain":
-			x.FaultDomain = jsonwire.One[DomainInfo_FaultDomain](d, "fault_domain")
+			if x.FaultDomain = nil; d.Enter("fault_domain") {
+				x.FaultDomain = new(DomainInfo_FaultDomain)
+				x.FaultDomain.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1253,9 +1373,17 @@ func (x *DomainInfo_FaultDomain) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "region":
-			x.Region = jsonwire.One[DomainInfo_FaultDomain_RegionInfo](d, "region")
+			if x.Region = nil; d.Enter("region") {
+				x.Region = new(DomainInfo_FaultDomain_RegionInfo)
+				x.Region.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "zone":
-			x.Zone = jsonwire.One[DomainInfo_FaultDomain_ZoneInfo](d, "zone")
+			if x.Zone = nil; d.Enter("zone") {
+				x.Zone = new(DomainInfo_FaultDomain_ZoneInfo)
+				x.Zone.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1388,11 +1516,24 @@ func (x *MasterInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "version":
 			x.Version = d.String("version")
 		case "address":
-			x.Address = jsonwire.One[Address](d, "address")
+			if x.Address = nil; d.Enter("address") {
+				x.Address = new(Address)
+				x.Address.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "domain":
-			x.Domain = jsonwire.One[DomainInfo](d, "domain")
+			if x.Domain = nil; d.Enter("domain") {
+				x.Domain = new(DomainInfo)
+				x.Domain.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "capabilities":
-			x.Capabilities = jsonwire.Many[MasterInfo_Capability](d, "capabilities")
+			x.Capabilities = nil
+			for a := d.Array(); a.Next() && d.EnterElement("capabilities", len(x.Capabilities)); d.Leave() {
+				v := new(MasterInfo_Capability)
+				v.DecodeMesosJSON(d)
+				x.Capabilities = append(x.Capabilities, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1484,15 +1625,33 @@ func (x *AgentInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "port":
 			x.Port = d.Int32("port")
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "attributes":
-			x.Attributes = jsonwire.Many[Attribute](d, "attributes")
+			x.Attributes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("attributes", len(x.Attributes)); d.Leave() {
+				v := new(Attribute)
+				v.DecodeMesosJSON(d)
+				x.Attributes = append(x.Attributes, v)
+			}
 		case "id":
-			x.Id = jsonwire.One[AgentID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(AgentID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "checkpoint":
 			x.Checkpoint = d.Bool("checkpoint")
 		case "domain":
-			x.Domain = jsonwire.One[DomainInfo](d, "domain")
+			if x.Domain = nil; d.Enter("domain") {
+				x.Domain = new(DomainInfo)
+				x.Domain.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1568,11 +1727,24 @@ func (x *CSIPluginContainerInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "services":
 			x.Services = jsonwire.Enums[CSIPluginContainerInfo_Service](d, "services", CSIPluginContainerInfo_Service_value)
 		case "command":
-			x.Command = jsonwire.One[CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "container":
-			x.Container = jsonwire.One[ContainerInfo](d, "container")
+			if x.Container = nil; d.Enter("container") {
+				x.Container = new(ContainerInfo)
+				x.Container.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1666,9 +1838,19 @@ func (x *CSIPluginInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "name":
 			x.Name = d.String("name")
 		case "containers":
-			x.Containers = jsonwire.Many[CSIPluginContainerInfo](d, "containers")
+			x.Containers = nil
+			for a := d.Array(); a.Next() && d.EnterElement("containers", len(x.Containers)); d.Leave() {
+				v := new(CSIPluginContainerInfo)
+				v.DecodeMesosJSON(d)
+				x.Containers = append(x.Containers, v)
+			}
 		case "endpoints":
-			x.Endpoints = jsonwire.Many[CSIPluginEndpoint](d, "endpoints")
+			x.Endpoints = nil
+			for a := d.Array(); a.Next() && d.EnterElement("endpoints", len(x.Endpoints)); d.Leave() {
+				v := new(CSIPluginEndpoint)
+				v.DecodeMesosJSON(d)
+				x.Endpoints = append(x.Endpoints, v)
+			}
 		case "target_path_root":
 			x.TargetPathRoot = d.String("target_path_root")
 		case "target_path_exists":
@@ -1729,17 +1911,35 @@ func (x *ResourceProviderInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "id":
-			x.Id = jsonwire.One[ResourceProviderID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(ResourceProviderID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "attributes":
-			x.Attributes = jsonwire.Many[Attribute](d, "attributes")
+			x.Attributes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("attributes", len(x.Attributes)); d.Leave() {
+				v := new(Attribute)
+				v.DecodeMesosJSON(d)
+				x.Attributes = append(x.Attributes, v)
+			}
 		case "type":
 			x.Type = d.String("type")
 		case "name":
 			x.Name = d.String("name")
 		case "default_reservations":
-			x.DefaultReservations = jsonwire.Many[Resource_ReservationInfo](d, "default_reservations")
+			x.DefaultReservations = nil
+			for a := d.Array(); a.Next() && d.EnterElement("default_reservations", len(x.DefaultReservations)); d.Leave() {
+				v := new(Resource_ReservationInfo)
+				v.DecodeMesosJSON(d)
+				x.DefaultReservations = append(x.DefaultReservations, v)
+			}
 		case "storage":
-			x.Storage = jsonwire.One[ResourceProviderInfo_Storage](d, "storage")
+			if x.Storage = nil; d.Enter("storage") {
+				x.Storage = new(ResourceProviderInfo_Storage)
+				x.Storage.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1770,7 +1970,11 @@ func (x *ResourceProviderInfo_Storage) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "plugin":
-			x.Plugin = jsonwire.One[CSIPluginInfo](d, "plugin")
+			if x.Plugin = nil; d.Enter("plugin") {
+				x.Plugin = new(CSIPluginInfo)
+				x.Plugin.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reconciliation_interval_seconds":
 			x.ReconciliationIntervalSeconds = d.Double("reconciliation_interval_seconds")
 		default:
@@ -1820,13 +2024,29 @@ func (x *Value) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Value_Type](d, "type", Value_Type_value)
 		case "scalar":
-			x.Scalar = jsonwire.One[Value_Scalar](d, "scalar")
+			if x.Scalar = nil; d.Enter("scalar") {
+				x.Scalar = new(Value_Scalar)
+				x.Scalar.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "ranges":
-			x.Ranges = jsonwire.One[Value_Ranges](d, "ranges")
+			if x.Ranges = nil; d.Enter("ranges") {
+				x.Ranges = new(Value_Ranges)
+				x.Ranges.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "set":
-			x.Set = jsonwire.One[Value_Set](d, "set")
+			if x.Set = nil; d.Enter("set") {
+				x.Set = new(Value_Set)
+				x.Set.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "text":
-			x.Text = jsonwire.One[Value_Text](d, "text")
+			if x.Text = nil; d.Enter("text") {
+				x.Text = new(Value_Text)
+				x.Text.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1914,7 +2134,12 @@ func (x *Value_Ranges) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "range":
-			x.Range = jsonwire.Many[Value_Range](d, "range")
+			x.Range = nil
+			for a := d.Array(); a.Next() && d.EnterElement("range", len(x.Range)); d.Leave() {
+				v := new(Value_Range)
+				v.DecodeMesosJSON(d)
+				x.Range = append(x.Range, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -2024,13 +2249,29 @@ func (x *Attribute) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Value_Type](d, "type", Value_Type_value)
 		case "scalar":
-			x.Scalar = jsonwire.One[Value_Scalar](d, "scalar")
+			if x.Scalar = nil; d.Enter("scalar") {
+				x.Scalar = new(Value_Scalar)
+				x.Scalar.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "ranges":
-			x.Ranges = jsonwire.One[Value_Ranges](d, "ranges")
+			if x.Ranges = nil; d.Enter("ranges") {
+				x.Ranges = new(Value_Ranges)
+				x.Ranges.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "set":
-			x.Set = jsonwire.One[Value_Set](d, "set")
+			if x.Set = nil; d.Enter("set") {
+				x.Set = new(Value_Set)
+				x.Set.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "text":
-			x.Text = jsonwire.One[Value_Text](d, "text")
+			if x.Text = nil; d.Enter("text") {
+				x.Text = new(Value_Text)
+				x.Text.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2119,31 +2360,72 @@ func (x *Resource) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "provider_id":
-			x.ProviderId = jsonwire.One[ResourceProviderID](d, "provider_id")
+			if x.ProviderId = nil; d.Enter("provider_id") {
+				x.ProviderId = new(ResourceProviderID)
+				x.ProviderId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "name":
 			x.Name = d.String("name")
 		case "type":
 			x.Type = jsonwire.Enum[Value_Type](d, "type", Value_Type_value)
 		case "scalar":
-			x.Scalar = jsonwire.One[Value_Scalar](d, "scalar")
+			if x.Scalar = nil; d.Enter("scalar") {
+				x.Scalar = new(Value_Scalar)
+				x.Scalar.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "ranges":
-			x.Ranges = jsonwire.One[Value_Ranges](d, "ranges")
+			if x.Ranges = nil; d.Enter("ranges") {
+				x.Ranges = new(Value_Ranges)
+				x.Ranges.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "set":
-			x.Set = jsonwire.One[Value_Set](d, "set")
+			if x.Set = nil; d.Enter("set") {
+				x.Set = new(Value_Set)
+				x.Set.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "role":
 			x.Role = d.String("role")
 		case "allocation_info":
-			x.AllocationInfo = jsonwire.One[Resource_AllocationInfo](d, "allocation_info")
+			if x.AllocationInfo = nil; d.Enter("allocation_info") {
+				x.AllocationInfo = new(Resource_AllocationInfo)
+				x.AllocationInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reservation":
-			x.Reservation = jsonwire.One[Resource_ReservationInfo](d, "reservation")
+			if x.Reservation = nil; d.Enter("reservation") {
+				x.Reservation = new(Resource_ReservationInfo)
+				x.Reservation.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reservations":
-			x.Reservations = jsonwire.Many[Resource_ReservationInfo](d, "reservations")
+			x.Reservations = nil
+			for a := d.Array(); a.Next() && d.EnterElement("reservations", len(x.Reservations)); d.Leave() {
+				v := new(Resource_ReservationInfo)
+				v.DecodeMesosJSON(d)
+				x.Reservations = append(x.Reservations, v)
+			}
 		case "disk":
-			x.Disk = jsonwire.One[Resource_DiskInfo](d, "disk")
+			if x.Disk = nil; d.Enter("disk") {
+				x.Disk = new(Resource_DiskInfo)
+				x.Disk.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "revocable":
-			x.Revocable = jsonwire.One[Resource_RevocableInfo](d, "revocable")
+			if x.Revocable = nil; d.Enter("revocable") {
+				x.Revocable = new(Resource_RevocableInfo)
+				x.Revocable.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "shared":
-			x.Shared = jsonwire.One[Resource_SharedInfo](d, "shared")
+			if x.Shared = nil; d.Enter("shared") {
+				x.Shared = new(Resource_SharedInfo)
+				x.Shared.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2216,7 +2498,11 @@ func (x *Resource_ReservationInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "principal":
 			x.Principal = d.String("principal")
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2252,11 +2538,23 @@ func (x *Resource_DiskInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "persistence":
-			x.Persistence = jsonwire.One[Resource_DiskInfo_Persistence](d, "persistence")
+			if x.Persistence = nil; d.Enter("persistence") {
+				x.Persistence = new(Resource_DiskInfo_Persistence)
+				x.Persistence.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "volume":
-			x.Volume = jsonwire.One[Volume](d, "volume")
+			if x.Volume = nil; d.Enter("volume") {
+				x.Volume = new(Volume)
+				x.Volume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "source":
-			x.Source = jsonwire.One[Resource_DiskInfo_Source](d, "source")
+			if x.Source = nil; d.Enter("source") {
+				x.Source = new(Resource_DiskInfo_Source)
+				x.Source.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2347,15 +2645,27 @@ func (x *Resource_DiskInfo_Source) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Resource_DiskInfo_Source_Type](d, "type", Resource_DiskInfo_Source_Type_value)
 		case "path":
-			x.Path = jsonwire.One[Resource_DiskInfo_Source_Path](d, "path")
+			if x.Path = nil; d.Enter("path") {
+				x.Path = new(Resource_DiskInfo_Source_Path)
+				x.Path.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "mount":
-			x.Mount = jsonwire.One[Resource_DiskInfo_Source_Mount](d, "mount")
+			if x.Mount = nil; d.Enter("mount") {
+				x.Mount = new(Resource_DiskInfo_Source_Mount)
+				x.Mount.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "vendor":
 			x.Vendor = d.String("vendor")
 		case "id":
 			x.Id = d.String("id")
 		case "metadata":
-			x.Metadata = jsonwire.One[Labels](d, "metadata")
+			if x.Metadata = nil; d.Enter("metadata") {
+				x.Metadata = new(Labels)
+				x.Metadata.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "profile":
 			x.Profile = d.String("profile")
 		default:
@@ -3130,13 +3440,29 @@ func (x *SNMPStatistics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "ip_stats":
-			x.IpStats = jsonwire.One[IpStatistics](d, "ip_stats")
+			if x.IpStats = nil; d.Enter("ip_stats") {
+				x.IpStats = new(IpStatistics)
+				x.IpStats.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "icmp_stats":
-			x.IcmpStats = jsonwire.One[IcmpStatistics](d, "icmp_stats")
+			if x.IcmpStats = nil; d.Enter("icmp_stats") {
+				x.IcmpStats = new(IcmpStatistics)
+				x.IcmpStats.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tcp_stats":
-			x.TcpStats = jsonwire.One[TcpStatistics](d, "tcp_stats")
+			if x.TcpStats = nil; d.Enter("tcp_stats") {
+				x.TcpStats = new(TcpStatistics)
+				x.TcpStats.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "udp_stats":
-			x.UdpStats = jsonwire.One[UdpStatistics](d, "udp_stats")
+			if x.UdpStats = nil; d.Enter("udp_stats") {
+				x.UdpStats = new(UdpStatistics)
+				x.UdpStats.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -3177,9 +3503,17 @@ func (x *DiskStatistics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "source":
-			x.Source = jsonwire.One[Resource_DiskInfo_Source](d, "source")
+			if x.Source = nil; d.Enter("source") {
+				x.Source = new(Resource_DiskInfo_Source)
+				x.Source.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "persistence":
-			x.Persistence = jsonwire.One[Resource_DiskInfo_Persistence](d, "persistence")
+			if x.Persistence = nil; d.Enter("persistence") {
+				x.Persistence = new(Resource_DiskInfo_Persistence)
+				x.Persistence.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "limit_bytes":
 			x.LimitBytes = d.Uint64("limit_bytes")
 		case "used_bytes":
@@ -3541,11 +3875,24 @@ func (x *ResourceStatistics) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "disk_used_bytes":
 			x.DiskUsedBytes = d.Uint64("disk_used_bytes")
 		case "disk_statistics":
-			x.DiskStatistics = jsonwire.Many[DiskStatistics](d, "disk_statistics")
+			x.DiskStatistics = nil
+			for a := d.Array(); a.Next() && d.EnterElement("disk_statistics", len(x.DiskStatistics)); d.Leave() {
+				v := new(DiskStatistics)
+				v.DecodeMesosJSON(d)
+				x.DiskStatistics = append(x.DiskStatistics, v)
+			}
 		case "blkio_statistics":
-			x.BlkioStatistics = jsonwire.One[CgroupInfo_Blkio_Statistics](d, "blkio_statistics")
+			if x.BlkioStatistics = nil; d.Enter("blkio_statistics") {
+				x.BlkioStatistics = new(CgroupInfo_Blkio_Statistics)
+				x.BlkioStatistics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "perf":
-			x.Perf = jsonwire.One[PerfStatistics](d, "perf")
+			if x.Perf = nil; d.Enter("perf") {
+				x.Perf = new(PerfStatistics)
+				x.Perf.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "net_rx_packets":
 			x.NetRxPackets = d.Uint64("net_rx_packets")
 		case "net_rx_bytes":
@@ -3575,9 +3922,17 @@ func (x *ResourceStatistics) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "net_rx_burst_size":
 			x.NetRxBurstSize = d.Uint64("net_rx_burst_size")
 		case "net_rate_statistics":
-			x.NetRateStatistics = jsonwire.One[ResourceStatistics_RateStatistics](d, "net_rate_statistics")
+			if x.NetRateStatistics = nil; d.Enter("net_rate_statistics") {
+				x.NetRateStatistics = new(ResourceStatistics_RateStatistics)
+				x.NetRateStatistics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "net_ephemeral_ports":
-			x.NetEphemeralPorts = jsonwire.One[Value_Range](d, "net_ephemeral_ports")
+			if x.NetEphemeralPorts = nil; d.Enter("net_ephemeral_ports") {
+				x.NetEphemeralPorts = new(Value_Range)
+				x.NetEphemeralPorts.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "net_tcp_rtt_microsecs_p50":
 			x.NetTcpRttMicrosecsP50 = d.Double("net_tcp_rtt_microsecs_p50")
 		case "net_tcp_rtt_microsecs_p90":
@@ -3591,9 +3946,18 @@ func (x *ResourceStatistics) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "net_tcp_time_wait_connections":
 			x.NetTcpTimeWaitConnections = d.Double("net_tcp_time_wait_connections")
 		case "net_traffic_control_statistics":
-			x.NetTrafficControlStatistics = jsonwire.Many[TrafficControlStatistics](d, "net_traffic_control_statistics")
+			x.NetTrafficControlStatistics = nil
+			for a := d.Array(); a.Next() && d.EnterElement("net_traffic_control_statistics", len(x.NetTrafficControlStatistics)); d.Leave() {
+				v := new(TrafficControlStatistics)
+				v.DecodeMesosJSON(d)
+				x.NetTrafficControlStatistics = append(x.NetTrafficControlStatistics, v)
+			}
 		case "net_snmp_statistics":
-			x.NetSnmpStatistics = jsonwire.One[SNMPStatistics](d, "net_snmp_statistics")
+			if x.NetSnmpStatistics = nil; d.Enter("net_snmp_statistics") {
+				x.NetSnmpStatistics = new(SNMPStatistics)
+				x.NetSnmpStatistics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -3746,21 +4110,53 @@ func (x *ResourceStatistics_RateStatistics) DecodeMesosJSON(d *jsonwire.Decoder)
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "rx_rate":
-			x.RxRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "rx_rate")
+			if x.RxRate = nil; d.Enter("rx_rate") {
+				x.RxRate = new(ResourceStatistics_RatePercentiles)
+				x.RxRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "rx_packet_rate":
-			x.RxPacketRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "rx_packet_rate")
+			if x.RxPacketRate = nil; d.Enter("rx_packet_rate") {
+				x.RxPacketRate = new(ResourceStatistics_RatePercentiles)
+				x.RxPacketRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "rx_drop_rate":
-			x.RxDropRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "rx_drop_rate")
+			if x.RxDropRate = nil; d.Enter("rx_drop_rate") {
+				x.RxDropRate = new(ResourceStatistics_RatePercentiles)
+				x.RxDropRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "rx_error_rate":
-			x.RxErrorRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "rx_error_rate")
+			if x.RxErrorRate = nil; d.Enter("rx_error_rate") {
+				x.RxErrorRate = new(ResourceStatistics_RatePercentiles)
+				x.RxErrorRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tx_rate":
-			x.TxRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "tx_rate")
+			if x.TxRate = nil; d.Enter("tx_rate") {
+				x.TxRate = new(ResourceStatistics_RatePercentiles)
+				x.TxRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tx_packet_rate":
-			x.TxPacketRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "tx_packet_rate")
+			if x.TxPacketRate = nil; d.Enter("tx_packet_rate") {
+				x.TxPacketRate = new(ResourceStatistics_RatePercentiles)
+				x.TxPacketRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tx_drop_rate":
-			x.TxDropRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "tx_drop_rate")
+			if x.TxDropRate = nil; d.Enter("tx_drop_rate") {
+				x.TxDropRate = new(ResourceStatistics_RatePercentiles)
+				x.TxDropRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tx_error_rate":
-			x.TxErrorRate = jsonwire.One[ResourceStatistics_RatePercentiles](d, "tx_error_rate")
+			if x.TxErrorRate = nil; d.Enter("tx_error_rate") {
+				x.TxErrorRate = new(ResourceStatistics_RatePercentiles)
+				x.TxErrorRate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "sampling_window_secs":
 			x.SamplingWindowSecs = d.Double("sampling_window_secs")
 		case "sampling_interval_secs":
@@ -3801,9 +4197,19 @@ func (x *ResourceUsage) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executors":
-			x.Executors = jsonwire.Many[ResourceUsage_Executor](d, "executors")
+			x.Executors = nil
+			for a := d.Array(); a.Next() && d.EnterElement("executors", len(x.Executors)); d.Leave() {
+				v := new(ResourceUsage_Executor)
+				v.DecodeMesosJSON(d)
+				x.Executors = append(x.Executors, v)
+			}
 		case "total":
-			x.Total = jsonwire.Many[Resource](d, "total")
+			x.Total = nil
+			for a := d.Array(); a.Next() && d.EnterElement("total", len(x.Total)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Total = append(x.Total, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -3855,15 +4261,37 @@ func (x *ResourceUsage_Executor) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executor_info":
-			x.ExecutorInfo = jsonwire.One[ExecutorInfo](d, "executor_info")
+			if x.ExecutorInfo = nil; d.Enter("executor_info") {
+				x.ExecutorInfo = new(ExecutorInfo)
+				x.ExecutorInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "allocated":
-			x.Allocated = jsonwire.Many[Resource](d, "allocated")
+			x.Allocated = nil
+			for a := d.Array(); a.Next() && d.EnterElement("allocated", len(x.Allocated)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Allocated = append(x.Allocated, v)
+			}
 		case "statistics":
-			x.Statistics = jsonwire.One[ResourceStatistics](d, "statistics")
+			if x.Statistics = nil; d.Enter("statistics") {
+				x.Statistics = new(ResourceStatistics)
+				x.Statistics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container_id":
-			x.ContainerId = jsonwire.One[ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tasks":
-			x.Tasks = jsonwire.Many[ResourceUsage_Executor_Task](d, "tasks")
+			x.Tasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("tasks", len(x.Tasks)); d.Leave() {
+				v := new(ResourceUsage_Executor_Task)
+				v.DecodeMesosJSON(d)
+				x.Tasks = append(x.Tasks, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -3909,11 +4337,24 @@ func (x *ResourceUsage_Executor_Task) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "name":
 			x.Name = d.String("name")
 		case "id":
-			x.Id = jsonwire.One[TaskID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(TaskID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -4329,7 +4770,11 @@ func (x *OfferFilters) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "min_allocatable_resources":
-			x.MinAllocatableResources = jsonwire.One[OfferFilters_MinAllocatableResources](d, "min_allocatable_resources")
+			if x.MinAllocatableResources = nil; d.Enter("min_allocatable_resources") {
+				x.MinAllocatableResources = new(OfferFilters_MinAllocatableResources)
+				x.MinAllocatableResources.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -4388,7 +4833,12 @@ func (x *OfferFilters_MinAllocatableResources) DecodeMesosJSON(d *jsonwire.Decod
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "quantities":
-			x.Quantities = jsonwire.Many[OfferFilters_ResourceQuantities](d, "quantities")
+			x.Quantities = nil
+			for a := d.Array(); a.Next() && d.EnterElement("quantities", len(x.Quantities)); d.Leave() {
+				v := new(OfferFilters_ResourceQuantities)
+				v.DecodeMesosJSON(d)
+				x.Quantities = append(x.Quantities, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -4422,9 +4872,18 @@ func (x *Request) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -4509,27 +4968,70 @@ func (x *Offer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "id":
-			x.Id = jsonwire.One[OfferID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(OfferID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "hostname":
 			x.Hostname = d.String("hostname")
 		case "url":
-			x.Url = jsonwire.One[URL](d, "url")
+			if x.Url = nil; d.Enter("url") {
+				x.Url = new(URL)
+				x.Url.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "domain":
-			x.Domain = jsonwire.One[DomainInfo](d, "domain")
+			if x.Domain = nil; d.Enter("domain") {
+				x.Domain = new(DomainInfo)
+				x.Domain.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "attributes":
-			x.Attributes = jsonwire.Many[Attribute](d, "attributes")
+			x.Attributes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("attributes", len(x.Attributes)); d.Leave() {
+				v := new(Attribute)
+				v.DecodeMesosJSON(d)
+				x.Attributes = append(x.Attributes, v)
+			}
 		case "executor_ids":
-			x.ExecutorIds = jsonwire.Many[ExecutorID](d, "executor_ids")
+			x.ExecutorIds = nil
+			for a := d.Array(); a.Next() && d.EnterElement("executor_ids", len(x.ExecutorIds)); d.Leave() {
+				v := new(ExecutorID)
+				v.DecodeMesosJSON(d)
+				x.ExecutorIds = append(x.ExecutorIds, v)
+			}
 		case "unavailability":
-			x.Unavailability = jsonwire.One[Unavailability](d, "unavailability")
+			if x.Unavailability = nil; d.Enter("unavailability") {
+				x.Unavailability = new(Unavailability)
+				x.Unavailability.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "allocation_info":
-			x.AllocationInfo = jsonwire.One[Resource_AllocationInfo](d, "allocation_info")
+			if x.AllocationInfo = nil; d.Enter("allocation_info") {
+				x.AllocationInfo = new(Resource_AllocationInfo)
+				x.AllocationInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -4612,27 +5114,71 @@ func (x *Offer_Operation) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Offer_Operation_Type](d, "type", Offer_Operation_Type_value)
 		case "id":
-			x.Id = jsonwire.One[OperationID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(OperationID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "launch":
-			x.Launch = jsonwire.One[Offer_Operation_Launch](d, "launch")
+			if x.Launch = nil; d.Enter("launch") {
+				x.Launch = new(Offer_Operation_Launch)
+				x.Launch.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "launch_group":
-			x.LaunchGroup = jsonwire.One[Offer_Operation_LaunchGroup](d, "launch_group")
+			if x.LaunchGroup = nil; d.Enter("launch_group") {
+				x.LaunchGroup = new(Offer_Operation_LaunchGroup)
+				x.LaunchGroup.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reserve":
-			x.Reserve = jsonwire.One[Offer_Operation_Reserve](d, "reserve")
+			if x.Reserve = nil; d.Enter("reserve") {
+				x.Reserve = new(Offer_Operation_Reserve)
+				x.Reserve.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "unreserve":
-			x.Unreserve = jsonwire.One[Offer_Operation_Unreserve](d, "unreserve")
+			if x.Unreserve = nil; d.Enter("unreserve") {
+				x.Unreserve = new(Offer_Operation_Unreserve)
+				x.Unreserve.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "create":
-			x.Create = jsonwire.One[Offer_Operation_Create](d, "create")
+			if x.Create = nil; d.Enter("create") {
+				x.Create = new(Offer_Operation_Create)
+				x.Create.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "destroy":
-			x.Destroy = jsonwire.One[Offer_Operation_Destroy](d, "destroy")
+			if x.Destroy = nil; d.Enter("destroy") {
+				x.Destroy = new(Offer_Operation_Destroy)
+				x.Destroy.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "grow_volume":
-			x.GrowVolume = jsonwire.One[Offer_Operation_GrowVolume](d, "grow_volume")
+			if x.GrowVolume = nil; d.Enter("grow_volume") {
+				x.GrowVolume = new(Offer_Operation_GrowVolume)
+				x.GrowVolume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "shrink_volume":
-			x.ShrinkVolume = jsonwire.One[Offer_Operation_ShrinkVolume](d, "shrink_volume")
+			if x.ShrinkVolume = nil; d.Enter("shrink_volume") {
+				x.ShrinkVolume = new(Offer_Operation_ShrinkVolume)
+				x.ShrinkVolume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "create_disk":
-			x.CreateDisk = jsonwire.One[Offer_Operation_CreateDisk](d, "create_disk")
+			if x.CreateDisk = nil; d.Enter("create_disk") {
+				x.CreateDisk = new(Offer_Operation_CreateDisk)
+				x.CreateDisk.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "destroy_disk":
-			x.DestroyDisk = jsonwire.One[Offer_Operation_DestroyDisk](d, "destroy_disk")
+			if x.DestroyDisk = nil; d.Enter("destroy_disk") {
+				x.DestroyDisk = new(Offer_Operation_DestroyDisk)
+				x.DestroyDisk.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -4661,7 +5207,12 @@ func (x *Offer_Operation_Launch) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task_infos":
-			x.TaskInfos = jsonwire.Many[TaskInfo](d, "task_infos")
+			x.TaskInfos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("task_infos", len(x.TaskInfos)); d.Leave() {
+				v := new(TaskInfo)
+				v.DecodeMesosJSON(d)
+				x.TaskInfos = append(x.TaskInfos, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -4692,9 +5243,17 @@ func (x *Offer_Operation_LaunchGroup) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executor":
-			x.Executor = jsonwire.One[ExecutorInfo](d, "executor")
+			if x.Executor = nil; d.Enter("executor") {
+				x.Executor = new(ExecutorInfo)
+				x.Executor.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "task_group":
-			x.TaskGroup = jsonwire.One[TaskGroupInfo](d, "task_group")
+			if x.TaskGroup = nil; d.Enter("task_group") {
+				x.TaskGroup = new(TaskGroupInfo)
+				x.TaskGroup.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -4731,9 +5290,19 @@ func (x *Offer_Operation_Reserve) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "source":
-			x.Source = jsonwire.Many[Resource](d, "source")
+			x.Source = nil
+			for a := d.Array(); a.Next() && d.EnterElement("source", len(x.Source)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Source = append(x.Source, v)
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -4762,7 +5331,12 @@ func (x *Offer_Operation_Unreserve) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -4791,7 +5365,12 @@ func (x *Offer_Operation_Create) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "volumes":
-			x.Volumes = jsonwire.Many[Resource](d, "volumes")
+			x.Volumes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("volumes", len(x.Volumes)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Volumes = append(x.Volumes, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -4820,7 +5399,12 @@ func (x *Offer_Operation_Destroy) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "volumes":
-			x.Volumes = jsonwire.Many[Resource](d, "volumes")
+			x.Volumes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("volumes", len(x.Volumes)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Volumes = append(x.Volumes, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -4851,9 +5435,17 @@ func (x *Offer_Operation_GrowVolume) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "volume":
-			x.Volume = jsonwire.One[Resource](d, "volume")
+			if x.Volume = nil; d.Enter("volume") {
+				x.Volume = new(Resource)
+				x.Volume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "addition":
-			x.Addition = jsonwire.One[Resource](d, "addition")
+			if x.Addition = nil; d.Enter("addition") {
+				x.Addition = new(Resource)
+				x.Addition.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -4884,9 +5476,17 @@ func (x *Offer_Operation_ShrinkVolume) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "volume":
-			x.Volume = jsonwire.One[Resource](d, "volume")
+			if x.Volume = nil; d.Enter("volume") {
+				x.Volume = new(Resource)
+				x.Volume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "subtract":
-			x.Subtract = jsonwire.One[Value_Scalar](d, "subtract")
+			if x.Subtract = nil; d.Enter("subtract") {
+				x.Subtract = new(Value_Scalar)
+				x.Subtract.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -4922,7 +5522,11 @@ func (x *Offer_Operation_CreateDisk) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "source":
-			x.Source = jsonwire.One[Resource](d, "source")
+			if x.Source = nil; d.Enter("source") {
+				x.Source = new(Resource)
+				x.Source.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "target_type":
 			x.TargetType = jsonwire.Enum[Resource_DiskInfo_Source_Type](d, "target_type", Resource_DiskInfo_Source_Type_value)
 		case "target_profile":
@@ -4952,7 +5556,11 @@ func (x *Offer_Operation_DestroyDisk) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "source":
-			x.Source = jsonwire.One[Resource](d, "source")
+			if x.Source = nil; d.Enter("source") {
+				x.Source = new(Resource)
+				x.Source.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -5006,17 +5614,42 @@ func (x *InverseOffer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "id":
-			x.Id = jsonwire.One[OfferID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(OfferID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "url":
-			x.Url = jsonwire.One[URL](d, "url")
+			if x.Url = nil; d.Enter("url") {
+				x.Url = new(URL)
+				x.Url.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "unavailability":
-			x.Unavailability = jsonwire.One[Unavailability](d, "unavailability")
+			if x.Unavailability = nil; d.Enter("unavailability") {
+				x.Unavailability = new(Unavailability)
+				x.Unavailability.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -5121,31 +5754,80 @@ func (x *TaskInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "name":
 			x.Name = d.String("name")
 		case "task_id":
-			x.TaskId = jsonwire.One[TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "executor":
-			x.Executor = jsonwire.One[ExecutorInfo](d, "executor")
+			if x.Executor = nil; d.Enter("executor") {
+				x.Executor = new(ExecutorInfo)
+				x.Executor.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "command":
-			x.Command = jsonwire.One[CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container":
-			x.Container = jsonwire.One[ContainerInfo](d, "container")
+			if x.Container = nil; d.Enter("container") {
+				x.Container = new(ContainerInfo)
+				x.Container.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "health_check":
-			x.HealthCheck = jsonwire.One[HealthCheck](d, "health_check")
+			if x.HealthCheck = nil; d.Enter("health_check") {
+				x.HealthCheck = new(HealthCheck)
+				x.HealthCheck.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "check":
-			x.Check = jsonwire.One[CheckInfo](d, "check")
+			if x.Check = nil; d.Enter("check") {
+				x.Check = new(CheckInfo)
+				x.Check.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill_policy":
-			x.KillPolicy = jsonwire.One[KillPolicy](d, "kill_policy")
+			if x.KillPolicy = nil; d.Enter("kill_policy") {
+				x.KillPolicy = new(KillPolicy)
+				x.KillPolicy.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "data":
 			x.Data = d.Bytes("data")
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "discovery":
-			x.Discovery = jsonwire.One[DiscoveryInfo](d, "discovery")
+			if x.Discovery = nil; d.Enter("discovery") {
+				x.Discovery = new(DiscoveryInfo)
+				x.Discovery.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "max_completion_time":
-			x.MaxCompletionTime = jsonwire.One[DurationInfo](d, "max_completion_time")
+			if x.MaxCompletionTime = nil; d.Enter("max_completion_time") {
+				x.MaxCompletionTime = new(DurationInfo)
+				x.MaxCompletionTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "limits":
 			x.Limits = jsonwire.Map[Value_Scalar](d, "limits")
 		default:
@@ -5176,7 +5858,12 @@ func (x *TaskGroupInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "tasks":
-			x.Tasks = jsonwire.Many[TaskInfo](d, "tasks")
+			x.Tasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("tasks", len(x.Tasks)); d.Leave() {
+				v := new(TaskInfo)
+				v.DecodeMesosJSON(d)
+				x.Tasks = append(x.Tasks, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -5294,33 +5981,79 @@ func (x *Task) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "name":
 			x.Name = d.String("name")
 		case "task_id":
-			x.TaskId = jsonwire.One[TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "state":
 			x.State = jsonwire.Enum[TaskState](d, "state", TaskState_value)
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "statuses":
-			x.Statuses = jsonwire.Many[TaskStatus](d, "statuses")
+			x.Statuses = nil
+			for a := d.Array(); a.Next() && d.EnterElement("statuses", len(x.Statuses)); d.Leave() {
+				v := new(TaskStatus)
+				v.DecodeMesosJSON(d)
+				x.Statuses = append(x.Statuses, v)
+			}
 		case "status_update_state":
 			x.StatusUpdateState = jsonwire.Enum[TaskState](d, "status_update_state", TaskState_value)
 		case "status_update_uuid":
 			x.StatusUpdateUuid = d.Bytes("status_update_uuid")
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "discovery":
-			x.Discovery = jsonwire.One[DiscoveryInfo](d, "discovery")
+			if x.Discovery = nil; d.Enter("discovery") {
+				x.Discovery = new(DiscoveryInfo)
+				x.Discovery.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container":
-			x.Container = jsonwire.One[ContainerInfo](d, "container")
+			if x.Container = nil; d.Enter("container") {
+				x.Container = new(ContainerInfo)
+				x.Container.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "health_check":
-			x.HealthCheck = jsonwire.One[HealthCheck](d, "health_check")
+			if x.HealthCheck = nil; d.Enter("health_check") {
+				x.HealthCheck = new(HealthCheck)
+				x.HealthCheck.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill_policy":
-			x.KillPolicy = jsonwire.One[KillPolicy](d, "kill_policy")
+			if x.KillPolicy = nil; d.Enter("kill_policy") {
+				x.KillPolicy = new(KillPolicy)
+				x.KillPolicy.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "user":
 			x.User = d.String("user")
 		case "limits":
@@ -5353,7 +6086,12 @@ func (x *TaskResourceLimitation) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -5433,17 +6171,42 @@ func (x *Operation) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "info":
-			x.Info = jsonwire.One[Offer_Operation](d, "info")
+			if x.Info = nil; d.Enter("info") {
+				x.Info = new(Offer_Operation)
+				x.Info.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "latest_status":
-			x.LatestStatus = jsonwire.One[OperationStatus](d, "latest_status")
+			if x.LatestStatus = nil; d.Enter("latest_status") {
+				x.LatestStatus = new(OperationStatus)
+				x.LatestStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "statuses":
-			x.Statuses = jsonwire.Many[OperationStatus](d, "statuses")
+			x.Statuses = nil
+			for a := d.Array(); a.Next() && d.EnterElement("statuses", len(x.Statuses)); d.Leave() {
+				v := new(OperationStatus)
+				v.DecodeMesosJSON(d)
+				x.Statuses = append(x.Statuses, v)
+			}
 		case "uuid":
-			x.Uuid = jsonwire.One[UUID](d, "uuid")
+			if x.Uuid = nil; d.Enter("uuid") {
+				x.Uuid = new(UUID)
+				x.Uuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -5502,19 +6265,40 @@ func (x *OperationStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operation_id":
-			x.OperationId = jsonwire.One[OperationID](d, "operation_id")
+			if x.OperationId = nil; d.Enter("operation_id") {
+				x.OperationId = new(OperationID)
+				x.OperationId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "state":
 			x.State = jsonwire.Enum[OperationState](d, "state", OperationState_value)
 		case "message":
 			x.Message = d.String("message")
 		case "converted_resources":
-			x.ConvertedResources = jsonwire.Many[Resource](d, "converted_resources")
+			x.ConvertedResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("converted_resources", len(x.ConvertedResources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.ConvertedResources = append(x.ConvertedResources, v)
+			}
 		case "uuid":
-			x.Uuid = jsonwire.One[UUID](d, "uuid")
+			if x.Uuid = nil; d.Enter("uuid") {
+				x.Uuid = new(UUID)
+				x.Uuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resource_provider_id":
-			x.ResourceProviderId = jsonwire.One[ResourceProviderID](d, "resource_provider_id")
+			if x.ResourceProviderId = nil; d.Enter("resource_provider_id") {
+				x.ResourceProviderId = new(ResourceProviderID)
+				x.ResourceProviderId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -5557,11 +6341,23 @@ func (x *CheckStatusInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[CheckInfo_Type](d, "type", CheckInfo_Type_value)
 		case "command":
-			x.Command = jsonwire.One[CheckStatusInfo_Command](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(CheckStatusInfo_Command)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "http":
-			x.Http = jsonwire.One[CheckStatusInfo_Http](d, "http")
+			if x.Http = nil; d.Enter("http") {
+				x.Http = new(CheckStatusInfo_Http)
+				x.Http.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tcp":
-			x.Tcp = jsonwire.One[CheckStatusInfo_Tcp](d, "tcp")
+			if x.Tcp = nil; d.Enter("tcp") {
+				x.Tcp = new(CheckStatusInfo_Tcp)
+				x.Tcp.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -5740,7 +6536,11 @@ func (x *TaskStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task_id":
-			x.TaskId = jsonwire.One[TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "state":
 			x.State = jsonwire.Enum[TaskState](d, "state", TaskState_value)
 		case "message":
@@ -5752,9 +6552,17 @@ func (x *TaskStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "data":
 			x.Data = d.Bytes("data")
 		case "agent_id":
-			x.AgentId = jsonwire.One[AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "timestamp":
 			x.Timestamp = d.Double("timestamp")
 		case "uuid":
@@ -5762,15 +6570,35 @@ func (x *TaskStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "healthy":
 			x.Healthy = d.Bool("healthy")
 		case "check_status":
-			x.CheckStatus = jsonwire.One[CheckStatusInfo](d, "check_status")
+			if x.CheckStatus = nil; d.Enter("check_status") {
+				x.CheckStatus = new(CheckStatusInfo)
+				x.CheckStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container_status":
-			x.ContainerStatus = jsonwire.One[ContainerStatus](d, "container_status")
+			if x.ContainerStatus = nil; d.Enter("container_status") {
+				x.ContainerStatus = new(ContainerStatus)
+				x.ContainerStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "unreachable_time":
-			x.UnreachableTime = jsonwire.One[TimeInfo](d, "unreachable_time")
+			if x.UnreachableTime = nil; d.Enter("unreachable_time") {
+				x.UnreachableTime = new(TimeInfo)
+				x.UnreachableTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "limitation":
-			x.Limitation = jsonwire.One[TaskResourceLimitation](d, "limitation")
+			if x.Limitation = nil; d.Enter("limitation") {
+				x.Limitation = new(TaskResourceLimitation)
+				x.Limitation.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -5825,7 +6653,12 @@ func (x *Environment) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "variables":
-			x.Variables = jsonwire.Many[Environment_Variable](d, "variables")
+			x.Variables = nil
+			for a := d.Array(); a.Next() && d.EnterElement("variables", len(x.Variables)); d.Leave() {
+				v := new(Environment_Variable)
+				v.DecodeMesosJSON(d)
+				x.Variables = append(x.Variables, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -5872,7 +6705,11 @@ func (x *Environment_Variable) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "value":
 			x.Value = d.String("value")
 		case "secret":
-			x.Secret = jsonwire.One[Secret](d, "secret")
+			if x.Secret = nil; d.Enter("secret") {
+				x.Secret = new(Secret)
+				x.Secret.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -5934,7 +6771,12 @@ func (x *Parameters) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "parameter":
-			x.Parameter = jsonwire.Many[Parameter](d, "parameter")
+			x.Parameter = nil
+			for a := d.Array(); a.Next() && d.EnterElement("parameter", len(x.Parameter)); d.Leave() {
+				v := new(Parameter)
+				v.DecodeMesosJSON(d)
+				x.Parameter = append(x.Parameter, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -5996,7 +6838,12 @@ func (x *Credentials) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "credentials":
-			x.Credentials = jsonwire.Many[Credential](d, "credentials")
+			x.Credentials = nil
+			for a := d.Array(); a.Next() && d.EnterElement("credentials", len(x.Credentials)); d.Leave() {
+				v := new(Credential)
+				v.DecodeMesosJSON(d)
+				x.Credentials = append(x.Credentials, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -6034,9 +6881,17 @@ func (x *Secret) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Secret_Type](d, "type", Secret_Type_value)
 		case "reference":
-			x.Reference = jsonwire.One[Secret_Reference](d, "reference")
+			if x.Reference = nil; d.Enter("reference") {
+				x.Reference = new(Secret_Reference)
+				x.Reference.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "value":
-			x.Value = jsonwire.One[Secret_Value](d, "value")
+			if x.Value = nil; d.Enter("value") {
+				x.Value = new(Secret_Value)
+				x.Value.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6174,7 +7029,12 @@ func (x *RateLimits) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "limits":
-			x.Limits = jsonwire.Many[RateLimit](d, "limits")
+			x.Limits = nil
+			for a := d.Array(); a.Next() && d.EnterElement("limits", len(x.Limits)); d.Leave() {
+				v := new(RateLimit)
+				v.DecodeMesosJSON(d)
+				x.Limits = append(x.Limits, v)
+			}
 		case "aggregate_default_qps":
 			x.AggregateDefaultQps = d.Double("aggregate_default_qps")
 		case "aggregate_default_capacity":
@@ -6221,9 +7081,17 @@ func (x *Image) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Image_Type](d, "type", Image_Type_value)
 		case "appc":
-			x.Appc = jsonwire.One[Image_Appc](d, "appc")
+			if x.Appc = nil; d.Enter("appc") {
+				x.Appc = new(Image_Appc)
+				x.Appc.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "docker":
-			x.Docker = jsonwire.One[Image_Docker](d, "docker")
+			if x.Docker = nil; d.Enter("docker") {
+				x.Docker = new(Image_Docker)
+				x.Docker.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "cached":
 			x.Cached = d.Bool("cached")
 		default:
@@ -6265,7 +7133,11 @@ func (x *Image_Appc) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "id":
 			x.Id = d.String("id")
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6303,9 +7175,17 @@ func (x *Image_Docker) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "name":
 			x.Name = d.String("name")
 		case "credential":
-			x.Credential = jsonwire.One[Credential](d, "credential")
+			if x.Credential = nil; d.Enter("credential") {
+				x.Credential = new(Credential)
+				x.Credential.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "config":
-			x.Config = jsonwire.One[Secret](d, "config")
+			if x.Config = nil; d.Enter("config") {
+				x.Config = new(Secret)
+				x.Config.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6383,9 +7263,17 @@ func (x *Volume) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "host_path":
 			x.HostPath = d.String("host_path")
 		case "image":
-			x.Image = jsonwire.One[Image](d, "image")
+			if x.Image = nil; d.Enter("image") {
+				x.Image = new(Image)
+				x.Image.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "source":
-			x.Source = jsonwire.One[Volume_Source](d, "source")
+			if x.Source = nil; d.Enter("source") {
+				x.Source = new(Volume_Source)
+				x.Source.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6438,15 +7326,35 @@ func (x *Volume_Source) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Volume_Source_Type](d, "type", Volume_Source_Type_value)
 		case "docker_volume":
-			x.DockerVolume = jsonwire.One[Volume_Source_DockerVolume](d, "docker_volume")
+			if x.DockerVolume = nil; d.Enter("docker_volume") {
+				x.DockerVolume = new(Volume_Source_DockerVolume)
+				x.DockerVolume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "host_path":
-			x.HostPath = jsonwire.One[Volume_Source_HostPath](d, "host_path")
+			if x.HostPath = nil; d.Enter("host_path") {
+				x.HostPath = new(Volume_Source_HostPath)
+				x.HostPath.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "sandbox_path":
-			x.SandboxPath = jsonwire.One[Volume_Source_SandboxPath](d, "sandbox_path")
+			if x.SandboxPath = nil; d.Enter("sandbox_path") {
+				x.SandboxPath = new(Volume_Source_SandboxPath)
+				x.SandboxPath.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "secret":
-			x.Secret = jsonwire.One[Secret](d, "secret")
+			if x.Secret = nil; d.Enter("secret") {
+				x.Secret = new(Secret)
+				x.Secret.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "csi_volume":
-			x.CsiVolume = jsonwire.One[Volume_Source_CSIVolume](d, "csi_volume")
+			if x.CsiVolume = nil; d.Enter("csi_volume") {
+				x.CsiVolume = new(Volume_Source_CSIVolume)
+				x.CsiVolume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6486,7 +7394,11 @@ func (x *Volume_Source_DockerVolume) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "name":
 			x.Name = d.String("name")
 		case "driver_options":
-			x.DriverOptions = jsonwire.One[Parameters](d, "driver_options")
+			if x.DriverOptions = nil; d.Enter("driver_options") {
+				x.DriverOptions = new(Parameters)
+				x.DriverOptions.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6519,7 +7431,11 @@ func (x *Volume_Source_HostPath) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "path":
 			x.Path = d.String("path")
 		case "mount_propagation":
-			x.MountPropagation = jsonwire.One[MountPropagation](d, "mount_propagation")
+			if x.MountPropagation = nil; d.Enter("mount_propagation") {
+				x.MountPropagation = new(MountPropagation)
+				x.MountPropagation.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6585,7 +7501,11 @@ func (x *Volume_Source_CSIVolume) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "plugin_name":
 			x.PluginName = d.String("plugin_name")
 		case "static_provisioning":
-			x.StaticProvisioning = jsonwire.One[Volume_Source_CSIVolume_StaticProvisioning](d, "static_provisioning")
+			if x.StaticProvisioning = nil; d.Enter("static_provisioning") {
+				x.StaticProvisioning = new(Volume_Source_CSIVolume_StaticProvisioning)
+				x.StaticProvisioning.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6621,15 +7541,25 @@ func (x *Volume_Source_CSIVolume_VolumeCapability) DecodeMesosJSON(d *jsonwire.D
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "block":
-			if v := jsonwire.One[Volume_Source_CSIVolume_VolumeCapability_BlockVolume](d, "block"); v != nil {
+			if d.Enter("block") {
+				v := new(Volume_Source_CSIVolume_VolumeCapability_BlockVolume)
+				v.DecodeMesosJSON(d)
 				x.AccessType = &Volume_Source_CSIVolume_VolumeCapability_Block{Block: v}
+				d.Leave()
 			}
 		case "mount":
-			if v := jsonwire.One[Volume_Source_CSIVolume_VolumeCapability_MountVolume](d, "mount"); v != nil {
+			if d.Enter("mount") {
+				v := new(Volume_Source_CSIVolume_VolumeCapability_MountVolume)
+				v.DecodeMesosJSON(d)
 				x.AccessType = &Volume_Source_CSIVolume_VolumeCapability_Mount{Mount: v}
+				d.Leave()
 			}
 		case "access_mode":
-			x.AccessMode = jsonwire.One[Volume_Source_CSIVolume_VolumeCapability_AccessMode](d, "access_mode")
+			if x.AccessMode = nil; d.Enter("access_mode") {
+				x.AccessMode = new(Volume_Source_CSIVolume_VolumeCapability_AccessMode)
+				x.AccessMode.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -6767,7 +7697,11 @@ func (x *Volume_Source_CSIVolume_StaticProvisioning) DecodeMesosJSON(d *jsonwire
 		case "volume_id":
 			x.VolumeId = d.String("volume_id")
 		case "volume_capability":
-			x.VolumeCapability = jsonwire.One[Volume_Source_CSIVolume_VolumeCapability](d, "volume_capability")
+			if x.VolumeCapability = nil; d.Enter("volume_capability") {
+				x.VolumeCapability = new(Volume_Source_CSIVolume_VolumeCapability)
+				x.VolumeCapability.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "node_stage_secrets":
 			x.NodeStageSecrets = jsonwire.Map[Secret](d, "node_stage_secrets")
 		case "node_publish_secrets":
@@ -6828,15 +7762,29 @@ func (x *NetworkInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "ip_addresses":
-			x.IpAddresses = jsonwire.Many[NetworkInfo_IPAddress](d, "ip_addresses")
+			x.IpAddresses = nil
+			for a := d.Array(); a.Next() && d.EnterElement("ip_addresses", len(x.IpAddresses)); d.Leave() {
+				v := new(NetworkInfo_IPAddress)
+				v.DecodeMesosJSON(d)
+				x.IpAddresses = append(x.IpAddresses, v)
+			}
 		case "name":
 			x.Name = d.String("name")
 		case "groups":
 			x.Groups = d.Strings("groups")
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "port_mappings":
-			x.PortMappings = jsonwire.Many[NetworkInfo_PortMapping](d, "port_mappings")
+			x.PortMappings = nil
+			for a := d.Array(); a.Next() && d.EnterElement("port_mappings", len(x.PortMappings)); d.Leave() {
+				v := new(NetworkInfo_PortMapping)
+				v.DecodeMesosJSON(d)
+				x.PortMappings = append(x.PortMappings, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -7033,15 +7981,31 @@ func (x *LinuxInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "capability_info":
-			x.CapabilityInfo = jsonwire.One[CapabilityInfo](d, "capability_info")
+			if x.CapabilityInfo = nil; d.Enter("capability_info") {
+				x.CapabilityInfo = new(CapabilityInfo)
+				x.CapabilityInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "bounding_capabilities":
-			x.BoundingCapabilities = jsonwire.One[CapabilityInfo](d, "bounding_capabilities")
+			if x.BoundingCapabilities = nil; d.Enter("bounding_capabilities") {
+				x.BoundingCapabilities = new(CapabilityInfo)
+				x.BoundingCapabilities.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "effective_capabilities":
-			x.EffectiveCapabilities = jsonwire.One[CapabilityInfo](d, "effective_capabilities")
+			if x.EffectiveCapabilities = nil; d.Enter("effective_capabilities") {
+				x.EffectiveCapabilities = new(CapabilityInfo)
+				x.EffectiveCapabilities.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "share_pid_namespace":
 			x.SharePidNamespace = d.Bool("share_pid_namespace")
 		case "seccomp":
-			x.Seccomp = jsonwire.One[SeccompInfo](d, "seccomp")
+			if x.Seccomp = nil; d.Enter("seccomp") {
+				x.Seccomp = new(SeccompInfo)
+				x.Seccomp.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "ipc_mode":
 			x.IpcMode = jsonwire.Enum[LinuxInfo_IpcMode](d, "ipc_mode", LinuxInfo_IpcMode_value)
 		case "shm_size":
@@ -7076,7 +8040,12 @@ func (x *RLimitInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "rlimits":
-			x.Rlimits = jsonwire.Many[RLimitInfo_RLimit](d, "rlimits")
+			x.Rlimits = nil
+			for a := d.Array(); a.Next() && d.EnterElement("rlimits", len(x.Rlimits)); d.Leave() {
+				v := new(RLimitInfo_RLimit)
+				v.DecodeMesosJSON(d)
+				x.Rlimits = append(x.Rlimits, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -7142,7 +8111,11 @@ func (x *TTYInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "window_size":
-			x.WindowSize = jsonwire.One[TTYInfo_WindowSize](d, "window_size")
+			if x.WindowSize = nil; d.Enter("window_size") {
+				x.WindowSize = new(TTYInfo_WindowSize)
+				x.WindowSize.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -7249,21 +8222,51 @@ func (x *ContainerInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[ContainerInfo_Type](d, "type", ContainerInfo_Type_value)
 		case "volumes":
-			x.Volumes = jsonwire.Many[Volume](d, "volumes")
+			x.Volumes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("volumes", len(x.Volumes)); d.Leave() {
+				v := new(Volume)
+				v.DecodeMesosJSON(d)
+				x.Volumes = append(x.Volumes, v)
+			}
 		case "hostname":
 			x.Hostname = d.String("hostname")
 		case "docker":
-			x.Docker = jsonwire.One[ContainerInfo_DockerInfo](d, "docker")
+			if x.Docker = nil; d.Enter("docker") {
+				x.Docker = new(ContainerInfo_DockerInfo)
+				x.Docker.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "mesos":
-			x.Mesos = jsonwire.One[ContainerInfo_MesosInfo](d, "mesos")
+			if x.Mesos = nil; d.Enter("mesos") {
+				x.Mesos = new(ContainerInfo_MesosInfo)
+				x.Mesos.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "network_infos":
-			x.NetworkInfos = jsonwire.Many[NetworkInfo](d, "network_infos")
+			x.NetworkInfos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("network_infos", len(x.NetworkInfos)); d.Leave() {
+				v := new(NetworkInfo)
+				v.DecodeMesosJSON(d)
+				x.NetworkInfos = append(x.NetworkInfos, v)
+			}
 		case "linux_info":
-			x.LinuxInfo = jsonwire.One[LinuxInfo](d, "linux_info")
+			if x.LinuxInfo = nil; d.Enter("linux_info") {
+				x.LinuxInfo = new(LinuxInfo)
+				x.LinuxInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "rlimit_info":
-			x.RlimitInfo = jsonwire.One[RLimitInfo](d, "rlimit_info")
+			if x.RlimitInfo = nil; d.Enter("rlimit_info") {
+				x.RlimitInfo = new(RLimitInfo)
+				x.RlimitInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "tty_info":
-			x.TtyInfo = jsonwire.One[TTYInfo](d, "tty_info")
+			if x.TtyInfo = nil; d.Enter("tty_info") {
+				x.TtyInfo = new(TTYInfo)
+				x.TtyInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -7329,11 +8332,21 @@ func (x *ContainerInfo_DockerInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "network":
 			x.Network = jsonwire.Enum[ContainerInfo_DockerInfo_Network](d, "network", ContainerInfo_DockerInfo_Network_value)
 		case "port_mappings":
-			x.PortMappings = jsonwire.Many[ContainerInfo_DockerInfo_PortMapping](d, "port_mappings")
+			x.PortMappings = nil
+			for a := d.Array(); a.Next() && d.EnterElement("port_mappings", len(x.PortMappings)); d.Leave() {
+				v := new(ContainerInfo_DockerInfo_PortMapping)
+				v.DecodeMesosJSON(d)
+				x.PortMappings = append(x.PortMappings, v)
+			}
 		case "privileged":
 			x.Privileged = d.Bool("privileged")
 		case "parameters":
-			x.Parameters = jsonwire.Many[Parameter](d, "parameters")
+			x.Parameters = nil
+			for a := d.Array(); a.Next() && d.EnterElement("parameters", len(x.Parameters)); d.Leave() {
+				v := new(Parameter)
+				v.DecodeMesosJSON(d)
+				x.Parameters = append(x.Parameters, v)
+			}
 		case "force_pull_image":
 			x.ForcePullImage = d.Bool("force_pull_image")
 		case "volume_driver":
@@ -7403,7 +8416,11 @@ func (x *ContainerInfo_MesosInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "image":
-			x.Image = jsonwire.One[Image](d, "image")
+			if x.Image = nil; d.Enter("image") {
+				x.Image = new(Image)
+				x.Image.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -7447,11 +8464,24 @@ func (x *ContainerStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "network_infos":
-			x.NetworkInfos = jsonwire.Many[NetworkInfo](d, "network_infos")
+			x.NetworkInfos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("network_infos", len(x.NetworkInfos)); d.Leave() {
+				v := new(NetworkInfo)
+				v.DecodeMesosJSON(d)
+				x.NetworkInfos = append(x.NetworkInfos, v)
+			}
 		case "cgroup_info":
-			x.CgroupInfo = jsonwire.One[CgroupInfo](d, "cgroup_info")
+			if x.CgroupInfo = nil; d.Enter("cgroup_info") {
+				x.CgroupInfo = new(CgroupInfo)
+				x.CgroupInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_pid":
 			x.ExecutorPid = d.Uint32("executor_pid")
 		default:
@@ -7479,7 +8509,11 @@ func (x *CgroupInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "net_cls":
-			x.NetCls = jsonwire.One[CgroupInfo_NetCls](d, "net_cls")
+			if x.NetCls = nil; d.Enter("net_cls") {
+				x.NetCls = new(CgroupInfo_NetCls)
+				x.NetCls.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -7628,23 +8662,57 @@ func (x *CgroupInfo_Blkio_CFQ_Statistics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "device":
-			x.Device = jsonwire.One[Device_Number](d, "device")
+			if x.Device = nil; d.Enter("device") {
+				x.Device = new(Device_Number)
+				x.Device.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "sectors":
 			x.Sectors = d.Uint64("sectors")
 		case "time":
 			x.Time = d.Uint64("time")
 		case "io_serviced":
-			x.IoServiced = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_serviced")
+			x.IoServiced = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_serviced", len(x.IoServiced)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoServiced = append(x.IoServiced, v)
+			}
 		case "io_service_bytes":
-			x.IoServiceBytes = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_service_bytes")
+			x.IoServiceBytes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_service_bytes", len(x.IoServiceBytes)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoServiceBytes = append(x.IoServiceBytes, v)
+			}
 		case "io_service_time":
-			x.IoServiceTime = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_service_time")
+			x.IoServiceTime = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_service_time", len(x.IoServiceTime)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoServiceTime = append(x.IoServiceTime, v)
+			}
 		case "io_wait_time":
-			x.IoWaitTime = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_wait_time")
+			x.IoWaitTime = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_wait_time", len(x.IoWaitTime)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoWaitTime = append(x.IoWaitTime, v)
+			}
 		case "io_merged":
-			x.IoMerged = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_merged")
+			x.IoMerged = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_merged", len(x.IoMerged)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoMerged = append(x.IoMerged, v)
+			}
 		case "io_queued":
-			x.IoQueued = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_queued")
+			x.IoQueued = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_queued", len(x.IoQueued)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoQueued = append(x.IoQueued, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -7702,11 +8770,25 @@ func (x *CgroupInfo_Blkio_Throttling_Statistics) DecodeMesosJSON(d *jsonwire.Dec
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "device":
-			x.Device = jsonwire.One[Device_Number](d, "device")
+			if x.Device = nil; d.Enter("device") {
+				x.Device = new(Device_Number)
+				x.Device.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "io_serviced":
-			x.IoServiced = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_serviced")
+			x.IoServiced = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_serviced", len(x.IoServiced)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoServiced = append(x.IoServiced, v)
+			}
 		case "io_service_bytes":
-			x.IoServiceBytes = jsonwire.Many[CgroupInfo_Blkio_Value](d, "io_service_bytes")
+			x.IoServiceBytes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("io_service_bytes", len(x.IoServiceBytes)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Value)
+				v.DecodeMesosJSON(d)
+				x.IoServiceBytes = append(x.IoServiceBytes, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -7751,11 +8833,26 @@ func (x *CgroupInfo_Blkio_Statistics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "cfq":
-			x.Cfq = jsonwire.Many[CgroupInfo_Blkio_CFQ_Statistics](d, "cfq")
+			x.Cfq = nil
+			for a := d.Array(); a.Next() && d.EnterElement("cfq", len(x.Cfq)); d.Leave() {
+				v := new(CgroupInfo_Blkio_CFQ_Statistics)
+				v.DecodeMesosJSON(d)
+				x.Cfq = append(x.Cfq, v)
+			}
 		case "cfq_recursive":
-			x.CfqRecursive = jsonwire.Many[CgroupInfo_Blkio_CFQ_Statistics](d, "cfq_recursive")
+			x.CfqRecursive = nil
+			for a := d.Array(); a.Next() && d.EnterElement("cfq_recursive", len(x.CfqRecursive)); d.Leave() {
+				v := new(CgroupInfo_Blkio_CFQ_Statistics)
+				v.DecodeMesosJSON(d)
+				x.CfqRecursive = append(x.CfqRecursive, v)
+			}
 		case "throttling":
-			x.Throttling = jsonwire.Many[CgroupInfo_Blkio_Throttling_Statistics](d, "throttling")
+			x.Throttling = nil
+			for a := d.Array(); a.Next() && d.EnterElement("throttling", len(x.Throttling)); d.Leave() {
+				v := new(CgroupInfo_Blkio_Throttling_Statistics)
+				v.DecodeMesosJSON(d)
+				x.Throttling = append(x.Throttling, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -7810,7 +8907,12 @@ func (x *Labels) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "labels":
-			x.Labels = jsonwire.Many[Label](d, "labels")
+			x.Labels = nil
+			for a := d.Array(); a.Next() && d.EnterElement("labels", len(x.Labels)); d.Leave() {
+				v := new(Label)
+				v.DecodeMesosJSON(d)
+				x.Labels = append(x.Labels, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -7897,7 +8999,11 @@ func (x *Port) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "visibility":
 			x.Visibility = jsonwire.Enum[DiscoveryInfo_Visibility](d, "visibility", DiscoveryInfo_Visibility_value)
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -7926,7 +9032,12 @@ func (x *Ports) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "ports":
-			x.Ports = jsonwire.Many[Port](d, "ports")
+			x.Ports = nil
+			for a := d.Array(); a.Next() && d.EnterElement("ports", len(x.Ports)); d.Leave() {
+				v := new(Port)
+				v.DecodeMesosJSON(d)
+				x.Ports = append(x.Ports, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -7992,9 +9103,17 @@ func (x *DiscoveryInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "version":
 			x.Version = d.String("version")
 		case "ports":
-			x.Ports = jsonwire.One[Ports](d, "ports")
+			if x.Ports = nil; d.Enter("ports") {
+				x.Ports = new(Ports)
+				x.Ports.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "labels":
-			x.Labels = jsonwire.One[Labels](d, "labels")
+			if x.Labels = nil; d.Enter("labels") {
+				x.Labels = new(Labels)
+				x.Labels.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -8179,9 +9298,19 @@ func (x *Role) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "weight":
 			x.Weight = d.Double("weight")
 		case "frameworks":
-			x.Frameworks = jsonwire.Many[FrameworkID](d, "frameworks")
+			x.Frameworks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("frameworks", len(x.Frameworks)); d.Leave() {
+				v := new(FrameworkID)
+				v.DecodeMesosJSON(d)
+				x.Frameworks = append(x.Frameworks, v)
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -8276,7 +9405,11 @@ func (x *FileInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "size":
 			x.Size = d.Uint64("size")
 		case "mtime":
-			x.Mtime = jsonwire.One[TimeInfo](d, "mtime")
+			if x.Mtime = nil; d.Enter("mtime") {
+				x.Mtime = new(TimeInfo)
+				x.Mtime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "mode":
 			x.Mode = d.Uint32("mode")
 		case "uid":
@@ -8315,7 +9448,11 @@ func (x *Device) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "path":
 			x.Path = d.String("path")
 		case "number":
-			x.Number = jsonwire.One[Device_Number](d, "number")
+			if x.Number = nil; d.Enter("number") {
+				x.Number = new(Device_Number)
+				x.Number.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -8379,9 +9516,17 @@ func (x *DeviceAccess) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "device":
-			x.Device = jsonwire.One[Device](d, "device")
+			if x.Device = nil; d.Enter("device") {
+				x.Device = new(Device)
+				x.Device.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "access":
-			x.Access = jsonwire.One[DeviceAccess_Access](d, "access")
+			if x.Access = nil; d.Enter("access") {
+				x.Access = new(DeviceAccess_Access)
+				x.Access.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -8450,7 +9595,12 @@ func (x *DeviceWhitelist) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "allowed_devices":
-			x.AllowedDevices = jsonwire.Many[DeviceAccess](d, "allowed_devices")
+			x.AllowedDevices = nil
+			for a := d.Array(); a.Next() && d.EnterElement("allowed_devices", len(x.AllowedDevices)); d.Leave() {
+				v := new(DeviceAccess)
+				v.DecodeMesosJSON(d)
+				x.AllowedDevices = append(x.AllowedDevices, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -8481,7 +9631,11 @@ func (x *DrainConfig) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "max_grace_period":
-			x.MaxGracePeriod = jsonwire.One[DurationInfo](d, "max_grace_period")
+			if x.MaxGracePeriod = nil; d.Enter("max_grace_period") {
+				x.MaxGracePeriod = new(DurationInfo)
+				x.MaxGracePeriod.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "mark_gone":
 			x.MarkGone = d.Bool("mark_gone")
 		default:
@@ -8516,7 +9670,11 @@ func (x *DrainInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "state":
 			x.State = jsonwire.Enum[DrainState](d, "state", DrainState_value)
 		case "config":
-			x.Config = jsonwire.One[DrainConfig](d, "config")
+			if x.Config = nil; d.Enter("config") {
+				x.Config = new(DrainConfig)
+				x.Config.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}

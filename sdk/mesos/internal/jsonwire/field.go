@@ -139,7 +139,7 @@ func (d *Decoder) Duration(name string) *durationpb.Duration {
 			d.Skip()
 		}
 	}
-	d.path = d.path[:len(d.path)-1]
+	d.Leave()
 	return out
 }
 
@@ -192,21 +192,26 @@ type Message[T any] interface {
 	DecodeMesosJSON(*Decoder)
 }
 
-// One reads a message field.
-func One[T any, P Message[T]](d *Decoder, name string) *T {
-	if d.absent() {
-		return nil
+// Enter begins to read a message field. If it returns true, the caller decodes the message, and then calls Leave.
+//
+// A generic function could do all three, but each of the hundreds of messages would get its own copy: 0.6 MiB in a program.
+func (d *Decoder) Enter(name string) bool { return !d.absent() && d.EnterElement(name, -1) }
+
+// EnterElement is like Enter, for an element of a repeated field.
+func (d *Decoder) EnterElement(name string, index int) bool {
+	if d.peek() != '{' {
+		d.unexpected(name)
+		return false
 	}
-	return message[T, P](d, name, -1)
+	if !d.count() {
+		return false
+	}
+	d.path = append(d.path, step{name, index})
+	return true
 }
 
-// Many reads a repeated message field.
-func Many[T any, P Message[T]](d *Decoder, name string) (out []*T) {
-	for a := d.Array(); a.Next(); {
-		out = append(out, message[T, P](d, name, len(out)))
-	}
-	return out
-}
+// Leave ends the message that was entered last.
+func (d *Decoder) Leave() { d.path = d.path[:len(d.path)-1] }
 
 // Map reads an object into a map of messages.
 func Map[T any, P Message[T]](d *Decoder, name string) map[string]*T {
@@ -220,27 +225,13 @@ func Map[T any, P Message[T]](d *Decoder, name string) map[string]*T {
 	out := make(map[string]*T)
 	for o := d.Object(); o.Next(); {
 		key := string(o.Name())
-		if d.null() {
-			continue
+		if !d.null() && d.EnterElement(name+"["+key+"]", -1) {
+			out[key] = new(T)
+			P(out[key]).DecodeMesosJSON(d)
+			d.Leave()
 		}
-		out[key] = message[T, P](d, name+"["+key+"]", -1)
 	}
 	return out
-}
-
-func message[T any, P Message[T]](d *Decoder, name string, index int) *T {
-	if d.peek() != '{' {
-		d.unexpected(name)
-		return nil
-	}
-	if !d.count() {
-		return nil
-	}
-	d.path = append(d.path, step{name, index})
-	m := P(new(T))
-	m.DecodeMesosJSON(d)
-	d.path = d.path[:len(d.path)-1]
-	return (*T)(m)
 }
 
 // count counts one more message or string against the limit. It returns false if decoding must stop.

@@ -136,47 +136,131 @@ func (x *Call) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Call_Type](d, "type", Call_Type_value)
 		case "get_metrics":
-			x.GetMetrics = jsonwire.One[Call_GetMetrics](d, "get_metrics")
+			if x.GetMetrics = nil; d.Enter("get_metrics") {
+				x.GetMetrics = new(Call_GetMetrics)
+				x.GetMetrics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "set_logging_level":
-			x.SetLoggingLevel = jsonwire.One[Call_SetLoggingLevel](d, "set_logging_level")
+			if x.SetLoggingLevel = nil; d.Enter("set_logging_level") {
+				x.SetLoggingLevel = new(Call_SetLoggingLevel)
+				x.SetLoggingLevel.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "list_files":
-			x.ListFiles = jsonwire.One[Call_ListFiles](d, "list_files")
+			if x.ListFiles = nil; d.Enter("list_files") {
+				x.ListFiles = new(Call_ListFiles)
+				x.ListFiles.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "read_file":
-			x.ReadFile = jsonwire.One[Call_ReadFile](d, "read_file")
+			if x.ReadFile = nil; d.Enter("read_file") {
+				x.ReadFile = new(Call_ReadFile)
+				x.ReadFile.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_containers":
-			x.GetContainers = jsonwire.One[Call_GetContainers](d, "get_containers")
+			if x.GetContainers = nil; d.Enter("get_containers") {
+				x.GetContainers = new(Call_GetContainers)
+				x.GetContainers.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "launch_nested_container":
-			x.LaunchNestedContainer = jsonwire.One[Call_LaunchNestedContainer](d, "launch_nested_container")
+			if x.LaunchNestedContainer = nil; d.Enter("launch_nested_container") {
+				x.LaunchNestedContainer = new(Call_LaunchNestedContainer)
+				x.LaunchNestedContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "wait_nested_container":
-			x.WaitNestedContainer = jsonwire.One[Call_WaitNestedContainer](d, "wait_nested_container")
+			if x.WaitNestedContainer = nil; d.Enter("wait_nested_container") {
+				x.WaitNestedContainer = new(Call_WaitNestedContainer)
+				x.WaitNestedContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill_nested_container":
-			x.KillNestedContainer = jsonwire.One[Call_KillNestedContainer](d, "kill_nested_container")
+			if x.KillNestedContainer = nil; d.Enter("kill_nested_container") {
+				x.KillNestedContainer = new(Call_KillNestedContainer)
+				x.KillNestedContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "remove_nested_container":
-			x.RemoveNestedContainer = jsonwire.One[Call_RemoveNestedContainer](d, "remove_nested_container")
+			if x.RemoveNestedContainer = nil; d.Enter("remove_nested_container") {
+				x.RemoveNestedContainer = new(Call_RemoveNestedContainer)
+				x.RemoveNestedContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "launch_nested_container_session":
-			x.LaunchNestedContainerSession = jsonwire.One[Call_LaunchNestedContainerSession](d, "launch_nested_container_session")
+			if x.LaunchNestedContainerSession = nil; d.Enter("launch_nested_container_session") {
+				x.LaunchNestedContainerSession = new(Call_LaunchNestedContainerSession)
+				x.LaunchNestedContainerSession.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "attach_container_input":
-			x.AttachContainerInput = jsonwire.One[Call_AttachContainerInput](d, "attach_container_input")
+			if x.AttachContainerInput = nil; d.Enter("attach_container_input") {
+				x.AttachContainerInput = new(Call_AttachContainerInput)
+				x.AttachContainerInput.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "attach_container_output":
-			x.AttachContainerOutput = jsonwire.One[Call_AttachContainerOutput](d, "attach_container_output")
+			if x.AttachContainerOutput = nil; d.Enter("attach_container_output") {
+				x.AttachContainerOutput = new(Call_AttachContainerOutput)
+				x.AttachContainerOutput.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "launch_container":
-			x.LaunchContainer = jsonwire.One[Call_LaunchContainer](d, "launch_container")
+			if x.LaunchContainer = nil; d.Enter("launch_container") {
+				x.LaunchContainer = new(Call_LaunchContainer)
+				x.LaunchContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "wait_container":
-			x.WaitContainer = jsonwire.One[Call_WaitContainer](d, "wait_container")
+			if x.WaitContainer = nil; d.Enter("wait_container") {
+				x.WaitContainer = new(Call_WaitContainer)
+				x.WaitContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill_container":
-			x.KillContainer = jsonwire.One[Call_KillContainer](d, "kill_container")
+			if x.KillContainer = nil; d.Enter("kill_container") {
+				x.KillContainer = new(Call_KillContainer)
+				x.KillContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "remove_container":
-			x.RemoveContainer = jsonwire.One[Call_RemoveContainer](d, "remove_container")
+			if x.RemoveContainer = nil; d.Enter("remove_container") {
+				x.RemoveContainer = new(Call_RemoveContainer)
+				x.RemoveContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "add_resource_provider_config":
-			x.AddResourceProviderConfig = jsonwire.One[Call_AddResourceProviderConfig](d, "add_resource_provider_config")
+			if x.AddResourceProviderConfig = nil; d.Enter("add_resource_provider_config") {
+				x.AddResourceProviderConfig = new(Call_AddResourceProviderConfig)
+				x.AddResourceProviderConfig.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_resource_provider_config":
-			x.UpdateResourceProviderConfig = jsonwire.One[Call_UpdateResourceProviderConfig](d, "update_resource_provider_config")
+			if x.UpdateResourceProviderConfig = nil; d.Enter("update_resource_provider_config") {
+				x.UpdateResourceProviderConfig = new(Call_UpdateResourceProviderConfig)
+				x.UpdateResourceProviderConfig.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "remove_resource_provider_config":
-			x.RemoveResourceProviderConfig = jsonwire.One[Call_RemoveResourceProviderConfig](d, "remove_resource_provider_config")
+			if x.RemoveResourceProviderConfig = nil; d.Enter("remove_resource_provider_config") {
+				x.RemoveResourceProviderConfig = new(Call_RemoveResourceProviderConfig)
+				x.RemoveResourceProviderConfig.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "mark_resource_provider_gone":
-			x.MarkResourceProviderGone = jsonwire.One[Call_MarkResourceProviderGone](d, "mark_resource_provider_gone")
+			if x.MarkResourceProviderGone = nil; d.Enter("mark_resource_provider_gone") {
+				x.MarkResourceProviderGone = new(Call_MarkResourceProviderGone)
+				x.MarkResourceProviderGone.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "prune_images":
-			x.PruneImages = jsonwire.One[Call_PruneImages](d, "prune_images")
+			if x.PruneImages = nil; d.Enter("prune_images") {
+				x.PruneImages = new(Call_PruneImages)
+				x.PruneImages.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -202,7 +286,11 @@ func (x *Call_GetMetrics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "timeout":
-			x.Timeout = jsonwire.One[v1.DurationInfo](d, "timeout")
+			if x.Timeout = nil; d.Enter("timeout") {
+				x.Timeout = new(v1.DurationInfo)
+				x.Timeout.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -235,7 +323,11 @@ func (x *Call_SetLoggingLevel) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "level":
 			x.Level = d.Uint32("level")
 		case "duration":
-			x.Duration = jsonwire.One[v1.DurationInfo](d, "duration")
+			if x.Duration = nil; d.Enter("duration") {
+				x.Duration = new(v1.DurationInfo)
+				x.Duration.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -370,11 +462,23 @@ func (x *Call_LaunchNestedContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "command":
-			x.Command = jsonwire.One[v1.CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(v1.CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container":
-			x.Container = jsonwire.One[v1.ContainerInfo](d, "container")
+			if x.Container = nil; d.Enter("container") {
+				x.Container = new(v1.ContainerInfo)
+				x.Container.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -400,7 +504,11 @@ func (x *Call_WaitNestedContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -431,7 +539,11 @@ func (x *Call_KillNestedContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "signal":
 			x.Signal = d.Int32("signal")
 		default:
@@ -459,7 +571,11 @@ func (x *Call_RemoveNestedContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -495,11 +611,23 @@ func (x *Call_LaunchNestedContainerSession) DecodeMesosJSON(d *jsonwire.Decoder)
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "command":
-			x.Command = jsonwire.One[v1.CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(v1.CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container":
-			x.Container = jsonwire.One[v1.ContainerInfo](d, "container")
+			if x.Container = nil; d.Enter("container") {
+				x.Container = new(v1.ContainerInfo)
+				x.Container.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -537,9 +665,17 @@ func (x *Call_AttachContainerInput) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Call_AttachContainerInput_Type](d, "type", Call_AttachContainerInput_Type_value)
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "process_io":
-			x.ProcessIo = jsonwire.One[ProcessIO](d, "process_io")
+			if x.ProcessIo = nil; d.Enter("process_io") {
+				x.ProcessIo = new(ProcessIO)
+				x.ProcessIo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -565,7 +701,11 @@ func (x *Call_AttachContainerOutput) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -618,13 +758,30 @@ func (x *Call_LaunchContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "command":
-			x.Command = jsonwire.One[v1.CommandInfo](d, "command")
+			if x.Command = nil; d.Enter("command") {
+				x.Command = new(v1.CommandInfo)
+				x.Command.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[v1.Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "container":
-			x.Container = jsonwire.One[v1.ContainerInfo](d, "container")
+			if x.Container = nil; d.Enter("container") {
+				x.Container = new(v1.ContainerInfo)
+				x.Container.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "limits":
 			x.Limits = jsonwire.Map[v1.Value_Scalar](d, "limits")
 		default:
@@ -652,7 +809,11 @@ func (x *Call_WaitContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -683,7 +844,11 @@ func (x *Call_KillContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "signal":
 			x.Signal = d.Int32("signal")
 		default:
@@ -711,7 +876,11 @@ func (x *Call_RemoveContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -737,7 +906,11 @@ func (x *Call_AddResourceProviderConfig) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "info":
-			x.Info = jsonwire.One[v1.ResourceProviderInfo](d, "info")
+			if x.Info = nil; d.Enter("info") {
+				x.Info = new(v1.ResourceProviderInfo)
+				x.Info.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -763,7 +936,11 @@ func (x *Call_UpdateResourceProviderConfig) DecodeMesosJSON(d *jsonwire.Decoder)
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "info":
-			x.Info = jsonwire.One[v1.ResourceProviderInfo](d, "info")
+			if x.Info = nil; d.Enter("info") {
+				x.Info = new(v1.ResourceProviderInfo)
+				x.Info.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -822,7 +999,11 @@ func (x *Call_MarkResourceProviderGone) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resource_provider_id":
-			x.ResourceProviderId = jsonwire.One[v1.ResourceProviderID](d, "resource_provider_id")
+			if x.ResourceProviderId = nil; d.Enter("resource_provider_id") {
+				x.ResourceProviderId = new(v1.ResourceProviderID)
+				x.ResourceProviderId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -851,7 +1032,12 @@ func (x *Call_PruneImages) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "excluded_images":
-			x.ExcludedImages = jsonwire.Many[v1.Image](d, "excluded_images")
+			x.ExcludedImages = nil
+			for a := d.Array(); a.Next() && d.EnterElement("excluded_images", len(x.ExcludedImages)); d.Leave() {
+				v := new(v1.Image)
+				v.DecodeMesosJSON(d)
+				x.ExcludedImages = append(x.ExcludedImages, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -964,39 +1150,107 @@ func (x *Response) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Response_Type](d, "type", Response_Type_value)
 		case "get_health":
-			x.GetHealth = jsonwire.One[Response_GetHealth](d, "get_health")
+			if x.GetHealth = nil; d.Enter("get_health") {
+				x.GetHealth = new(Response_GetHealth)
+				x.GetHealth.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_flags":
-			x.GetFlags = jsonwire.One[Response_GetFlags](d, "get_flags")
+			if x.GetFlags = nil; d.Enter("get_flags") {
+				x.GetFlags = new(Response_GetFlags)
+				x.GetFlags.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_version":
-			x.GetVersion = jsonwire.One[Response_GetVersion](d, "get_version")
+			if x.GetVersion = nil; d.Enter("get_version") {
+				x.GetVersion = new(Response_GetVersion)
+				x.GetVersion.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_metrics":
-			x.GetMetrics = jsonwire.One[Response_GetMetrics](d, "get_metrics")
+			if x.GetMetrics = nil; d.Enter("get_metrics") {
+				x.GetMetrics = new(Response_GetMetrics)
+				x.GetMetrics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_logging_level":
-			x.GetLoggingLevel = jsonwire.One[Response_GetLoggingLevel](d, "get_logging_level")
+			if x.GetLoggingLevel = nil; d.Enter("get_logging_level") {
+				x.GetLoggingLevel = new(Response_GetLoggingLevel)
+				x.GetLoggingLevel.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "list_files":
-			x.ListFiles = jsonwire.One[Response_ListFiles](d, "list_files")
+			if x.ListFiles = nil; d.Enter("list_files") {
+				x.ListFiles = new(Response_ListFiles)
+				x.ListFiles.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "read_file":
-			x.ReadFile = jsonwire.One[Response_ReadFile](d, "read_file")
+			if x.ReadFile = nil; d.Enter("read_file") {
+				x.ReadFile = new(Response_ReadFile)
+				x.ReadFile.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_state":
-			x.GetState = jsonwire.One[Response_GetState](d, "get_state")
+			if x.GetState = nil; d.Enter("get_state") {
+				x.GetState = new(Response_GetState)
+				x.GetState.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_containers":
-			x.GetContainers = jsonwire.One[Response_GetContainers](d, "get_containers")
+			if x.GetContainers = nil; d.Enter("get_containers") {
+				x.GetContainers = new(Response_GetContainers)
+				x.GetContainers.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_frameworks":
-			x.GetFrameworks = jsonwire.One[Response_GetFrameworks](d, "get_frameworks")
+			if x.GetFrameworks = nil; d.Enter("get_frameworks") {
+				x.GetFrameworks = new(Response_GetFrameworks)
+				x.GetFrameworks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_executors":
-			x.GetExecutors = jsonwire.One[Response_GetExecutors](d, "get_executors")
+			if x.GetExecutors = nil; d.Enter("get_executors") {
+				x.GetExecutors = new(Response_GetExecutors)
+				x.GetExecutors.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_operations":
-			x.GetOperations = jsonwire.One[Response_GetOperations](d, "get_operations")
+			if x.GetOperations = nil; d.Enter("get_operations") {
+				x.GetOperations = new(Response_GetOperations)
+				x.GetOperations.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_tasks":
-			x.GetTasks = jsonwire.One[Response_GetTasks](d, "get_tasks")
+			if x.GetTasks = nil; d.Enter("get_tasks") {
+				x.GetTasks = new(Response_GetTasks)
+				x.GetTasks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_agent":
-			x.GetAgent = jsonwire.One[Response_GetAgent](d, "get_agent")
+			if x.GetAgent = nil; d.Enter("get_agent") {
+				x.GetAgent = new(Response_GetAgent)
+				x.GetAgent.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_resource_providers":
-			x.GetResourceProviders = jsonwire.One[Response_GetResourceProviders](d, "get_resource_providers")
+			if x.GetResourceProviders = nil; d.Enter("get_resource_providers") {
+				x.GetResourceProviders = new(Response_GetResourceProviders)
+				x.GetResourceProviders.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "wait_nested_container":
-			x.WaitNestedContainer = jsonwire.One[Response_WaitNestedContainer](d, "wait_nested_container")
+			if x.WaitNestedContainer = nil; d.Enter("wait_nested_container") {
+				x.WaitNestedContainer = new(Response_WaitNestedContainer)
+				x.WaitNestedContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "wait_container":
-			x.WaitContainer = jsonwire.One[Response_WaitContainer](d, "wait_container")
+			if x.WaitContainer = nil; d.Enter("wait_container") {
+				x.WaitContainer = new(Response_WaitContainer)
+				x.WaitContainer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1051,7 +1305,12 @@ func (x *Response_GetFlags) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "flags":
-			x.Flags = jsonwire.Many[v1.Flag](d, "flags")
+			x.Flags = nil
+			for a := d.Array(); a.Next() && d.EnterElement("flags", len(x.Flags)); d.Leave() {
+				v := new(v1.Flag)
+				v.DecodeMesosJSON(d)
+				x.Flags = append(x.Flags, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1077,7 +1336,11 @@ func (x *Response_GetVersion) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "version_info":
-			x.VersionInfo = jsonwire.One[v1.VersionInfo](d, "version_info")
+			if x.VersionInfo = nil; d.Enter("version_info") {
+				x.VersionInfo = new(v1.VersionInfo)
+				x.VersionInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1106,7 +1369,12 @@ func (x *Response_GetMetrics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "metrics":
-			x.Metrics = jsonwire.Many[v1.Metric](d, "metrics")
+			x.Metrics = nil
+			for a := d.Array(); a.Next() && d.EnterElement("metrics", len(x.Metrics)); d.Leave() {
+				v := new(v1.Metric)
+				v.DecodeMesosJSON(d)
+				x.Metrics = append(x.Metrics, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1161,7 +1429,12 @@ func (x *Response_ListFiles) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "file_infos":
-			x.FileInfos = jsonwire.Many[v1.FileInfo](d, "file_infos")
+			x.FileInfos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("file_infos", len(x.FileInfos)); d.Leave() {
+				v := new(v1.FileInfo)
+				v.DecodeMesosJSON(d)
+				x.FileInfos = append(x.FileInfos, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1230,11 +1503,23 @@ func (x *Response_GetState) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "get_tasks":
-			x.GetTasks = jsonwire.One[Response_GetTasks](d, "get_tasks")
+			if x.GetTasks = nil; d.Enter("get_tasks") {
+				x.GetTasks = new(Response_GetTasks)
+				x.GetTasks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_executors":
-			x.GetExecutors = jsonwire.One[Response_GetExecutors](d, "get_executors")
+			if x.GetExecutors = nil; d.Enter("get_executors") {
+				x.GetExecutors = new(Response_GetExecutors)
+				x.GetExecutors.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_frameworks":
-			x.GetFrameworks = jsonwire.One[Response_GetFrameworks](d, "get_frameworks")
+			if x.GetFrameworks = nil; d.Enter("get_frameworks") {
+				x.GetFrameworks = new(Response_GetFrameworks)
+				x.GetFrameworks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1263,7 +1548,12 @@ func (x *Response_GetContainers) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "containers":
-			x.Containers = jsonwire.Many[Response_GetContainers_Container](d, "containers")
+			x.Containers = nil
+			for a := d.Array(); a.Next() && d.EnterElement("containers", len(x.Containers)); d.Leave() {
+				v := new(Response_GetContainers_Container)
+				v.DecodeMesosJSON(d)
+				x.Containers = append(x.Containers, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1314,17 +1604,37 @@ func (x *Response_GetContainers_Container) DecodeMesosJSON(d *jsonwire.Decoder) 
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[v1.ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(v1.ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_name":
 			x.ExecutorName = d.String("executor_name")
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container_status":
-			x.ContainerStatus = jsonwire.One[v1.ContainerStatus](d, "container_status")
+			if x.ContainerStatus = nil; d.Enter("container_status") {
+				x.ContainerStatus = new(v1.ContainerStatus)
+				x.ContainerStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resource_statistics":
-			x.ResourceStatistics = jsonwire.One[v1.ResourceStatistics](d, "resource_statistics")
+			if x.ResourceStatistics = nil; d.Enter("resource_statistics") {
+				x.ResourceStatistics = new(v1.ResourceStatistics)
+				x.ResourceStatistics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1357,9 +1667,19 @@ func (x *Response_GetFrameworks) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "frameworks":
-			x.Frameworks = jsonwire.Many[Response_GetFrameworks_Framework](d, "frameworks")
+			x.Frameworks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("frameworks", len(x.Frameworks)); d.Leave() {
+				v := new(Response_GetFrameworks_Framework)
+				v.DecodeMesosJSON(d)
+				x.Frameworks = append(x.Frameworks, v)
+			}
 		case "completed_frameworks":
-			x.CompletedFrameworks = jsonwire.Many[Response_GetFrameworks_Framework](d, "completed_frameworks")
+			x.CompletedFrameworks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("completed_frameworks", len(x.CompletedFrameworks)); d.Leave() {
+				v := new(Response_GetFrameworks_Framework)
+				v.DecodeMesosJSON(d)
+				x.CompletedFrameworks = append(x.CompletedFrameworks, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1385,7 +1705,11 @@ func (x *Response_GetFrameworks_Framework) DecodeMesosJSON(d *jsonwire.Decoder) 
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_info":
-			x.FrameworkInfo = jsonwire.One[v1.FrameworkInfo](d, "framework_info")
+			if x.FrameworkInfo = nil; d.Enter("framework_info") {
+				x.FrameworkInfo = new(v1.FrameworkInfo)
+				x.FrameworkInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1418,9 +1742,19 @@ func (x *Response_GetExecutors) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executors":
-			x.Executors = jsonwire.Many[Response_GetExecutors_Executor](d, "executors")
+			x.Executors = nil
+			for a := d.Array(); a.Next() && d.EnterElement("executors", len(x.Executors)); d.Leave() {
+				v := new(Response_GetExecutors_Executor)
+				v.DecodeMesosJSON(d)
+				x.Executors = append(x.Executors, v)
+			}
 		case "completed_executors":
-			x.CompletedExecutors = jsonwire.Many[Response_GetExecutors_Executor](d, "completed_executors")
+			x.CompletedExecutors = nil
+			for a := d.Array(); a.Next() && d.EnterElement("completed_executors", len(x.CompletedExecutors)); d.Leave() {
+				v := new(Response_GetExecutors_Executor)
+				v.DecodeMesosJSON(d)
+				x.CompletedExecutors = append(x.CompletedExecutors, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1446,7 +1780,11 @@ func (x *Response_GetExecutors_Executor) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executor_info":
-			x.ExecutorInfo = jsonwire.One[v1.ExecutorInfo](d, "executor_info")
+			if x.ExecutorInfo = nil; d.Enter("executor_info") {
+				x.ExecutorInfo = new(v1.ExecutorInfo)
+				x.ExecutorInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1475,7 +1813,12 @@ func (x *Response_GetOperations) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operations":
-			x.Operations = jsonwire.Many[v1.Operation](d, "operations")
+			x.Operations = nil
+			for a := d.Array(); a.Next() && d.EnterElement("operations", len(x.Operations)); d.Leave() {
+				v := new(v1.Operation)
+				v.DecodeMesosJSON(d)
+				x.Operations = append(x.Operations, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1526,15 +1869,40 @@ func (x *Response_GetTasks) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "pending_tasks":
-			x.PendingTasks = jsonwire.Many[v1.Task](d, "pending_tasks")
+			x.PendingTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("pending_tasks", len(x.PendingTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.PendingTasks = append(x.PendingTasks, v)
+			}
 		case "queued_tasks":
-			x.QueuedTasks = jsonwire.Many[v1.Task](d, "queued_tasks")
+			x.QueuedTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("queued_tasks", len(x.QueuedTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.QueuedTasks = append(x.QueuedTasks, v)
+			}
 		case "launched_tasks":
-			x.LaunchedTasks = jsonwire.Many[v1.Task](d, "launched_tasks")
+			x.LaunchedTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("launched_tasks", len(x.LaunchedTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.LaunchedTasks = append(x.LaunchedTasks, v)
+			}
 		case "terminated_tasks":
-			x.TerminatedTasks = jsonwire.Many[v1.Task](d, "terminated_tasks")
+			x.TerminatedTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("terminated_tasks", len(x.TerminatedTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.TerminatedTasks = append(x.TerminatedTasks, v)
+			}
 		case "completed_tasks":
-			x.CompletedTasks = jsonwire.Many[v1.Task](d, "completed_tasks")
+			x.CompletedTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("completed_tasks", len(x.CompletedTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.CompletedTasks = append(x.CompletedTasks, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1570,11 +1938,23 @@ func (x *Response_GetAgent) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_info":
-			x.AgentInfo = jsonwire.One[v1.AgentInfo](d, "agent_info")
+			if x.AgentInfo = nil; d.Enter("agent_info") {
+				x.AgentInfo = new(v1.AgentInfo)
+				x.AgentInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "drain_config":
-			x.DrainConfig = jsonwire.One[v1.DrainConfig](d, "drain_config")
+			if x.DrainConfig = nil; d.Enter("drain_config") {
+				x.DrainConfig = new(v1.DrainConfig)
+				x.DrainConfig.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "estimated_drain_start_time":
-			x.EstimatedDrainStartTime = jsonwire.One[v1.TimeInfo](d, "estimated_drain_start_time")
+			if x.EstimatedDrainStartTime = nil; d.Enter("estimated_drain_start_time") {
+				x.EstimatedDrainStartTime = new(v1.TimeInfo)
+				x.EstimatedDrainStartTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1603,7 +1983,12 @@ func (x *Response_GetResourceProviders) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resource_providers":
-			x.ResourceProviders = jsonwire.Many[Response_GetResourceProviders_ResourceProvider](d, "resource_providers")
+			x.ResourceProviders = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resource_providers", len(x.ResourceProviders)); d.Leave() {
+				v := new(Response_GetResourceProviders_ResourceProvider)
+				v.DecodeMesosJSON(d)
+				x.ResourceProviders = append(x.ResourceProviders, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1637,9 +2022,18 @@ func (x *Response_GetResourceProviders_ResourceProvider) DecodeMesosJSON(d *json
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resource_provider_info":
-			x.ResourceProviderInfo = jsonwire.One[v1.ResourceProviderInfo](d, "resource_provider_info")
+			if x.ResourceProviderInfo = nil; d.Enter("resource_provider_info") {
+				x.ResourceProviderInfo = new(v1.ResourceProviderInfo)
+				x.ResourceProviderInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "total_resources":
-			x.TotalResources = jsonwire.Many[v1.Resource](d, "total_resources")
+			x.TotalResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("total_resources", len(x.TotalResources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.TotalResources = append(x.TotalResources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1691,7 +2085,11 @@ func (x *Response_WaitNestedContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "reason":
 			x.Reason = jsonwire.Enum[v1.TaskStatus_Reason](d, "reason", v1.TaskStatus_Reason_value)
 		case "limitation":
-			x.Limitation = jsonwire.One[v1.TaskResourceLimitation](d, "limitation")
+			if x.Limitation = nil; d.Enter("limitation") {
+				x.Limitation = new(v1.TaskResourceLimitation)
+				x.Limitation.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "message":
 			x.Message = d.String("message")
 		default:
@@ -1745,7 +2143,11 @@ func (x *Response_WaitContainer) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "reason":
 			x.Reason = jsonwire.Enum[v1.TaskStatus_Reason](d, "reason", v1.TaskStatus_Reason_value)
 		case "limitation":
-			x.Limitation = jsonwire.One[v1.TaskResourceLimitation](d, "limitation")
+			if x.Limitation = nil; d.Enter("limitation") {
+				x.Limitation = new(v1.TaskResourceLimitation)
+				x.Limitation.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "message":
 			x.Message = d.String("message")
 		default:
@@ -1785,9 +2187,17 @@ func (x *ProcessIO) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[ProcessIO_Type](d, "type", ProcessIO_Type_value)
 		case "data":
-			x.Data = jsonwire.One[ProcessIO_Data](d, "data")
+			if x.Data = nil; d.Enter("data") {
+				x.Data = new(ProcessIO_Data)
+				x.Data.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "control":
-			x.Control = jsonwire.One[ProcessIO_Control](d, "control")
+			if x.Control = nil; d.Enter("control") {
+				x.Control = new(ProcessIO_Control)
+				x.Control.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1858,9 +2268,17 @@ func (x *ProcessIO_Control) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[ProcessIO_Control_Type](d, "type", ProcessIO_Control_Type_value)
 		case "tty_info":
-			x.TtyInfo = jsonwire.One[v1.TTYInfo](d, "tty_info")
+			if x.TtyInfo = nil; d.Enter("tty_info") {
+				x.TtyInfo = new(v1.TTYInfo)
+				x.TtyInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "heartbeat":
-			x.Heartbeat = jsonwire.One[ProcessIO_Control_Heartbeat](d, "heartbeat")
+			if x.Heartbeat = nil; d.Enter("heartbeat") {
+				x.Heartbeat = new(ProcessIO_Control_Heartbeat)
+				x.Heartbeat.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1886,7 +2304,11 @@ func (x *ProcessIO_Control_Heartbeat) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "interval":
-			x.Interval = jsonwire.One[v1.DurationInfo](d, "interval")
+			if x.Interval = nil; d.Enter("interval") {
+				x.Interval = new(v1.DurationInfo)
+				x.Interval.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}

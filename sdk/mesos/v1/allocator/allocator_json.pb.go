@@ -39,9 +39,17 @@ func (x *InverseOfferStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "status":
 			x.Status = jsonwire.Enum[InverseOfferStatus_Status](d, "status", InverseOfferStatus_Status_value)
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "timestamp":
-			x.Timestamp = jsonwire.One[v1.TimeInfo](d, "timestamp")
+			if x.Timestamp = nil; d.Enter("timestamp") {
+				x.Timestamp = new(v1.TimeInfo)
+				x.Timestamp.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}

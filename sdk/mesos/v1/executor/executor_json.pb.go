@@ -64,19 +64,47 @@ func (x *Event) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Event_Type](d, "type", Event_Type_value)
 		case "subscribed":
-			x.Subscribed = jsonwire.One[Event_Subscribed](d, "subscribed")
+			if x.Subscribed = nil; d.Enter("subscribed") {
+				x.Subscribed = new(Event_Subscribed)
+				x.Subscribed.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "acknowledged":
-			x.Acknowledged = jsonwire.One[Event_Acknowledged](d, "acknowledged")
+			if x.Acknowledged = nil; d.Enter("acknowledged") {
+				x.Acknowledged = new(Event_Acknowledged)
+				x.Acknowledged.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "launch":
-			x.Launch = jsonwire.One[Event_Launch](d, "launch")
+			if x.Launch = nil; d.Enter("launch") {
+				x.Launch = new(Event_Launch)
+				x.Launch.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "launch_group":
-			x.LaunchGroup = jsonwire.One[Event_LaunchGroup](d, "launch_group")
+			if x.LaunchGroup = nil; d.Enter("launch_group") {
+				x.LaunchGroup = new(Event_LaunchGroup)
+				x.LaunchGroup.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill":
-			x.Kill = jsonwire.One[Event_Kill](d, "kill")
+			if x.Kill = nil; d.Enter("kill") {
+				x.Kill = new(Event_Kill)
+				x.Kill.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "message":
-			x.Message = jsonwire.One[Event_Message](d, "message")
+			if x.Message = nil; d.Enter("message") {
+				x.Message = new(Event_Message)
+				x.Message.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "error":
-			x.Error = jsonwire.One[Event_Error](d, "error")
+			if x.Error = nil; d.Enter("error") {
+				x.Error = new(Event_Error)
+				x.Error.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -117,13 +145,29 @@ func (x *Event_Subscribed) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executor_info":
-			x.ExecutorInfo = jsonwire.One[v1.ExecutorInfo](d, "executor_info")
+			if x.ExecutorInfo = nil; d.Enter("executor_info") {
+				x.ExecutorInfo = new(v1.ExecutorInfo)
+				x.ExecutorInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_info":
-			x.FrameworkInfo = jsonwire.One[v1.FrameworkInfo](d, "framework_info")
+			if x.FrameworkInfo = nil; d.Enter("framework_info") {
+				x.FrameworkInfo = new(v1.FrameworkInfo)
+				x.FrameworkInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_info":
-			x.AgentInfo = jsonwire.One[v1.AgentInfo](d, "agent_info")
+			if x.AgentInfo = nil; d.Enter("agent_info") {
+				x.AgentInfo = new(v1.AgentInfo)
+				x.AgentInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "container_id":
-			x.ContainerId = jsonwire.One[v1.ContainerID](d, "container_id")
+			if x.ContainerId = nil; d.Enter("container_id") {
+				x.ContainerId = new(v1.ContainerID)
+				x.ContainerId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -149,7 +193,11 @@ func (x *Event_Launch) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task":
-			x.Task = jsonwire.One[v1.TaskInfo](d, "task")
+			if x.Task = nil; d.Enter("task") {
+				x.Task = new(v1.TaskInfo)
+				x.Task.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -175,7 +223,11 @@ func (x *Event_LaunchGroup) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task_group":
-			x.TaskGroup = jsonwire.One[v1.TaskGroupInfo](d, "task_group")
+			if x.TaskGroup = nil; d.Enter("task_group") {
+				x.TaskGroup = new(v1.TaskGroupInfo)
+				x.TaskGroup.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -206,9 +258,17 @@ func (x *Event_Kill) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task_id":
-			x.TaskId = jsonwire.One[v1.TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(v1.TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill_policy":
-			x.KillPolicy = jsonwire.One[v1.KillPolicy](d, "kill_policy")
+			if x.KillPolicy = nil; d.Enter("kill_policy") {
+				x.KillPolicy = new(v1.KillPolicy)
+				x.KillPolicy.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -239,7 +299,11 @@ func (x *Event_Acknowledged) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task_id":
-			x.TaskId = jsonwire.One[v1.TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(v1.TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "uuid":
 			x.Uuid = d.Bytes("uuid")
 		default:
@@ -344,17 +408,37 @@ func (x *Call) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[v1.ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(v1.ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "type":
 			x.Type = jsonwire.Enum[Call_Type](d, "type", Call_Type_value)
 		case "subscribe":
-			x.Subscribe = jsonwire.One[Call_Subscribe](d, "subscribe")
+			if x.Subscribe = nil; d.Enter("subscribe") {
+				x.Subscribe = new(Call_Subscribe)
+				x.Subscribe.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update":
-			x.Update = jsonwire.One[Call_Update](d, "update")
+			if x.Update = nil; d.Enter("update") {
+				x.Update = new(Call_Update)
+				x.Update.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "message":
-			x.Message = jsonwire.One[Call_Message](d, "message")
+			if x.Message = nil; d.Enter("message") {
+				x.Message = new(Call_Message)
+				x.Message.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -391,9 +475,19 @@ func (x *Call_Subscribe) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "unacknowledged_tasks":
-			x.UnacknowledgedTasks = jsonwire.Many[v1.TaskInfo](d, "unacknowledged_tasks")
+			x.UnacknowledgedTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("unacknowledged_tasks", len(x.UnacknowledgedTasks)); d.Leave() {
+				v := new(v1.TaskInfo)
+				v.DecodeMesosJSON(d)
+				x.UnacknowledgedTasks = append(x.UnacknowledgedTasks, v)
+			}
 		case "unacknowledged_updates":
-			x.UnacknowledgedUpdates = jsonwire.Many[Call_Update](d, "unacknowledged_updates")
+			x.UnacknowledgedUpdates = nil
+			for a := d.Array(); a.Next() && d.EnterElement("unacknowledged_updates", len(x.UnacknowledgedUpdates)); d.Leave() {
+				v := new(Call_Update)
+				v.DecodeMesosJSON(d)
+				x.UnacknowledgedUpdates = append(x.UnacknowledgedUpdates, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -419,7 +513,11 @@ func (x *Call_Update) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "status":
-			x.Status = jsonwire.One[v1.TaskStatus](d, "status")
+			if x.Status = nil; d.Enter("status") {
+				x.Status = new(v1.TaskStatus)
+				x.Status.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}

@@ -36,9 +36,18 @@ func (x *Window) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "machine_ids":
-			x.MachineIds = jsonwire.Many[v1.MachineID](d, "machine_ids")
+			x.MachineIds = nil
+			for a := d.Array(); a.Next() && d.EnterElement("machine_ids", len(x.MachineIds)); d.Leave() {
+				v := new(v1.MachineID)
+				v.DecodeMesosJSON(d)
+				x.MachineIds = append(x.MachineIds, v)
+			}
 		case "unavailability":
-			x.Unavailability = jsonwire.One[v1.Unavailability](d, "unavailability")
+			if x.Unavailability = nil; d.Enter("unavailability") {
+				x.Unavailability = new(v1.Unavailability)
+				x.Unavailability.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -67,7 +76,12 @@ func (x *Schedule) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "windows":
-			x.Windows = jsonwire.Many[Window](d, "windows")
+			x.Windows = nil
+			for a := d.Array(); a.Next() && d.EnterElement("windows", len(x.Windows)); d.Leave() {
+				v := new(Window)
+				v.DecodeMesosJSON(d)
+				x.Windows = append(x.Windows, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -104,9 +118,19 @@ func (x *ClusterStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "draining_machines":
-			x.DrainingMachines = jsonwire.Many[ClusterStatus_DrainingMachine](d, "draining_machines")
+			x.DrainingMachines = nil
+			for a := d.Array(); a.Next() && d.EnterElement("draining_machines", len(x.DrainingMachines)); d.Leave() {
+				v := new(ClusterStatus_DrainingMachine)
+				v.DecodeMesosJSON(d)
+				x.DrainingMachines = append(x.DrainingMachines, v)
+			}
 		case "down_machines":
-			x.DownMachines = jsonwire.Many[v1.MachineID](d, "down_machines")
+			x.DownMachines = nil
+			for a := d.Array(); a.Next() && d.EnterElement("down_machines", len(x.DownMachines)); d.Leave() {
+				v := new(v1.MachineID)
+				v.DecodeMesosJSON(d)
+				x.DownMachines = append(x.DownMachines, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -140,9 +164,18 @@ func (x *ClusterStatus_DrainingMachine) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "id":
-			x.Id = jsonwire.One[v1.MachineID](d, "id")
+			if x.Id = nil; d.Enter("id") {
+				x.Id = new(v1.MachineID)
+				x.Id.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "statuses":
-			x.Statuses = jsonwire.Many[allocator.InverseOfferStatus](d, "statuses")
+			x.Statuses = nil
+			for a := d.Array(); a.Next() && d.EnterElement("statuses", len(x.Statuses)); d.Leave() {
+				v := new(allocator.InverseOfferStatus)
+				v.DecodeMesosJSON(d)
+				x.Statuses = append(x.Statuses, v)
+			}
 		default:
 			d.Skip()
 		}

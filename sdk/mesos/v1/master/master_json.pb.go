@@ -142,49 +142,137 @@ func (x *Call) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Call_Type](d, "type", Call_Type_value)
 		case "get_metrics":
-			x.GetMetrics = jsonwire.One[Call_GetMetrics](d, "get_metrics")
+			if x.GetMetrics = nil; d.Enter("get_metrics") {
+				x.GetMetrics = new(Call_GetMetrics)
+				x.GetMetrics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "set_logging_level":
-			x.SetLoggingLevel = jsonwire.One[Call_SetLoggingLevel](d, "set_logging_level")
+			if x.SetLoggingLevel = nil; d.Enter("set_logging_level") {
+				x.SetLoggingLevel = new(Call_SetLoggingLevel)
+				x.SetLoggingLevel.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "list_files":
-			x.ListFiles = jsonwire.One[Call_ListFiles](d, "list_files")
+			if x.ListFiles = nil; d.Enter("list_files") {
+				x.ListFiles = new(Call_ListFiles)
+				x.ListFiles.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "read_file":
-			x.ReadFile = jsonwire.One[Call_ReadFile](d, "read_file")
+			if x.ReadFile = nil; d.Enter("read_file") {
+				x.ReadFile = new(Call_ReadFile)
+				x.ReadFile.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_weights":
-			x.UpdateWeights = jsonwire.One[Call_UpdateWeights](d, "update_weights")
+			if x.UpdateWeights = nil; d.Enter("update_weights") {
+				x.UpdateWeights = new(Call_UpdateWeights)
+				x.UpdateWeights.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reserve_resources":
-			x.ReserveResources = jsonwire.One[Call_ReserveResources](d, "reserve_resources")
+			if x.ReserveResources = nil; d.Enter("reserve_resources") {
+				x.ReserveResources = new(Call_ReserveResources)
+				x.ReserveResources.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "unreserve_resources":
-			x.UnreserveResources = jsonwire.One[Call_UnreserveResources](d, "unreserve_resources")
+			if x.UnreserveResources = nil; d.Enter("unreserve_resources") {
+				x.UnreserveResources = new(Call_UnreserveResources)
+				x.UnreserveResources.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "create_volumes":
-			x.CreateVolumes = jsonwire.One[Call_CreateVolumes](d, "create_volumes")
+			if x.CreateVolumes = nil; d.Enter("create_volumes") {
+				x.CreateVolumes = new(Call_CreateVolumes)
+				x.CreateVolumes.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "destroy_volumes":
-			x.DestroyVolumes = jsonwire.One[Call_DestroyVolumes](d, "destroy_volumes")
+			if x.DestroyVolumes = nil; d.Enter("destroy_volumes") {
+				x.DestroyVolumes = new(Call_DestroyVolumes)
+				x.DestroyVolumes.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "grow_volume":
-			x.GrowVolume = jsonwire.One[Call_GrowVolume](d, "grow_volume")
+			if x.GrowVolume = nil; d.Enter("grow_volume") {
+				x.GrowVolume = new(Call_GrowVolume)
+				x.GrowVolume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "shrink_volume":
-			x.ShrinkVolume = jsonwire.One[Call_ShrinkVolume](d, "shrink_volume")
+			if x.ShrinkVolume = nil; d.Enter("shrink_volume") {
+				x.ShrinkVolume = new(Call_ShrinkVolume)
+				x.ShrinkVolume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_maintenance_schedule":
-			x.UpdateMaintenanceSchedule = jsonwire.One[Call_UpdateMaintenanceSchedule](d, "update_maintenance_schedule")
+			if x.UpdateMaintenanceSchedule = nil; d.Enter("update_maintenance_schedule") {
+				x.UpdateMaintenanceSchedule = new(Call_UpdateMaintenanceSchedule)
+				x.UpdateMaintenanceSchedule.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "start_maintenance":
-			x.StartMaintenance = jsonwire.One[Call_StartMaintenance](d, "start_maintenance")
+			if x.StartMaintenance = nil; d.Enter("start_maintenance") {
+				x.StartMaintenance = new(Call_StartMaintenance)
+				x.StartMaintenance.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "stop_maintenance":
-			x.StopMaintenance = jsonwire.One[Call_StopMaintenance](d, "stop_maintenance")
+			if x.StopMaintenance = nil; d.Enter("stop_maintenance") {
+				x.StopMaintenance = new(Call_StopMaintenance)
+				x.StopMaintenance.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "drain_agent":
-			x.DrainAgent = jsonwire.One[Call_DrainAgent](d, "drain_agent")
+			if x.DrainAgent = nil; d.Enter("drain_agent") {
+				x.DrainAgent = new(Call_DrainAgent)
+				x.DrainAgent.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "deactivate_agent":
-			x.DeactivateAgent = jsonwire.One[Call_DeactivateAgent](d, "deactivate_agent")
+			if x.DeactivateAgent = nil; d.Enter("deactivate_agent") {
+				x.DeactivateAgent = new(Call_DeactivateAgent)
+				x.DeactivateAgent.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reactivate_agent":
-			x.ReactivateAgent = jsonwire.One[Call_ReactivateAgent](d, "reactivate_agent")
+			if x.ReactivateAgent = nil; d.Enter("reactivate_agent") {
+				x.ReactivateAgent = new(Call_ReactivateAgent)
+				x.ReactivateAgent.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_quota":
-			x.UpdateQuota = jsonwire.One[Call_UpdateQuota](d, "update_quota")
+			if x.UpdateQuota = nil; d.Enter("update_quota") {
+				x.UpdateQuota = new(Call_UpdateQuota)
+				x.UpdateQuota.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "teardown":
-			x.Teardown = jsonwire.One[Call_Teardown](d, "teardown")
+			if x.Teardown = nil; d.Enter("teardown") {
+				x.Teardown = new(Call_Teardown)
+				x.Teardown.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "mark_agent_gone":
-			x.MarkAgentGone = jsonwire.One[Call_MarkAgentGone](d, "mark_agent_gone")
+			if x.MarkAgentGone = nil; d.Enter("mark_agent_gone") {
+				x.MarkAgentGone = new(Call_MarkAgentGone)
+				x.MarkAgentGone.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "set_quota":
-			x.SetQuota = jsonwire.One[Call_SetQuota](d, "set_quota")
+			if x.SetQuota = nil; d.Enter("set_quota") {
+				x.SetQuota = new(Call_SetQuota)
+				x.SetQuota.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "remove_quota":
-			x.RemoveQuota = jsonwire.One[Call_RemoveQuota](d, "remove_quota")
+			if x.RemoveQuota = nil; d.Enter("remove_quota") {
+				x.RemoveQuota = new(Call_RemoveQuota)
+				x.RemoveQuota.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -210,7 +298,11 @@ func (x *Call_GetMetrics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "timeout":
-			x.Timeout = jsonwire.One[v1.DurationInfo](d, "timeout")
+			if x.Timeout = nil; d.Enter("timeout") {
+				x.Timeout = new(v1.DurationInfo)
+				x.Timeout.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -243,7 +335,11 @@ func (x *Call_SetLoggingLevel) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "level":
 			x.Level = d.Uint32("level")
 		case "duration":
-			x.Duration = jsonwire.One[v1.DurationInfo](d, "duration")
+			if x.Duration = nil; d.Enter("duration") {
+				x.Duration = new(v1.DurationInfo)
+				x.Duration.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -338,7 +434,12 @@ func (x *Call_UpdateWeights) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "weight_infos":
-			x.WeightInfos = jsonwire.Many[v1.WeightInfo](d, "weight_infos")
+			x.WeightInfos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("weight_infos", len(x.WeightInfos)); d.Leave() {
+				v := new(v1.WeightInfo)
+				v.DecodeMesosJSON(d)
+				x.WeightInfos = append(x.WeightInfos, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -380,11 +481,25 @@ func (x *Call_ReserveResources) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "source":
-			x.Source = jsonwire.Many[v1.Resource](d, "source")
+			x.Source = nil
+			for a := d.Array(); a.Next() && d.EnterElement("source", len(x.Source)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Source = append(x.Source, v)
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[v1.Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -418,9 +533,18 @@ func (x *Call_UnreserveResources) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[v1.Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -454,9 +578,18 @@ func (x *Call_CreateVolumes) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "volumes":
-			x.Volumes = jsonwire.Many[v1.Resource](d, "volumes")
+			x.Volumes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("volumes", len(x.Volumes)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Volumes = append(x.Volumes, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -490,9 +623,18 @@ func (x *Call_DestroyVolumes) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "volumes":
-			x.Volumes = jsonwire.Many[v1.Resource](d, "volumes")
+			x.Volumes = nil
+			for a := d.Array(); a.Next() && d.EnterElement("volumes", len(x.Volumes)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Volumes = append(x.Volumes, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -528,11 +670,23 @@ func (x *Call_GrowVolume) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "volume":
-			x.Volume = jsonwire.One[v1.Resource](d, "volume")
+			if x.Volume = nil; d.Enter("volume") {
+				x.Volume = new(v1.Resource)
+				x.Volume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "addition":
-			x.Addition = jsonwire.One[v1.Resource](d, "addition")
+			if x.Addition = nil; d.Enter("addition") {
+				x.Addition = new(v1.Resource)
+				x.Addition.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -568,11 +722,23 @@ func (x *Call_ShrinkVolume) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "volume":
-			x.Volume = jsonwire.One[v1.Resource](d, "volume")
+			if x.Volume = nil; d.Enter("volume") {
+				x.Volume = new(v1.Resource)
+				x.Volume.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "subtract":
-			x.Subtract = jsonwire.One[v1.Value_Scalar](d, "subtract")
+			if x.Subtract = nil; d.Enter("subtract") {
+				x.Subtract = new(v1.Value_Scalar)
+				x.Subtract.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -598,7 +764,11 @@ func (x *Call_UpdateMaintenanceSchedule) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "schedule":
-			x.Schedule = jsonwire.One[maintenance.Schedule](d, "schedule")
+			if x.Schedule = nil; d.Enter("schedule") {
+				x.Schedule = new(maintenance.Schedule)
+				x.Schedule.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -627,7 +797,12 @@ func (x *Call_StartMaintenance) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "machines":
-			x.Machines = jsonwire.Many[v1.MachineID](d, "machines")
+			x.Machines = nil
+			for a := d.Array(); a.Next() && d.EnterElement("machines", len(x.Machines)); d.Leave() {
+				v := new(v1.MachineID)
+				v.DecodeMesosJSON(d)
+				x.Machines = append(x.Machines, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -656,7 +831,12 @@ func (x *Call_StopMaintenance) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "machines":
-			x.Machines = jsonwire.Many[v1.MachineID](d, "machines")
+			x.Machines = nil
+			for a := d.Array(); a.Next() && d.EnterElement("machines", len(x.Machines)); d.Leave() {
+				v := new(v1.MachineID)
+				v.DecodeMesosJSON(d)
+				x.Machines = append(x.Machines, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -692,7 +872,11 @@ func (x *Call_DrainAgent) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "max_grace_period":
 			x.MaxGracePeriod = d.Duration("max_grace_period")
 		case "mark_gone":
@@ -722,7 +906,11 @@ func (x *Call_DeactivateAgent) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -748,7 +936,11 @@ func (x *Call_ReactivateAgent) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -784,7 +976,12 @@ func (x *Call_UpdateQuota) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "force":
 			x.Force = d.Bool("force")
 		case "quota_configs":
-			x.QuotaConfigs = jsonwire.Many[quota.QuotaConfig](d, "quota_configs")
+			x.QuotaConfigs = nil
+			for a := d.Array(); a.Next() && d.EnterElement("quota_configs", len(x.QuotaConfigs)); d.Leave() {
+				v := new(quota.QuotaConfig)
+				v.DecodeMesosJSON(d)
+				x.QuotaConfigs = append(x.QuotaConfigs, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -810,7 +1007,11 @@ func (x *Call_SetQuota) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "quota_request":
-			x.QuotaRequest = jsonwire.One[quota.QuotaRequest](d, "quota_request")
+			if x.QuotaRequest = nil; d.Enter("quota_request") {
+				x.QuotaRequest = new(quota.QuotaRequest)
+				x.QuotaRequest.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -862,7 +1063,11 @@ func (x *Call_Teardown) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -888,7 +1093,11 @@ func (x *Call_MarkAgentGone) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1011,43 +1220,119 @@ func (x *Response) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Response_Type](d, "type", Response_Type_value)
 		case "get_health":
-			x.GetHealth = jsonwire.One[Response_GetHealth](d, "get_health")
+			if x.GetHealth = nil; d.Enter("get_health") {
+				x.GetHealth = new(Response_GetHealth)
+				x.GetHealth.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_flags":
-			x.GetFlags = jsonwire.One[Response_GetFlags](d, "get_flags")
+			if x.GetFlags = nil; d.Enter("get_flags") {
+				x.GetFlags = new(Response_GetFlags)
+				x.GetFlags.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_version":
-			x.GetVersion = jsonwire.One[Response_GetVersion](d, "get_version")
+			if x.GetVersion = nil; d.Enter("get_version") {
+				x.GetVersion = new(Response_GetVersion)
+				x.GetVersion.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_metrics":
-			x.GetMetrics = jsonwire.One[Response_GetMetrics](d, "get_metrics")
+			if x.GetMetrics = nil; d.Enter("get_metrics") {
+				x.GetMetrics = new(Response_GetMetrics)
+				x.GetMetrics.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_logging_level":
-			x.GetLoggingLevel = jsonwire.One[Response_GetLoggingLevel](d, "get_logging_level")
+			if x.GetLoggingLevel = nil; d.Enter("get_logging_level") {
+				x.GetLoggingLevel = new(Response_GetLoggingLevel)
+				x.GetLoggingLevel.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "list_files":
-			x.ListFiles = jsonwire.One[Response_ListFiles](d, "list_files")
+			if x.ListFiles = nil; d.Enter("list_files") {
+				x.ListFiles = new(Response_ListFiles)
+				x.ListFiles.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "read_file":
-			x.ReadFile = jsonwire.One[Response_ReadFile](d, "read_file")
+			if x.ReadFile = nil; d.Enter("read_file") {
+				x.ReadFile = new(Response_ReadFile)
+				x.ReadFile.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_state":
-			x.GetState = jsonwire.One[Response_GetState](d, "get_state")
+			if x.GetState = nil; d.Enter("get_state") {
+				x.GetState = new(Response_GetState)
+				x.GetState.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_agents":
-			x.GetAgents = jsonwire.One[Response_GetAgents](d, "get_agents")
+			if x.GetAgents = nil; d.Enter("get_agents") {
+				x.GetAgents = new(Response_GetAgents)
+				x.GetAgents.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_frameworks":
-			x.GetFrameworks = jsonwire.One[Response_GetFrameworks](d, "get_frameworks")
+			if x.GetFrameworks = nil; d.Enter("get_frameworks") {
+				x.GetFrameworks = new(Response_GetFrameworks)
+				x.GetFrameworks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_executors":
-			x.GetExecutors = jsonwire.One[Response_GetExecutors](d, "get_executors")
+			if x.GetExecutors = nil; d.Enter("get_executors") {
+				x.GetExecutors = new(Response_GetExecutors)
+				x.GetExecutors.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_operations":
-			x.GetOperations = jsonwire.One[Response_GetOperations](d, "get_operations")
+			if x.GetOperations = nil; d.Enter("get_operations") {
+				x.GetOperations = new(Response_GetOperations)
+				x.GetOperations.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_tasks":
-			x.GetTasks = jsonwire.One[Response_GetTasks](d, "get_tasks")
+			if x.GetTasks = nil; d.Enter("get_tasks") {
+				x.GetTasks = new(Response_GetTasks)
+				x.GetTasks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_roles":
-			x.GetRoles = jsonwire.One[Response_GetRoles](d, "get_roles")
+			if x.GetRoles = nil; d.Enter("get_roles") {
+				x.GetRoles = new(Response_GetRoles)
+				x.GetRoles.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_weights":
-			x.GetWeights = jsonwire.One[Response_GetWeights](d, "get_weights")
+			if x.GetWeights = nil; d.Enter("get_weights") {
+				x.GetWeights = new(Response_GetWeights)
+				x.GetWeights.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_master":
-			x.GetMaster = jsonwire.One[Response_GetMaster](d, "get_master")
+			if x.GetMaster = nil; d.Enter("get_master") {
+				x.GetMaster = new(Response_GetMaster)
+				x.GetMaster.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_maintenance_status":
-			x.GetMaintenanceStatus = jsonwire.One[Response_GetMaintenanceStatus](d, "get_maintenance_status")
+			if x.GetMaintenanceStatus = nil; d.Enter("get_maintenance_status") {
+				x.GetMaintenanceStatus = new(Response_GetMaintenanceStatus)
+				x.GetMaintenanceStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_maintenance_schedule":
-			x.GetMaintenanceSchedule = jsonwire.One[Response_GetMaintenanceSchedule](d, "get_maintenance_schedule")
+			if x.GetMaintenanceSchedule = nil; d.Enter("get_maintenance_schedule") {
+				x.GetMaintenanceSchedule = new(Response_GetMaintenanceSchedule)
+				x.GetMaintenanceSchedule.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_quota":
-			x.GetQuota = jsonwire.One[Response_GetQuota](d, "get_quota")
+			if x.GetQuota = nil; d.Enter("get_quota") {
+				x.GetQuota = new(Response_GetQuota)
+				x.GetQuota.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1102,7 +1387,12 @@ func (x *Response_GetFlags) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "flags":
-			x.Flags = jsonwire.Many[v1.Flag](d, "flags")
+			x.Flags = nil
+			for a := d.Array(); a.Next() && d.EnterElement("flags", len(x.Flags)); d.Leave() {
+				v := new(v1.Flag)
+				v.DecodeMesosJSON(d)
+				x.Flags = append(x.Flags, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1128,7 +1418,11 @@ func (x *Response_GetVersion) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "version_info":
-			x.VersionInfo = jsonwire.One[v1.VersionInfo](d, "version_info")
+			if x.VersionInfo = nil; d.Enter("version_info") {
+				x.VersionInfo = new(v1.VersionInfo)
+				x.VersionInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1157,7 +1451,12 @@ func (x *Response_GetMetrics) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "metrics":
-			x.Metrics = jsonwire.Many[v1.Metric](d, "metrics")
+			x.Metrics = nil
+			for a := d.Array(); a.Next() && d.EnterElement("metrics", len(x.Metrics)); d.Leave() {
+				v := new(v1.Metric)
+				v.DecodeMesosJSON(d)
+				x.Metrics = append(x.Metrics, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1212,7 +1511,12 @@ func (x *Response_ListFiles) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "file_infos":
-			x.FileInfos = jsonwire.Many[v1.FileInfo](d, "file_infos")
+			x.FileInfos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("file_infos", len(x.FileInfos)); d.Leave() {
+				v := new(v1.FileInfo)
+				v.DecodeMesosJSON(d)
+				x.FileInfos = append(x.FileInfos, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1286,13 +1590,29 @@ func (x *Response_GetState) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "get_tasks":
-			x.GetTasks = jsonwire.One[Response_GetTasks](d, "get_tasks")
+			if x.GetTasks = nil; d.Enter("get_tasks") {
+				x.GetTasks = new(Response_GetTasks)
+				x.GetTasks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_executors":
-			x.GetExecutors = jsonwire.One[Response_GetExecutors](d, "get_executors")
+			if x.GetExecutors = nil; d.Enter("get_executors") {
+				x.GetExecutors = new(Response_GetExecutors)
+				x.GetExecutors.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_frameworks":
-			x.GetFrameworks = jsonwire.One[Response_GetFrameworks](d, "get_frameworks")
+			if x.GetFrameworks = nil; d.Enter("get_frameworks") {
+				x.GetFrameworks = new(Response_GetFrameworks)
+				x.GetFrameworks.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "get_agents":
-			x.GetAgents = jsonwire.One[Response_GetAgents](d, "get_agents")
+			if x.GetAgents = nil; d.Enter("get_agents") {
+				x.GetAgents = new(Response_GetAgents)
+				x.GetAgents.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1325,9 +1645,19 @@ func (x *Response_GetAgents) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agents":
-			x.Agents = jsonwire.Many[Response_GetAgents_Agent](d, "agents")
+			x.Agents = nil
+			for a := d.Array(); a.Next() && d.EnterElement("agents", len(x.Agents)); d.Leave() {
+				v := new(Response_GetAgents_Agent)
+				v.DecodeMesosJSON(d)
+				x.Agents = append(x.Agents, v)
+			}
 		case "recovered_agents":
-			x.RecoveredAgents = jsonwire.Many[v1.AgentInfo](d, "recovered_agents")
+			x.RecoveredAgents = nil
+			for a := d.Array(); a.Next() && d.EnterElement("recovered_agents", len(x.RecoveredAgents)); d.Leave() {
+				v := new(v1.AgentInfo)
+				v.DecodeMesosJSON(d)
+				x.RecoveredAgents = append(x.RecoveredAgents, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1433,7 +1763,11 @@ func (x *Response_GetAgents_Agent) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_info":
-			x.AgentInfo = jsonwire.One[v1.AgentInfo](d, "agent_info")
+			if x.AgentInfo = nil; d.Enter("agent_info") {
+				x.AgentInfo = new(v1.AgentInfo)
+				x.AgentInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "active":
 			x.Active = d.Bool("active")
 		case "deactivated":
@@ -1443,23 +1777,64 @@ func (x *Response_GetAgents_Agent) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "pid":
 			x.Pid = d.String("pid")
 		case "registered_time":
-			x.RegisteredTime = jsonwire.One[v1.TimeInfo](d, "registered_time")
+			if x.RegisteredTime = nil; d.Enter("registered_time") {
+				x.RegisteredTime = new(v1.TimeInfo)
+				x.RegisteredTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reregistered_time":
-			x.ReregisteredTime = jsonwire.One[v1.TimeInfo](d, "reregistered_time")
+			if x.ReregisteredTime = nil; d.Enter("reregistered_time") {
+				x.ReregisteredTime = new(v1.TimeInfo)
+				x.ReregisteredTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "total_resources":
-			x.TotalResources = jsonwire.Many[v1.Resource](d, "total_resources")
+			x.TotalResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("total_resources", len(x.TotalResources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.TotalResources = append(x.TotalResources, v)
+			}
 		case "allocated_resources":
-			x.AllocatedResources = jsonwire.Many[v1.Resource](d, "allocated_resources")
+			x.AllocatedResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("allocated_resources", len(x.AllocatedResources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.AllocatedResources = append(x.AllocatedResources, v)
+			}
 		case "offered_resources":
-			x.OfferedResources = jsonwire.Many[v1.Resource](d, "offered_resources")
+			x.OfferedResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("offered_resources", len(x.OfferedResources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.OfferedResources = append(x.OfferedResources, v)
+			}
 		case "capabilities":
-			x.Capabilities = jsonwire.Many[v1.AgentInfo_Capability](d, "capabilities")
+			x.Capabilities = nil
+			for a := d.Array(); a.Next() && d.EnterElement("capabilities", len(x.Capabilities)); d.Leave() {
+				v := new(v1.AgentInfo_Capability)
+				v.DecodeMesosJSON(d)
+				x.Capabilities = append(x.Capabilities, v)
+			}
 		case "resource_providers":
-			x.ResourceProviders = jsonwire.Many[Response_GetAgents_Agent_ResourceProvider](d, "resource_providers")
+			x.ResourceProviders = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resource_providers", len(x.ResourceProviders)); d.Leave() {
+				v := new(Response_GetAgents_Agent_ResourceProvider)
+				v.DecodeMesosJSON(d)
+				x.ResourceProviders = append(x.ResourceProviders, v)
+			}
 		case "drain_info":
-			x.DrainInfo = jsonwire.One[v1.DrainInfo](d, "drain_info")
+			if x.DrainInfo = nil; d.Enter("drain_info") {
+				x.DrainInfo = new(v1.DrainInfo)
+				x.DrainInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "estimated_drain_start_time":
-			x.EstimatedDrainStartTime = jsonwire.One[v1.TimeInfo](d, "estimated_drain_start_time")
+			if x.EstimatedDrainStartTime = nil; d.Enter("estimated_drain_start_time") {
+				x.EstimatedDrainStartTime = new(v1.TimeInfo)
+				x.EstimatedDrainStartTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1493,9 +1868,18 @@ func (x *Response_GetAgents_Agent_ResourceProvider) DecodeMesosJSON(d *jsonwire.
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resource_provider_info":
-			x.ResourceProviderInfo = jsonwire.One[v1.ResourceProviderInfo](d, "resource_provider_info")
+			if x.ResourceProviderInfo = nil; d.Enter("resource_provider_info") {
+				x.ResourceProviderInfo = new(v1.ResourceProviderInfo)
+				x.ResourceProviderInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "total_resources":
-			x.TotalResources = jsonwire.Many[v1.Resource](d, "total_resources")
+			x.TotalResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("total_resources", len(x.TotalResources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.TotalResources = append(x.TotalResources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1536,11 +1920,26 @@ func (x *Response_GetFrameworks) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "frameworks":
-			x.Frameworks = jsonwire.Many[Response_GetFrameworks_Framework](d, "frameworks")
+			x.Frameworks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("frameworks", len(x.Frameworks)); d.Leave() {
+				v := new(Response_GetFrameworks_Framework)
+				v.DecodeMesosJSON(d)
+				x.Frameworks = append(x.Frameworks, v)
+			}
 		case "completed_frameworks":
-			x.CompletedFrameworks = jsonwire.Many[Response_GetFrameworks_Framework](d, "completed_frameworks")
+			x.CompletedFrameworks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("completed_frameworks", len(x.CompletedFrameworks)); d.Leave() {
+				v := new(Response_GetFrameworks_Framework)
+				v.DecodeMesosJSON(d)
+				x.CompletedFrameworks = append(x.CompletedFrameworks, v)
+			}
 		case "recovered_frameworks":
-			x.RecoveredFrameworks = jsonwire.Many[v1.FrameworkInfo](d, "recovered_frameworks")
+			x.RecoveredFrameworks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("recovered_frameworks", len(x.RecoveredFrameworks)); d.Leave() {
+				v := new(v1.FrameworkInfo)
+				v.DecodeMesosJSON(d)
+				x.RecoveredFrameworks = append(x.RecoveredFrameworks, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1633,7 +2032,11 @@ func (x *Response_GetFrameworks_Framework) DecodeMesosJSON(d *jsonwire.Decoder) 
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_info":
-			x.FrameworkInfo = jsonwire.One[v1.FrameworkInfo](d, "framework_info")
+			if x.FrameworkInfo = nil; d.Enter("framework_info") {
+				x.FrameworkInfo = new(v1.FrameworkInfo)
+				x.FrameworkInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "active":
 			x.Active = d.Bool("active")
 		case "connected":
@@ -1641,21 +2044,57 @@ func (x *Response_GetFrameworks_Framework) DecodeMesosJSON(d *jsonwire.Decoder) 
 		case "recovered":
 			x.Recovered = d.Bool("recovered")
 		case "registered_time":
-			x.RegisteredTime = jsonwire.One[v1.TimeInfo](d, "registered_time")
+			if x.RegisteredTime = nil; d.Enter("registered_time") {
+				x.RegisteredTime = new(v1.TimeInfo)
+				x.RegisteredTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reregistered_time":
-			x.ReregisteredTime = jsonwire.One[v1.TimeInfo](d, "reregistered_time")
+			if x.ReregisteredTime = nil; d.Enter("reregistered_time") {
+				x.ReregisteredTime = new(v1.TimeInfo)
+				x.ReregisteredTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "unregistered_time":
-			x.UnregisteredTime = jsonwire.One[v1.TimeInfo](d, "unregistered_time")
+			if x.UnregisteredTime = nil; d.Enter("unregistered_time") {
+				x.UnregisteredTime = new(v1.TimeInfo)
+				x.UnregisteredTime.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "offers":
-			x.Offers = jsonwire.Many[v1.Offer](d, "offers")
+			x.Offers = nil
+			for a := d.Array(); a.Next() && d.EnterElement("offers", len(x.Offers)); d.Leave() {
+				v := new(v1.Offer)
+				v.DecodeMesosJSON(d)
+				x.Offers = append(x.Offers, v)
+			}
 		case "inverse_offers":
-			x.InverseOffers = jsonwire.Many[v1.InverseOffer](d, "inverse_offers")
+			x.InverseOffers = nil
+			for a := d.Array(); a.Next() && d.EnterElement("inverse_offers", len(x.InverseOffers)); d.Leave() {
+				v := new(v1.InverseOffer)
+				v.DecodeMesosJSON(d)
+				x.InverseOffers = append(x.InverseOffers, v)
+			}
 		case "allocated_resources":
-			x.AllocatedResources = jsonwire.Many[v1.Resource](d, "allocated_resources")
+			x.AllocatedResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("allocated_resources", len(x.AllocatedResources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.AllocatedResources = append(x.AllocatedResources, v)
+			}
 		case "offered_resources":
-			x.OfferedResources = jsonwire.Many[v1.Resource](d, "offered_resources")
+			x.OfferedResources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("offered_resources", len(x.OfferedResources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.OfferedResources = append(x.OfferedResources, v)
+			}
 		case "offer_constraints":
-			x.OfferConstraints = jsonwire.One[scheduler.OfferConstraints](d, "offer_constraints")
+			if x.OfferConstraints = nil; d.Enter("offer_constraints") {
+				x.OfferConstraints = new(scheduler.OfferConstraints)
+				x.OfferConstraints.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1690,9 +2129,19 @@ func (x *Response_GetExecutors) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executors":
-			x.Executors = jsonwire.Many[Response_GetExecutors_Executor](d, "executors")
+			x.Executors = nil
+			for a := d.Array(); a.Next() && d.EnterElement("executors", len(x.Executors)); d.Leave() {
+				v := new(Response_GetExecutors_Executor)
+				v.DecodeMesosJSON(d)
+				x.Executors = append(x.Executors, v)
+			}
 		case "orphan_executors":
-			x.OrphanExecutors = jsonwire.Many[Response_GetExecutors_Executor](d, "orphan_executors")
+			x.OrphanExecutors = nil
+			for a := d.Array(); a.Next() && d.EnterElement("orphan_executors", len(x.OrphanExecutors)); d.Leave() {
+				v := new(Response_GetExecutors_Executor)
+				v.DecodeMesosJSON(d)
+				x.OrphanExecutors = append(x.OrphanExecutors, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1723,9 +2172,17 @@ func (x *Response_GetExecutors_Executor) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executor_info":
-			x.ExecutorInfo = jsonwire.One[v1.ExecutorInfo](d, "executor_info")
+			if x.ExecutorInfo = nil; d.Enter("executor_info") {
+				x.ExecutorInfo = new(v1.ExecutorInfo)
+				x.ExecutorInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1754,7 +2211,12 @@ func (x *Response_GetOperations) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operations":
-			x.Operations = jsonwire.Many[v1.Operation](d, "operations")
+			x.Operations = nil
+			for a := d.Array(); a.Next() && d.EnterElement("operations", len(x.Operations)); d.Leave() {
+				v := new(v1.Operation)
+				v.DecodeMesosJSON(d)
+				x.Operations = append(x.Operations, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1809,15 +2271,40 @@ func (x *Response_GetTasks) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "pending_tasks":
-			x.PendingTasks = jsonwire.Many[v1.Task](d, "pending_tasks")
+			x.PendingTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("pending_tasks", len(x.PendingTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.PendingTasks = append(x.PendingTasks, v)
+			}
 		case "tasks":
-			x.Tasks = jsonwire.Many[v1.Task](d, "tasks")
+			x.Tasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("tasks", len(x.Tasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.Tasks = append(x.Tasks, v)
+			}
 		case "unreachable_tasks":
-			x.UnreachableTasks = jsonwire.Many[v1.Task](d, "unreachable_tasks")
+			x.UnreachableTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("unreachable_tasks", len(x.UnreachableTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.UnreachableTasks = append(x.UnreachableTasks, v)
+			}
 		case "completed_tasks":
-			x.CompletedTasks = jsonwire.Many[v1.Task](d, "completed_tasks")
+			x.CompletedTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("completed_tasks", len(x.CompletedTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.CompletedTasks = append(x.CompletedTasks, v)
+			}
 		case "orphan_tasks":
-			x.OrphanTasks = jsonwire.Many[v1.Task](d, "orphan_tasks")
+			x.OrphanTasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("orphan_tasks", len(x.OrphanTasks)); d.Leave() {
+				v := new(v1.Task)
+				v.DecodeMesosJSON(d)
+				x.OrphanTasks = append(x.OrphanTasks, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1846,7 +2333,12 @@ func (x *Response_GetRoles) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "roles":
-			x.Roles = jsonwire.Many[v1.Role](d, "roles")
+			x.Roles = nil
+			for a := d.Array(); a.Next() && d.EnterElement("roles", len(x.Roles)); d.Leave() {
+				v := new(v1.Role)
+				v.DecodeMesosJSON(d)
+				x.Roles = append(x.Roles, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1875,7 +2367,12 @@ func (x *Response_GetWeights) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "weight_infos":
-			x.WeightInfos = jsonwire.Many[v1.WeightInfo](d, "weight_infos")
+			x.WeightInfos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("weight_infos", len(x.WeightInfos)); d.Leave() {
+				v := new(v1.WeightInfo)
+				v.DecodeMesosJSON(d)
+				x.WeightInfos = append(x.WeightInfos, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1911,7 +2408,11 @@ func (x *Response_GetMaster) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "master_info":
-			x.MasterInfo = jsonwire.One[v1.MasterInfo](d, "master_info")
+			if x.MasterInfo = nil; d.Enter("master_info") {
+				x.MasterInfo = new(v1.MasterInfo)
+				x.MasterInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "start_time":
 			x.StartTime = d.Double("start_time")
 		case "elected_time":
@@ -1941,7 +2442,11 @@ func (x *Response_GetMaintenanceStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "status":
-			x.Status = jsonwire.One[maintenance.ClusterStatus](d, "status")
+			if x.Status = nil; d.Enter("status") {
+				x.Status = new(maintenance.ClusterStatus)
+				x.Status.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1967,7 +2472,11 @@ func (x *Response_GetMaintenanceSchedule) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "schedule":
-			x.Schedule = jsonwire.One[maintenance.Schedule](d, "schedule")
+			if x.Schedule = nil; d.Enter("schedule") {
+				x.Schedule = new(maintenance.Schedule)
+				x.Schedule.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1993,7 +2502,11 @@ func (x *Response_GetQuota) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "status":
-			x.Status = jsonwire.One[quota.QuotaStatus](d, "status")
+			if x.Status = nil; d.Enter("status") {
+				x.Status = new(quota.QuotaStatus)
+				x.Status.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2061,21 +2574,53 @@ func (x *Event) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Event_Type](d, "type", Event_Type_value)
 		case "subscribed":
-			x.Subscribed = jsonwire.One[Event_Subscribed](d, "subscribed")
+			if x.Subscribed = nil; d.Enter("subscribed") {
+				x.Subscribed = new(Event_Subscribed)
+				x.Subscribed.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "task_added":
-			x.TaskAdded = jsonwire.One[Event_TaskAdded](d, "task_added")
+			if x.TaskAdded = nil; d.Enter("task_added") {
+				x.TaskAdded = new(Event_TaskAdded)
+				x.TaskAdded.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "task_updated":
-			x.TaskUpdated = jsonwire.One[Event_TaskUpdated](d, "task_updated")
+			if x.TaskUpdated = nil; d.Enter("task_updated") {
+				x.TaskUpdated = new(Event_TaskUpdated)
+				x.TaskUpdated.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_added":
-			x.AgentAdded = jsonwire.One[Event_AgentAdded](d, "agent_added")
+			if x.AgentAdded = nil; d.Enter("agent_added") {
+				x.AgentAdded = new(Event_AgentAdded)
+				x.AgentAdded.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_removed":
-			x.AgentRemoved = jsonwire.One[Event_AgentRemoved](d, "agent_removed")
+			if x.AgentRemoved = nil; d.Enter("agent_removed") {
+				x.AgentRemoved = new(Event_AgentRemoved)
+				x.AgentRemoved.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_added":
-			x.FrameworkAdded = jsonwire.One[Event_FrameworkAdded](d, "framework_added")
+			if x.FrameworkAdded = nil; d.Enter("framework_added") {
+				x.FrameworkAdded = new(Event_FrameworkAdded)
+				x.FrameworkAdded.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_updated":
-			x.FrameworkUpdated = jsonwire.One[Event_FrameworkUpdated](d, "framework_updated")
+			if x.FrameworkUpdated = nil; d.Enter("framework_updated") {
+				x.FrameworkUpdated = new(Event_FrameworkUpdated)
+				x.FrameworkUpdated.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "framework_removed":
-			x.FrameworkRemoved = jsonwire.One[Event_FrameworkRemoved](d, "framework_removed")
+			if x.FrameworkRemoved = nil; d.Enter("framework_removed") {
+				x.FrameworkRemoved = new(Event_FrameworkRemoved)
+				x.FrameworkRemoved.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2106,7 +2651,11 @@ func (x *Event_Subscribed) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "get_state":
-			x.GetState = jsonwire.One[Response_GetState](d, "get_state")
+			if x.GetState = nil; d.Enter("get_state") {
+				x.GetState = new(Response_GetState)
+				x.GetState.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "heartbeat_interval_seconds":
 			x.HeartbeatIntervalSeconds = d.Double("heartbeat_interval_seconds")
 		default:
@@ -2134,7 +2683,11 @@ func (x *Event_TaskAdded) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task":
-			x.Task = jsonwire.One[v1.Task](d, "task")
+			if x.Task = nil; d.Enter("task") {
+				x.Task = new(v1.Task)
+				x.Task.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2170,9 +2723,17 @@ func (x *Event_TaskUpdated) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "status":
-			x.Status = jsonwire.One[v1.TaskStatus](d, "status")
+			if x.Status = nil; d.Enter("status") {
+				x.Status = new(v1.TaskStatus)
+				x.Status.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "state":
 			x.State = jsonwire.Enum[v1.TaskState](d, "state", v1.TaskState_value)
 		default:
@@ -2200,7 +2761,11 @@ func (x *Event_FrameworkAdded) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework":
-			x.Framework = jsonwire.One[Response_GetFrameworks_Framework](d, "framework")
+			if x.Framework = nil; d.Enter("framework") {
+				x.Framework = new(Response_GetFrameworks_Framework)
+				x.Framework.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2226,7 +2791,11 @@ func (x *Event_FrameworkUpdated) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework":
-			x.Framework = jsonwire.One[Response_GetFrameworks_Framework](d, "framework")
+			if x.Framework = nil; d.Enter("framework") {
+				x.Framework = new(Response_GetFrameworks_Framework)
+				x.Framework.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2252,7 +2821,11 @@ func (x *Event_FrameworkRemoved) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_info":
-			x.FrameworkInfo = jsonwire.One[v1.FrameworkInfo](d, "framework_info")
+			if x.FrameworkInfo = nil; d.Enter("framework_info") {
+				x.FrameworkInfo = new(v1.FrameworkInfo)
+				x.FrameworkInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2278,7 +2851,11 @@ func (x *Event_AgentAdded) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent":
-			x.Agent = jsonwire.One[Response_GetAgents_Agent](d, "agent")
+			if x.Agent = nil; d.Enter("agent") {
+				x.Agent = new(Response_GetAgents_Agent)
+				x.Agent.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -2304,7 +2881,11 @@ func (x *Event_AgentRemoved) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}

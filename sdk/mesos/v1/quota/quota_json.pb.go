@@ -46,7 +46,12 @@ func (x *QuotaInfo) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "principal":
 			x.Principal = d.String("principal")
 		case "guarantee":
-			x.Guarantee = jsonwire.Many[v1.Resource](d, "guarantee")
+			x.Guarantee = nil
+			for a := d.Array(); a.Next() && d.EnterElement("guarantee", len(x.Guarantee)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Guarantee = append(x.Guarantee, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -89,7 +94,12 @@ func (x *QuotaRequest) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "role":
 			x.Role = d.String("role")
 		case "guarantee":
-			x.Guarantee = jsonwire.Many[v1.Resource](d, "guarantee")
+			x.Guarantee = nil
+			for a := d.Array(); a.Next() && d.EnterElement("guarantee", len(x.Guarantee)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Guarantee = append(x.Guarantee, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -174,9 +184,19 @@ func (x *QuotaStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "infos":
-			x.Infos = jsonwire.Many[QuotaInfo](d, "infos")
+			x.Infos = nil
+			for a := d.Array(); a.Next() && d.EnterElement("infos", len(x.Infos)); d.Leave() {
+				v := new(QuotaInfo)
+				v.DecodeMesosJSON(d)
+				x.Infos = append(x.Infos, v)
+			}
 		case "configs":
-			x.Configs = jsonwire.Many[QuotaConfig](d, "configs")
+			x.Configs = nil
+			for a := d.Array(); a.Next() && d.EnterElement("configs", len(x.Configs)); d.Leave() {
+				v := new(QuotaConfig)
+				v.DecodeMesosJSON(d)
+				x.Configs = append(x.Configs, v)
+			}
 		default:
 			d.Skip()
 		}

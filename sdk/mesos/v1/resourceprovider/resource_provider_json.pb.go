@@ -54,15 +54,35 @@ func (x *Event) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Event_Type](d, "type", Event_Type_value)
 		case "subscribed":
-			x.Subscribed = jsonwire.One[Event_Subscribed](d, "subscribed")
+			if x.Subscribed = nil; d.Enter("subscribed") {
+				x.Subscribed = new(Event_Subscribed)
+				x.Subscribed.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "apply_operation":
-			x.ApplyOperation = jsonwire.One[Event_ApplyOperation](d, "apply_operation")
+			if x.ApplyOperation = nil; d.Enter("apply_operation") {
+				x.ApplyOperation = new(Event_ApplyOperation)
+				x.ApplyOperation.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "publish_resources":
-			x.PublishResources = jsonwire.One[Event_PublishResources](d, "publish_resources")
+			if x.PublishResources = nil; d.Enter("publish_resources") {
+				x.PublishResources = new(Event_PublishResources)
+				x.PublishResources.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "acknowledge_operation_status":
-			x.AcknowledgeOperationStatus = jsonwire.One[Event_AcknowledgeOperationStatus](d, "acknowledge_operation_status")
+			if x.AcknowledgeOperationStatus = nil; d.Enter("acknowledge_operation_status") {
+				x.AcknowledgeOperationStatus = new(Event_AcknowledgeOperationStatus)
+				x.AcknowledgeOperationStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reconcile_operations":
-			x.ReconcileOperations = jsonwire.One[Event_ReconcileOperations](d, "reconcile_operations")
+			if x.ReconcileOperations = nil; d.Enter("reconcile_operations") {
+				x.ReconcileOperations = new(Event_ReconcileOperations)
+				x.ReconcileOperations.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -88,7 +108,11 @@ func (x *Event_Subscribed) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "provider_id":
-			x.ProviderId = jsonwire.One[v1.ResourceProviderID](d, "provider_id")
+			if x.ProviderId = nil; d.Enter("provider_id") {
+				x.ProviderId = new(v1.ResourceProviderID)
+				x.ProviderId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -129,13 +153,29 @@ func (x *Event_ApplyOperation) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "info":
-			x.Info = jsonwire.One[v1.Offer_Operation](d, "info")
+			if x.Info = nil; d.Enter("info") {
+				x.Info = new(v1.Offer_Operation)
+				x.Info.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "operation_uuid":
-			x.OperationUuid = jsonwire.One[v1.UUID](d, "operation_uuid")
+			if x.OperationUuid = nil; d.Enter("operation_uuid") {
+				x.OperationUuid = new(v1.UUID)
+				x.OperationUuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resource_version_uuid":
-			x.ResourceVersionUuid = jsonwire.One[v1.UUID](d, "resource_version_uuid")
+			if x.ResourceVersionUuid = nil; d.Enter("resource_version_uuid") {
+				x.ResourceVersionUuid = new(v1.UUID)
+				x.ResourceVersionUuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -169,9 +209,18 @@ func (x *Event_PublishResources) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "uuid":
-			x.Uuid = jsonwire.One[v1.UUID](d, "uuid")
+			if x.Uuid = nil; d.Enter("uuid") {
+				x.Uuid = new(v1.UUID)
+				x.Uuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[v1.Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -202,9 +251,17 @@ func (x *Event_AcknowledgeOperationStatus) DecodeMesosJSON(d *jsonwire.Decoder) 
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "status_uuid":
-			x.StatusUuid = jsonwire.One[v1.UUID](d, "status_uuid")
+			if x.StatusUuid = nil; d.Enter("status_uuid") {
+				x.StatusUuid = new(v1.UUID)
+				x.StatusUuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "operation_uuid":
-			x.OperationUuid = jsonwire.One[v1.UUID](d, "operation_uuid")
+			if x.OperationUuid = nil; d.Enter("operation_uuid") {
+				x.OperationUuid = new(v1.UUID)
+				x.OperationUuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -233,7 +290,12 @@ func (x *Event_ReconcileOperations) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operation_uuids":
-			x.OperationUuids = jsonwire.Many[v1.UUID](d, "operation_uuids")
+			x.OperationUuids = nil
+			for a := d.Array(); a.Next() && d.EnterElement("operation_uuids", len(x.OperationUuids)); d.Leave() {
+				v := new(v1.UUID)
+				v.DecodeMesosJSON(d)
+				x.OperationUuids = append(x.OperationUuids, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -284,17 +346,37 @@ func (x *Call) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resource_provider_id":
-			x.ResourceProviderId = jsonwire.One[v1.ResourceProviderID](d, "resource_provider_id")
+			if x.ResourceProviderId = nil; d.Enter("resource_provider_id") {
+				x.ResourceProviderId = new(v1.ResourceProviderID)
+				x.ResourceProviderId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "type":
 			x.Type = jsonwire.Enum[Call_Type](d, "type", Call_Type_value)
 		case "subscribe":
-			x.Subscribe = jsonwire.One[Call_Subscribe](d, "subscribe")
+			if x.Subscribe = nil; d.Enter("subscribe") {
+				x.Subscribe = new(Call_Subscribe)
+				x.Subscribe.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_operation_status":
-			x.UpdateOperationStatus = jsonwire.One[Call_UpdateOperationStatus](d, "update_operation_status")
+			if x.UpdateOperationStatus = nil; d.Enter("update_operation_status") {
+				x.UpdateOperationStatus = new(Call_UpdateOperationStatus)
+				x.UpdateOperationStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_state":
-			x.UpdateState = jsonwire.One[Call_UpdateState](d, "update_state")
+			if x.UpdateState = nil; d.Enter("update_state") {
+				x.UpdateState = new(Call_UpdateState)
+				x.UpdateState.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_publish_resources_status":
-			x.UpdatePublishResourcesStatus = jsonwire.One[Call_UpdatePublishResourcesStatus](d, "update_publish_resources_status")
+			if x.UpdatePublishResourcesStatus = nil; d.Enter("update_publish_resources_status") {
+				x.UpdatePublishResourcesStatus = new(Call_UpdatePublishResourcesStatus)
+				x.UpdatePublishResourcesStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -320,7 +402,11 @@ func (x *Call_Subscribe) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "resource_provider_info":
-			x.ResourceProviderInfo = jsonwire.One[v1.ResourceProviderInfo](d, "resource_provider_info")
+			if x.ResourceProviderInfo = nil; d.Enter("resource_provider_info") {
+				x.ResourceProviderInfo = new(v1.ResourceProviderInfo)
+				x.ResourceProviderInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -361,13 +447,29 @@ func (x *Call_UpdateOperationStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "status":
-			x.Status = jsonwire.One[v1.OperationStatus](d, "status")
+			if x.Status = nil; d.Enter("status") {
+				x.Status = new(v1.OperationStatus)
+				x.Status.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "latest_status":
-			x.LatestStatus = jsonwire.One[v1.OperationStatus](d, "latest_status")
+			if x.LatestStatus = nil; d.Enter("latest_status") {
+				x.LatestStatus = new(v1.OperationStatus)
+				x.LatestStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "operation_uuid":
-			x.OperationUuid = jsonwire.One[v1.UUID](d, "operation_uuid")
+			if x.OperationUuid = nil; d.Enter("operation_uuid") {
+				x.OperationUuid = new(v1.UUID)
+				x.OperationUuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -409,11 +511,25 @@ func (x *Call_UpdateState) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operations":
-			x.Operations = jsonwire.Many[v1.Operation](d, "operations")
+			x.Operations = nil
+			for a := d.Array(); a.Next() && d.EnterElement("operations", len(x.Operations)); d.Leave() {
+				v := new(v1.Operation)
+				v.DecodeMesosJSON(d)
+				x.Operations = append(x.Operations, v)
+			}
 		case "resources":
-			x.Resources = jsonwire.Many[v1.Resource](d, "resources")
+			x.Resources = nil
+			for a := d.Array(); a.Next() && d.EnterElement("resources", len(x.Resources)); d.Leave() {
+				v := new(v1.Resource)
+				v.DecodeMesosJSON(d)
+				x.Resources = append(x.Resources, v)
+			}
 		case "resource_version_uuid":
-			x.ResourceVersionUuid = jsonwire.One[v1.UUID](d, "resource_version_uuid")
+			if x.ResourceVersionUuid = nil; d.Enter("resource_version_uuid") {
+				x.ResourceVersionUuid = new(v1.UUID)
+				x.ResourceVersionUuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -444,7 +560,11 @@ func (x *Call_UpdatePublishResourcesStatus) DecodeMesosJSON(d *jsonwire.Decoder)
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "uuid":
-			x.Uuid = jsonwire.One[v1.UUID](d, "uuid")
+			if x.Uuid = nil; d.Enter("uuid") {
+				x.Uuid = new(v1.UUID)
+				x.Uuid.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "status":
 			x.Status = jsonwire.Enum[Call_UpdatePublishResourcesStatus_Status](d, "status", Call_UpdatePublishResourcesStatus_Status_value)
 		default:

@@ -81,25 +81,65 @@ func (x *Event) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Event_Type](d, "type", Event_Type_value)
 		case "subscribed":
-			x.Subscribed = jsonwire.One[Event_Subscribed](d, "subscribed")
+			if x.Subscribed = nil; d.Enter("subscribed") {
+				x.Subscribed = new(Event_Subscribed)
+				x.Subscribed.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "offers":
-			x.Offers = jsonwire.One[Event_Offers](d, "offers")
+			if x.Offers = nil; d.Enter("offers") {
+				x.Offers = new(Event_Offers)
+				x.Offers.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "inverse_offers":
-			x.InverseOffers = jsonwire.One[Event_InverseOffers](d, "inverse_offers")
+			if x.InverseOffers = nil; d.Enter("inverse_offers") {
+				x.InverseOffers = new(Event_InverseOffers)
+				x.InverseOffers.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "rescind":
-			x.Rescind = jsonwire.One[Event_Rescind](d, "rescind")
+			if x.Rescind = nil; d.Enter("rescind") {
+				x.Rescind = new(Event_Rescind)
+				x.Rescind.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "rescind_inverse_offer":
-			x.RescindInverseOffer = jsonwire.One[Event_RescindInverseOffer](d, "rescind_inverse_offer")
+			if x.RescindInverseOffer = nil; d.Enter("rescind_inverse_offer") {
+				x.RescindInverseOffer = new(Event_RescindInverseOffer)
+				x.RescindInverseOffer.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update":
-			x.Update = jsonwire.One[Event_Update](d, "update")
+			if x.Update = nil; d.Enter("update") {
+				x.Update = new(Event_Update)
+				x.Update.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_operation_status":
-			x.UpdateOperationStatus = jsonwire.One[Event_UpdateOperationStatus](d, "update_operation_status")
+			if x.UpdateOperationStatus = nil; d.Enter("update_operation_status") {
+				x.UpdateOperationStatus = new(Event_UpdateOperationStatus)
+				x.UpdateOperationStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "message":
-			x.Message = jsonwire.One[Event_Message](d, "message")
+			if x.Message = nil; d.Enter("message") {
+				x.Message = new(Event_Message)
+				x.Message.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "failure":
-			x.Failure = jsonwire.One[Event_Failure](d, "failure")
+			if x.Failure = nil; d.Enter("failure") {
+				x.Failure = new(Event_Failure)
+				x.Failure.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "error":
-			x.Error = jsonwire.One[Event_Error](d, "error")
+			if x.Error = nil; d.Enter("error") {
+				x.Error = new(Event_Error)
+				x.Error.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -135,11 +175,19 @@ func (x *Event_Subscribed) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "heartbeat_interval_seconds":
 			x.HeartbeatIntervalSeconds = d.Double("heartbeat_interval_seconds")
 		case "master_info":
-			x.MasterInfo = jsonwire.One[v1.MasterInfo](d, "master_info")
+			if x.MasterInfo = nil; d.Enter("master_info") {
+				x.MasterInfo = new(v1.MasterInfo)
+				x.MasterInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -168,7 +216,12 @@ func (x *Event_Offers) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "offers":
-			x.Offers = jsonwire.Many[v1.Offer](d, "offers")
+			x.Offers = nil
+			for a := d.Array(); a.Next() && d.EnterElement("offers", len(x.Offers)); d.Leave() {
+				v := new(v1.Offer)
+				v.DecodeMesosJSON(d)
+				x.Offers = append(x.Offers, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -197,7 +250,12 @@ func (x *Event_InverseOffers) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "inverse_offers":
-			x.InverseOffers = jsonwire.Many[v1.InverseOffer](d, "inverse_offers")
+			x.InverseOffers = nil
+			for a := d.Array(); a.Next() && d.EnterElement("inverse_offers", len(x.InverseOffers)); d.Leave() {
+				v := new(v1.InverseOffer)
+				v.DecodeMesosJSON(d)
+				x.InverseOffers = append(x.InverseOffers, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -223,7 +281,11 @@ func (x *Event_Rescind) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "offer_id":
-			x.OfferId = jsonwire.One[v1.OfferID](d, "offer_id")
+			if x.OfferId = nil; d.Enter("offer_id") {
+				x.OfferId = new(v1.OfferID)
+				x.OfferId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -249,7 +311,11 @@ func (x *Event_RescindInverseOffer) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "inverse_offer_id":
-			x.InverseOfferId = jsonwire.One[v1.OfferID](d, "inverse_offer_id")
+			if x.InverseOfferId = nil; d.Enter("inverse_offer_id") {
+				x.InverseOfferId = new(v1.OfferID)
+				x.InverseOfferId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -275,7 +341,11 @@ func (x *Event_Update) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "status":
-			x.Status = jsonwire.One[v1.TaskStatus](d, "status")
+			if x.Status = nil; d.Enter("status") {
+				x.Status = new(v1.TaskStatus)
+				x.Status.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -301,7 +371,11 @@ func (x *Event_UpdateOperationStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "status":
-			x.Status = jsonwire.One[v1.OperationStatus](d, "status")
+			if x.Status = nil; d.Enter("status") {
+				x.Status = new(v1.OperationStatus)
+				x.Status.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -337,9 +411,17 @@ func (x *Event_Message) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[v1.ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(v1.ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "data":
 			x.Data = d.Bytes("data")
 		default:
@@ -377,9 +459,17 @@ func (x *Event_Failure) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[v1.ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(v1.ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "status":
 			x.Status = d.Int32("status")
 		default:
@@ -440,7 +530,11 @@ func (x *Response) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "type":
 			x.Type = jsonwire.Enum[Response_Type](d, "type", Response_Type_value)
 		case "reconcile_operations":
-			x.ReconcileOperations = jsonwire.One[Response_ReconcileOperations](d, "reconcile_operations")
+			if x.ReconcileOperations = nil; d.Enter("reconcile_operations") {
+				x.ReconcileOperations = new(Response_ReconcileOperations)
+				x.ReconcileOperations.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -469,7 +563,12 @@ func (x *Response_ReconcileOperations) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operation_statuses":
-			x.OperationStatuses = jsonwire.Many[v1.OperationStatus](d, "operation_statuses")
+			x.OperationStatuses = nil
+			for a := d.Array(); a.Next() && d.EnterElement("operation_statuses", len(x.OperationStatuses)); d.Leave() {
+				v := new(v1.OperationStatus)
+				v.DecodeMesosJSON(d)
+				x.OperationStatuses = append(x.OperationStatuses, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -500,9 +599,17 @@ func (x *AttributeConstraint) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "selector":
-			x.Selector = jsonwire.One[AttributeConstraint_Selector](d, "selector")
+			if x.Selector = nil; d.Enter("selector") {
+				x.Selector = new(AttributeConstraint_Selector)
+				x.Selector.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "predicate":
-			x.Predicate = jsonwire.One[AttributeConstraint_Predicate](d, "predicate")
+			if x.Predicate = nil; d.Enter("predicate") {
+				x.Predicate = new(AttributeConstraint_Predicate)
+				x.Predicate.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -590,28 +697,46 @@ func (x *AttributeConstraint_Predicate) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "exists":
-			if v := jsonwire.One[AttributeConstraint_Predicate_Exists](d, "exists"); v != nil {
+			if d.Enter("exists") {
+				v := new(AttributeConstraint_Predicate_Exists)
+				v.DecodeMesosJSON(d)
 				x.Predicate = &AttributeConstraint_Predicate_Exists_{Exists: v}
+				d.Leave()
 			}
 		case "not_exists":
-			if v := jsonwire.One[AttributeConstraint_Predicate_NotExists](d, "not_exists"); v != nil {
+			if d.Enter("not_exists") {
+				v := new(AttributeConstraint_Predicate_NotExists)
+				v.DecodeMesosJSON(d)
 				x.Predicate = &AttributeConstraint_Predicate_NotExists_{NotExists: v}
+				d.Leave()
 			}
 		case "text_equals":
-			if v := jsonwire.One[AttributeConstraint_Predicate_TextEquals](d, "text_equals"); v != nil {
+			if d.Enter("text_equals") {
+				v := new(AttributeConstraint_Predicate_TextEquals)
+				v.DecodeMesosJSON(d)
 				x.Predicate = &AttributeConstraint_Predicate_TextEquals_{TextEquals: v}
+				d.Leave()
 			}
 		case "text_not_equals":
-			if v := jsonwire.One[AttributeConstraint_Predicate_TextNotEquals](d, "text_not_equals"); v != nil {
+			if d.Enter("text_not_equals") {
+				v := new(AttributeConstraint_Predicate_TextNotEquals)
+				v.DecodeMesosJSON(d)
 				x.Predicate = &AttributeConstraint_Predicate_TextNotEquals_{TextNotEquals: v}
+				d.Leave()
 			}
 		case "text_matches":
-			if v := jsonwire.One[AttributeConstraint_Predicate_TextMatches](d, "text_matches"); v != nil {
+			if d.Enter("text_matches") {
+				v := new(AttributeConstraint_Predicate_TextMatches)
+				v.DecodeMesosJSON(d)
 				x.Predicate = &AttributeConstraint_Predicate_TextMatches_{TextMatches: v}
+				d.Leave()
 			}
 		case "text_not_matches":
-			if v := jsonwire.One[AttributeConstraint_Predicate_TextNotMatches](d, "text_not_matches"); v != nil {
+			if d.Enter("text_not_matches") {
+				v := new(AttributeConstraint_Predicate_TextNotMatches)
+				v.DecodeMesosJSON(d)
 				x.Predicate = &AttributeConstraint_Predicate_TextNotMatches_{TextNotMatches: v}
+				d.Leave()
 			}
 		default:
 			d.Skip()
@@ -807,7 +932,12 @@ func (x *OfferConstraints_RoleConstraints) DecodeMesosJSON(d *jsonwire.Decoder) 
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "groups":
-			x.Groups = jsonwire.Many[OfferConstraints_RoleConstraints_Group](d, "groups")
+			x.Groups = nil
+			for a := d.Array(); a.Next() && d.EnterElement("groups", len(x.Groups)); d.Leave() {
+				v := new(OfferConstraints_RoleConstraints_Group)
+				v.DecodeMesosJSON(d)
+				x.Groups = append(x.Groups, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -836,7 +966,12 @@ func (x *OfferConstraints_RoleConstraints_Group) DecodeMesosJSON(d *jsonwire.Dec
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "attribute_constraints":
-			x.AttributeConstraints = jsonwire.Many[AttributeConstraint](d, "attribute_constraints")
+			x.AttributeConstraints = nil
+			for a := d.Array(); a.Next() && d.EnterElement("attribute_constraints", len(x.AttributeConstraints)); d.Leave() {
+				v := new(AttributeConstraint)
+				v.DecodeMesosJSON(d)
+				x.AttributeConstraints = append(x.AttributeConstraints, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -947,41 +1082,109 @@ func (x *Call) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_id":
-			x.FrameworkId = jsonwire.One[v1.FrameworkID](d, "framework_id")
+			if x.FrameworkId = nil; d.Enter("framework_id") {
+				x.FrameworkId = new(v1.FrameworkID)
+				x.FrameworkId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "type":
 			x.Type = jsonwire.Enum[Call_Type](d, "type", Call_Type_value)
 		case "subscribe":
-			x.Subscribe = jsonwire.One[Call_Subscribe](d, "subscribe")
+			if x.Subscribe = nil; d.Enter("subscribe") {
+				x.Subscribe = new(Call_Subscribe)
+				x.Subscribe.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "accept":
-			x.Accept = jsonwire.One[Call_Accept](d, "accept")
+			if x.Accept = nil; d.Enter("accept") {
+				x.Accept = new(Call_Accept)
+				x.Accept.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "decline":
-			x.Decline = jsonwire.One[Call_Decline](d, "decline")
+			if x.Decline = nil; d.Enter("decline") {
+				x.Decline = new(Call_Decline)
+				x.Decline.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "accept_inverse_offers":
-			x.AcceptInverseOffers = jsonwire.One[Call_AcceptInverseOffers](d, "accept_inverse_offers")
+			if x.AcceptInverseOffers = nil; d.Enter("accept_inverse_offers") {
+				x.AcceptInverseOffers = new(Call_AcceptInverseOffers)
+				x.AcceptInverseOffers.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "decline_inverse_offers":
-			x.DeclineInverseOffers = jsonwire.One[Call_DeclineInverseOffers](d, "decline_inverse_offers")
+			if x.DeclineInverseOffers = nil; d.Enter("decline_inverse_offers") {
+				x.DeclineInverseOffers = new(Call_DeclineInverseOffers)
+				x.DeclineInverseOffers.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "revive":
-			x.Revive = jsonwire.One[Call_Revive](d, "revive")
+			if x.Revive = nil; d.Enter("revive") {
+				x.Revive = new(Call_Revive)
+				x.Revive.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill":
-			x.Kill = jsonwire.One[Call_Kill](d, "kill")
+			if x.Kill = nil; d.Enter("kill") {
+				x.Kill = new(Call_Kill)
+				x.Kill.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "shutdown":
-			x.Shutdown = jsonwire.One[Call_Shutdown](d, "shutdown")
+			if x.Shutdown = nil; d.Enter("shutdown") {
+				x.Shutdown = new(Call_Shutdown)
+				x.Shutdown.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "acknowledge":
-			x.Acknowledge = jsonwire.One[Call_Acknowledge](d, "acknowledge")
+			if x.Acknowledge = nil; d.Enter("acknowledge") {
+				x.Acknowledge = new(Call_Acknowledge)
+				x.Acknowledge.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "acknowledge_operation_status":
-			x.AcknowledgeOperationStatus = jsonwire.One[Call_AcknowledgeOperationStatus](d, "acknowledge_operation_status")
+			if x.AcknowledgeOperationStatus = nil; d.Enter("acknowledge_operation_status") {
+				x.AcknowledgeOperationStatus = new(Call_AcknowledgeOperationStatus)
+				x.AcknowledgeOperationStatus.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reconcile":
-			x.Reconcile = jsonwire.One[Call_Reconcile](d, "reconcile")
+			if x.Reconcile = nil; d.Enter("reconcile") {
+				x.Reconcile = new(Call_Reconcile)
+				x.Reconcile.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "reconcile_operations":
-			x.ReconcileOperations = jsonwire.One[Call_ReconcileOperations](d, "reconcile_operations")
+			if x.ReconcileOperations = nil; d.Enter("reconcile_operations") {
+				x.ReconcileOperations = new(Call_ReconcileOperations)
+				x.ReconcileOperations.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "message":
-			x.Message = jsonwire.One[Call_Message](d, "message")
+			if x.Message = nil; d.Enter("message") {
+				x.Message = new(Call_Message)
+				x.Message.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "request":
-			x.Request = jsonwire.One[Call_Request](d, "request")
+			if x.Request = nil; d.Enter("request") {
+				x.Request = new(Call_Request)
+				x.Request.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "suppress":
-			x.Suppress = jsonwire.One[Call_Suppress](d, "suppress")
+			if x.Suppress = nil; d.Enter("suppress") {
+				x.Suppress = new(Call_Suppress)
+				x.Suppress.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "update_framework":
-			x.UpdateFramework = jsonwire.One[Call_UpdateFramework](d, "update_framework")
+			if x.UpdateFramework = nil; d.Enter("update_framework") {
+				x.UpdateFramework = new(Call_UpdateFramework)
+				x.UpdateFramework.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1020,11 +1223,19 @@ func (x *Call_Subscribe) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_info":
-			x.FrameworkInfo = jsonwire.One[v1.FrameworkInfo](d, "framework_info")
+			if x.FrameworkInfo = nil; d.Enter("framework_info") {
+				x.FrameworkInfo = new(v1.FrameworkInfo)
+				x.FrameworkInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "suppressed_roles":
 			x.SuppressedRoles = d.Strings("suppressed_roles")
 		case "offer_constraints":
-			x.OfferConstraints = jsonwire.One[OfferConstraints](d, "offer_constraints")
+			if x.OfferConstraints = nil; d.Enter("offer_constraints") {
+				x.OfferConstraints = new(OfferConstraints)
+				x.OfferConstraints.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1066,11 +1277,25 @@ func (x *Call_Accept) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "offer_ids":
-			x.OfferIds = jsonwire.Many[v1.OfferID](d, "offer_ids")
+			x.OfferIds = nil
+			for a := d.Array(); a.Next() && d.EnterElement("offer_ids", len(x.OfferIds)); d.Leave() {
+				v := new(v1.OfferID)
+				v.DecodeMesosJSON(d)
+				x.OfferIds = append(x.OfferIds, v)
+			}
 		case "operations":
-			x.Operations = jsonwire.Many[v1.Offer_Operation](d, "operations")
+			x.Operations = nil
+			for a := d.Array(); a.Next() && d.EnterElement("operations", len(x.Operations)); d.Leave() {
+				v := new(v1.Offer_Operation)
+				v.DecodeMesosJSON(d)
+				x.Operations = append(x.Operations, v)
+			}
 		case "filters":
-			x.Filters = jsonwire.One[v1.Filters](d, "filters")
+			if x.Filters = nil; d.Enter("filters") {
+				x.Filters = new(v1.Filters)
+				x.Filters.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1104,9 +1329,18 @@ func (x *Call_Decline) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "offer_ids":
-			x.OfferIds = jsonwire.Many[v1.OfferID](d, "offer_ids")
+			x.OfferIds = nil
+			for a := d.Array(); a.Next() && d.EnterElement("offer_ids", len(x.OfferIds)); d.Leave() {
+				v := new(v1.OfferID)
+				v.DecodeMesosJSON(d)
+				x.OfferIds = append(x.OfferIds, v)
+			}
 		case "filters":
-			x.Filters = jsonwire.One[v1.Filters](d, "filters")
+			if x.Filters = nil; d.Enter("filters") {
+				x.Filters = new(v1.Filters)
+				x.Filters.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1140,9 +1374,18 @@ func (x *Call_AcceptInverseOffers) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "inverse_offer_ids":
-			x.InverseOfferIds = jsonwire.Many[v1.OfferID](d, "inverse_offer_ids")
+			x.InverseOfferIds = nil
+			for a := d.Array(); a.Next() && d.EnterElement("inverse_offer_ids", len(x.InverseOfferIds)); d.Leave() {
+				v := new(v1.OfferID)
+				v.DecodeMesosJSON(d)
+				x.InverseOfferIds = append(x.InverseOfferIds, v)
+			}
 		case "filters":
-			x.Filters = jsonwire.One[v1.Filters](d, "filters")
+			if x.Filters = nil; d.Enter("filters") {
+				x.Filters = new(v1.Filters)
+				x.Filters.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1176,9 +1419,18 @@ func (x *Call_DeclineInverseOffers) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "inverse_offer_ids":
-			x.InverseOfferIds = jsonwire.Many[v1.OfferID](d, "inverse_offer_ids")
+			x.InverseOfferIds = nil
+			for a := d.Array(); a.Next() && d.EnterElement("inverse_offer_ids", len(x.InverseOfferIds)); d.Leave() {
+				v := new(v1.OfferID)
+				v.DecodeMesosJSON(d)
+				x.InverseOfferIds = append(x.InverseOfferIds, v)
+			}
 		case "filters":
-			x.Filters = jsonwire.One[v1.Filters](d, "filters")
+			if x.Filters = nil; d.Enter("filters") {
+				x.Filters = new(v1.Filters)
+				x.Filters.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1243,11 +1495,23 @@ func (x *Call_Kill) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task_id":
-			x.TaskId = jsonwire.One[v1.TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(v1.TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "kill_policy":
-			x.KillPolicy = jsonwire.One[v1.KillPolicy](d, "kill_policy")
+			if x.KillPolicy = nil; d.Enter("kill_policy") {
+				x.KillPolicy = new(v1.KillPolicy)
+				x.KillPolicy.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1278,9 +1542,17 @@ func (x *Call_Shutdown) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[v1.ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(v1.ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1316,9 +1588,17 @@ func (x *Call_Acknowledge) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "task_id":
-			x.TaskId = jsonwire.One[v1.TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(v1.TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "uuid":
 			x.Uuid = d.Bytes("uuid")
 		default:
@@ -1361,13 +1641,25 @@ func (x *Call_AcknowledgeOperationStatus) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resource_provider_id":
-			x.ResourceProviderId = jsonwire.One[v1.ResourceProviderID](d, "resource_provider_id")
+			if x.ResourceProviderId = nil; d.Enter("resource_provider_id") {
+				x.ResourceProviderId = new(v1.ResourceProviderID)
+				x.ResourceProviderId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "uuid":
 			x.Uuid = d.Bytes("uuid")
 		case "operation_id":
-			x.OperationId = jsonwire.One[v1.OperationID](d, "operation_id")
+			if x.OperationId = nil; d.Enter("operation_id") {
+				x.OperationId = new(v1.OperationID)
+				x.OperationId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1396,7 +1688,12 @@ func (x *Call_Reconcile) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "tasks":
-			x.Tasks = jsonwire.Many[Call_Reconcile_Task](d, "tasks")
+			x.Tasks = nil
+			for a := d.Array(); a.Next() && d.EnterElement("tasks", len(x.Tasks)); d.Leave() {
+				v := new(Call_Reconcile_Task)
+				v.DecodeMesosJSON(d)
+				x.Tasks = append(x.Tasks, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1427,9 +1724,17 @@ func (x *Call_Reconcile_Task) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "task_id":
-			x.TaskId = jsonwire.One[v1.TaskID](d, "task_id")
+			if x.TaskId = nil; d.Enter("task_id") {
+				x.TaskId = new(v1.TaskID)
+				x.TaskId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1458,7 +1763,12 @@ func (x *Call_ReconcileOperations) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operations":
-			x.Operations = jsonwire.Many[Call_ReconcileOperations_Operation](d, "operations")
+			x.Operations = nil
+			for a := d.Array(); a.Next() && d.EnterElement("operations", len(x.Operations)); d.Leave() {
+				v := new(Call_ReconcileOperations_Operation)
+				v.DecodeMesosJSON(d)
+				x.Operations = append(x.Operations, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1494,11 +1804,23 @@ func (x *Call_ReconcileOperations_Operation) DecodeMesosJSON(d *jsonwire.Decoder
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "operation_id":
-			x.OperationId = jsonwire.One[v1.OperationID](d, "operation_id")
+			if x.OperationId = nil; d.Enter("operation_id") {
+				x.OperationId = new(v1.OperationID)
+				x.OperationId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "resource_provider_id":
-			x.ResourceProviderId = jsonwire.One[v1.ResourceProviderID](d, "resource_provider_id")
+			if x.ResourceProviderId = nil; d.Enter("resource_provider_id") {
+				x.ResourceProviderId = new(v1.ResourceProviderID)
+				x.ResourceProviderId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1534,9 +1856,17 @@ func (x *Call_Message) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "agent_id":
-			x.AgentId = jsonwire.One[v1.AgentID](d, "agent_id")
+			if x.AgentId = nil; d.Enter("agent_id") {
+				x.AgentId = new(v1.AgentID)
+				x.AgentId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "executor_id":
-			x.ExecutorId = jsonwire.One[v1.ExecutorID](d, "executor_id")
+			if x.ExecutorId = nil; d.Enter("executor_id") {
+				x.ExecutorId = new(v1.ExecutorID)
+				x.ExecutorId.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "data":
 			x.Data = d.Bytes("data")
 		default:
@@ -1567,7 +1897,12 @@ func (x *Call_Request) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "requests":
-			x.Requests = jsonwire.Many[v1.Request](d, "requests")
+			x.Requests = nil
+			for a := d.Array(); a.Next() && d.EnterElement("requests", len(x.Requests)); d.Leave() {
+				v := new(v1.Request)
+				v.DecodeMesosJSON(d)
+				x.Requests = append(x.Requests, v)
+			}
 		default:
 			d.Skip()
 		}
@@ -1635,11 +1970,19 @@ func (x *Call_UpdateFramework) DecodeMesosJSON(d *jsonwire.Decoder) {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "framework_info":
-			x.FrameworkInfo = jsonwire.One[v1.FrameworkInfo](d, "framework_info")
+			if x.FrameworkInfo = nil; d.Enter("framework_info") {
+				x.FrameworkInfo = new(v1.FrameworkInfo)
+				x.FrameworkInfo.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "suppressed_roles":
 			x.SuppressedRoles = d.Strings("suppressed_roles")
 		case "offer_constraints":
-			x.OfferConstraints = jsonwire.One[OfferConstraints](d, "offer_constraints")
+			if x.OfferConstraints = nil; d.Enter("offer_constraints") {
+				x.OfferConstraints = new(OfferConstraints)
+				x.OfferConstraints.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		default:
 			d.Skip()
 		}
@@ -1677,7 +2020,11 @@ func (x *APIResult) DecodeMesosJSON(d *jsonwire.Decoder) {
 		case "status_code":
 			x.StatusCode = d.Uint32("status_code")
 		case "response":
-			x.Response = jsonwire.One[Response](d, "response")
+			if x.Response = nil; d.Enter("response") {
+				x.Response = new(Response)
+				x.Response.DecodeMesosJSON(d)
+				d.Leave()
+			}
 		case "error":
 			x.Error = d.String("error")
 		default:
