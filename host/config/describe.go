@@ -204,7 +204,7 @@ func shownObject(t *pluginv1.Type, object map[string]any) string {
 			inner = types[name]
 		}
 		key := name
-		if !schemaName.MatchString(name) {
+		if !validSchemaName(name) {
 			key = strconv.Quote(name)
 		}
 		parts = append(parts, key+" = "+shownValue(inner, object[name]))

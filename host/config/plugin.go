@@ -52,9 +52,10 @@ type pluginConfig struct {
 	sources map[string][]byte
 }
 
+// Callers check the lengths: a pattern with a count takes a kilobyte of memory for each character.
 var (
-	namePattern     = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
-	driverPattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+	namePattern     = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+	driverPattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 	variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 )
 
@@ -94,7 +95,7 @@ func (p *Plugin) checkDrivers() error {
 		return fmt.Errorf("only volume plugins have drivers")
 	}
 	for _, name := range p.Drivers {
-		if name != "*" && !driverPattern.MatchString(name) {
+		if name != "*" && (len(name) > 128 || !driverPattern.MatchString(name)) {
 			return fmt.Errorf("%q is not the name of a driver, such as \"nfs\" or \"csi.example.com\"", name)
 		}
 	}
@@ -158,7 +159,7 @@ func (r *reader) checkLabels(p Plugin, block *hcl.Block) hcl.Diagnostics {
 		diags = append(diags, mistake(block.LabelRanges[0], "Unknown kind of plugin", "%s",
 			sentence(fmt.Errorf("%q is not one of %s%s", p.Kind, quoted(kind.Names()), suggest.Meant(p.Kind, kind.Names())))))
 	}
-	if !namePattern.MatchString(p.Name) {
+	if len(p.Name) > 63 || !namePattern.MatchString(p.Name) {
 		diags = append(diags, mistake(block.LabelRanges[1], "Invalid plugin name",
 			"%q must have at most 63 lower-case letters, digits, \"-\" and \"_\", and begin with a letter or digit.", p.Name))
 	}

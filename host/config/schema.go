@@ -14,7 +14,9 @@ const (
 	maxSchemaNames = 1000
 )
 
-var schemaName = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
+var schemaName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+
+func validSchemaName(name string) bool { return len(name) <= 63 && schemaName.MatchString(name) }
 
 // CheckSchema returns an error if a plugin's schema is invalid.
 func CheckSchema(schema *pluginv1.Block) error {
@@ -28,7 +30,7 @@ func (c *schemaCheck) name(seen map[string]bool, name string) error {
 	if c.names++; c.names > maxSchemaNames {
 		return fmt.Errorf("the schema has more than %d names", maxSchemaNames)
 	}
-	if !schemaName.MatchString(name) {
+	if !validSchemaName(name) {
 		return fmt.Errorf("%.40q is not a lower-case name with underscores", name)
 	}
 	if seen[name] {

@@ -11,7 +11,7 @@ import (
 )
 
 // callback matches the function names that `?jsonp=` accepts. Anything else could inject a script.
-var callback = regexp.MustCompile(`^[\w$.\[\]]{1,128}$`)
+var callback = regexp.MustCompile(`^[\w$.\[\]]+$`)
 
 // Document responds with a JSON document that write writes. If the query has a `jsonp` parameter, the document becomes
 // the argument of a call to that function.
@@ -25,7 +25,7 @@ func Document(w http.ResponseWriter, r *http.Request, write func(*document.Write
 // DocumentOrError is like Document, but write may fail. Respond says what happens then.
 func DocumentOrError(w http.ResponseWriter, r *http.Request, write func(*document.Writer) error) error {
 	jsonp := r.URL.Query().Get("jsonp")
-	if jsonp != "" && !callback.MatchString(jsonp) {
+	if len(jsonp) > 128 || jsonp != "" && !callback.MatchString(jsonp) {
 		return BadRequest("Invalid 'jsonp': expecting the name of a function")
 	}
 	// Pages on any site can load a script, and the browser adds the credentials that it remembers. Without TLS, it
