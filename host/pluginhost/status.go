@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/supervise"
 )
 
@@ -105,17 +103,4 @@ func (p *Plugin) Status() Status {
 		s.Memory = residentMemory(s.PID)
 	}
 	return s
-}
-
-// residentMemory returns the resident memory of a process in bytes, or 0 if it's unknown.
-func residentMemory(pid int) uint64 {
-	process, err := procfs.NewProc(pid)
-	if err != nil {
-		return 0
-	}
-	stat, err := process.Stat()
-	if err != nil {
-		return 0
-	}
-	return uint64(stat.ResidentMemory()) //nolint:gosec // never negative
 }

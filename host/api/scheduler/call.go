@@ -39,7 +39,8 @@ type caller struct {
 const maxSubscription = 512 << 10
 
 // callTypes are the calls that this release implements. SUBSCRIBE has a handler of its own.
-var callTypes = map[scheduler.Call_Type]callType{
+// A map would be built at the start, so even a program without a master would contain all that it refers to.
+var callTypes = [...]callType{
 	scheduler.Call_SUBSCRIBE: {needs: "subscribe", limit: maxSubscription, check: checkSubscribe},
 	scheduler.Call_TEARDOWN:  {object: framework},
 	scheduler.Call_ACCEPT: {
@@ -69,12 +70,20 @@ var callTypes = map[scheduler.Call_Type]callType{
 	},
 }
 
+// typeOf returns the zero callType for a call that this release doesn't implement.
+func typeOf(call *scheduler.Call) callType {
+	if t := int(call.GetType()); t >= 0 && t < len(callTypes) {
+		return callTypes[t]
+	}
+	return callType{}
+}
+
 // validate checks that a call has the parts that its type needs. Errors use Mesos's wording.
 func validate(call *scheduler.Call) error {
 	if err := endpoint.Require(call, "type"); err != nil {
 		return err
 	}
-	kind := callTypes[call.GetType()]
+	kind := typeOf(call)
 	if call.GetType() != scheduler.Call_SUBSCRIBE {
 		if err := endpoint.Require(call, "framework_id"); err != nil {
 			return err

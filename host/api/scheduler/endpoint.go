@@ -231,7 +231,7 @@ func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call 
 	if err := e.Throttles.wait(r.Context(), c.framework.Principal, call.GetType()); err != nil {
 		return err
 	}
-	kind := callTypes[call.GetType()]
+	kind := typeOf(call)
 	event := master.Call{Framework: c.framework.ID, Stream: stream, Call: call, Principal: c.who.Name}
 	if call.GetAccept() != nil && len(c.who.Groups)+len(c.who.Claims) > 0 {
 		event.Caller, _ = json.Marshal(access.Principal{Groups: c.who.Groups, Claims: c.who.Claims}) // only strings

@@ -16,7 +16,7 @@ const maxTraced = 100
 
 // sendTraced is send with a span. Routine calls, which the audit log leaves out too, get one only if the framework asks for it.
 func (e *Endpoint) sendTraced(r *http.Request, c caller, stream master.StreamID, call *scheduler.Call) error {
-	if e.Tracer == nil || callTypes[call.GetType()].object == nil && r.Header.Get(tracing.Header) == "" {
+	if e.Tracer == nil || typeOf(call).object == nil && r.Header.Get(tracing.Header) == "" {
 		return e.send(r, c, stream, call)
 	}
 	ctx, span := e.Tracer.Begin(r.Context(), r.Header.Get(tracing.Header), call.GetType().String(),
