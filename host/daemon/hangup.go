@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
@@ -15,7 +14,7 @@ import (
 // hangupSignal returns a channel for SIGHUP. Call it before starting plugins, so that no signal is lost.
 func hangupSignal() chan os.Signal {
 	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
+	notifyHangup(hangups)
 	return hangups
 }
 

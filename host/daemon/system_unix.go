@@ -63,3 +63,5 @@ func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
 
 // notifyLeave passes on SIGUSR1. As in Mesos, it makes the agent end its tasks and leave the cluster.
 func notifyLeave(c chan<- os.Signal) { signal.Notify(c, syscall.SIGUSR1) }
+
+func notifyHangup(c chan<- os.Signal) { signal.Notify(c, syscall.SIGHUP) }

@@ -41,6 +41,9 @@ func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
 // notifyLeave does nothing: only the service manager can ask for that.
 func notifyLeave(chan<- os.Signal) {}
 
+// notifyHangup does nothing: Windows has no SIGHUP, and waiting for one would take a thread.
+func notifyHangup(chan<- os.Signal) {}
+
 // keptPorts keeps no ports. Tasks in the machine's network have the agent's own rights anyway.
 type keptPorts struct{ out *os.File }
 

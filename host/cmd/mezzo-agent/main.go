@@ -8,9 +8,10 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
+	"time"
+
+	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/host/daemon"
 )
@@ -39,11 +40,30 @@ func main() {
 }
 
 func runInConsole(path string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
+	if err := onInterrupt(stop); err != nil {
+		return err
+	}
 	o, err := daemon.LoadAgent(path, os.Stderr)
 	if err != nil {
 		return err
 	}
 	return daemon.RunAgent(ctx, o)
+}
+
+// onInterrupt calls stop after Ctrl-C, or when the console is closed. os/signal would keep a thread waiting for that, but Windows
+// starts one when it happens.
+func onInterrupt(stop func()) error {
+	handler := windows.NewCallback(func(event uint32) (handled uintptr) {
+		stop()
+		if event != windows.CTRL_C_EVENT && event != windows.CTRL_BREAK_EVENT {
+			time.Sleep(time.Hour) // Windows ends the process as soon as this returns
+		}
+		return 1
+	})
+	if ok, _, err := windows.NewLazySystemDLL("kernel32.dll").NewProc("SetConsoleCtrlHandler").Call(handler, 1); ok == 0 {
+		return fmt.Errorf("handle Ctrl-C: %w", err)
+	}
+	return nil
 }

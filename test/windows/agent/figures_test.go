@@ -45,6 +45,9 @@ func TestFigures(t *testing.T) {
 	if threads == 0 || threads >= 64 {
 		t.Errorf("the idle agent has %g threads", threads)
 	}
+	if strings.Contains(cluster.Ask(t, http.MethodGet, r.a.Address, "/debug/pprof/goroutine?debug=1", "", nil).Body, "os/signal.loop") {
+		t.Error("a thread waits for signals")
+	}
 	// Wine's working set also has Wine itself, and the parts of the program that Linux has mapped although they weren't used.
 	if cluster.UnderWine() && counters.private > 40<<20 || !cluster.UnderWine() && counters.workingSet > 40<<20 {
 		t.Error("the idle agent takes more than 40 MiB")
@@ -52,7 +55,7 @@ func TestFigures(t *testing.T) {
 	// Most of that working set is the program. selftest.ps1 builds it with symbols, so it's larger there.
 	if program, err := os.Stat(cluster.Path(t, "mezzo-agent")); err != nil {
 		t.Error(err)
-	} else if cluster.UnderWine() && program.Size() > 26<<20 {
+	} else if cluster.UnderWine() && program.Size() > 24<<20 {
 		t.Errorf("mezzo-agent.exe has %d MiB: see DECISIONS.md for what makes it grow", program.Size()>>20)
 	}
 	t.Logf("the idle agent: a working set of %.1f MiB, %.1f MiB of private memory, and %.1f MiB that Go has allocated",
