@@ -98,22 +98,12 @@ func (a *AgentDescription) PID() string { return "slave(1)@" + a.HTTPAddress }
 
 // Used returns what the tasks of all frameworks hold.
 func (a *Agent) Used() resource.Resources {
-	return a.sum(func(u *Use) resource.Resources { return u.Used })
+	return resource.Sum(a.Uses, func(u *Use) resource.Resources { return u.Used })
 }
 
 // Offered returns what all outstanding offers hold.
 func (a *Agent) Offered() resource.Resources {
-	return a.sum(func(u *Use) resource.Resources { return u.Offered })
-}
-
-func (a *Agent) sum(part func(*Use) resource.Resources) resource.Resources {
-	var all resource.Resources
-	for i := range a.Uses {
-		if sum, err := all.Add(part(&a.Uses[i])); err == nil {
-			all = sum
-		}
-	}
-	return all
+	return resource.Sum(a.Uses, func(u *Use) resource.Resources { return u.Offered })
 }
 
 func compareUse(u Use, framework string) int { return strings.Compare(u.Framework, framework) }

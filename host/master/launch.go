@@ -90,7 +90,7 @@ func (x *acceptance) launch(l *launching) error {
 	if l.executor != nil {
 		size += l.executor.size()
 	}
-	if err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.checkTenancy(l)); err != nil {
+	if err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.checkRolesInUse(l), x.checkTenancy(l)); err != nil {
 		return err
 	}
 	if l.executor != nil {

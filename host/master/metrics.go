@@ -82,7 +82,7 @@ func (s *State) frameworkMetrics(m map[string]float64) {
 
 func (s *State) agentMetrics(m map[string]float64) {
 	var connected, active, all float64
-	var total, used resource.Resources
+	var total, used amounts
 	for a := range s.Agents() {
 		all++
 		if a.Connected {
@@ -91,14 +91,34 @@ func (s *State) agentMetrics(m map[string]float64) {
 		if a.Active {
 			active++
 		}
-		total, used = addOrKeep(total, a.Total), addOrKeep(used, a.Used())
+		total.add(a.Total)
+		used.add(a.Used())
 	}
 	m["master/slaves_connected"], m["master/slaves_disconnected"] = connected, all-connected
 	m["master/slaves_active"], m["master/slaves_inactive"] = active, all-active
 	m["master/slaves_unreachable"] = float64(s.unreachableAgents.len())
-	for _, name := range []string{"cpus", "gpus", "mem", "disk"} {
-		put(m, name, total.NonRevocable().Amount(name), used.NonRevocable().Amount(name))
-		put(m, name+"_revocable", total.Revocable().Amount(name), used.Revocable().Amount(name))
+	for i, name := range measured {
+		put(m, name, total[i].steady, used[i].steady)
+		put(m, name+"_revocable", total[i].revocable, used[i].revocable)
+	}
+}
+
+// measured are the resources that have metrics.
+var measured = [...]string{"cpus", "gpus", "mem", "disk"}
+
+// amounts has a sum for each of measured. Unlike resource.Resources, it doesn't grow with each role and reservation.
+type amounts [len(measured)]struct{ steady, revocable resource.Scalar }
+
+// add leaves out what would overflow.
+func (a *amounts) add(r resource.Resources) {
+	steady, revocable := r.NonRevocable(), r.Revocable()
+	for i, name := range measured {
+		if sum, err := a[i].steady.Add(steady.Amount(name)); err == nil {
+			a[i].steady = sum
+		}
+		if sum, err := a[i].revocable.Add(revocable.Amount(name)); err == nil {
+			a[i].revocable = sum
+		}
 	}
 }
 

@@ -24,6 +24,8 @@ type launchedBytes struct {
 	ofTenant map[occupant]int
 	onPeer   map[string]int
 	local    map[occupant]int // counts tasks and executors, not bytes, for agents on the master's machine
+	// roles counts the tasks and executors of each principal, by their role.
+	roles map[string]map[string]int
 }
 
 // reportedSize returns the memory for a task or an executor in a report. Go rounds the size of a long description up by as much as
@@ -38,6 +40,7 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 		return
 	}
 	t, size := of.Value(), n*reportedSize(encoded, r)
+	l.countRole(t.principal, r, n)
 	if t.peer == "" {
 		if l.local[t] += n; l.local[t] == 0 {
 			delete(l.local, t)
@@ -80,6 +83,43 @@ func (x *acceptance) checkTenancy(l *launching) error {
 	if own+more > (x.m.cfg.MaxAgentBytes-others)/5*2 {
 		return mesosErrorf("Principal '%s' has too many or too large tasks on this agent and those with the same certificate: "+
 			"acknowledge the tasks that have ended, or use other agents (an operator can raise max_agents_per_certificate)", t.principal)
+	}
+	return nil
+}
+
+// roleShare is how much of a principal's memory limit it takes to have tasks in one more role. Tasks keep their role when their
+// framework takes another, and the allocator and every reader need memory for each role and its ancestors.
+const roleShare = 64 << 10
+
+func (l launchedBytes) countRole(principal string, r resource.Resources, n int) {
+	for x := range r.All() { // all have the same role
+		if l.roles[principal] == nil {
+			l.roles[principal] = map[string]int{}
+		}
+		if addTo(l.roles[principal], x.Role, n); len(l.roles[principal]) == 0 {
+			delete(l.roles, principal)
+		}
+		return
+	}
+}
+
+// checkRolesInUse returns an error if a launch would spread the tasks of a principal or a framework over too many roles.
+func (x *acceptance) checkRolesInUse(l *launching) error {
+	roles, most := x.m.launched.roles[x.f.Principal], max(1, x.m.cfg.MaxPrincipalBytes/roleShare)
+	if x.f.Principal != "" && roles[x.role] == 0 && len(roles) >= most {
+		return mesosErrorf("Principal '%s' already has tasks in %d roles: use one of those (an operator can raise max_principal_memory)",
+			x.f.Principal, len(roles))
+	}
+	// The next leader stops counting a framework's tasks on an agent if their resources are too large; see addApart.
+	size := x.agent.editUse(x.f.ID).Used.NonShared().Size()
+	for _, t := range l.tasks {
+		size += t.Resources.Size()
+	}
+	if l.executor != nil {
+		size += l.executor.Resources.Size()
+	}
+	if size > maxTotal {
+		return mesosErrorf("The framework's tasks on this agent have too many different roles and resources: use fewer roles, or other agents")
 	}
 	return nil
 }

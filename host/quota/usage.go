@@ -50,8 +50,7 @@ func (u *Usage) AddAgent(total, free resource.Resources) {
 
 // AddUse counts what a framework uses and is offered on an agent.
 func (u *Usage) AddUse(used, offered resource.Resources) {
-	for _, role := range used.AllocationRoles() {
-		part := used.AllocatedTo(role)
+	for role, part := range used.ByAllocationRole {
 		u.change(role, func(name string, r *Role) {
 			more := part.Filter(func(x resource.Resource) bool {
 				return !x.Revocable && !x.Shared && (len(x.Reservations) == 0 || !resource.IsSubrole(x.ReservationRole(), name))
@@ -60,8 +59,8 @@ func (u *Usage) AddUse(used, offered resource.Resources) {
 		})
 	}
 	u.unused = plus(u.unused, offered.Unreserved().NonRevocable().Scalars())
-	for _, role := range offered.AllocationRoles() {
-		part := offered.AllocatedTo(role).Cardinalities()
+	for role, all := range offered.ByAllocationRole {
+		part := all.Cardinalities()
 		u.change(role, func(_ string, r *Role) { r.Offered = plus(r.Offered, part) })
 	}
 }

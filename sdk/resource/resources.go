@@ -137,6 +137,22 @@ func (r Resources) Add(o Resources) (Resources, error) {
 	return checked(append(out, o.items[j:]...))
 }
 
+// Sum adds up a part of each element, and leaves out what would overflow. With many different resources, it's much faster than
+// calling Add for one after the other, which copies the sum each time.
+func Sum[T any](all []T, part func(*T) Resources) Resources {
+	switch len(all) {
+	case 0:
+		return Resources{}
+	case 1:
+		return part(&all[0])
+	}
+	first := Sum(all[:len(all)/2], part)
+	if sum, err := first.Add(Sum(all[len(all)/2:], part)); err == nil {
+		return sum
+	}
+	return first
+}
+
 // Sub returns r without o. The error is ErrNotContained if r doesn't contain all of o.
 func (r Resources) Sub(o Resources) (Resources, error) {
 	if len(o.items) == 0 {

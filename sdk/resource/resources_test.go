@@ -250,3 +250,33 @@ func TestOrderOfLabelsDoesNotMatter(t *testing.T) {
 		t.Errorf("got %s, want one merged entry", got)
 	}
 }
+
+func TestSum(t *testing.T) {
+	t.Parallel()
+	self := func(r *Resources) Resources { return *r }
+	parts := []Resources{mustParse(t, "cpus:1;ports:[1-2]"), mustParse(t, "mem:2"), {}, mustParse(t, "cpus:2"), mustParse(t, "ports:[3-4]")}
+	if got := Sum(parts, self); !got.Equal(mustParse(t, "cpus:3;mem:2;ports:[1-4]")) || !Sum(nil, self).IsEmpty() {
+		t.Errorf("the sum is %s", got)
+	}
+	most, err := New(Resource{Name: "cpus", Scalar: math.MaxInt64})
+	if got := Sum([]Resources{most, parts[3]}, self); err != nil || !got.Equal(most) {
+		t.Errorf("with an overflow, the sum is %s: %v", got, err)
+	}
+}
+
+func TestByAllocationRole(t *testing.T) {
+	t.Parallel()
+	one, all := mustParse(t, "cpus:1;mem:2"), Resources{}
+	for _, role := range []string{"b", "a", ""} {
+		all, _ = all.Add(one.Allocate(role))
+		roles := 0
+		for role, part := range all.ByAllocationRole {
+			if roles++; !part.Equal(one.Allocate(role)) {
+				t.Errorf("role %q has %s", role, part)
+			}
+		}
+		if roles != len(all.AllocationRoles()) {
+			t.Errorf("%s has %d roles", all, roles)
+		}
+	}
+}

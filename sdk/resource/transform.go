@@ -119,6 +119,27 @@ func (r Resources) AllocationRoles() []string {
 	return slices.Compact(roles)
 }
 
+// ByAllocationRole yields each of AllocationRoles, in any order, with the resources that are allocated to it. That takes a single
+// pass, however many roles there are.
+func (r Resources) ByAllocationRole(yield func(string, Resources) bool) {
+	if r.IsEmpty() {
+		return
+	}
+	if role := r.items[0].Role; !r.any(func(x *Resource) bool { return x.Role != role }) {
+		yield(role, r)
+		return
+	}
+	parts := map[string][]item{}
+	for _, x := range r.items {
+		parts[x.Role] = append(parts[x.Role], x)
+	}
+	for role, items := range parts {
+		if !yield(role, Resources{items: items}) {
+			return
+		}
+	}
+}
+
 // mapped returns the collection with change applied to every resource. The change must not increase any
 // sum.
 func (r Resources) mapped(change func(*Resource)) Resources {

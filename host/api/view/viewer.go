@@ -228,10 +228,11 @@ func (v *Viewer) usages(ctx context.Context, frameworks []*master.Framework) map
 	for _, f := range frameworks {
 		all[f.ID], owned[f.ID] = &Usage{}, v.owns(f)
 	}
+	uses := map[string][]*master.Use{}
 	for a := range v.State.Agents() {
-		for _, use := range a.Uses {
-			if u := all[use.Framework]; u != nil {
-				u.Used, u.Offered = plus(u.Used, use.Used.Minus(use.Ending)), plus(u.Offered, use.Offered)
+		for i := range a.Uses {
+			if id := a.Uses[i].Framework; all[id] != nil {
+				uses[id] = append(uses[id], &a.Uses[i])
 			}
 		}
 	}
@@ -241,6 +242,8 @@ func (v *Viewer) usages(ctx context.Context, frameworks []*master.Framework) map
 		}
 	}
 	for id, u := range all {
+		u.Used = resource.Sum(uses[id], func(use **master.Use) resource.Resources { return (*use).Used.Minus((*use).Ending) })
+		u.Offered = resource.Sum(uses[id], func(use **master.Use) resource.Resources { return (*use).Offered })
 		for o := range v.State.InverseOffers(id) {
 			if o.Outstanding {
 				u.InverseOffers = append(u.InverseOffers, o)
@@ -251,12 +254,4 @@ func (v *Viewer) usages(ctx context.Context, frameworks []*master.Framework) map
 		}
 	}
 	return all
-}
-
-// plus adds resources for display. Ranges and sets are merged. If the sum over all agents overflows, it returns a.
-func plus(a, b resource.Resources) resource.Resources {
-	if sum, err := a.Add(b); err == nil {
-		return sum
-	}
-	return a
 }
