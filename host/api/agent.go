@@ -29,13 +29,14 @@ type AgentConfig struct {
 func NewAgent(c AgentConfig) http.Handler {
 	c.fill()
 	daemon := c.about("agent", agentapi.RealmRead, agentMetrics(c.Agent))
+	reading := endpoint.NewAllowance(maxReading)
+	daemon.Reading = reading
 	if c.Providers != nil {
 		daemon.AddMetrics = c.addProviderMetrics
 	}
 	mux := endpoint.NewMux(proxy.Callers{Authenticator: c.Authenticator}, "slave(1)")
 	mux.LimitOpen(c.OpenRequests)
 	mux.Handle(daemon.Routes()...)
-	reading := endpoint.NewAllowance(maxReading)
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, reading, c.Log),
 		Agent: c.Agent, Control: c.Control, Calls: endpoint.NewCalls(), Reading: reading, About: daemon,

@@ -38,8 +38,8 @@ func TestFewStatesAreReadAtATime(t *testing.T) {
 		api   http.Handler
 		paths []string
 	}{
-		"master": {newCluster(t, options{authn: basic(t)}).api, []string{"/state", "/tasks"}},
-		"agent":  {agent, []string{"/state"}},
+		"master": {newCluster(t, options{authn: basic(t)}).api, []string{"/state", "/tasks", "/metrics"}},
+		"agent":  {agent, []string{"/state", "/metrics", "/metrics/snapshot"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

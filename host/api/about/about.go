@@ -41,7 +41,7 @@ type Daemon struct {
 	Metrics *metrics.Snapshot
 	// AddMetrics adds metrics that only some callers may see. It may be nil.
 	AddMetrics func(ctx context.Context, who access.Principal, into map[string]float64) error
-	// Reading limits how many responses with such metrics each principal may be reading at a time. It may be nil.
+	// Reading limits how many responses with metrics each principal may be reading at a time. It may be nil.
 	Reading *endpoint.Allowance
 	// Prometheus serves all metrics in Prometheus's format.
 	Prometheus http.Handler
@@ -247,6 +247,11 @@ func (d *Daemon) prometheus(w http.ResponseWriter, r *http.Request, who access.P
 	if err := d.Control.CheckRead(r.Context(), who, "/metrics"); err != nil {
 		return endpoint.AccessError(err)
 	}
+	done, err := d.Reading.Admit(r.Context(), who)
+	if err != nil {
+		return err
+	}
+	defer done()
 	d.Prometheus.ServeHTTP(w, r)
 	return nil
 }
