@@ -10,6 +10,7 @@ package mpi
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"slices"
@@ -47,6 +48,8 @@ type Job struct {
 	Files []string
 	// Wait means to wait even if the cluster is too small.
 	Wait bool
+	// InsecurePorts lets anybody connect to MPI's ports. Otherwise, the nodes sign their TCP connections with a key that only they have.
+	InsecurePorts bool
 	// Stdin is for rank 0. It's read to its end before the program starts, and may be nil.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -77,6 +80,9 @@ func Run(ctx context.Context, c *client.Client, job Job) (*mesos.TaskStatus, err
 	r := &runner{Job: job, client: c, events: make(chan *scheduler.Event)}
 	if err := r.checkRoom(ctx); err != nil {
 		return nil, err
+	}
+	if !job.InsecurePorts {
+		r.Rank.Task = withKey(job.Rank.Task)
 	}
 	info := proto.CloneOf(job.Rank.Framework)
 	info.Name, info.FailoverTimeout = new("mezzo mpirun"), new(failover.Seconds())
@@ -109,6 +115,21 @@ func Run(ctx context.Context, c *client.Client, job Job) (*mesos.TaskStatus, err
 		return nil, err
 	}
 	return r.supervise(ctx)
+}
+
+// withKey returns a copy of a task that signs its connections with a new key. MPI itself would run the commands of anybody who connects.
+func withKey(task *mesos.TaskInfo) *mesos.TaskInfo {
+	task = proto.CloneOf(task)
+	task.Command.Environment = &mesos.Environment{Variables: append(task.GetCommand().GetEnvironment().GetVariables(),
+		&mesos.Environment_Variable{
+			Name: new("MEZZO_TCP_KEY"), Type: mesos.Environment_Variable_SECRET.Enum(),
+			Secret: &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte(rand.Text())}},
+		},
+		// Only connections to ports that the kernel chooses are signed, and Open MPI's ranks would count from 1024.
+		&mesos.Environment_Variable{Name: new("OMPI_MCA_btl_tcp_port_min_v4"), Value: new("0")},
+		&mesos.Environment_Variable{Name: new("OMPI_MCA_btl_tcp_port_min_v6"), Value: new("0")},
+	)}
+	return task
 }
 
 // next waits for an update about a node.

@@ -21,8 +21,10 @@ import (
 const (
 	// enter begins every script in a node. Whichever comes first creates the pipe.
 	enter = `cd "$MESOS_SANDBOX" && mkdir -p .mpi/tmp || exit; mkfifo .mpi/command 2>/dev/null; `
+	// checkKey ends a node whose connections should be signed, but aren't. An agent that signs them removes the variable.
+	checkKey = `[ -z "$MEZZO_TCP_KEY" ] || { echo "mezzo: this agent cannot protect the ports of MPI; upgrade it, or pass --insecure-ports" >&2; exit 125; }; `
 	// awaitCommand is the command of a node's task. Its own TMPDIR keeps MPI from leaving files on the machine.
-	awaitCommand = enter + `export TMPDIR="${TMPDIR:-$PWD/.mpi/tmp}"; eval "$(cat .mpi/command)"`
+	awaitCommand = checkKey + enter + `export TMPDIR="${TMPDIR:-$PWD/.mpi/tmp}"; eval "$(cat .mpi/command)"`
 	// hostPrefix and its index are a node's name for mpiexec. Real names won't do: two agents can have the same.
 	hostPrefix = "mezzo-node-"
 	// atOnce is how many nodes are entered at the same time.

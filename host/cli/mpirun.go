@@ -63,6 +63,7 @@ func newMpirun(o *Options) *cobra.Command {
 	fl.Float64Var(&f.mem, "mem", 256, "memory of each rank in MB")
 	fl.StringVar(&job.Mpiexec, "mpiexec", "mpiexec", "`PROGRAM` on the agents that starts the ranks, such as mpiexec.mpich")
 	fl.StringArrayVar(&job.Files, "file", nil, "copy the file or folder at `PATH` to where the ranks run (repeatable)")
+	fl.BoolVar(&job.InsecurePorts, "insecure-ports", false, "don't sign MPI's connections: faster, but whoever reaches its ports can run commands as the job's user")
 	fl.BoolVar(&stdin, "stdin", false, "read all of standard input, and give it to rank 0")
 	fl.BoolVar(&f.wait, "wait", false, "wait even if the cluster is too small")
 	return cmd

@@ -6,11 +6,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -60,6 +64,7 @@ func TestMpirun(t *testing.T) {
 			t.Error(out)
 		}
 	})
+	t.Run("strangers", func(t *testing.T) { knock(t, c, login(webTeam)) })
 	t.Run("failures", func(t *testing.T) {
 		for arguments, says := range map[string]string{
 			"-- true":                     "as in -n 16.*exit 2",
@@ -82,20 +87,60 @@ func TestMpirun(t *testing.T) {
 	})
 }
 
+// listPorts is a rank that prints the TCP ports on which its container listens, and stays.
+const listPorts = `ls -l /proc/[0-9]*/fd 2>/dev/null | sed -n "s/.*socket:.\([0-9]*\).$/ \1 /p" >sockets
+	grep -hFf sockets /proc/net/tcp* | sed -nE "s/^ *[0-9]+: \w+:(\w+) \w+:0000 0A .*/port \1/p"; echo listed; exec sleep 1000`
+
+// knock connects to the ports of running jobs, as another user of their machine could.
+func knock(t *testing.T, c *cluster.Cluster, login []string) {
+	t.Helper()
+	for flags, open := range map[string]bool{"mpiexec.openmpi": false, "mpiexec.mpich": false, "mpiexec.openmpi --insecure-ports": true} {
+		dir := t.TempDir()
+		c.Script(t, dir, mpirun+" --mpiexec "+flags+" -n 2 --per-agent 1 -- sh -c '"+listPorts+"' >log 2>&1 & echo $! >pid", login...)
+		ports := regexp.MustCompile(`port (\w{4})`).FindAllSubmatch(awaitLog(t, dir, "listed", 2), -1)
+		if len(ports) == 0 {
+			t.Errorf("%s: the job has no ports", flags)
+		}
+		if open {
+			ports = ports[:1] // the job may not survive it
+		}
+		patience := map[bool]time.Duration{false: 300 * time.Millisecond, true: time.Minute}[open] // the kernel doesn't answer strangers at all
+		var knocking sync.WaitGroup
+		for _, found := range ports {
+			knocking.Go(func() {
+				port, _ := strconv.ParseUint(string(found[1]), 16, 16)
+				conn, err := net.DialTimeout("tcp", fmt.Sprint("127.0.0.1:", port), patience)
+				if err == nil {
+					_ = conn.Close()
+				}
+				if (err == nil) != open {
+					t.Errorf("%s: connect to port %d: %v", flags, port, err)
+				}
+			})
+		}
+		knocking.Wait()
+		c.Script(t, dir, "kill $(cat pid) || true")
+	}
+}
+
+// awaitLog returns the file log of a folder, once it has a text n times.
+func awaitLog(t *testing.T, dir, text string, n int) (out []byte) {
+	t.Helper()
+	cluster.Eventually(t, "the output has "+text, func() error {
+		if out, _ = os.ReadFile(filepath.Join(dir, "log")); bytes.Count(out, []byte(text)) < n {
+			return errors.New(string(out))
+		}
+		return nil
+	})
+	return out
+}
+
 func survive(t *testing.T, c *cluster.Cluster, dir string, login []string) {
 	t.Helper()
-	await := func(text string, n int) {
-		cluster.Eventually(t, "the output has "+text, func() error {
-			if out, _ := os.ReadFile(filepath.Join(dir, "log")); bytes.Count(out, []byte(text)) < n {
-				return errors.New(string(out))
-			}
-			return nil
-		})
-	}
 	const second = "$(grep -om1 'mpi-[0-9a-f]*[.]1' log)"
 	c.Script(t, dir, "("+mpirun+` -n 2 --per-agent 1 -- sh -c 'echo started; until [ -e go ]; do sleep 0.1; done; echo survived; exec sleep 1000' ||
 		echo job failed) >log 2>&1 &`, login...)
-	await("started", 2)
+	awaitLog(t, dir, "started", 2)
 	for _, a := range c.Agents {
 		a.Kill()
 	}
@@ -106,7 +151,7 @@ func survive(t *testing.T, c *cluster.Cluster, dir string, login []string) {
 	}
 	c.Wait()
 	c.Script(t, dir, "until mezzo exec "+second+" -- touch go; do sleep 0.1; done", login...)
-	await("survived", 1)
+	awaitLog(t, dir, "survived", 1)
 	c.Script(t, dir, "mezzo kill --grace 0s "+second, login...)
-	await("job failed", 1)
+	awaitLog(t, dir, "job failed", 1)
 }

@@ -21,7 +21,11 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 	if plan.Idle {
 		return s.idle(socket)
 	}
-	pid, err := 0, forbidCalls(plan) // also for probes, which this thread starts
+	var pid int
+	signs, err := signConnections(plan)
+	if err == nil {
+		err = forbidCalls(plan) // also for probes, which this thread starts
+	}
 	if err == nil {
 		pid, err = spawn(plan, s.streams.files)
 	}
@@ -55,7 +59,7 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		go s.serve()
 		return s.probes.serve(pid, s.guests.ended)
 	}
-	if err := dropRights(plan); err != nil {
+	if err := dropRights(plan, signs); err != nil {
 		complain("drop capabilities: " + err.Error())
 	}
 	go s.serve()

@@ -100,9 +100,9 @@ func shareRoot(plan *initproto.Plan) error {
 	return mountVolumes(plan, volumes)
 }
 
-// dropRights leaves this process only what it needs while the command runs: signals to other users' processes. A container may have the
-// capability to control it.
-func dropRights(plan *initproto.Plan) error {
+// dropRights leaves this process only what it needs while the command runs: signals to other users' processes, and their sockets if it
+// signs connections. A container may have the capability to control it.
+func dropRights(plan *initproto.Plan, signs bool) error {
 	if plan.Capabilities == nil || plan.Outside() {
 		return nil
 	}
@@ -111,6 +111,10 @@ func dropRights(plan *initproto.Plan) error {
 	}
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	data := [2]unix.CapUserData{{Effective: 1 << unix.CAP_KILL, Permitted: 1 << unix.CAP_KILL}}
+	if signs {
+		data[0].Effective |= 1 << unix.CAP_SYS_PTRACE
+		data[0].Permitted = data[0].Effective
+	}
 	if _, _, err := syscall.AllThreadsSyscall(unix.SYS_CAPSET, uintptr(unsafe.Pointer(&header)), uintptr(unsafe.Pointer(&data[0])), 0); err != 0 {
 		return err
 	}

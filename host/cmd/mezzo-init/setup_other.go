@@ -13,7 +13,9 @@ import (
 
 func hide() error { return nil }
 
-func dropRights(*initproto.Plan) error { return nil }
+func dropRights(*initproto.Plan, bool) error { return nil }
+
+func signConnections(*initproto.Plan) (bool, error) { return false, nil }
 
 // surviveSignals makes the fatal signals harmless.
 func surviveSignals(*initproto.Plan) {
