@@ -22,6 +22,7 @@ func TestConformance(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	plugintest.Test(t, plugintest.Options{
-		Kind: "volume", Binary: binary, BadConfigs: []string{`{"path":"volumes"}`, `{"path":"/"}`}, Timeout: 20 * time.Second,
+		Kind: "volume", Binary: binary, Config: `{"size":"8388608"}`, BadConfigs: []string{`{"path":"volumes"}`, `{"path":"/"}`, `{"size":"1024"}`},
+		Timeout: 20 * time.Second,
 	})
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command volume-local is a volume plugin whose volumes are folders of the agent's machine.
+// Command volume-local is a volume plugin whose volumes are on the disk of the agent's machine.
 package main
 
 import (
@@ -12,5 +12,5 @@ import (
 const version = "0.1.0"
 
 func main() {
-	serve.Volume("local", version, local.New, serve.Doc("Keeps volumes in folders of the agent's machine."))
+	serve.Volume("local", version, local.New, serve.Doc("Keeps volumes of a limited size on the agent's machine."))
 }

@@ -148,7 +148,7 @@ func TestVolumeRefusals(t *testing.T) {
 	awaitVolumes(t, a)
 }
 
-// A volume without a driver is a folder that the agent keeps for the task's user.
+// A volume without a driver is one that the agent keeps for the task's user.
 func TestVolumesOfTheMachine(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{Isolators: func(c *cluster.Cluster) string { return c.Plugin("volume", "local", "") }})
@@ -169,5 +169,29 @@ func TestVolumesOfTheMachine(t *testing.T) {
 	}
 	if found, err := filepath.Glob(filepath.Join(a.WorkDir(), "plugins/volume-local/volumes/*")); err != nil || len(found) != 1 {
 		t.Errorf("the volumes are %v, %v", found, err)
+	}
+}
+
+// Nobody can fill the agent's disk with volumes, or take the room of all others.
+func TestLimitsOfLocalVolumes(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	c := cluster.Start(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
+		return c.Plugin("volume", "local", fmt.Sprintf("config {\n path = %q\n size = \"8MiB\"\n max_total_size = \"16MiB\"\n}", folder))
+	}})
+	if err := os.Mkdir(filepath.Join(folder, "folder"), 0o755); err != nil { // as earlier releases made them
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ user, volume, says string }{
+		{"nobody", "first", "No space left on device"},
+		{"nobody", "second", "max_size_per_user is 8 MiB"},
+		{"root", "second", "No space left on device"},
+		{"daemon", "third", "max_total_size is 16 MiB"},
+		{"root", "folder", "written"},
+	} {
+		r := c.Mezzo("run", "--user", step.user, "--volume", step.volume+":data", "--", "head -c 9000000 /dev/zero >data/file && echo written")
+		if !strings.Contains(r.Stdout+r.Stderr, step.says) {
+			t.Errorf("%+v: %s", step, r)
+		}
 	}
 }

@@ -1,6 +1,9 @@
 //go:build linux
 
-// Package local keeps volumes in folders. A volume is made when it's first used, and stays until the operator deletes its folder.
+// Package local keeps volumes on the agent's machine. A volume is made when it's first used, and stays until the operator deletes it.
+//
+// A volume is a sparse file with a file system, because that limits its size on any machine, and tasks can't get around it. A folder in
+// its place is used as it is, without a limit.
 package local
 
 import (
@@ -10,6 +13,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/plugins/internal/mount"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -18,82 +26,124 @@ import (
 
 // Config is the plugin's config block.
 type Config struct {
-	Path string `config:"path" doc:"Absolute path of the folder that has the volumes; by default, the agent's work_dir has it."`
+	Path           string    `config:"path" doc:"Absolute path of the folder that has the volumes; by default, the agent's work_dir has it."`
+	Size           sdk.Bytes `config:"size" default:"1GiB" doc:"The size of a new volume. With 0, new volumes are folders, and nothing limits them."`
+	MaxTotalSize   sdk.Bytes `config:"max_total_size" doc:"The most that the sizes of all volumes can add up to; by default, half of the file system."`
+	MaxSizePerUser sdk.Bytes `config:"max_size_per_user" doc:"The same for the volumes that one user's tasks have made; by default, half of max_total_size."`
 }
 
-// Volumes are the folders below one that only root should enter.
+// Volumes are the files and folders in a folder that only root should enter.
 type Volumes struct {
+	config Config
 	folder string
+	mounts string // has a folder for each agent, with a mount point for each volume in use
 	logger *slog.Logger
+
+	creating sync.Mutex // so that two new volumes can't take the same room
 }
 
 // New returns the volumes of a configuration.
 func New(_ context.Context, h sdk.Host, c Config) (*Volumes, error) {
-	v := &Volumes{folder: filepath.Clean(c.Path), logger: h.Logger}
+	v := &Volumes{config: c, folder: filepath.Clean(c.Path), mounts: filepath.Join(h.DataDir, "mounts"), logger: h.Logger}
 	if c.Path == "" {
 		v.folder = filepath.Join(h.DataDir, "volumes")
 	}
 	if !filepath.IsAbs(v.folder) || v.folder == "/" {
 		return nil, sdk.ConfigError(fmt.Errorf("%q is not the absolute path of a folder for volumes", c.Path), "path")
 	}
+	if c.Size != 0 && c.Size < leastSize {
+		return nil, sdk.ConfigError(errors.New("a volume needs at least 8MiB"), "size")
+	}
 	return v, nil
 }
 
-// nobody stands for a user whom the plugin doesn't know.
-const nobody = 65534
-
-// Mount returns the volume's folder, and makes it for the task's user if it's missing.
-func (v *Volumes) Mount(_ context.Context, r volume.MountRequest) (volume.Mounted, error) {
+// Mount returns the volume's folder. If the volume is missing, it makes it for the task's user.
+func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Mounted, error) {
 	if len(r.Options) > 0 {
 		return volume.Mounted{}, sdk.Errorf(sdk.InvalidArgument, "volumes of this driver have no driver_options")
 	}
 	path := filepath.Join(v.folder, r.Volume)
-	if _, err := os.Lstat(path); err == nil {
+	if _, err := os.Lstat(path); err != nil {
+		if err := v.create(ctx, path, r); err != nil {
+			return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "make the volume: %w", err)
+		}
+		if mount.Open(path) {
+			v.logger.Warn("tasks of other users can enter the folder of the volumes; let only root enter it, as with chmod 700", "folder", v.folder)
+		}
+	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return volume.Mounted{Path: path}, nil
 	}
-	if err := os.MkdirAll(v.folder, 0o700); err != nil {
+	at := filepath.Join(v.mounts, r.Instance, r.Volume)
+	if err := mountImage(ctx, path, at); err != nil {
 		return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 	}
-	if err := v.create(path, r); err != nil {
-		return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "make the volume: %w", err)
-	}
-	if mount.Open(path) {
-		v.logger.Warn("tasks of other users can enter the folder of the volumes; let only root enter it, as with chmod 700", "folder", v.folder)
-	}
-	return volume.Mounted{Path: path}, nil
+	return volume.Mounted{Path: filepath.Join(at, contents)}, nil
 }
 
+// unfinished begins the names of folders in which volumes are being made. The name of a volume never begins like that.
+const unfinished = "@new-"
+
+// nobody stands for a user whom the plugin doesn't know.
+const nobody = 65534
+
 // create makes a volume under another name first. A process that is killed halfway leaves no volume that its user can't use.
-func (v *Volumes) create(path string, r volume.MountRequest) error {
-	made, err := os.MkdirTemp(v.folder, unfinished)
+func (v *Volumes) create(ctx context.Context, path string, r volume.MountRequest) error {
+	v.creating.Lock()
+	defer v.creating.Unlock()
+	if err := os.MkdirAll(v.folder, 0o700); err != nil {
+		return err
+	}
+	draft, err := os.MkdirTemp(v.folder, unfinished)
 	if err != nil {
 		return err
 	}
-	mode := os.FileMode(0o755)
+	defer os.RemoveAll(draft) //nolint:errcheck // Recover tries again
+	root := filepath.Join(draft, "root")
+	made, mode := filepath.Join(root, contents), os.FileMode(0o755)
 	if r.UID == nobody {
 		mode = 0o777 | os.ModeSticky
 	}
-	err = errors.Join(os.Chown(made, int(r.UID), int(r.GID)), os.Chmod(made, mode))
-	if err == nil {
-		err = os.Rename(made, path)
+	if err := errors.Join(os.MkdirAll(made, 0o700), os.Chown(made, int(r.UID), int(r.GID)), os.Chmod(made, mode)); err != nil {
+		return err
 	}
-	if err != nil {
-		_ = os.Remove(made)
+	if v.config.Size > 0 {
+		made = filepath.Join(draft, "image")
+		if err := v.checkRoom(r.UID); err != nil {
+			return err
+		}
+		if err := makeImage(ctx, made, root, int64(v.config.Size), r.UID); err != nil {
+			return err
+		}
 	}
-	return err
+	return os.Rename(made, path)
 }
 
-// unfinished begins the names of folders that aren't volumes yet. The name of a volume never begins like that.
-const unfinished = "@new-"
-
-// Unmount does nothing: a folder needs no mount.
-func (v *Volumes) Unmount(context.Context, volume.UnmountRequest) error { return nil }
-
-// Recover removes what an earlier process has left unfinished. No volume is ever mounted.
-func (v *Volumes) Recover(context.Context, volume.RecoverRequest) (unused []string, err error) {
-	left, err := filepath.Glob(filepath.Join(v.folder, unfinished+"*"))
-	for _, path := range left {
-		err = errors.Join(err, os.Remove(path))
+// Unmount unmounts a volume, unless it's a folder.
+func (v *Volumes) Unmount(_ context.Context, r volume.UnmountRequest) error {
+	at := filepath.Join(v.mounts, r.Instance, r.Volume)
+	if _, err := os.Lstat(at); errors.Is(err, os.ErrNotExist) {
+		return nil
 	}
-	return nil, err
+	if err := unix.Unmount(at, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) { // it isn't mounted
+		return sdk.Errorf(sdk.FailedPrecondition, "unmount %s: %w", at, err)
+	}
+	return os.Remove(at) // that also removes the copies of the mount that other containers have
+}
+
+// Recover returns the unused volumes that have a mount point, and removes what an earlier process has left unfinished.
+func (v *Volumes) Recover(_ context.Context, r volume.RecoverRequest) (unused []string, err error) {
+	all, _ := os.ReadDir(v.folder) // both are made when they're first needed
+	mounted, _ := os.ReadDir(filepath.Join(v.mounts, r.Instance))
+	for _, e := range all {
+		if strings.HasPrefix(e.Name(), unfinished) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(v.folder, e.Name())))
+		}
+	}
+	for _, e := range mounted {
+		if !slices.Contains(r.Volumes, e.Name()) {
+			unused = append(unused, e.Name())
+		}
+	}
+	return unused, err
 }
