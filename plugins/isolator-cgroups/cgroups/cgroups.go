@@ -44,6 +44,8 @@ type hierarchy interface {
 	paths(g group) []string
 	// pids returns the folder in which the processes of a cgroup are counted.
 	pids(path string) string
+	// memory returns the folder in which a container's memory is counted.
+	memory(g group) string
 	// usage returns false if the container doesn't exist.
 	usage(g group) (isolator.Usage, bool)
 	outOfMemory(g group) memoryReport
@@ -67,6 +69,9 @@ type Isolator struct {
 	records map[string]*record          // by group
 	members map[string]map[*member]bool // by parent cgroup
 	owners  map[string]string           // of the cgroups of nested containers that have none of their own, by ID
+
+	accounts map[accountID]*account
+	tenants  map[group]accountID // of running containers; Cleanup may come without a handle
 }
 
 // New returns an isolator, or an error that says what is wrong with the machine or the configuration.
@@ -85,6 +90,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	i := &Isolator{
 		config: c, hierarchy: h, log: host.Logger, machine: machine, pids: usablePids(machinePids()),
 		records: map[string]*record{}, members: map[string]map[*member]bool{}, owners: map[string]string{},
+		accounts: map[accountID]*account{}, tenants: map[group]accountID{},
 	}
 	if v1, ok := h.(*separate); ok && v1.uses("net_cls") {
 		i.classes = &classes{folder: v1.at["net_cls"], taken: map[uint16]string{}}
@@ -146,6 +152,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 			i.owners[c.ID] = h.Owner
 			i.mu.Unlock()
 		}
+		i.admit(g, h.Tenant)
 		ours[g.path()] = true
 		if !slices.Contains(roots, g.root) {
 			roots = append(roots, g.root)
@@ -209,6 +216,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	if err != nil {
 		return isolator.Plan{}, err
 	}
+	i.admit(g, cmp.Or(s.Principal, s.Framework))
 	return isolator.Plan{Handle: h, CgroupPaths: paths, NetClsClassID: class}, nil
 }
 
@@ -327,16 +335,18 @@ func (i *Isolator) Status(_ context.Context, r isolator.StatusRequest) (map[stri
 	return out, nil
 }
 
-// Cleanup kills everything in the container's cgroups and removes them. Watch still reports if the container ran out of
-// memory.
+// Cleanup kills everything in the container's cgroups and removes them, or leaves that for later if they still have files in memory.
+// Watch still reports if the container ran out of memory.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
 	g, _, err := i.open(r.Container)
 	if err != nil {
 		return err
 	}
 	i.checkMemory(g)
-	if err := i.remove(ctx, g); err != nil {
-		return err
+	for _, ended := range i.retire(g) {
+		if err := i.remove(ctx, ended); err != nil {
+			return err
+		}
 	}
 	i.close(g)
 	i.mu.Lock()

@@ -44,6 +44,15 @@ func (i *Isolator) drop(m *member) {
 	delete(i.members[m.group.parent()], m)
 }
 
+// evict has the agent end a container. Only the first reason counts.
+func (i *Isolator) evict(m *member, why isolator.Limitation) {
+	i.drop(m)
+	select {
+	case m.evicted <- why:
+	default:
+	}
+}
+
 // resize notes a container's new request for memory.
 func (i *Isolator) resize(g group, memory int64) {
 	i.mu.Lock()
@@ -106,10 +115,9 @@ func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 		if lacking <= 0 || c.tenant == "" || excess[c.tenant] <= limit/4 { // an earlier release didn't note the tenant
 			continue
 		}
-		i.drop(c.member)
-		c.evicted <- isolator.Limitation{Reason: isolator.LimitationOther, Message: fmt.Sprintf(
+		i.evict(c.member, isolator.Limitation{Reason: isolator.LimitationOther, Message: fmt.Sprintf(
 			"Process limit exceeded: the agent is running out of processes and threads, and the tasks of %s have %d more than their share. "+
-				"This one has %d. Request more memory, or raise kernel.pid_max on the agent", c.tenant, excess[c.tenant], c.used)}
+				"This one has %d. Request more memory, or raise kernel.pid_max on the agent", c.tenant, excess[c.tenant], c.used)})
 		excess[c.tenant], lacking = excess[c.tenant]-(c.used-c.share), lacking-c.used
 	}
 }

@@ -361,3 +361,5 @@ func quotaOf(micros string) *float64 {
 }
 
 func (h *separate) pids(path string) string { return filepath.Join(h.at["pids"], path) }
+
+func (h *separate) memory(g group) string { return h.folder(g, "memory") }

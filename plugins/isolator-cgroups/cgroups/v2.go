@@ -219,3 +219,5 @@ func (h *unified) watch(g group) (<-chan struct{}, func(), error) {
 }
 
 func (h *unified) pids(path string) string { return filepath.Join(h.base, path) }
+
+func (h *unified) memory(g group) string { return filepath.Join(h.base, g.path()) }
