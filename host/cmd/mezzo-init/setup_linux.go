@@ -86,6 +86,11 @@ func shareRoot(plan *initproto.Plan) error {
 	if err := private.SetUp(plan.Sandboxes, plan.Dir, private.Memory{Shared: plan.SharedIPC, Size: plan.ShmSize}); err != nil {
 		return err
 	}
+	if plan.SwitchUser { // root can write anywhere
+		if err := private.CoverTemporary(plan.Dir); err != nil {
+			return err
+		}
+	}
 	for _, m := range plan.Mounts {
 		if err := mount(m, plan.Dir); err != nil {
 			return errors.New("mount " + m.Source + " at " + m.Target + ": " + err.Error())

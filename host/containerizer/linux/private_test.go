@@ -4,11 +4,13 @@ package linux_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -145,6 +147,24 @@ func TestSharedMemoryIsPrivate(t *testing.T) {
 		t.Errorf("it can't use shared memory: %q, %q", stdout, stderr)
 	}
 	if os.Remove(name) == nil {
+		t.Error("its file was still there")
+	}
+}
+
+// So does what it leaves in a temporary folder that the machine keeps in memory.
+func TestTemporaryFilesInMemoryArePrivate(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
+	const folder = "/run/lock"
+	if err := errors.Join(os.MkdirAll(folder, 0o755), syscall.Mount("none", folder, "tmpfs", 0, "")); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(folder, syscall.MNT_DETACH)
+	r := newRig(t)
+	spec := r.shell("leaves", "cd "+folder+" && echo x >left && cat left")
+	spec.User = "nobody"
+	if _, stdout, stderr := r.runToEnd(spec); stdout != "x\n" {
+		t.Errorf("it can't use the folder: %q, %q", stdout, stderr)
+	}
+	if os.Remove(folder+"/left") == nil {
 		t.Error("its file was still there")
 	}
 }

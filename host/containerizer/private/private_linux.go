@@ -61,6 +61,29 @@ func SetUp(sandboxes, sandbox string, shm Memory) error {
 	return nil
 }
 
+// CoverTemporary replaces the folders that all users can write to by empty ones, if the machine keeps them in memory. Otherwise, what a
+// task left there would take memory that others are promised. It spares small ones, and the one that has the sandbox. Call SetUp first.
+func CoverTemporary(sandbox string) error {
+	const harmless = 16 << 20 // such as Debian's /run/lock
+	for _, folder := range [...]string{"/tmp", "/var/tmp", "/run/lock"} {
+		var fs unix.Statfs_t
+		if unix.Statfs(folder, &fs) != nil || fs.Type != unix.TMPFS_MAGIC || strings.HasPrefix(sandbox, folder+"/") {
+			continue
+		}
+		if size := fs.Blocks * uint64(fs.Bsize); size > 0 && size <= harmless { //nolint:gosec // never negative
+			continue
+		}
+		var s unix.Stat_t
+		if unix.Stat(folder, &s) != nil || s.Mode&unix.S_IWOTH == 0 {
+			continue
+		}
+		if err := unix.Mount("tmpfs", folder, "tmpfs", uintptr(fs.Flags)&unix.MS_NOEXEC|unix.MS_NOSUID|unix.MS_NODEV, "mode=1777"); err != nil {
+			return errors.New("mount " + folder + ": " + err.Error())
+		}
+	}
+	return nil
+}
+
 // hideOthers covers the folder of all sandboxes with an empty one, and mounts this sandbox there at its usual path.
 func hideOthers(sandboxes, sandbox string) error {
 	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
