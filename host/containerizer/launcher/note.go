@@ -36,6 +36,7 @@ type note struct {
 	Unified      string
 
 	NoUserNamespaces bool
+	Unconfined       bool // the task asked for no seccomp profile
 }
 
 // maxNoted is how many bytes of text a note can have. The agent reads it again for every command.
@@ -82,7 +83,7 @@ func newNote(p *initproto.Plan, m *merged, s *containerizer.Spec, guest bool) (s
 		Version: noteVersion, Dir: p.Dir, User: s.User, ImageUser: m.ownerUnknown,
 		SwitchUser: p.SwitchUser, UID: p.UID, GID: p.GID, Groups: p.Groups, ExtraGroups: m.AdditionalGIDs,
 		Rlimits: p.Rlimits, Capabilities: p.Capabilities, NoNewPrivs: p.NoNewPrivs, Seccomp: []byte(p.Seccomp), Users: p.Users,
-		TasksFiles: m.tasksFiles, Unified: m.unified, NoUserNamespaces: p.NoUserNamespaces,
+		TasksFiles: m.tasksFiles, Unified: m.unified, NoUserNamespaces: p.NoUserNamespaces, Unconfined: s.Linux.Unconfined,
 	}
 	if p.Root != nil {
 		n.OwnRoot, n.Dir = true, p.Root.Dir

@@ -104,6 +104,7 @@ func (l *Launcher) changeUser(n *note, name string) error {
 		return nil
 	}
 	n.NoNewPrivs = true // see misleadsPrograms
+	n.NoUserNamespaces = n.NoUserNamespaces || n.SwitchUser && l.config.Namespaces && len(n.Seccomp) == 0 && !n.Unconfined
 	if n.Capabilities != nil {
 		limit := n.Capabilities.Bounding &^ ptrace
 		n.Capabilities = &initproto.Capabilities{Bounding: limit}

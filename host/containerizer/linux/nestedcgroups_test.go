@@ -129,8 +129,17 @@ func TestNoUserNamespacesInNestedContainers(t *testing.T) {
 			t.Errorf("%s: the task prints %q, and a session %q", id, own, session)
 		}
 	}
+	for id, wanted := range map[string]string{"root": "cannot\n", "unconfined-root": "can\n"} {
+		task, session := r.nested("group", id, "echo up; sleep 1000"), debug(id, "in-"+id, try)
+		task.Linux.Unconfined, session.User = id != "root", "nobody"
+		r.launch(task)
+		until(t, "its output", func() bool { return r.read(id, "stdout") != "" })
+		if got := r.exec(session); got != wanted {
+			t.Errorf("%s: a session of nobody prints %q", id, got)
+		}
+	}
 	r.c.Destroy(t.Context(), "group")
-	for _, id := range []string{"usual", "unconfined", "group"} {
+	for _, id := range []string{"usual", "unconfined", "root", "unconfined-root", "group"} {
 		r.end(id)
 	}
 }
