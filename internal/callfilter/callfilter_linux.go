@@ -20,7 +20,8 @@ const (
 	//     setns enters its namespaces if it made its own user namespace.
 	//   - Each user has one keyring on the whole machine. Programs do without it, as on a kernel that has none.
 	SameUser Calls = 1 << iota
-	// Projects are the calls with which a file's owner can move it to any project, and so charge it to another task's disk quota.
+	// Projects are the calls with which a file's owner can move it to any project, and so charge it to another task's disk quota, or keep
+	// a folder's new files out of all projects. A filter can't read which attributes change, so chattr doesn't work at all.
 	Projects
 	// Subvolumes are the calls that create subvolumes and snapshots on Btrfs. The agent can't delete a sandbox that has some.
 	Subvolumes
@@ -108,9 +109,9 @@ func refuse(n numbers, calls Calls) []unix.SockFilter {
 		always(unix.EPERM, n.perf)
 	}
 	if calls&Projects != 0 {
-		const setAttributes = 0x401c5820 // FS_IOC_FSSETXATTR
+		const setAttributes, setFlags, setFlags32 = 0x401c5820, 0x40086602, 0x40046602 // FS_IOC_FSSETXATTR, FS_IOC_SETFLAGS
 		always(unix.ENOSYS, unix.SYS_FILE_SETATTR)
-		requests = append(requests, setAttributes)
+		requests = append(requests, setAttributes, setFlags, setFlags32)
 	}
 	if calls&Subvolumes != 0 {
 		// BTRFS_IOC_SNAP_CREATE and BTRFS_IOC_SUBVOL_CREATE, and their second versions

@@ -278,16 +278,17 @@ func TestBadRuntimes(t *testing.T) {
 	awaitNoRuntimeState(t, a)
 }
 
-// In no runtime can a task charge its files to another task's project, create subvolumes on Btrfs, or take another process's open files.
+// In no runtime can a task charge its files to another project or to none, create subvolumes on Btrfs, or take another process's open files.
 func TestRuntimesForbidCalls(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
 	f := cluster.Subscribe(t, c)
 	// Perl is essential in Debian. The descriptor is invalid, so the calls that get past the filter fail with EBADF.
 	line := fmt.Sprintf(`perl -e 'for ((map { [%[1]d, -1, 0x50009400 + $_] } 1, 14, 23, 24), `+
+		`[%[1]d, -1, 0x40086602], [%[1]d, -1, 0x40046602], `+
 		`[%[1]d, -1, 0x401c5820], [%[1]d, -1, 0x1401c5820], [%[1]d, -1, 0x801c581f], [%d, -1, 0], [%d, -1, 0]) `+
 		`{ syscall($$_[0], $$_[1], $$_[2], 0, 0, 0); print $!+0, " " }'`, unix.SYS_IOCTL, unix.SYS_FILE_SETATTR, unix.SYS_PIDFD_GETFD)
-	want := fmt.Sprintf("%[1]d %[1]d %[1]d %[1]d %[1]d %[1]d %d %d %[1]d ", unix.EPERM, unix.EBADF, unix.ENOSYS)
+	want := fmt.Sprintf("%[1]d %[1]d %[1]d %[1]d %[1]d %[1]d %[1]d %[1]d %d %d %[1]d ", unix.EPERM, unix.EBADF, unix.ENOSYS)
 	for _, runtime := range []string{"", "runc", "crun"} {
 		id := "task-" + runtime
 		f.Run(cluster.Shell(id, line, byRuntime(runtime), cluster.User("nobody")))
