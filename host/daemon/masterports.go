@@ -10,7 +10,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/view"
-	"github.com/mezzo-cluster/mezzo/host/link"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
@@ -108,9 +107,7 @@ func (h linkHandler) Connected(conn, principal, address string, hello *linkv1.He
 // heartbeats and the calls of frameworks would otherwise wait behind thousands.
 const mostRegistering = 64
 
-func (h linkHandler) Received(conn string, msg *linkv1.ToMaster) { h.Queue(conn, msg) }
-
-// Queue implements link.QueueingHandler.
+// Queue implements link.Handler.
 func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 	if msg.GetRegister() != nil {
 		h.epoch.registering <- struct{}{}
@@ -124,10 +121,8 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 	return ev.Size()
 }
 
-// Settle implements link.QueueingHandler.
+// Settle implements link.Handler.
 func (h linkHandler) Settle() { _ = h.epoch.loop.Settle(h.epoch.ctx) } // as in enqueue
-
-var _ link.QueueingHandler = linkHandler{}
 
 func (h linkHandler) Gone(conn string) { h.enqueue(master.AgentGone{Conn: master.ConnID(conn)}) }
 

@@ -20,7 +20,8 @@ import (
 type counter struct{ open atomic.Int64 }
 
 func (c *counter) Connected(string, string, string, *linkv1.Hello) { c.open.Add(1) }
-func (*counter) Received(string, *linkv1.ToMaster)                 {}
+func (*counter) Queue(string, *linkv1.ToMaster) int                { return 0 }
+func (*counter) Settle()                                           {}
 func (c *counter) Gone(string)                                     { c.open.Add(-1) }
 
 // idler is an agent that says nothing.

@@ -21,9 +21,11 @@ type master struct{ events chan string }
 func (m master) Connected(conn, _, _ string, h *linkv1.Hello) {
 	m.events <- "connected " + h.AgentId + " " + conn
 }
-func (m master) Received(_ string, msg *linkv1.ToMaster) {
+func (m master) Queue(_ string, msg *linkv1.ToMaster) int {
 	m.events <- fmt.Sprintf("received %s%d", msg.GetUpdate().GetFrameworkId(), msg.GetPong().GetNumber())
+	return 0
 }
+func (master) Settle()            {}
 func (m master) Gone(conn string) { m.events <- "gone " + conn }
 
 type agent struct{ events chan string }

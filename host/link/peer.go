@@ -19,7 +19,7 @@ const (
 	maxDecoded = 64 << 10
 )
 
-// maxUnsettled is how far a connection may be ahead of its QueueingHandler, in bytes of memory.
+// maxUnsettled is how far a connection may be ahead of its Handler, in bytes of memory.
 const maxUnsettled = 96 << 10
 
 // peer is the agents that share a part of the master's memory; see linkv1.Peer. Different peers never wait for each other.

@@ -25,7 +25,6 @@ type sink struct {
 }
 
 func (s *sink) Connected(conn, _, _ string, _ *linkv1.Hello) { s.open.Add(1); s.conns <- conn }
-func (s *sink) Received(string, *linkv1.ToMaster)            { s.received.Add(1) }
 func (s *sink) Queue(_ string, m *linkv1.ToMaster) int {
 	s.received.Add(1)
 	return itemOverhead + 100*len(m.GetMessage().GetData())

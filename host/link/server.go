@@ -23,18 +23,12 @@ import (
 type Handler interface {
 	// Connected reports a new agent. principal is its authenticated name, or empty.
 	Connected(conn, principal, address string, hello *linkv1.Hello)
-	// Received reports any message other than Hello.
-	Received(conn string, msg *linkv1.ToMaster)
+	// Queue reports any message other than Hello. It returns how much memory the message takes until the handler is done with it.
+	Queue(conn string, msg *linkv1.ToMaster) (bytes int)
+	// Settle waits until the handler is done with the messages that it has received so far. Agents that send much wait for it.
+	Settle()
 	// Gone reports that the connection has ended.
 	Gone(conn string)
-}
-
-// QueueingHandler is a Handler that keeps messages for later. Agents then wait for it.
-type QueueingHandler interface {
-	// Queue is called instead of Received. It returns how much memory the message takes until the handler is done with it.
-	Queue(conn string, msg *linkv1.ToMaster) (bytes int)
-	// Settle waits until the handler is done with the messages that it has received so far.
-	Settle()
 }
 
 // Handshake does a master's half of a TLS handshake.
@@ -278,11 +272,8 @@ func (c *conn) receive(h Handler, r *receiver) bool {
 	if decodeChecked(data, msg) != nil {
 		return false
 	}
-	q, queues := h.(QueueingHandler)
-	if !queues {
-		h.Received(c.id, msg)
-	} else if c.unsettled += q.Queue(c.id, msg); length > shortMessage || c.unsettled > maxUnsettled {
-		q.Settle()
+	if c.unsettled += h.Queue(c.id, msg); length > shortMessage || c.unsettled > maxUnsettled {
+		h.Settle()
 		c.unsettled = 0
 	}
 	return true

@@ -38,7 +38,8 @@ type rig struct {
 }
 
 func (r *rig) Connected(string, string, string, *linkv1.Hello) {}
-func (r *rig) Received(_ string, m *linkv1.ToMaster)           { r.messages <- m }
+func (r *rig) Queue(_ string, m *linkv1.ToMaster) int          { r.messages <- m; return 0 }
+func (*rig) Settle()                                           {}
 func (*rig) Gone(string)                                       {}
 
 type agent struct {
