@@ -54,8 +54,11 @@ func raftConnections(c *config.Master) int {
 	if c.RaftListen == "" {
 		return 0
 	}
-	return min(openFiles()/16, mostRaft)
+	return RaftConnections(openFiles())
 }
+
+// RaftConnections returns how many of its open files a master with raft_listen keeps for that listener.
+func RaftConnections(files int) int { return min(files/16, mostRaft) }
 
 // agentConnections returns the files that are left after HTTP clients, other masters, and a reserve for the registry, plugins and the log.
 func agentConnections(c *config.Master) int {
@@ -153,7 +156,9 @@ type spareConns struct {
 	mu     sync.Mutex
 	order  *list.List
 	byHost map[string]*list.List
-	at     map[net.Conn]spareConn
+	// crowded has the lists in byHost that are longer than fewSpare.
+	crowded map[string]*list.List
+	at      map[net.Conn]spareConn
 }
 
 // spareConn says where a connection is in the lists.
@@ -168,7 +173,9 @@ const fewSpare = 8
 
 // newSpareConns returns the spare connections of a server that is about to start. It keeps at most that many.
 func newSpareConns(s *http.Server, most int) *spareConns {
-	c := &spareConns{most: most, order: list.New(), byHost: map[string]*list.List{}, at: map[net.Conn]spareConn{}}
+	c := &spareConns{
+		most: most, order: list.New(), byHost: map[string]*list.List{}, crowded: map[string]*list.List{}, at: map[net.Conn]spareConn{},
+	}
 	s.ConnState = c.changed
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		return endpoint.WithBusy(ctx, func() (done func()) {
@@ -205,6 +212,9 @@ func (c *spareConns) add(conn net.Conn) {
 		c.byHost[host] = list.New()
 	}
 	c.at[conn] = spareConn{host, c.order.PushBack(conn), c.byHost[host].PushBack(conn)}
+	if c.byHost[host].Len() > fewSpare {
+		c.crowded[host] = c.byHost[host]
+	}
 	tooMany := c.order.Len() > c.most
 	c.mu.Unlock()
 	if tooMany {
@@ -226,8 +236,11 @@ func (c *spareConns) forget(conn net.Conn) {
 	}
 	delete(c.at, conn)
 	c.order.Remove(s.inOrder)
-	if c.byHost[s.host].Remove(s.inHost); c.byHost[s.host].Len() == 0 {
+	switch c.byHost[s.host].Remove(s.inHost); c.byHost[s.host].Len() {
+	case 0:
 		delete(c.byHost, s.host)
+	case fewSpare:
+		delete(c.crowded, s.host)
 	}
 }
 
@@ -236,7 +249,7 @@ func (c *spareConns) forget(conn net.Conn) {
 func (c *spareConns) closeOne() bool {
 	c.mu.Lock()
 	from, most := c.order, fewSpare
-	for _, own := range c.byHost {
+	for _, own := range c.crowded {
 		if own.Len() > most {
 			from, most = own, own.Len()
 		}

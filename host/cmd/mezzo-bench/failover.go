@@ -39,7 +39,7 @@ const mostDialing = 4000
 // mostWithRaft is like mostConnected, for a master that also keeps files for raft_listen.
 func mostWithRaft() int {
 	files := mostConnected() + reservedFiles
-	return max(1, mostConnected()-min(files/16, 4096))
+	return max(1, mostConnected()-daemon.RaftConnections(files))
 }
 
 func newFailover(r *report, bin *string) *cobra.Command {
