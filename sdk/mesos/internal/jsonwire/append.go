@@ -3,7 +3,9 @@ package jsonwire
 import (
 	"encoding/base64"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -94,6 +96,9 @@ const hexDigits = "0123456789ABCDEF"
 // AppendString appends v as a quoted string. It escapes only quotes, backslashes and control characters,
 // and replaces bytes that aren't UTF-8 with U+FFFD.
 func AppendString(b []byte, v string) []byte {
+	if len(v) > longString { // growing step by step would leave several times its length as garbage
+		b = slices.Grow(b, len(v)+strings.Count(v, `"`)+strings.Count(v, `\`)+strings.Count(v, "\n")+strings.Count(v, "\t")+longString)
+	}
 	b = append(b, '"')
 	start := 0
 	for i := 0; i < len(v); {
@@ -120,6 +125,8 @@ func AppendString(b []byte, v string) []byte {
 	b = append(b, v[start:]...)
 	return append(b, '"')
 }
+
+const longString = 64 << 10
 
 func appendEscape(b []byte, c byte) []byte {
 	switch c {
