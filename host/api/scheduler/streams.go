@@ -24,7 +24,7 @@ type Streams struct {
 }
 
 // maxUnread limits the events that wait for the frameworks of one principal together, in bytes.
-const maxUnread = 32 << 20
+const maxUnread = 16 << 20
 
 // subscription is the stream of one SUBSCRIBE.
 type subscription struct {

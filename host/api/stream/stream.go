@@ -23,12 +23,15 @@ import (
 type Limit struct {
 	// Records is the maximum number of events.
 	Records int
-	// Bytes is the maximum size of the events in memory, estimated with sizeOf.
+	// Bytes is the maximum size of the events in memory, as estimated by pack.
 	Bytes int
 }
 
 // overhead is roughly how much more memory an event takes than its binary encoding: most are short, with many fields.
 const overhead = 600
+
+// Events are encoded while more than packAt bytes wait, and then take packedOverhead besides their encoding.
+const packAt, packedOverhead = 2 << 20, 80
 
 // maxBuffer is the maximum size of the buffers that a stream keeps between events, in bytes.
 const maxBuffer = 64 << 10
@@ -36,7 +39,7 @@ const maxBuffer = 64 << 10
 func sizeOf(m proto.Message) int { return overhead + proto.Size(m) }
 
 // DefaultLimit returns a limit with room for a few minutes of a busy framework's events.
-func DefaultLimit() Limit { return Limit{Records: 64 << 10, Bytes: 32 << 20} }
+func DefaultLimit() Limit { return Limit{Records: 64 << 10, Bytes: 16 << 20} }
 
 // closeTimeout is how long a client may take to read the remaining events of a closed stream.
 const closeTimeout = 30 * time.Second
@@ -58,9 +61,39 @@ type Stream struct {
 	deadline func(time.Time) // sets the deadline for writes
 }
 
+// queued is an event that waits.
 type queued struct {
-	message proto.Message
+	message proto.Message // only for its type, if encoded is set
+	encoded []byte
 	size    int
+}
+
+// pack prepares an event for the queue. Once the client is behind, events wait in protobuf, which takes much less memory.
+func (s *Stream) pack(m proto.Message) queued {
+	s.mu.Lock()
+	behind := s.bytes > packAt && !s.closed
+	s.mu.Unlock()
+	if behind {
+		if encoded, err := proto.Marshal(m); err == nil { // otherwise, Serve reports the error
+			return queued{m.ProtoReflect().Type().Zero().Interface(), encoded, packedOverhead + len(encoded)}
+		}
+	}
+	return queued{message: m, size: sizeOf(m)}
+}
+
+// appendTo appends the event in the given format.
+func (q queued) appendTo(b []byte, media endpoint.Media) ([]byte, error) {
+	m := q.message
+	if q.encoded != nil {
+		if media == endpoint.Protobuf {
+			return append(b, q.encoded...), nil
+		}
+		m = m.ProtoReflect().Type().New().Interface()
+		if err := proto.Unmarshal(q.encoded, m); err != nil {
+			return nil, fmt.Errorf("decode event: %w", err)
+		}
+	}
+	return endpoint.AppendEncoded(b, media, m)
 }
 
 // New returns an empty stream, which shares pool with other streams.
@@ -71,7 +104,8 @@ func New(limit Limit, pool *Pool) *Stream {
 // Send queues an event and reports whether the stream accepted it. It never blocks. If the queue is full, Send drops
 // the stream; a closed stream accepts no events. The event must not change afterwards.
 func (s *Stream) Send(m proto.Message) bool {
-	size := sizeOf(m)
+	q := s.pack(m)
+	size := q.size
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -81,27 +115,28 @@ func (s *Stream) Send(m proto.Message) bool {
 		s.drop(ErrSlow)
 		return false
 	}
-	s.add(m, size)
+	s.add(q)
 	return true
 }
 
 // SendLosable is like Send, for events that may get lost. They only fill half of the queue: beyond that, SendLosable drops
 // the event and not the stream. So whoever causes such events can't end it.
 func (s *Stream) SendLosable(m proto.Message) bool {
-	size := sizeOf(m)
+	q := s.pack(m)
+	size := q.size
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || len(s.queue) >= s.limit.Records/2 || s.bytes+size > s.limit.Bytes/2 || !s.pool.takeFromHalf(size) {
 		return false
 	}
-	s.add(m, size)
+	s.add(q)
 	return true
 }
 
 // add appends an event to the queue. The caller must hold s.mu.
-func (s *Stream) add(m proto.Message, size int) {
-	s.queue = append(s.queue, queued{m, size})
-	s.bytes += size
+func (s *Stream) add(q queued) {
+	s.queue = append(s.queue, q)
+	s.bytes += q.size
 	s.notify()
 }
 
@@ -161,7 +196,7 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 			return err
 		}
 		for i, m := range batch {
-			if body, err = endpoint.AppendEncoded(body[:0], media, m.message); err != nil {
+			if body, err = m.appendTo(body[:0], media); err != nil {
 				return err
 			}
 			record = recordio.Append(record[:0], body)
@@ -172,7 +207,7 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 			if cap(record) > maxBuffer {
 				body, record = nil, nil // streams can be idle for long, and there can be many
 			}
-			batch[i].message = nil
+			batch[i] = queued{}
 			s.written(m.size)
 		}
 		if len(batch) > 0 {

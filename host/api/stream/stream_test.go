@@ -242,3 +242,25 @@ func TestPoolDropsTheLargestStreams(t *testing.T) {
 		t.Fatalf("the pool still has %d bytes and %d streams", pool.bytes, pool.streams)
 	}
 }
+
+// Short events for a client that is behind take little room, and arrive unchanged.
+func TestBacklogIsPacked(t *testing.T) {
+	t.Parallel()
+	const events = 30_000 // 18 MB unless they are encoded
+	for _, media := range []endpoint.Media{endpoint.Protobuf, endpoint.JSON} {
+		s, w := New(DefaultLimit(), NewPool(DefaultLimit().Bytes)), httptest.NewRecorder()
+		var want []byte
+		for i := range events {
+			e := event(string(rune('a' + i%26)))
+			if !s.Send(e) {
+				t.Fatalf("event %d was refused", i)
+			}
+			body, _ := endpoint.Encode(media, e)
+			want = recordio.Append(want, body)
+		}
+		s.Close()
+		if err := s.Serve(t.Context(), w, media); err != nil || !bytes.Equal(w.Body.Bytes(), want) {
+			t.Errorf("%v: got %d bytes, %v; want %d bytes", media, w.Body.Len(), err, len(want))
+		}
+	}
+}
