@@ -31,6 +31,7 @@ type Agent struct {
 
 	frameworks map[string]*framework
 	memory     map[string]int        // by principal; see charge
+	large      int                   // how many principals make NearLimit true
 	sandboxes  map[string][]*Sandbox // of ended tasks, by principal, oldest first
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks

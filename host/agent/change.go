@@ -7,7 +7,7 @@ import (
 
 // Change is about a task, or if Task is nil, about the framework.
 type Change struct {
-	// Framework has only its ID and Info.
+	// Framework has only its ID, Info and principal.
 	Framework *Framework
 	// Added and Removed say whether the task or the framework is new, or the framework has completed.
 	Added, Removed bool
@@ -23,8 +23,8 @@ func (c Change) Size() int {
 		return size + len(c.Framework.Info)
 	}
 	statuses := c.Statuses // the earlier ones and the description are shared with earlier changes
-	if c.Added {
-		size, statuses = size+len(c.Task.Info), c.Task.Statuses
+	if c.Added {           // the description from the master's message, its record, and the decoded parts
+		size, statuses = size+3*len(c.Task.Info), c.Task.Statuses
 	}
 	for _, s := range statuses {
 		size += len(s)
@@ -32,6 +32,9 @@ func (c Change) Size() int {
 	const sliceHeader = 24
 	return size + sliceHeader*len(c.Task.Statuses)
 }
+
+// Owner returns the principal of the framework.
+func (c Change) Owner() string { return c.Framework.principal }
 
 // Changes returns the current state, and what has changed since the last call, in order. The agent only records changes
 // after the first call.
@@ -50,7 +53,7 @@ func (v *view) record(c Change) {
 // recordFramework records that a framework is new or has changed, if so. It returns the value for Change.Framework.
 func (v *view) recordFramework(f *framework) *Framework {
 	if old := f.view.recorded; old == nil || !bytes.Equal(old.Info, f.info) {
-		f.view.recorded = &Framework{ID: f.id, Info: f.info}
+		f.view.recorded = &Framework{ID: f.id, Info: f.info, principal: f.principal}
 		v.record(Change{Framework: f.view.recorded, Added: old == nil})
 	}
 	return f.view.recorded

@@ -13,7 +13,7 @@ const (
 	// thousands of ordinary tasks.
 	maxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
-	maxHistoryBytes = 16 << 20
+	maxHistoryBytes = 8 << 20
 )
 
 // sizeOf estimates the memory that a task's description takes. The agent keeps it encoded, and much of it decoded as well.
@@ -25,10 +25,20 @@ func sizeOf(info []byte) int {
 
 // charge adds to the memory that a framework's principal uses, or subtracts from it.
 func (a *Agent) charge(f *framework, bytes int) {
+	before := a.memory[f.principal]
 	if a.memory[f.principal] += bytes; a.memory[f.principal] == 0 {
 		delete(a.memory, f.principal)
 	}
+	switch was, is := before > maxPrincipalBytes/2, before+bytes > maxPrincipalBytes/2; {
+	case is && !was:
+		a.large++
+	case was && !is:
+		a.large--
+	}
 }
+
+// NearLimit reports whether a principal uses more than half of its memory. Only the goroutine that calls Step may call it.
+func (a *Agent) NearLimit() bool { return a.large > 0 }
 
 // lacks returns why the agent has no room for what a framework has added and for more bytes, or "" if it has.
 func (a *Agent) lacks(f *framework, more int) string {

@@ -30,6 +30,9 @@ func TestLargeTasks(t *testing.T) {
 	for i := range 6 {
 		containers = append(containers, r.run(fmt.Sprint(i), large))
 	}
+	if !r.a.NearLimit() {
+		t.Error("nobody is near their limit")
+	}
 	r.say(runMessage("f1", "refused", large))
 	if s := r.lastUpdate("refused"); s.GetState() != mesos.TaskState_TASK_FAILED || !strings.Contains(s.GetMessage(), "more than 48 MiB") {
 		t.Errorf("status %v", s)
@@ -44,8 +47,11 @@ func TestLargeTasks(t *testing.T) {
 		r.ack(fmt.Sprint(i))
 	}
 	r.launch("again", large)
-	if kept := r.a.State().Framework("f1").Completed; len(kept) != 2 || kept[1].ID != "5" {
-		t.Errorf("the agent remembers %d large tasks, want the last two", len(kept))
+	if r.a.NearLimit() {
+		t.Error("somebody is still near their limit")
+	}
+	if kept := r.a.State().Framework("f1").Completed; len(kept) != 1 || kept[0].ID != "5" {
+		t.Errorf("the agent remembers %d large tasks, want the last one", len(kept))
 	}
 }
 

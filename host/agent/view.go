@@ -21,7 +21,8 @@ type Framework struct {
 	Completed []*Executor
 
 	executors *iradix.Tree[*Executor]
-	history   int // the memory that it takes once it has completed
+	principal string // only in a Change
+	history   int    // the memory that it takes once it has completed
 }
 
 // Message decodes Info.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -23,6 +24,8 @@ type AgentConfig struct {
 	Providers *provider.Manager
 	// Feed has the changes of the state machine.
 	Feed *agentapi.Feed
+	// Calls is shared with the executor API. It may be nil.
+	Calls *endpoint.Calls
 }
 
 // NewAgent returns the API of an agent. Wrap it in endpoint.Guard before you serve it.
@@ -39,7 +42,7 @@ func NewAgent(c AgentConfig) http.Handler {
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, reading, c.Log),
-		Agent: c.Agent, Control: c.Control, Calls: endpoint.NewCalls(), Reading: reading, About: daemon,
+		Agent: c.Agent, Control: c.Control, Calls: cmp.Or(c.Calls, endpoint.NewCalls()), Reading: reading, About: daemon,
 		Large:     endpoint.NewAllowance(maxReadingLarge),
 		Providers: c.Providers, Log: c.Log,
 	}).Routes()...)

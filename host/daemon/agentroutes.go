@@ -26,6 +26,7 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 	registry := prometheusRegistry(a.plugins, a.measured)
 	registry.MustRegister(a.fullMetric())
 	return api.NewAgent(api.AgentConfig{
+		Calls: a.executors.calls,
 		Common: api.Common{
 			Disabled:      a.conf.DisabledEndpoints,
 			Authenticator: auth, OpenRequests: httpConnections() / 4, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: flags(a.conf), Started: a.started,

@@ -284,7 +284,9 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		Timers: a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
 		Executors: a.executors.api, Resizer: resizePort{a, ctx}, Post: a.Post, Providers: a.providers.Send,
 	})
+	var collector frugalCollector
 	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
+		collector.update(machine.NearLimit())
 		a.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
 	}, agent.EventName)
@@ -292,6 +294,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	a.recovered.Store(a.loop)
 	a.providers.Start()
 	go func() {
+		defer collector.stop()
 		if err := a.loop.Run(ctx); err != nil {
 			a.failed <- fmt.Errorf("run the agent: %w", err)
 		}

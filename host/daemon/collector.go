@@ -29,27 +29,23 @@ func tuneCollector() (undo func()) {
 
 // frugalPercent replaces gcPercent while somebody is near their limit, and for at least frugalTime: each change stops the world.
 const (
-	frugalPercent = 15
+	frugalPercent = 10
 	frugalTime    = time.Minute
 )
 
-// frugalCollector collects more often while a principal or the agents of a certificate use much of the master's memory. Otherwise, garbage
+// frugalCollector collects more often while a principal or the agents of a certificate use much of a daemon's memory. Otherwise, garbage
 // would add another 50%. Large clusters are left to relaxCollector.
 type frugalCollector struct {
 	since time.Time // zero unless it's frugal
 }
 
-// update is called after each round of the master's loop.
-func (c *frugalCollector) update(nearLimit bool, s *master.State) {
-	if !nearLimit && c.since.IsZero() {
-		return
-	}
-	registered, expected := s.AgentCounts()
-	switch wanted := nearLimit && registered+expected < manyAgents; {
+// update is called after each round of the state machine's loop.
+func (c *frugalCollector) update(wanted bool) {
+	switch {
 	case wanted && c.since.IsZero() && os.Getenv("GOGC") == "":
 		c.since = time.Now()
 		debug.SetGCPercent(frugalPercent)
-	case !wanted && time.Since(c.since) > frugalTime:
+	case !wanted && !c.since.IsZero() && time.Since(c.since) > frugalTime:
 		c.stop()
 	}
 }
@@ -72,6 +68,11 @@ const (
 	freeAgain = 2 * time.Minute
 )
 
+func hasManyAgents(s *master.State) bool {
+	registered, expected := s.AgentCounts()
+	return registered+expected >= manyAgents
+}
+
 // relaxCollector collects less often while a large cluster is busy, until the epoch ends. Each collection has to visit all
 // agents and tasks. The extra garbage is a fixed amount, so it doesn't multiply what clients make the master keep.
 func (e *epoch) relaxCollector() {
@@ -83,12 +84,11 @@ func (e *epoch) relaxCollector() {
 	var allocated uint64
 	for relaxed := false; e.ctx.Err() == nil || relaxed; _ = backoff.Sleep(e.ctx, time.Second) {
 		metrics.Read(heap)
-		registered, expected := e.loop.State().AgentCounts()
 		switch {
 		case e.ctx.Err() != nil:
 			debug.SetGCPercent(gcPercent)
 			return
-		case registered+expected >= manyAgents && heap[0].Value.Uint64()-allocated >= busyBytes:
+		case hasManyAgents(e.loop.State()) && heap[0].Value.Uint64()-allocated >= busyBytes:
 			relaxed, busy = true, time.Now()
 			// The heap may grow quickly until the next look, so the percentage has a limit, too.
 			debug.SetGCPercent(gcPercent + int(min(250, 100*extraGarbage/(1+heap[1].Value.Uint64()+heap[2].Value.Uint64())))) //nolint:gosec // small

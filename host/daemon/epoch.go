@@ -75,7 +75,7 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	})
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
-		e.collector.update(machine.NearLimit(), e.loop.State())
+		e.collector.update(machine.NearLimit() && !hasManyAgents(e.loop.State()))
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
 			return nil

@@ -23,6 +23,7 @@ type executorService struct {
 	socket   string // empty without one
 	web      *webServer
 	messages waitingMessages
+	calls    *endpoint.Calls // shared with the operator API
 }
 
 // waitingMessages limits the messages for executors that wait for the state machine. They may get lost, and frameworks can send
@@ -64,7 +65,8 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 // listenForExecutors serves the executor API on a Unix socket. Containers that can't reach the agent's port can connect to it, so
 // it always needs a token.
 func (a *agentDaemon) listenForExecutors() error {
-	a.executors.api = executorapi.New(a, a.conf.ExecutorHeartbeatInterval)
+	a.executors.calls = endpoint.NewCalls()
+	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)
 	if !a.conf.HTTPExecutorDomainSockets {
 		return nil
 	}

@@ -13,6 +13,8 @@ import (
 type Change interface {
 	// Size returns roughly how many bytes stay in memory because of the change.
 	Size() int
+	// Owner returns the principal who pays for the object, or "".
+	Owner() string
 	// matters is false if only sums have changed, which happens with every offer and every status update.
 	matters() bool
 }
@@ -47,6 +49,17 @@ func (c TaskChange) Size() int {
 		return changeOverhead + len(c.Old.statuses) + len(c.Old.Encoded)
 	}
 	return changeOverhead + len(c.Old.statuses)
+}
+
+// Owner implements Change.
+func (c TaskChange) Owner() string {
+	if c.Old != nil && c.Old.account != nil && c.Old.account.kind == aPrincipal {
+		return c.Old.account.name
+	}
+	if c.Framework != nil {
+		return c.Framework.Principal
+	}
+	return ""
 }
 
 func (TaskChange) matters() bool { return true }
@@ -103,6 +116,9 @@ func (c FrameworkChange) Size() int {
 	return size
 }
 
+// Owner implements Change.
+func (c FrameworkChange) Owner() string { return cmp.Or(c.Old, c.New).Principal }
+
 func sameMemory(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && &a[0] == &b[0] }
 
 func (c FrameworkChange) matters() bool {
@@ -125,6 +141,9 @@ func (c AgentChange) Size() int {
 	a := cmp.Or(c.Old, c.New)
 	return changeOverhead*(1+len(a.Uses)+a.Total.Len()) + 2*len(a.Encoded) // the description is also kept decoded
 }
+
+// Owner implements Change.
+func (AgentChange) Owner() string { return "" }
 
 func (c AgentChange) matters() bool {
 	a, b := c.Old, c.New

@@ -170,16 +170,7 @@ func TestUnreadTasks(t *testing.T) {
 func leaveUnread(t *testing.T, address, path, body string, few, times int) {
 	var last net.Conn
 	for i := range times {
-		conn, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		t.Cleanup(func() { _ = conn.Close() })
-		_ = conn.(*net.TCPConn).SetReadBuffer(4096) //nolint:forcetypeassert // it's TCP
-		method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[body == ""]
-		_, _ = fmt.Fprintf(conn, "%s %s?%d HTTP/1.1\r\nHost: localhost\r\nAuthorization: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
-			method, path, i, mallory.Header()[1], len(body), body)
+		conn := ask(t, address, fmt.Sprint(path, "?", i), body)
 		if last = conn; i < few && !begins(conn, cluster.Timeout) {
 			t.Errorf("no response from %s%s", address, path)
 		}

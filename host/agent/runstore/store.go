@@ -18,6 +18,8 @@ const (
 	syncDelay = time.Second
 	// minCompact is how large the logs must be before the store replaces them with a snapshot, in bytes.
 	minCompact = 4 << 20
+	// maxBuffer is the largest buffer that is kept between writes, in bytes.
+	maxBuffer = 1 << 20
 )
 
 // ErrClosed is returned by operations on a closed store.
@@ -110,7 +112,9 @@ func (s *Store) Append(ops ...record.Op) error {
 	for _, op := range ops {
 		s.keep(op)
 	}
-	s.written += len(s.buf)
+	if s.written += len(s.buf); cap(s.buf) > maxBuffer {
+		s.buf = nil
+	}
 	if s.written > minCompact && s.written > 2*s.liveLen && !s.busy && time.Since(s.refused) > roomPause {
 		if err := s.compact(); noRoom(err) {
 			s.refused = time.Now() // continue with the present log

@@ -73,6 +73,8 @@ type Endpoints struct {
 	calls   []call
 	owners  owners
 	streams *endpoint.Allowance
+	// fast limits the outputs that are sent in large pieces.
+	fast *access.Shares
 	// listing lets one listing of each principal work at a time; see inTurn.
 	listing *endpoint.Allowance
 }
@@ -81,6 +83,7 @@ type Endpoints struct {
 func New(c Config) *Endpoints {
 	e := &Endpoints{Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, listing: endpoint.NewAllowance(1)}
 	e.calls, e.streams = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()), endpoint.NewAllowance(maxStreams)
+	e.fast = access.NewShares(maxFast)
 	return e
 }
 

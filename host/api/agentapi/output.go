@@ -22,8 +22,10 @@ import (
 const (
 	// maxStreams is how many streams of input and output each principal can have.
 	maxStreams = 128
-	// A record has up to firstPiece bytes of output. If there's more, that grows to lastPiece.
-	firstPiece, lastPiece = 4 << 10, 128 << 10
+	// A record has up to firstPiece bytes of output. If there's more, that grows to usualPiece, and for maxFast outputs of each
+	// principal to lastPiece.
+	firstPiece, usualPiece, lastPiece = 4 << 10, 16 << 10, 128 << 10
+	maxFast                           = 8
 	// heartbeatInterval is Mesos's default.
 	heartbeatInterval = 30 * time.Second
 )
@@ -43,7 +45,7 @@ func (e *Endpoints) launchSession(w http.ResponseWriter, r *http.Request, who ac
 	if err != nil {
 		return attachError(c.Name, err)
 	}
-	sendOutput(w, r, media, output, c.Life)
+	e.sendOutput(w, r, who, media, output, c.Life)
 	if status := c.End().WaitStatus; status != nil && r.URL.Query().Get("status") == "true" {
 		w.Header().Set(http.TrailerPrefix+endpoint.WaitStatusTrailer, strconv.Itoa(*status))
 	}
@@ -67,7 +69,7 @@ func (e *Endpoints) attachOutput(w http.ResponseWriter, r *http.Request, who acc
 	if err != nil {
 		return attachError(t.Name, err)
 	}
-	sendOutput(w, r, media, output, life)
+	e.sendOutput(w, r, who, media, output, life)
 	return nil
 }
 
@@ -85,14 +87,16 @@ func attachError(name string, err error) error {
 
 // sendOutput streams a container's output, and closes it. Unless all of it was sent and the container has ended, it breaks the
 // connection, so that no client mistakes a part for the whole.
-func sendOutput(w http.ResponseWriter, r *http.Request, media endpoint.Media, output containerizer.Output, life *adhoc.Life) {
+func (e *Endpoints) sendOutput(w http.ResponseWriter, r *http.Request, who access.Principal, media endpoint.Media,
+	output containerizer.Output, life *adhoc.Life,
+) {
 	w.Header().Set("Content-Type", media.String())
 	if wantsStream(r) {
 		w.Header().Set("Content-Type", endpoint.TypeRecordIO)
 		w.Header().Set(messageContentType, media.String())
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
-	s := &outputStream{w: w, control: http.NewResponseController(w), media: media, fail: cancel}
+	s := &outputStream{w: w, control: http.NewResponseController(w), media: media, fail: cancel, who: who, fast: e.fast}
 	s.check(s.control.Flush())
 	var helpers, copying sync.WaitGroup
 	helpers.Go(func() { s.beat(ctx) })
@@ -125,6 +129,8 @@ type outputStream struct {
 	control *http.ResponseController
 	media   endpoint.Media
 	fail    func(error)
+	who     access.Principal
+	fast    *access.Shares
 
 	mu     sync.Mutex
 	record []byte
@@ -149,9 +155,17 @@ func (s *outputStream) copy(kind agent.ProcessIO_Data_Type, from io.Reader) {
 		if errors.Is(err, io.EOF) || !s.check(err) {
 			return
 		}
-		if n == len(piece) && n < lastPiece {
-			piece = make([]byte, 2*n)
+		if n < len(piece) || n == lastPiece {
+			continue
 		}
+		if n == usualPiece {
+			release := s.fast.TryTake(s.who, 1)
+			if release == nil {
+				continue
+			}
+			defer release() // only once: the piece grows now
+		}
+		piece = make([]byte, 2*n)
 	}
 }
 

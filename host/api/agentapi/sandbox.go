@@ -98,8 +98,11 @@ func slashed(p string) string {
 // find returns the sandbox that a path is in, and the path within the sandbox.
 func find(s *agent.State, p string) (box sandbox, rest string, err error) {
 	const longest = 8 << 10 // os.Root takes a hundred times a path's length in memory
+	if len(p) > longest {
+		return sandbox{}, "", errNoFile
+	}
 	p = slashed(p)
-	if len(p) > longest || p != path.Clean(p) && p != path.Clean(p)+"/" {
+	if p != path.Clean(p) && p != path.Clean(p)+"/" {
 		return sandbox{}, "", errNoFile
 	}
 	p = path.Clean(p)

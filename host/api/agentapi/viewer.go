@@ -34,8 +34,8 @@ func (e *Endpoints) viewer(ctx context.Context, w http.ResponseWriter, who acces
 		done()
 		return nil, nil, err
 	}
-	leave, stop := done, events.DropIfBehind(ctx, w, e.Feed)
 	v.room = e.Large.Room(who, w)
+	leave, stop := done, events.DropIfBehind(ctx, w, who, v.room, e.Feed)
 	return v, func() { v.room.Leave(); stop(); leave() }, nil
 }
 

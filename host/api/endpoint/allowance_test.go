@@ -98,3 +98,39 @@ func TestBodiesOfEmptyMessages(t *testing.T) {
 		}
 	})
 }
+
+// A long call counts until it's answered, with or without a length. Short ones don't wait for it.
+func TestLongCallsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		calls := NewCalls()
+		read := func(length int, known bool) (func(), error) {
+			role, call := strings.Repeat("x", length), &scheduler.Call{}
+			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"type":"REVIVE","revive":{"roles":["`+role+`"]}}`))
+			if r.Header.Set("Content-Type", TypeJSON); !known {
+				r.ContentLength = -1
+			}
+			done, err := calls.Read(r.WithContext(t.Context()), access.Principal{Name: "web"}, call)
+			if err == nil && call.GetRevive().GetRoles()[0] != role {
+				t.Errorf("a call of %d bytes has changed", length)
+			}
+			return done, err
+		}
+		done, err := read(longBody*2, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := read(longBody, true); err == nil {
+			t.Error("a second long call didn't wait")
+		}
+		for _, known := range []bool{true, false} {
+			if _, err := read(100, known); err != nil {
+				t.Errorf("a short call: %v", err)
+			}
+		}
+		done()
+		if _, err := read(2*firstBytes, false); err != nil {
+			t.Errorf("after the answer: %v", err)
+		}
+	})
+}

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"runtime/debug"
+	"runtime/metrics"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -14,43 +17,72 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
-// readBody reads a whole request body. Guard limits its length. If the body is too long, the error is a 413 that names
-// the limit.
-func readBody(r *http.Request) ([]byte, error) {
+// readBody returns start and the rest of a request body, which Guard limits to most bytes. If the body is too long, the
+// error is a 413 that names the limit.
+func readBody(r *http.Request, start []byte, most int64) ([]byte, error) {
+	if r.ContentLength < 0 { // most of these are short, too
+		more, err := io.ReadAll(io.LimitReader(r.Body, longBody))
+		if start = append(start, more...); err != nil || len(more) < longBody {
+			return start, readError(err)
+		}
+	}
+	makeRoom(most)
 	// With room for the whole body from the start, unlike io.ReadAll, nothing is copied and left as garbage.
-	body := bytes.NewBuffer(make([]byte, 0, max(r.ContentLength, 0)+bytes.MinRead))
+	body := bytes.NewBuffer(append(make([]byte, 0, most+bytes.MinRead), start...))
 	_, err := body.ReadFrom(r.Body)
+	return body.Bytes(), readError(err)
+}
+
+// makeRoom frees garbage before a huge body is read and after it is decoded, if that takes only a few milliseconds. Such calls come
+// faster than the collector works, and each leaves holes in the heap that are too small for the next.
+func makeRoom(length int64) {
+	const huge, quick = 6 << 20, 32 << 20
+	if length < huge {
+		return
+	}
+	work := []metrics.Sample{{Name: "/gc/scan/total:bytes"}}
+	if metrics.Read(work); work[0].Value.Uint64() < quick {
+		debug.FreeOSMemory()
+	}
+}
+
+func readError(err error) error {
 	var long *http.MaxBytesError
 	if errors.As(err, &long) {
-		return nil, tooLong(long)
+		return tooLong(long)
 	}
 	if err != nil {
-		return nil, BadRequest("Could not read the request body: %v", err)
+		return BadRequest("Could not read the request body: %v", err)
 	}
-	return body.Bytes(), nil
+	return nil
 }
 
 func tooLong(err *http.MaxBytesError) error {
 	return Errorf(http.StatusRequestEntityTooLarge, "The request body is longer than %d bytes", err.Limit)
 }
 
-// Limits on the memory that the calls of one principal may take: for bodies while they arrive, and for decoded calls
-// until they are answered.
+// Limits on the memory that the calls of one principal may take: for short bodies while they arrive, for long ones until they are
+// answered, and for decoded calls until they are answered.
 const (
-	maxArriving = 32 << 20
-	maxDecoded  = 64 << 20
+	maxShort   = 4 << 20
+	maxLong    = 16 << 20
+	maxDecoded = 64 << 20
+	// longBody is the length at which a body is long.
+	longBody = 256 << 10
+	// firstBytes is how much of a body without a length is read before it counts as the longest possible.
+	firstBytes = 8 << 10
 )
 
 // Calls reads the calls of clients and limits the memory that each principal's calls may take. It is safe for
 // concurrent use.
 type Calls struct {
-	arriving, decoded *Allowance
-	large             sync.Mutex // see turn
+	short, long, decoded *Allowance
+	large                sync.Mutex // see turn
 }
 
 // NewCalls returns Calls with the default limits.
 func NewCalls() *Calls {
-	return &Calls{arriving: NewAllowance(maxArriving), decoded: NewAllowance(maxDecoded)}
+	return &Calls{short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded)}
 }
 
 // Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. The caller
@@ -60,20 +92,39 @@ func (c *Calls) Read(r *http.Request, who access.Principal, call proto.Message) 
 	if err != nil {
 		return nil, err
 	}
-	length := r.ContentLength
+	body, release, err := c.receive(r, who)
+	if err != nil {
+		return nil, err
+	}
+	length := int64(len(body))
+	decoded, err := c.Decode(r.Context(), who, media, body, call)
+	if err != nil || length < longBody {
+		release()
+		return decoded, err
+	}
+	makeRoom(length)
+	return func() { decoded(); release() }, nil
+}
+
+// receive reads a body once there is room for it.
+func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, release func(), err error) {
+	length, room := r.ContentLength, c.short
 	if length < 0 {
-		length = DefaultLimits().Body // unknown, so assume the maximum
+		if body, err = io.ReadAll(io.LimitReader(r.Body, firstBytes)); err != nil || len(body) < firstBytes {
+			return body, func() {}, readError(err)
+		}
+		length = maxLong
 	}
-	arrived, err := c.arriving.Take(r.Context(), who, length)
-	if err != nil {
-		return nil, err
+	if length >= longBody {
+		room = c.long
 	}
-	defer arrived()
-	body, err := readBody(r)
-	if err != nil {
-		return nil, err
+	if release, err = room.Take(r.Context(), who, length); err != nil {
+		return nil, nil, err
 	}
-	return c.Decode(r.Context(), who, media, body, call)
+	if body, err = readBody(r, body, length); err != nil {
+		release()
+	}
+	return body, release, err
 }
 
 // Decode decodes a body into call. The results are those of Read.
@@ -105,8 +156,7 @@ func decodeCall(media Media, body []byte, call proto.Message) error {
 // turn waits until no other large body is being checked or decoded. Otherwise, a few of them keep all processors busy, and small
 // calls wait for hundreds of milliseconds.
 func (c *Calls) turn(body []byte) (end func()) {
-	const large = 256 << 10
-	if len(body) < large {
+	if len(body) < longBody {
 		return func() {}
 	}
 	c.large.Lock()

@@ -3,16 +3,21 @@ package endpoint
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 )
 
-// InterruptWrites makes writes fail a second after ctx has ended, even if the client doesn't read. Call stop before the
-// handler returns.
-func InterruptWrites(ctx context.Context, control *http.ResponseController) (stop func()) {
+// InterruptWrites makes writes fail a second after ctx has ended, even if the client doesn't read. If the cause is one
+// of urgent, they fail at once. Call stop before the handler returns.
+func InterruptWrites(ctx context.Context, control *http.ResponseController, urgent ...error) (stop func()) {
 	done := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() {
 		defer close(done)
-		_ = control.SetWriteDeadline(time.Now().Add(time.Second))
+		deadline := time.Now()
+		if !slices.Contains(urgent, context.Cause(ctx)) {
+			deadline = deadline.Add(time.Second)
+		}
+		_ = control.SetWriteDeadline(deadline)
 	})
 	return func() {
 		if !cancel() {

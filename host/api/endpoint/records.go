@@ -22,7 +22,11 @@ func (c *Calls) ReadSeveral(r *http.Request, who access.Principal, most int, nex
 	if err != nil {
 		return nil, err
 	}
-	arrived, err := c.arriving.Take(r.Context(), who, 2*maxRecordsBody)
+	length := r.ContentLength
+	if length < 0 || length > maxRecordsBody {
+		length = maxRecordsBody
+	}
+	arrived, err := c.short.Take(r.Context(), who, 2*length)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package endpoint
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 )
@@ -16,6 +17,7 @@ type Room struct {
 	turns   *Allowance
 	who     access.Principal
 	w       http.ResponseWriter
+	current context.Context //nolint:containedctx // see Until
 	release func()
 	err     error
 }
@@ -23,7 +25,14 @@ type Room struct {
 // Room returns the Room of the response that is written to w. It takes 1 from the Allowance once it needs to, and keeps that
 // until Leave, because the response's buffers stay large.
 func (a *Allowance) Room(who access.Principal, w http.ResponseWriter) *Room {
-	return &Room{turns: a, who: who, w: w}
+	return &Room{turns: a, who: who, w: w, current: context.Background()}
+}
+
+// Until makes Make stop waiting when ctx ends, because the state that the response keeps in memory is too old then.
+func (r *Room) Until(ctx context.Context) {
+	if r != nil {
+		r.current = ctx
+	}
 }
 
 // Make waits until an object of that size may be decoded. The error is that of Take; the response must then fail.
@@ -35,7 +44,12 @@ func (r *Room) Make(ctx context.Context, size int) error {
 		if paced, ok := r.w.(*pacedWriter); ok {
 			paced.release() // the responses of others must not wait, too
 		}
-		r.release, r.err = r.turns.Admit(ctx, r.who)
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(r.current, cancel)()
+		if r.release, r.err = r.turns.Admit(ctx, r.who); r.err != nil && r.current.Err() != nil {
+			r.err = Unavailable(time.Second, "The state has changed too much while the request waited for others of the same principal")
+		}
 	}
 	return r.err
 }

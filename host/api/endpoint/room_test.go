@@ -1,9 +1,11 @@
 package endpoint
 
 import (
+	"context"
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 )
@@ -34,6 +36,22 @@ func TestRoomIsForOneResponseOfEachPrincipal(t *testing.T) {
 		}
 		if first.Leave(); <-waited != nil {
 			t.Error("the next response doesn't get the turn")
+		}
+	})
+}
+
+// A response that waits for its turn doesn't keep an old state in memory.
+func TestRoomUntil(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		turns, who, began := NewAllowance(1), access.Principal{Name: "web"}, time.Now()
+		_, _ = turns.Take(t.Context(), who, 1)
+		current, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		room := turns.Room(who, httptest.NewRecorder())
+		room.Until(current)
+		if err := room.Make(t.Context(), LargeObject+1); err == nil || time.Since(began) != time.Second {
+			t.Errorf("got %v after %v", err, time.Since(began))
 		}
 	})
 }

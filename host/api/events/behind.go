@@ -4,21 +4,25 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/feed"
 )
 
-// DropIfBehind breaks a response about the current state once that state is feed.MaxBehind out of date. Otherwise, a client that
-// doesn't read could keep old states in memory forever. The feed may be nil. Call stop before the handler returns.
-func DropIfBehind[S any, C feed.Change](ctx context.Context, w http.ResponseWriter, f *feed.Feed[S, C]) (stop func()) {
+// DropIfBehind breaks a response about the current state once that state is further out of date than the feed allows.
+// Otherwise, a client that doesn't read could keep old states in memory forever. The feed may be nil. Call stop before the handler returns.
+func DropIfBehind[S any, C feed.Change](ctx context.Context, w http.ResponseWriter, who access.Principal, room *endpoint.Room,
+	f *feed.Feed[S, C],
+) (stop func()) {
 	if f == nil {
 		return func() {}
 	}
-	sub, _, err := f.Subscribe(context.WithoutCancel(ctx)) // a client can end ctx and still keep its connection
+	sub, _, err := f.SubscribeAs(context.WithoutCancel(ctx), who.Name) // a client can end ctx and still keep its connection
 	if err != nil {
 		return func() {} // there is no state
 	}
-	leave := endpoint.InterruptWrites(sub.Context(), http.NewResponseController(w))
+	room.Until(sub.Context())
+	leave := endpoint.InterruptWrites(sub.Context(), http.NewResponseController(w), feed.ErrSlow)
 	return func() {
 		leave()
 		sub.Close()

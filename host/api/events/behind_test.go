@@ -6,13 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/events"
 	"github.com/mezzo-cluster/mezzo/host/api/feed"
 )
 
 type hugeChange struct{}
 
-func (hugeChange) Size() int { return feed.MaxBehind + 1 }
+func (hugeChange) Size() int     { return feed.MaxBehind + 1 }
+func (hugeChange) Owner() string { return "" }
 
 // A client that stops reading loses its connection once the state has moved on.
 func TestStalledReadIsDropped(t *testing.T) {
@@ -22,7 +24,7 @@ func TestStalledReadIsDropped(t *testing.T) {
 	dropped := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer close(dropped)
-		defer events.DropIfBehind(r.Context(), w, &f)()
+		defer events.DropIfBehind(r.Context(), w, access.Anonymous, nil, &f)()
 		for err := error(nil); err == nil; {
 			_, err = w.Write(make([]byte, 1<<20))
 		}

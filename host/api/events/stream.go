@@ -66,14 +66,14 @@ func (src Source[S, C]) Serve(w http.ResponseWriter, r *http.Request, who access
 	}
 	defer snapshotSent()
 	defer src.Room.Leave()
-	sub, state, err := src.Feed.Subscribe(ctx)
+	sub, state, err := src.Feed.SubscribeAs(ctx, who.Name)
 	if err != nil {
 		return endpoint.Unavailable(time.Second, "There are no events now: %v", err)
 	}
 	defer sub.Close()
 	ctx = sub.Context()
 	s := stream[S, C]{Source: src, all: all, who: who, w: w, control: http.NewResponseController(w), media: media}
-	defer endpoint.InterruptWrites(ctx, s.control)()
+	defer endpoint.InterruptWrites(ctx, s.control, feed.ErrSlow)()
 	defer all.logEnd(ctx, who, r.RemoteAddr)
 	if err := s.begin(ctx, state); err != nil {
 		return endpoint.AccessError(err)

@@ -21,7 +21,8 @@ import (
 // change is its own size.
 type change int
 
-func (c change) Size() int { return int(c) }
+func (c change) Size() int   { return int(c) }
+func (change) Owner() string { return "" }
 
 // pipe is a response whose writes wait for the client.
 type pipe struct {

@@ -7,6 +7,7 @@ package executorapi
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,10 +48,10 @@ type API struct {
 	pools   map[string]*stream.Pool // by principal
 }
 
-// New returns the executor API of an agent.
-func New(a Agent, heartbeatInterval time.Duration) *API {
+// New returns the executor API of an agent. It shares calls with the agent's other APIs.
+func New(a Agent, calls *endpoint.Calls, heartbeatInterval time.Duration) *API {
 	return &API{
-		agent: a, calls: endpoint.NewCalls(), asking: endpoint.NewAllowance(maxAsking), heartbeatInterval: heartbeatInterval,
+		agent: a, calls: calls, asking: endpoint.NewAllowance(maxAsking), heartbeatInterval: heartbeatInterval,
 		answers: map[agent.CallID]func(agent.Answer){}, streams: map[agent.CallID]*stream.Stream{}, pools: map[string]*stream.Pool{},
 	}
 }
@@ -78,7 +79,7 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who access.Principal
 		return endpoint.Unavailable(time.Second, "Agent has not finished recovery")
 	}
 	call := &executorv1.Call{}
-	done, err := x.calls.Read(r, who, call)
+	done, err := x.calls.Read(r, access.Principal{Name: strings.TrimSuffix(who.Name, ofExecutors)}, call)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func TestHeartbeat(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, w := stream.New(stream.DefaultLimit(), stream.NewPool(maxQueued)), httptest.NewRecorder()
 			time.AfterFunc(open, s.Close)
-			New(nil, 30*time.Minute).serveEvents(t.Context(), w, s, endpoint.JSON)
+			New(nil, nil, 30*time.Minute).serveEvents(t.Context(), w, s, endpoint.JSON)
 			if got := strings.Count(w.Body.String(), `{"type":"HEARTBEAT"}`); got != want {
 				t.Errorf("%d heartbeats in %v, want %d", got, open, want)
 			}

@@ -12,7 +12,7 @@ import (
 )
 
 // maxQueued limits the events that wait for the executors of one principal, in bytes.
-const maxQueued = 32 << 20
+const maxQueued = 16 << 20
 
 func (x *API) newID() agent.CallID {
 	x.mu.Lock()
@@ -26,7 +26,7 @@ const maxAsking = 4
 
 // ask passes an executor's call to the agent and waits for the answer.
 func (x *API) ask(ctx context.Context, from *agent.Executor, call agent.ExecutorCall) (agent.Answer, error) {
-	done, err := x.asking.Take(ctx, access.Principal{Name: from.Principal + " (executors)"}, 1)
+	done, err := x.asking.Take(ctx, access.Principal{Name: from.Principal + ofExecutors}, 1)
 	if err != nil {
 		return 0, err
 	}

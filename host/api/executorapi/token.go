@@ -14,6 +14,9 @@ import (
 // The claims of a caller: the container that its token speaks for, or that the agent can't check tokens yet.
 const claimContainer, claimRecovering = "cid", "recovering"
 
+// ofExecutors follows the name of a principal in that of its executors.
+const ofExecutors = " (executors)"
+
 // tokens authenticates executors. All executors of a principal have the same name, so they share their limits.
 type tokens struct {
 	api      *API
@@ -39,7 +42,7 @@ func (t tokens) Authenticate(r *http.Request) (access.Principal, error) {
 	if err != nil {
 		return access.Anonymous, err
 	}
-	return access.Principal{Name: e.Principal + " (executors)", Claims: map[string]string{claimContainer: e.Container}}, nil
+	return access.Principal{Name: e.Principal + ofExecutors, Claims: map[string]string{claimContainer: e.Container}}, nil
 }
 
 // Challenge implements access.Authenticator.

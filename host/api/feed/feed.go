@@ -14,6 +14,10 @@ import (
 // MaxBehind is how far a subscriber may fall behind, in bytes of changes.
 const MaxBehind = 64 << 20
 
+// MaxOwn is how far a principal may fall behind the changes of its own objects. There is no grace for those: in a second, it could
+// replace everything that it has, and the old objects would stay in memory.
+const MaxOwn = 8 << 20
+
 // grace is how long a subscriber always has to read a change. A tenant can cause more than MaxBehind at once, for example by
 // removing a large framework, and that must not end the subscriptions of others.
 const grace = time.Second
@@ -28,6 +32,8 @@ var (
 type Change interface {
 	// Size returns roughly how many bytes stay in memory because of the change.
 	Size() int
+	// Owner returns the principal whose object has changed, or "".
+	Owner() string
 }
 
 // Feed has the latest state S of a machine, and the changes C that subscribers haven't taken yet. The zero value is
@@ -37,11 +43,13 @@ type Feed[S any, C Change] struct {
 	state       *S        // nil until the first Publish, and after End
 	last        *batch[C] // still empty
 	subscribers map[*Subscription[S, C]]struct{}
+	owned       map[string]int64 // the size of the latest changes, by owner
 }
 
 // batch has the changes of one Publish. Only subscribers refer to older batches.
 type batch[C any] struct {
 	offset    int64 // the size of all earlier changes
+	count     int64 // their number
 	published time.Time
 	changes   []C
 	next      *batch[C]
@@ -55,13 +63,22 @@ func (f *Feed[S, C]) Publish(state *S, changes []C) {
 	if len(changes) == 0 || len(f.subscribers) == 0 {
 		return
 	}
-	next := &batch[C]{offset: f.last.offset}
+	next := &batch[C]{offset: f.last.offset, count: f.last.count + int64(len(changes))}
+	clear(f.owned)
 	for _, c := range changes {
-		next.offset += int64(c.Size())
+		size := int64(c.Size())
+		next.offset += size
+		if owner := c.Owner(); owner != "" {
+			f.owned[owner] += size
+		}
 	}
 	f.last.published, f.last.changes, f.last.next = time.Now(), changes, next
 	f.last = next
 	for s := range f.subscribers {
+		if s.own > MaxOwn { // without the new changes, which it couldn't take yet
+			s.end(ErrSlow)
+		}
+		s.own += f.owned[s.principal]
 		s.endIfSlow()
 		s.wake()
 	}
@@ -86,26 +103,33 @@ func (f *Feed[S, C]) End() {
 
 // Subscription is one reader's position in a Feed.
 type Subscription[S any, C Change] struct {
-	feed   *Feed[S, C]
-	at     *batch[C] // the next one to take
-	ready  chan struct{}
-	warned bool            // a timer will call endIfSlow
-	ctx    context.Context //nolint:containedctx // ends with the subscription
-	cancel context.CancelCauseFunc
+	feed      *Feed[S, C]
+	at        *batch[C] // the next one to take
+	principal string
+	own       int64 // the size of the principal's changes that it hasn't taken
+	ready     chan struct{}
+	warned    bool            // a timer will call endIfSlow
+	ctx       context.Context //nolint:containedctx // ends with the subscription
+	cancel    context.CancelCauseFunc
 }
 
 // Subscribe returns the current state, and a subscription to all later changes, which lasts until Close or the end of
 // ctx. The error is ErrEnded.
 func (f *Feed[S, C]) Subscribe(ctx context.Context) (*Subscription[S, C], *S, error) {
+	return f.SubscribeAs(ctx, "")
+}
+
+// SubscribeAs is like Subscribe, for a client. MaxOwn applies unless the principal is empty.
+func (f *Feed[S, C]) SubscribeAs(ctx context.Context, principal string) (*Subscription[S, C], *S, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.state == nil {
 		return nil, nil, ErrEnded
 	}
 	if f.last == nil {
-		f.last, f.subscribers = &batch[C]{}, map[*Subscription[S, C]]struct{}{}
+		f.last, f.subscribers, f.owned = &batch[C]{}, map[*Subscription[S, C]]struct{}{}, map[string]int64{}
 	}
-	s := &Subscription[S, C]{feed: f, at: f.last, ready: make(chan struct{}, 1)}
+	s := &Subscription[S, C]{feed: f, at: f.last, principal: principal, ready: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	f.subscribers[s] = struct{}{}
 	context.AfterFunc(s.ctx, s.Close)
@@ -124,7 +148,7 @@ func (s *Subscription[S, C]) Take() (*S, []C, error) {
 	s.feed.mu.Lock()
 	state, from, to, err := s.feed.state, s.at, s.feed.last, context.Cause(s.ctx)
 	if err == nil {
-		s.at = to
+		s.at, s.own = to, 0
 	}
 	s.feed.mu.Unlock()
 	if err != nil {
@@ -135,6 +159,16 @@ func (s *Subscription[S, C]) Take() (*S, []C, error) {
 		changes = append(changes, from.changes...)
 	}
 	return state, changes, nil
+}
+
+// Behind returns the size and the number of the changes that Take would return.
+func (s *Subscription[S, C]) Behind() (bytes, changes int64) {
+	s.feed.mu.Lock()
+	defer s.feed.mu.Unlock()
+	if s.at == nil {
+		return 0, 0
+	}
+	return s.feed.last.offset - s.at.offset, s.feed.last.count - s.at.count
 }
 
 // Close ends the subscription. It is idempotent.

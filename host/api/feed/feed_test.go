@@ -10,7 +10,8 @@ import (
 
 type size int
 
-func (s size) Size() int { return int(s) }
+func (s size) Size() int   { return int(s) }
+func (size) Owner() string { return "owner" }
 
 func TestOnlySlowSubscribersAreDropped(t *testing.T) {
 	t.Parallel()
@@ -51,5 +52,27 @@ func TestEnd(t *testing.T) {
 	<-s.Ready()
 	if _, _, err := s.Take(); !errors.Is(err, ErrEnded) {
 		t.Errorf("the subscription continues with the next machine: %v", err)
+	}
+}
+
+// A principal can't keep its own old objects in memory by not reading. That doesn't affect others, or its readers that keep up.
+func TestOwnChanges(t *testing.T) {
+	t.Parallel()
+	var f Feed[int, size]
+	f.Publish(new(0), nil)
+	slow, _, _ := f.SubscribeAs(t.Context(), "owner")
+	fast, _, _ := f.SubscribeAs(t.Context(), "owner")
+	other, _, _ := f.SubscribeAs(t.Context(), "other")
+	for range 2 {
+		f.Publish(new(1), []size{MaxOwn, 1})
+		if _, _, err := fast.Take(); err != nil {
+			t.Errorf("the fast subscriber got %v", err)
+		}
+	}
+	if _, _, err := slow.Take(); !errors.Is(err, ErrSlow) {
+		t.Errorf("the slow subscriber got %v", err)
+	}
+	if bytes, changes := other.Behind(); bytes != 2*(MaxOwn+1) || changes != 4 {
+		t.Errorf("another principal is %d bytes and %d changes behind", bytes, changes)
 	}
 }

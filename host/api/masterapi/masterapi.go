@@ -157,7 +157,11 @@ func (e *Endpoints) look(w http.ResponseWriter, r *http.Request, who access.Prin
 			return err
 		}
 		defer done()
-		defer events.DropIfBehind(r.Context(), w, e.Feed)()
+		paced, end := e.pacer.Pace(w)
+		defer end()
+		room := e.Large.Room(who, paced)
+		defer room.Leave()
+		defer events.DropIfBehind(r.Context(), w, who, room, e.Feed)()
 		state, err := e.Changes.State()
 		if err != nil {
 			return err
@@ -166,10 +170,7 @@ func (e *Endpoints) look(w http.ResponseWriter, r *http.Request, who access.Prin
 		if err != nil {
 			return endpoint.AccessError(err)
 		}
-		paced, end := e.pacer.Pace(w)
-		defer end()
-		v.Room = e.Large.Room(who, paced)
-		defer v.Room.Leave()
+		v.Room = room
 		return write(paced, v)
 	})
 }

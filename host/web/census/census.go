@@ -121,3 +121,6 @@ func Search(query string) func(Text) bool {
 		return true
 	}
 }
+
+// Owner implements feed.Change. Viewers share their subscriptions.
+func (change) Owner() string { return "" }

@@ -18,10 +18,18 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+func TestHistoryOmitsHugeTasks(t *testing.T) {
+	h := newHistory(0)
+	h.add(span{task: &Task{Task: &master.Task{Encoded: make([]byte, 1<<20)}, Owner: &master.Framework{}}, until: 1000})
+	if h.bytes != 0 {
+		t.Errorf("the history has %d bytes", h.bytes)
+	}
+}
+
 func TestHistoryIsLimited(t *testing.T) {
 	h, big := newHistory(0), make([]byte, 1<<20)
 	for i := range int64(100) {
-		h.add(span{task: &Task{Task: &master.Task{Encoded: big}, Owner: &master.Framework{Encoded: big}}, since: i * 1000, until: i*1000 + 1000})
+		h.add(span{task: &Task{Task: &master.Task{Encoded: big[:largestTask]}, Owner: &master.Framework{Encoded: big}}, since: i * 1000, until: i*1000 + 1000})
 		h.trim(i * 1000)
 	}
 	if n := len(h.spans); n == 0 || n*2*len(big) > maxHistory || h.since != h.spans[0].since {

@@ -13,6 +13,8 @@ const (
 	maxAge       = time.Hour
 	maxHistory   = 32 << 20 // bytes
 	shortestSpan = time.Second
+	// largestTask leaves out tasks with huge descriptions. A few of them would take the whole history, and push out all others.
+	largestTask = 64 << 10
 )
 
 // span is how a task or an agent was for some time. The times are Unix milliseconds.
@@ -48,7 +50,7 @@ func newHistory(since int64) history {
 }
 
 func (h *history) add(s span) {
-	if s.until-s.since >= shortestSpan.Milliseconds() {
+	if s.until-s.since >= shortestSpan.Milliseconds() && (s.task == nil || len(s.task.Encoded) <= largestTask) {
 		h.spans = append(h.spans, s)
 		h.charge(s, 1)
 	}

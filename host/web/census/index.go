@@ -67,9 +67,15 @@ func (x *Index) follow(ctx context.Context, from *feed.Feed[master.State, master
 			x.latest.Store(c)
 		}
 		r := restAfter(time.Since(began), expectedAgents(state))
-		for x.pause(ctx) && !r.over(time.Since(began), expectedAgents(from.State())) && !x.viewed() { //nolint:revive // pause waits
+		for x.pause(ctx) && !r.over(time.Since(began), expectedAgents(from.State())) && !x.viewed() && !bulky(sub.Behind()) { //nolint:revive // pause waits
 		}
 	}
+}
+
+// bulky reports whether changes are much larger than usual. They keep old objects in memory until the Index has seen them.
+func bulky(bytes, changes int64) bool {
+	const usual, most = 2 << 10, 4 << 20
+	return bytes-usual*changes > most
 }
 
 func expectedAgents(s *master.State) (n int) {

@@ -1,0 +1,216 @@
+//go:build linux
+
+package hostile
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+const operatorsSubscribe = `{"type":"SUBSCRIBE"}`
+
+// What a task's status says if its principal has no more memory.
+const masterFull, agentFull = "max_principal_memory", "pass large data by URI"
+
+// A tenant uses up all of the master's limits together, and still stays within the limit for its memory.
+func TestEverythingAtTheMaster(t *testing.T) {
+	c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000"})
+	b := newBystander(t, c)
+	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	b.endures(func() {
+		for range 90 { // while the snapshot is short
+			stall(t, c.Address, "/api/v1", operatorsSubscribe)
+		}
+		tasks := fillWithTasks(f, "first", masterFull)
+		for i := range 8 { // each keeps the state, with the tasks that end next
+			ask(t, c.Address, fmt.Sprint("/api/v1?", i/2), `{"type":"GET_STATE"}`)
+		}
+		killAll(f, tasks)
+		fillWithTasks(f, "second", masterFull)
+		f.StepAside()
+		for i := range 8 {
+			ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
+		}
+		leaveEvents(t, c, leaveEvents(t, c, 100)-3) // the first stream shows how much fits
+		own := strings.NewReplacer("$framework", f.ID.GetValue())
+		sendAtOnce(2, func(body string) {
+			if answer := post(f, "", body); !strings.HasPrefix(answer, "202") && !strings.Contains(answer, "Too many other requests") {
+				t.Errorf("%.100s: %s", body, answer)
+			}
+		},
+			own.Replace(ofFramework(`"REVIVE","message":{"agent_id":{"value":"a"},"executor_id":{"value":"e"},"data":"`+megabytes(15)+`"}`)),
+			own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[`+list(190_000, `{"value":"%d`+strings.Repeat("x", 65)+`"}`)+`]}`)),
+			own.Replace(accept(`{"value":"none"}`, list(4, strings.Replace(tinyTask, `""`, `"`+strings.Repeat("x", largeTask)+`"`, 1)))),
+			own.Replace(accept(`{"value":"none"}`, list(30_000, tinyTask))))
+	})
+}
+
+// A tenant uses up all of an agent's limits together, and still stays within the limit for its memory.
+func TestEverythingAtTheAgent(t *testing.T) {
+	c := start(t, cluster.Site{Resources: "cpus:100;mem:100000;disk:10000", Agent: `executor_shutdown_grace_period = "100ms"`})
+	b, a := newBystander(t, c), c.Agents[0]
+	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	f.Run(cluster.Shell("loud", "seq -f %0250g 5000 | xargs touch; sleep 1000", cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", 256))))
+	p := f.Puppet(a, "deaf")
+	deaf := p.Run()
+	b.endures(func() {
+		for range 90 {
+			stall(t, a.Address, "/api/v1/events", operatorsSubscribe)
+		}
+		tasks := fillWithTasks(f, "first", agentFull)
+		ask(t, a.Address, "/api/v1", `{"type":"GET_STATE"}`)
+		killAll(f, tasks)
+		leaveOutput(t, a, f.ContainerOf("loud"))
+		for range 30 { // they fill half of the executor's queue, and launches the rest
+			_ = f.Send(&scheduler.Call{Type: scheduler.Call_MESSAGE.Enum(), Message: &scheduler.Call_Message{
+				AgentId: deaf.GetAgentId(), ExecutorId: deaf.GetExecutorId(), Data: make([]byte, 1<<20),
+			}})
+		}
+		f.LaunchIn(p.Info, cluster.Shell("queued", "", large), cluster.Shell("queued-too", "", large))
+		fillWithTasks(f, "second", agentFull)
+		ask(t, a.Address, "/api/v1", `{"type":"GET_STATE"}`)
+		for range 3 {
+			ask(t, a.Address, "/files/browse?path="+f.SandboxPath("loud", ""), "")
+			ask(t, a.Address, "/files/read?offset=0&length=4000000&path="+f.SandboxPath("loud", "stdout"), "")
+		}
+		var both sync.WaitGroup
+		both.Go(func() {
+			sendAtOnce(2, sender(a.Address, "/api/v1", mallory.Header()...),
+				`{"type":"READ_FILE","read_file":{"offset":0,"path":"`+megabytes(15)+`"}}`,
+				`{"launch_container":{"container_id":{"value":"c"},"command":{"uris":[`+list(190_000, `{"value":"`+strings.Repeat("x", 70)+`"}`)+`]}}}`)
+		})
+		sendAtOnce(2, sender(a.Address, cluster.ExecutorPath, "Authorization", "Bearer "+p.Token),
+			`{"type":"MESSAGE","message":{"data":"`+megabytes(15)+`"}}`,
+			`{"subscribe":{"unacknowledged_tasks":[`+list(50_000, tinyTask)+`]}}`)
+		both.Wait()
+	})
+}
+
+// leaveOutput attaches to a container as often as it may, and has it write output that nobody reads.
+func leaveOutput(t *testing.T, a *cluster.Agent, container string) {
+	api := cluster.AgentAPI{T: t, Address: a.Address, Header: mallory.Header()}
+	for range 127 {
+		stall(t, a.Address, "/api/v1", cluster.ContainerCall("ATTACH_CONTAINER_OUTPUT", container))
+	}
+	api.Must(cluster.ContainerCall(launchSession, container+".x", cluster.Running("head -c 4000000 /dev/zero >>stdout")), 200, "")
+}
+
+// leaveEvents subscribes a framework, and causes megabytes of events that it doesn't read. If the master drops the stream before that,
+// leaveEvents returns how many it has caused.
+func leaveEvents(t *testing.T, c *cluster.Cluster, megabytes int) int {
+	f := subscribeDeaf(t, c)
+	body := ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(250, `{"task_id":{"value":"%d`+strings.Repeat("x", 4000)+`"}}`) + `]}`)
+	body = strings.Replace(body, "$framework", f.ID.GetValue(), 1)
+	for n := range megabytes {
+		if !strings.HasPrefix(post(f, "", body), "202") {
+			return n
+		}
+	}
+	return megabytes
+}
+
+func killAll(f *cluster.Framework, tasks []string) {
+	for _, id := range tasks {
+		f.Kill(id, 0)
+	}
+	for _, id := range tasks {
+		f.Await(id, mesos.TaskState_TASK_KILLED)
+	}
+}
+
+// sender returns a function that posts JSON, and ignores the response.
+func sender(address, path string, header ...string) func(body string) {
+	return func(body string) {
+		_, _ = cluster.Request(http.MethodPost, address, path, cluster.JSON.Media, []byte(body), header...)
+	}
+}
+
+// largeTask is about the most that a task's description can have, in bytes.
+const largeTask = 3900 << 10
+
+// large gives a task the longest name, which is twice as long in JSON.
+func large(t *mesos.TaskInfo) { t.Name = new(strings.Repeat(`"`, largeTask)) }
+
+// fillWithTasks launches large tasks, on each agent as many as it takes, until one fails for the given reason. It returns those that run.
+func fillWithTasks(f *cluster.Framework, prefix, reason string) (running []string) {
+	on := map[string]int{}
+	for {
+		id := fmt.Sprint(prefix, "-", len(running))
+		o := f.Offer(func(o *mesos.Offer) bool {
+			return on[o.GetAgentId().GetValue()] < 6 || reason == agentFull
+		})
+		on[o.GetAgentId().GetValue()]++
+		if err := f.Accept(o, cluster.Shell(id, "exec sleep 1000", large)); err != nil {
+			f.T.Error(err)
+			return running
+		}
+		s := f.AwaitStatus(id, "runs or fails", func(s *mesos.TaskStatus) bool { return s.GetState() != mesos.TaskState_TASK_STARTING })
+		if s.GetState() != mesos.TaskState_TASK_RUNNING {
+			if !strings.Contains(s.GetMessage(), reason) {
+				f.T.Errorf("task %s is %s: %s", id, s.GetState(), s.GetMessage())
+			}
+			return running
+		}
+		running = append(running, id)
+	}
+}
+
+// sendAtOnce sends each body several times at once.
+func sendAtOnce(times int, send func(body string), bodies ...string) {
+	var all sync.WaitGroup
+	for n := range times * len(bodies) {
+		all.Go(func() { send(bodies[n%len(bodies)]) })
+	}
+	all.Wait()
+}
+
+// ask sends a request of mallory, and doesn't read the response. An empty body makes it a GET.
+func ask(t *testing.T, address, path, body string) net.Conn {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	_ = conn.(*net.TCPConn).SetReadBuffer(4096) //nolint:forcetypeassert // it's TCP
+	method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[body == ""]
+	_, _ = fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+		method, path, mallory.Header()[1], len(body), body)
+	return conn
+}
+
+// stall is like ask, but waits for the response to begin.
+func stall(t *testing.T, address, path, body string) *http.Response {
+	conn := ask(t, address, path, body)
+	_ = conn.SetReadDeadline(time.Now().Add(cluster.Timeout))
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // the connection ends with the test
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %v, %v", path, resp, err)
+	}
+	return resp
+}
+
+// subscribeDeaf subscribes a framework that reads only its first event.
+func subscribeDeaf(t *testing.T, c *cluster.Cluster) *cluster.Framework {
+	resp := stall(t, c.Address, cluster.SchedulerPath, subscribe(`"roles":["mallory"]`, `"suppressed_roles":["mallory"]`))
+	e := &scheduler.Event{}
+	record, err := recordio.NewReader(resp.Body, 1<<20).Next()
+	if err = cmp.Or(err, cluster.JSON.Unmarshal(record, e)); err != nil {
+		t.Fatal(err)
+	}
+	f := cluster.NewFramework(t, c, as(mallory))
+	f.ID, f.Stream = e.GetSubscribed().GetFrameworkId(), resp.Header.Get("Mesos-Stream-Id")
+	return f
+}
