@@ -175,6 +175,9 @@ type Plan struct {
 	Claim bool
 	// The traffic class of the container's packets, for use by the machine's traffic control and firewalls. 0 for none.
 	NetClsClassID uint32
+	// The plugin has nothing to confine in this container and no limits to report, so the agent may skip Isolate and
+	// Watch. That makes the launch faster.
+	Passive bool
 }
 
 // Mount is a file system that appears in the container. Mounts are made in the order of the plan, in the container's

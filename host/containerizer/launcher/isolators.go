@@ -106,6 +106,9 @@ func (l *Launcher) prepareIsolators(ctx context.Context, c *container, plan *mer
 		if err := plan.add(i.Name, part); err != nil {
 			return err
 		}
+		if !part.Passive {
+			plan.active = append(plan.active, i)
+		}
 	}
 	return plan.checkNetworks(c.spec.Networks)
 }
@@ -158,10 +161,10 @@ func imageWrites(mounts []isolator.Mount) []string {
 	return folders
 }
 
-// isolate calls every isolator's Isolate in order, while the container's first process waits.
+// isolate calls Isolate of the isolators that need it, in order, while the container's first process waits.
 func (l *Launcher) isolate(ctx context.Context, c *container, plan *merged) error {
 	pluginPlan := plan.forPlugins(c.spec)
-	for _, i := range l.isolatorsOf(c) {
+	for _, i := range plan.active {
 		err := i.call(ctx, func(ctx context.Context) error {
 			return i.Isolator.Isolate(ctx, isolator.IsolateRequest{
 				Container: c.forIsolator(l.config.Instance, i), PID: c.process.number(), Plan: pluginPlan,
@@ -213,13 +216,13 @@ func tryCleanUp(ctx context.Context, f func() error) error {
 	return err
 }
 
-// watch starts to listen to all isolators for limits that the container reaches. When it reaches one, it's destroyed.
-func (l *Launcher) watch(c *container) {
+// watch starts to listen to isolators for limits that the container reaches. When it reaches one, it's destroyed.
+func (l *Launcher) watch(c *container, isolators []*isolatorState) {
 	ctx, stop := context.WithCancel(l.ctx)
 	c.mu.Lock()
 	c.stopWatching = stop
 	c.mu.Unlock()
-	for _, i := range l.isolatorsOf(c) {
+	for _, i := range isolators {
 		c.watchers.Go(func() { l.watchOne(ctx, i, c) })
 	}
 }

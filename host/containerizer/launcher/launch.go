@@ -95,7 +95,7 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 		}
 	}
 	close(c.isolated)
-	l.watch(c)
+	l.watch(c, plan.active)
 	if err := h.ready(ctx); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ type merged struct {
 	secrets       []string         // the contents of the files that are secrets; the Source of their volumes is an index
 	image         *isolator.Image  // what the root filesystem was made from; nil without an image
 	sandboxInRoot string           // see Config.SandboxInRoot
+	active        []*isolatorState // those whose plans aren't passive
 
 	persistent, inherited []attachment // the container's persistent volumes, and its parent's
 

@@ -108,14 +108,14 @@ func (l *Launcher) resume(ctx context.Context, c *container) (containerizer.Reco
 	switch {
 	case c.process != nil:
 		c.begin()
-		l.watch(c)
+		l.watch(c, l.isolatorsOf(c))
 		r.State, r.Pid = containerizer.Running, c.process.number()
 		l.spawn(func() { l.follow(c) })
 	case released:
 		exited := c.runtime.exit(c)
 		r.State, r.WaitStatus, r.Known = containerizer.Ended, exited.WaitStatus, exited.Known
 		c.end() // the agent may dismiss it as soon as Recover returns
-		l.watch(c)
+		l.watch(c, l.isolatorsOf(c))
 		l.spawn(func() { l.ended(c) })
 	default:
 		c.failure = errUnstarted

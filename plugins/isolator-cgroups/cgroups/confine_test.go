@@ -264,6 +264,9 @@ func TestSharedCgroups(t *testing.T) {
 		if !slices.Equal(c.plan.CgroupPaths, parent.plan.CgroupPaths) {
 			t.Errorf("%s has the cgroups %v, want %v", id, c.plan.CgroupPaths, parent.plan.CgroupPaths)
 		}
+		if !c.plan.Passive || parent.plan.Passive {
+			t.Errorf("%s is passive: %t; its parent: %t", id, c.plan.Passive, parent.plan.Passive)
+		}
 		c.run("exec sleep 1000")
 		r.restart()
 		if unknown, err := r.i.Recover(t.Context(), isolator.RecoverRequest{Instance: r.instance, Containers: []isolator.Container{parent.Container, c.Container}}); err != nil || len(unknown) > 0 {

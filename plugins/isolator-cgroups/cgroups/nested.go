@@ -29,7 +29,7 @@ func (i *Isolator) shared(c isolator.Container) (isolator.Plan, error) {
 		return isolator.Plan{}, sdk.Errorf(sdk.FailedPrecondition, "container %s can't share the cgroups of %s, which has none", c.ID, owner)
 	}
 	h, err := newHandle(handle{Root: g.root, Owner: owner})
-	return isolator.Plan{Handle: h, CgroupPaths: paths}, err
+	return isolator.Plan{Handle: h, CgroupPaths: paths, Passive: true}, err
 }
 
 func missing(path string) bool {

@@ -248,6 +248,7 @@ func PlanToProto(x isolator.Plan) *v1.Plan {
 		Networks:       convert.List(x.Networks, NetworkAddressesToProto),
 		Claim:          x.Claim,
 		NetClsClassId:  x.NetClsClassID,
+		Passive:        x.Passive,
 	}
 }
 
@@ -269,6 +270,7 @@ func PlanFromProto(p *v1.Plan) isolator.Plan {
 		Networks:       convert.List(p.GetNetworks(), NetworkAddressesFromProto),
 		Claim:          p.GetClaim(),
 		NetClsClassID:  p.GetNetClsClassId(),
+		Passive:        p.GetPassive(),
 	}
 }
 

@@ -866,6 +866,9 @@ type Plan struct {
 	Claim bool `protobuf:"varint,14,opt,name=claim,proto3" json:"claim,omitempty"`
 	// The traffic class of the container's packets, for use by the machine's traffic control and firewalls. 0 for none.
 	NetClsClassId uint32 `protobuf:"varint,15,opt,name=net_cls_class_id,json=netClsClassId,proto3" json:"net_cls_class_id,omitempty"`
+	// The plugin has nothing to confine in this container and no limits to report, so the agent may skip Isolate and
+	// Watch. That makes the launch faster.
+	Passive       bool `protobuf:"varint,16,opt,name=passive,proto3" json:"passive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1003,6 +1006,13 @@ func (x *Plan) GetNetClsClassId() uint32 {
 		return x.NetClsClassId
 	}
 	return 0
+}
+
+func (x *Plan) GetPassive() bool {
+	if x != nil {
+		return x.Passive
+	}
+	return false
 }
 
 // Mount is a file system that appears in the container. Mounts are made in the order of the plan, in the container's
@@ -4556,7 +4566,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
 	"\bTerminal\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\rR\x04rows\x12\x18\n" +
-	"\acolumns\x18\x02 \x01(\rR\acolumns\"\xc9\x05\n" +
+	"\acolumns\x18\x02 \x01(\rR\acolumns\"\xe3\x05\n" +
 	"\x04Plan\x121\n" +
 	"\x06handle\x18\x01 \x01(\v2\x19.mezzo.isolator.v1.HandleR\x06handle\x12\x10\n" +
 	"\x03env\x18\x02 \x03(\tR\x03env\x120\n" +
@@ -4575,7 +4585,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x0fadditional_gids\x18\f \x03(\rR\x0eadditionalGids\x12?\n" +
 	"\bnetworks\x18\r \x03(\v2#.mezzo.isolator.v1.NetworkAddressesR\bnetworks\x12\x14\n" +
 	"\x05claim\x18\x0e \x01(\bR\x05claim\x12'\n" +
-	"\x10net_cls_class_id\x18\x0f \x01(\rR\rnetClsClassIdB\x0f\n" +
+	"\x10net_cls_class_id\x18\x0f \x01(\rR\rnetClsClassId\x12\x18\n" +
+	"\apassive\x18\x10 \x01(\bR\apassiveB\x0f\n" +
 	"\r_capabilities\"o\n" +
 	"\x05Mount\x12 \n" +
 	"\vdestination\x18\x01 \x01(\tR\vdestination\x12\x12\n" +
