@@ -12,10 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// needsStage reports whether the plan has limits or rights that only the command's own process can set.
+// needsStage reports whether the plan has limits or rights that only the command's own process can set. A visitor always needs it,
+// because it has descriptors of the machine's folders.
 func needsStage(plan *initproto.Plan) bool {
 	return len(plan.Rlimits) > 0 || plan.Capabilities != nil || plan.NoNewPrivs || plan.Seccomp != "" || plan.Users != nil ||
-		plan.Cgroup != "" || plan.Root != nil && len(plan.Root.Start) > 0
+		plan.Outside() || plan.Cgroup != "" || plan.Root != nil && len(plan.Root.Start) > 0
 }
 
 // spawnStage starts a process that sets its own limits and rights, and becomes the command. It returns when the process has its own
