@@ -36,6 +36,7 @@ type Isolator struct {
 	sharing   sync.Mutex      // held by shareNamespaces
 	checked   resource.Ranges // ports that are checked, if Config.Ports is set
 	listeners listeners
+	holders   holders
 }
 
 // New returns an isolator, or an error that says what is wrong with the configuration.
@@ -113,8 +114,8 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 		return nil, err
 	}
 	r := &record{Version: recordVersion, Principal: s.Principal, Hostname: name, PluginDirs: i.config.PluginDirs, Connections: connections}
-	if err := os.MkdirAll(i.folder(s.Container), 0o700); err != nil {
-		return nil, full(err)
+	if err := i.admit(s.Container, r); err != nil {
+		return nil, err
 	}
 	if err := i.save(s.Container, r); err != nil {
 		return nil, full(err)
