@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/google/uuid"
@@ -47,7 +48,7 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 	case !l.Spec.Debug:
 		c.Sandbox = filepath.Join(t.config.Folder, "nested."+c.ID) // no standalone container has a dot in its name
 	}
-	if err := t.makeRoom(c, l.Available); err != nil {
+	if err := t.makeRoom(c, &l); err != nil {
 		return nil, err
 	}
 	l.Spec.ID, l.Spec.Sandbox = c.ID, c.Sandbox
@@ -77,9 +78,9 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 }
 
 // makeRoom adds a container. If its owner has too many, it removes the nested one that ended first.
-func (t *Table) makeRoom(c *Container, available resource.Resources) error {
+func (t *Table) makeRoom(c *Container, l *Launch) error {
 	for {
-		oldest, err := t.add(c, available)
+		oldest, err := t.add(c, l)
 		if oldest == nil {
 			return err
 		}
@@ -90,12 +91,16 @@ func (t *Table) makeRoom(c *Container, available resource.Resources) error {
 }
 
 // add adds a container, or returns one that has to be removed first.
-func (t *Table) add(c *Container, available resource.Resources) (oldest *Container, err error) {
+func (t *Table) add(c *Container, l *Launch) (oldest *Container, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	running, kept, asked := 0, 0, c.Resources
+	mapped := mappedPorts(&l.Spec)
 	for _, other := range t.byName {
 		if !c.Resources.IsEmpty() && other.Nested() && other.Root() == c.Root() && other.End() == nil {
+			if port, ok := holdsOneOf(other, mapped); ok && t.byName[c.Name] == nil {
+				return nil, fmt.Errorf("host_port %d can't be mapped: container %s has it among its resources", port, other.Name)
+			}
 			if asked, err = asked.Add(other.Resources); err != nil {
 				return nil, err
 			}
@@ -114,8 +119,8 @@ func (t *Table) add(c *Container, available resource.Resources) (oldest *Contain
 		return nil, errors.New("the agent is shutting down")
 	case t.byName[c.Name] != nil:
 		return nil, ErrExists
-	case c.Nested() && !available.Contains(asked):
-		return nil, fmt.Errorf("the containers in %s ask for %s together, but it has only %s", c.Root(), asked, available)
+	case c.Nested() && !l.Available.Contains(asked):
+		return nil, fmt.Errorf("the containers in %s ask for %s together, but it has only %s", c.Root(), asked, l.Available)
 	case running >= maxRunning:
 		return nil, ErrTooMany
 	case kept >= maxKept:
@@ -123,6 +128,33 @@ func (t *Table) add(c *Container, available resource.Resources) (oldest *Contain
 	}
 	t.byName[c.Name], t.byID[c.ID] = c, c
 	return nil, nil //nolint:nilnil // it was added
+}
+
+// mappedPorts returns the ports of the machine that lead to a container, sorted.
+func mappedPorts(s *containerizer.Spec) (ports []uint64) {
+	for _, n := range s.Networks {
+		for _, p := range n.Ports {
+			ports = append(ports, uint64(p.HostPort))
+		}
+	}
+	slices.Sort(ports)
+	return ports
+}
+
+// holdsOneOf returns one of the sorted ports that is among a container's resources. A sum of resources has each port only once, so
+// it doesn't show that hundreds of containers map the same ones, each with its own rules in the machine's firewall.
+func holdsOneOf(c *Container, ports []uint64) (port uint64, ok bool) {
+	for r := range c.Resources.All() {
+		if r.Name != "ports" {
+			continue
+		}
+		for _, held := range r.Ranges {
+			if n, _ := slices.BinarySearch(ports, held.Begin); n < len(ports) && ports[n] <= held.End {
+				return ports[n], true
+			}
+		}
+	}
+	return 0, false
 }
 
 // Kill sends a signal to the command of any container, by the containerizer's id. If a client's container is still being launched,

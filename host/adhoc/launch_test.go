@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -16,7 +17,7 @@ func TestLimitsOfAnOwner(t *testing.T) {
 	table, _ := Recover(t.Context(), Config{}, nil, nil)
 	add := func(owner string, n int) (*Container, error) {
 		c := &Container{Name: fmt.Sprint(owner, ".", n), ID: fmt.Sprint(owner, n), Owner: owner, Life: newLife()}
-		return c, table.makeRoom(c, resource.Resources{})
+		return c, table.makeRoom(c, &Launch{})
 	}
 	for n := range maxKept + maxRunning {
 		c, err := add("busy", n)
@@ -37,6 +38,41 @@ func TestLimitsOfAnOwner(t *testing.T) {
 	}
 	if _, err := add("other", 0); err != nil {
 		t.Errorf("another owner: %v", err)
+	}
+}
+
+// Each mapping of a port adds rules to the machine's firewall, so the containers in a tree can't map the same port again and again.
+func TestPortIsMappedOnce(t *testing.T) {
+	t.Parallel()
+	table, _ := Recover(t.Context(), Config{}, nil, nil)
+	ports := func(first, last uint32) resource.Resources {
+		r, err := resource.Parse(fmt.Sprintf("ports:[%d-%d]", first, last), "*")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	add := func(name string, port uint32, networks ...string) error {
+		l := &Launch{Available: ports(31000, 31009)}
+		for _, n := range networks {
+			l.Spec.Networks = append(l.Spec.Networks, isolator.Network{Name: n, Ports: []isolator.PortMapping{{HostPort: port}}})
+		}
+		return table.makeRoom(&Container{Name: name, ID: name, Resources: ports(port, port), Life: newLife()}, l)
+	}
+	if err := errors.Join(add("task.a", 31001, "blue"), add("task.b", 31000, "blue"), add("task.c", 31002, "blue"), add("task.d", 31002)); err != nil {
+		t.Fatal(err)
+	}
+	for name, network := range map[string]string{"task.e": "blue", "task.b.e": "red"} {
+		if err := add(name, 31001, network); err == nil || !strings.Contains(err.Error(), "host_port 31001 can't be mapped: container task.a") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if err := add("task.a", 31001, "blue"); !errors.Is(err, ErrExists) {
+		t.Errorf("a repeated launch: %v", err)
+	}
+	table.Get("task.a").ended.reach()
+	if err := add("task.f", 31001, "blue"); err != nil {
+		t.Errorf("after the first container's end: %v", err)
 	}
 }
 
