@@ -22,6 +22,7 @@ const (
 type job struct {
 	*Shipper
 	record
+	calls   chan struct{} // the principal's slots
 	labeled bool          // the container has labels
 	end     chan struct{} // closed when the container has ended
 	saved   [2]position
@@ -61,10 +62,12 @@ func (j *job) run(ctx context.Context) {
 
 // turn sends the next piece of each stream. If there is none and the container has ended, it tells the logger.
 func (j *job) turn(ctx context.Context) (more bool, err error) {
-	buffer := <-j.buffers
-	defer func() { j.buffers <- buffer }()
+	j.calls <- struct{}{}
+	defer func() { <-j.calls }()
+	buffer := j.buffers.Get().(*[logger.MaxData]byte)
+	defer j.buffers.Put(buffer)
 	for i, at := range j.Streams {
-		p, err := at.read(j.Sandbox, buffer)
+		p, err := at.read(j.Sandbox, buffer[:])
 		if err == nil && len(p.data) > 0 {
 			err = j.withLabels(func(r record) error {
 				return j.to.Write(ctx, logger.WriteRequest{Container: r.Container, Stream: at.Stream, Offset: at.Sent, Data: p.data})
@@ -85,7 +88,7 @@ func (j *job) turn(ctx context.Context) (more bool, err error) {
 	return more, nil
 }
 
-// withLabels calls f with the whole record. If somebody has removed the file, the labels are lost. The caller holds a buffer.
+// withLabels calls f with the whole record. If somebody has removed the file, the labels are lost. The caller holds a slot.
 func (j *job) withLabels(f func(record) error) error {
 	r := j.record
 	if j.labeled {
@@ -109,8 +112,8 @@ func (j *job) checkpoint() {
 	if j.Streams == j.saved {
 		return
 	}
-	buffer := <-j.buffers
-	defer func() { j.buffers <- buffer }()
+	j.calls <- struct{}{}
+	defer func() { <-j.calls }()
 	if j.withLabels(j.save) == nil {
 		j.saved, j.savedAt = j.Streams, time.Now()
 	}

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// maxCalls is how many calls a logger gets at a time.
+	// maxCalls is how many calls a logger gets at a time for the containers of one principal.
 	maxCalls = 8
 	// maxLabels is how many bytes of labels each call has.
 	maxLabels = 16 << 10
@@ -36,8 +36,10 @@ type Shipper struct {
 	to     logger.Logger
 	folder string
 	log    *slog.Logger
-	// buffers limits the calls in progress and the memory that they need. Containers take turns.
-	buffers chan []byte
+	// slots has a channel for each principal, which limits its calls in progress and the memory that they need. Its containers
+	// take turns, and never wait for those of others.
+	slots   sync.Map
+	buffers sync.Pool
 	warning rate.Sometimes
 	jobs    sync.Map // the channel end of each job, by container ID
 	running sync.WaitGroup
@@ -45,17 +47,16 @@ type Shipper struct {
 
 // New returns a Shipper that keeps its records in a folder. It makes the folder when it needs it.
 func New(to logger.Logger, folder string, log *slog.Logger) *Shipper {
-	s := &Shipper{to: to, folder: folder, log: log, buffers: make(chan []byte, maxCalls), warning: rate.Sometimes{Interval: time.Minute}}
-	for range maxCalls {
-		s.buffers <- make([]byte, logger.MaxData)
-	}
+	s := &Shipper{to: to, folder: folder, log: log, warning: rate.Sometimes{Interval: time.Minute}}
+	s.buffers.New = func() any { return new([logger.MaxData]byte) }
 	return s
 }
 
-// Follow sends a new container's output in the background, until ctx ends or all of it is sent after End.
-func (s *Shipper) Follow(ctx context.Context, c logger.Container, sandbox string) error {
+// Follow sends a new container's output in the background, until ctx ends or all of it is sent after End. The principal is
+// the container's, and may be empty.
+func (s *Shipper) Follow(ctx context.Context, c logger.Container, principal, sandbox string) error {
 	c.Labels = fitting(c.Labels)
-	r := record{Container: c, Sandbox: sandbox, Streams: [2]position{{Stream: logger.Stdout}, {Stream: logger.Stderr}}}
+	r := record{Container: c, Principal: principal, Sandbox: sandbox, Streams: [2]position{{Stream: logger.Stdout}, {Stream: logger.Stderr}}}
 	if err := s.save(r); err != nil {
 		return fmt.Errorf("record the container for a logger: %w", err)
 	}
@@ -94,7 +95,8 @@ func (s *Shipper) Wait() { s.running.Wait() }
 
 func (s *Shipper) newJob(r record) *job {
 	j := &job{Shipper: s, record: r, labeled: len(r.Container.Labels) > 0, saved: r.Streams, end: make(chan struct{})}
-	j.Container.Labels = nil
+	slots, _ := s.slots.LoadOrStore(r.Principal, make(chan struct{}, maxCalls))
+	j.Container.Labels, j.calls = nil, slots.(chan struct{})
 	return j
 }
 
@@ -106,6 +108,7 @@ func (s *Shipper) start(ctx context.Context, j *job) {
 // record is what the next agent needs to continue with a container.
 type record struct {
 	Container logger.Container `json:"container"`
+	Principal string           `json:"principal,omitempty"`
 	Sandbox   string           `json:"sandbox"`
 	Streams   [2]position      `json:"streams"`
 }

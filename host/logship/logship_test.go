@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
@@ -85,7 +86,7 @@ func TestNextAgentContinues(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	to := &store{room: 1, full: stop}
 	s := New(to, folder, log)
-	if err := s.Follow(ctx, logger.Container{ID: "c", Labels: map[string]string{"team": "web"}}, sandbox); err != nil {
+	if err := s.Follow(ctx, logger.Container{ID: "c", Labels: map[string]string{"team": "web"}}, "", sandbox); err != nil {
 		t.Fatal(err)
 	}
 	s.Wait()
@@ -128,7 +129,7 @@ func TestLabelsOfWaitingContainers(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	for i := range 100 {
-		if err := s.Follow(ctx, logger.Container{ID: strconv.Itoa(i), Labels: labels}, sandbox); err != nil {
+		if err := s.Follow(ctx, logger.Container{ID: strconv.Itoa(i), Labels: labels}, "", sandbox); err != nil {
 			t.Fatal(err)
 		}
 		s.End(strconv.Itoa(i))
@@ -136,5 +137,57 @@ func TestLabelsOfWaitingContainers(t *testing.T) {
 	runtime.GC()
 	if runtime.ReadMemStats(&after); after.HeapAlloc > before.HeapAlloc+16<<20 {
 		t.Errorf("100 containers take %d MiB", (after.HeapAlloc-before.HeapAlloc)>>20)
+	}
+}
+
+// choosy is a logger that reports each call, and answers only those about the container "bystander".
+type choosy struct {
+	logger.Logger
+	calls chan string
+}
+
+func (c choosy) Write(ctx context.Context, r logger.WriteRequest) error {
+	if c.calls <- r.Container.ID; r.Container.ID != "bystander" {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+// A principal whose output keeps the logger busy doesn't keep others waiting, also after a restart of the agent.
+func TestBusyPrincipal(t *testing.T) {
+	t.Parallel()
+	sandbox, folder, log := t.TempDir(), t.TempDir(), slog.New(slog.DiscardHandler)
+	shell(t, sandbox, "printf a >stdout")
+	ended, end := context.WithCancel(t.Context())
+	end()
+	s := New(stuck{}, folder, log)
+	for i := range 2 * maxCalls {
+		if err := s.Follow(ended, logger.Container{ID: strconv.Itoa(i)}, "mallory", sandbox); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.Wait()
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	to := choosy{calls: make(chan string, 100)}
+	s = New(to, folder, log)
+	defer s.Wait()
+	defer stop()
+	next := func() string {
+		select {
+		case id := <-to.calls:
+			return id
+		case <-ctx.Done():
+			return "nobody"
+		}
+	}
+	s.Recover(ctx)
+	for range maxCalls {
+		next()
+	}
+	if err := s.Follow(ctx, logger.Container{ID: "bystander"}, "", sandbox); err != nil {
+		t.Fatal(err)
+	}
+	if id := next(); id != "bystander" || ctx.Err() != nil {
+		t.Errorf("the next call is about %s; %v", id, ctx.Err())
 	}
 }

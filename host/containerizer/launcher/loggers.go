@@ -37,7 +37,7 @@ func (l *Launcher) prepareLoggers(_ context.Context, c *container, _ *merged) er
 	for _, to := range l.shippers {
 		s := &c.spec
 		whose := logger.Container{ID: s.ID, Agent: s.Agent, Framework: s.Framework, Executor: s.Executor, Task: s.Task, Role: s.Role, Labels: s.Labels}
-		if err := to.Follow(l.ctx, whose, s.Sandbox); err != nil {
+		if err := to.Follow(l.ctx, whose, s.Principal, s.Sandbox); err != nil {
 			return err
 		}
 	}
