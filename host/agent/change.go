@@ -7,7 +7,7 @@ import (
 
 // Change is about a task, or if Task is nil, about the framework.
 type Change struct {
-	// Framework has only its ID, Info and principal.
+	// Framework has only its ID, Principal and Info.
 	Framework *Framework
 	// Added and Removed say whether the task or the framework is new, or the framework has completed.
 	Added, Removed bool
@@ -34,7 +34,7 @@ func (c Change) Size() int {
 }
 
 // Owner returns the principal of the framework.
-func (c Change) Owner() string { return c.Framework.principal }
+func (c Change) Owner() string { return c.Framework.Principal }
 
 // Changes returns the current state, and what has changed since the last call, in order. The agent only records changes
 // after the first call.
@@ -53,7 +53,7 @@ func (v *view) record(c Change) {
 // recordFramework records that a framework is new or has changed, if so. It returns the value for Change.Framework.
 func (v *view) recordFramework(f *framework) *Framework {
 	if old := f.view.recorded; old == nil || !bytes.Equal(old.Info, f.info) {
-		f.view.recorded = &Framework{ID: f.id, Info: f.info, principal: f.principal}
+		f.view.recorded = &Framework{ID: f.id, Principal: f.principal, Info: f.info}
 		v.record(Change{Framework: f.view.recorded, Added: old == nil})
 	}
 	return f.view.recorded

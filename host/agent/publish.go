@@ -200,7 +200,7 @@ func (a *Agent) countExecutor(e *executor, s ExecutorState) {
 }
 
 func (f *framework) snapshot() *Framework {
-	return &Framework{ID: f.id, Info: f.info, Completed: slices.Clip(f.view.completed), executors: f.view.executors}
+	return &Framework{ID: f.id, Principal: f.principal, Info: f.info, Completed: slices.Clip(f.view.completed), executors: f.view.executors}
 }
 
 func (t *task) snapshot() *Task {

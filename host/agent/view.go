@@ -15,14 +15,15 @@ import (
 // Framework is a framework as readers see it.
 type Framework struct {
 	ID string
+	// Principal is empty if it has none.
+	Principal string
 	// Info is an encoded mesos.v1.FrameworkInfo, with the id.
 	Info []byte
 	// Completed are the last 150 executors that have ended, oldest first; fewer if their tasks were large.
 	Completed []*Executor
 
 	executors *iradix.Tree[*Executor]
-	principal string // only in a Change
-	history   int    // the memory that it takes once it has completed
+	history   int // the memory that it takes once it has completed
 }
 
 // Message decodes Info.

@@ -38,16 +38,20 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 }
 
 func (l agentLink) Received(conn string, msg *linkv1.ToAgent) {
-	a, m := l.daemon, msg.GetMessage()
-	if m != nil && !a.executors.messages.admit(m) {
-		return
+	a := l.daemon
+	var release func()
+	if m := msg.GetMessage(); m != nil {
+		var ok bool
+		if release, ok = a.executors.messages.admit(a.loop, m); !ok {
+			return
+		}
 	}
 	a.frameworks.share(msg)
 	a.beginTrace(msg)
 	a.inbox.add(a.loop, msg, func() {
 		a.loop.Post(agent.MasterMessage{Conn: agent.ConnID(conn), Msg: msg})
-		if m != nil {
-			go a.executors.messages.release(a.loop, m)
+		if release != nil {
+			go release()
 		}
 	})
 }

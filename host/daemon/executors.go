@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
+	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
@@ -27,8 +27,11 @@ type executorService struct {
 }
 
 // waitingMessages limits the messages for executors that wait for the state machine. They may get lost, and frameworks can send
-// any number of them.
-type waitingMessages struct{ bytes atomic.Int64 }
+// any number of them. Each principal has its own room. The zero value is ready.
+type waitingMessages struct {
+	mu    sync.Mutex
+	bytes map[string]int64 // by principal
+}
 
 const maxWaitingMessages, messageOverhead = 32 << 20, 8 << 10
 
@@ -36,19 +39,34 @@ func sizeOfMessage(m *linkv1.FrameworkMessage) int64 {
 	return messageOverhead + int64(len(m.GetData()))
 }
 
-// admit counts a message, or returns false if there is no room for it.
-func (w *waitingMessages) admit(m *linkv1.FrameworkMessage) bool {
-	if w.bytes.Add(sizeOfMessage(m)) > maxWaitingMessages {
-		w.bytes.Add(-sizeOfMessage(m))
-		return false
+// admit counts a message, or returns false if there is no room for it. The caller calls release after it has posted the message.
+// That blocks until the loop has handled the message, or has stopped.
+func (w *waitingMessages) admit(loop *agentLoop, m *linkv1.FrameworkMessage) (release func(), ok bool) {
+	whose, size := "", sizeOfMessage(m) // an unknown framework has no executor yet that could get the message
+	if f := loop.State().Framework(m.GetFrameworkId()); f != nil {
+		whose = f.Principal
 	}
-	return true
+	return func() {
+		_ = loop.Settle(context.Background())
+		w.add(whose, -size)
+	}, w.add(whose, size)
 }
 
-// release undoes admit once the loop has handled the message, or has stopped.
-func (w *waitingMessages) release(loop *agentLoop, m *linkv1.FrameworkMessage) {
-	_ = loop.Settle(context.Background())
-	w.bytes.Add(-sizeOfMessage(m))
+// add changes what a principal's messages take, unless that would be too much.
+func (w *waitingMessages) add(principal string, size int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch sum := w.bytes[principal] + size; {
+	case sum > maxWaitingMessages:
+		return false
+	case sum == 0:
+		delete(w.bytes, principal)
+	case w.bytes == nil:
+		w.bytes = map[string]int64{principal: sum}
+	default:
+		w.bytes[principal] = sum
+	}
+	return true
 }
 
 // Post queues an event for the state machine. The agent must have recovered.

@@ -2,8 +2,11 @@ package daemon
 
 import (
 	"context"
+	"math/rand/v2"
 	"testing"
-	"time"
+	"testing/synctest"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/effect"
@@ -11,22 +14,52 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Messages for executors don't pile up while the state machine is stuck, and have room again afterwards.
+// machineWith returns a state machine that has a task of each framework. principals are by framework ID.
+func machineWith(principals map[string]string) *agent.Agent {
+	config := agent.Config{Info: &mesos.AgentInfo{Hostname: new("host")}, Random: rand.New(rand.NewPCG(1, 2))}
+	machine := agent.New(config, agent.Recovered{AgentID: "A"}, now())
+	say := func(msg *linkv1.ToAgent) { machine.Step(now(), agent.MasterMessage{Conn: "c", Msg: msg}) }
+	machine.Step(now(), agent.Started{})
+	machine.Step(now(), agent.MasterConnected{Conn: "c", Welcome: &linkv1.Welcome{}})
+	say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Registered{Registered: &linkv1.Registered{AgentId: "A", Reregistered: true}}})
+	for framework, principal := range principals {
+		msg := launchBy(principal, framework)
+		msg.GetRunTask().TaskInfo, _ = proto.Marshal(&mesos.TaskInfo{
+			Name: new(""), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("A")},
+		})
+		say(msg)
+	}
+	return machine
+}
+
+// Messages for executors don't pile up while the state machine is stuck, and have room again afterwards. A principal can't take the
+// room of others, and gets no more with more frameworks.
 func TestWaitingMessages(t *testing.T) {
 	t.Parallel()
-	machine := agent.New(agent.Config{Info: &mesos.AgentInfo{}}, agent.Recovered{}, now())
-	a := &agentDaemon{loop: effect.NewLoop(machine, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)}
-	msg := &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{Data: make([]byte, 1<<20)}}}
-	for range 100 {
-		agentLink{a}.Received("c", msg)
-	}
-	if n := a.loop.Len(); n == 0 || n<<20 > maxWaitingMessages {
-		t.Errorf("%d messages wait", n)
-	}
-	go func() { _ = a.loop.Run(t.Context()) }()
-	for until := time.Now().Add(time.Minute); a.executors.messages.bytes.Load() != 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatal("the messages still count")
+	synctest.Test(t, func(t *testing.T) {
+		machine := machineWith(map[string]string{"m1": "mallory", "m2": "mallory", "s": "shop"})
+		a := &agentDaemon{loop: effect.NewLoop(machine, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)}
+		data := make([]byte, 1<<20)
+		send := func(framework string, n int) (admitted int) {
+			before := a.loop.Len()
+			for range n {
+				m := &linkv1.FrameworkMessage{FrameworkId: framework, Data: data}
+				agentLink{a}.Received("c", &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: m}})
+			}
+			return a.loop.Len() - before
 		}
-	}
+		for _, frameworks := range [][2]string{{"m1", "m2"}, {"unknown1", "unknown2"}} {
+			if n := send(frameworks[0], 100) + send(frameworks[1], 100); n == 0 || n<<20 > maxWaitingMessages {
+				t.Errorf("%d messages of %s wait", n, frameworks)
+			}
+		}
+		if n := send("s", 10); n != 10 {
+			t.Errorf("another principal has lost %d of 10 messages", 10-n)
+		}
+		go func() { _ = a.loop.Run(t.Context()) }()
+		synctest.Wait()
+		if left := a.executors.messages.bytes; len(left) > 0 {
+			t.Errorf("the messages still count: %v", left)
+		}
+	})
 }
