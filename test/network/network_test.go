@@ -340,6 +340,21 @@ func TestBadPlugins(t *testing.T) {
 }
 
 // A task that uses the machine's network ends when it listens on a port that isn't among its resources.
+// A principal that has its share of a network's addresses is told so.
+func TestAddressesPerPrincipal(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.more = "max_addresses_per_principal = 1"
+	s.bridge("blue", 217)
+	c := cluster.Start(t, cluster.Site{Isolators: s.isolator})
+	f := cluster.Subscribe(t, c, func(f *cluster.Framework) { f.Info.Principal = proto.String("mallory") })
+	f.Run(cluster.Shell("first", "sleep 1000", joining("blue")))
+	f.Launch(cluster.Shell("second", "true", joining("blue")))
+	if got := f.End("second", "FAILED").GetMessage(); !strings.Contains(got, "raise max_addresses_per_principal") {
+		t.Errorf("the second task: %q", got)
+	}
+}
+
 func TestPorts(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
