@@ -10,7 +10,10 @@ import (
 )
 
 // applyRights sets limits, capabilities and user, in an order in which each step is still permitted.
-func (s *script) applyRights(plan *initproto.Plan) error {
+func (s *script) applyRights(plan *initproto.Plan, dieWithParent bool) error {
+	if dieWithParent {
+		s.try(unix.SYS_PRCTL, unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL))
+	}
 	s.forbidRest(plan)
 	s.try(unix.SYS_PRLIMIT64, 0, unix.RLIMIT_NOFILE, address(s, &filelimit.Inherited))
 	for _, l := range plan.Rlimits {
@@ -34,6 +37,9 @@ func (s *script) applyRights(plan *initproto.Plan) error {
 	if plan.Capabilities != nil {
 		s.setCapabilities(plan.Capabilities)
 	}
+	if dieWithParent { // again, because new IDs reset it
+		s.try(unix.SYS_PRCTL, unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL))
+	}
 	if plan.NoNewPrivs {
 		s.must("set no_new_privs", unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1)
 		return s.checkCalls(plan.Seccomp)
@@ -47,8 +53,8 @@ func (s *script) switchUser(uid, gid uint32, groups []uint32) {
 		list = address(s, &groups[0])
 	}
 	s.must("set groups", unix.SYS_SETGROUPS, uintptr(len(groups)), list)
-	s.must("set group", unix.SYS_SETRESGID, uintptr(gid), uintptr(gid), uintptr(gid))
-	s.must("set user", unix.SYS_SETRESUID, uintptr(uid), uintptr(uid), uintptr(uid))
+	s.must("set group", unix.SYS_SETGID, uintptr(gid))
+	s.must("set user", unix.SYS_SETUID, uintptr(uid))
 	s.try(unix.SYS_PRCTL, unix.PR_SET_DUMPABLE, 0) // new IDs reset it
 }
 

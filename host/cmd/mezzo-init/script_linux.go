@@ -91,7 +91,7 @@ func (s *script) inChild(failure string, add func() error) error {
 	fork := len(s.steps) - 1
 	err := add()
 	s.steps[fork].skip = len(s.steps) - 1 - fork
-	s.must(failure, unix.SYS_WAIT4, ^uintptr(0), address(s, &s.status))
+	s.must(failure, unix.SYS_WAIT4, 0, address(s, &s.status)) // run fills in the child
 	return err
 }
 
@@ -108,7 +108,7 @@ func (s *script) fork(flags uint64) (int, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	all, before := allSignals(), unix.Sigset_t{}
-	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &all, &before); err != nil { // until the child has no handlers
+	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &all, &before); err != nil { // Go's signal handlers must not run in the child
 		return 0, err
 	}
 	pid, errno := s.runAfter(&start)
@@ -164,8 +164,9 @@ func (s *script) run() {
 			say("\n")
 			break
 		}
-		if result != 0 {
+		if result != 0 && next.skip > 0 {
 			i += next.skip
+			s.steps[i+1].args[0] = result
 		}
 	}
 	for {
@@ -192,11 +193,15 @@ func (s *script) search(p *program) syscall.Errno {
 			s.path[n+copy(s.path[n:], p.name)] = 0
 			_, _, errno = syscall.RawSyscall6(unix.SYS_EXECVE, uintptr(unsafe.Pointer(&s.path)), p.args, p.env, 0, 0, 0)
 		}
-		if !p.search || errno != unix.ENOENT && errno != unix.ENOTDIR && errno != unix.EACCES && errno != unix.ELOOP {
+		if !p.search {
 			return errno
 		}
-		if errno == unix.EACCES {
+		switch errno {
+		case unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.ESTALE, unix.ENODEV, unix.ETIMEDOUT, unix.ENOTCONN, unix.EIO: // or the folder is dead
+		case unix.EACCES, unix.ENAMETOOLONG:
 			found = errno
+		default:
+			return errno
 		}
 	}
 	return found

@@ -33,7 +33,7 @@ func makeSecrets(plan *initproto.Plan, trees []tree) (err error) {
 		if err := os.WriteFile(path, []byte(v.Data), 0o400); err != nil {
 			return err
 		}
-		plan.Volumes[i].Data = "" // the process that becomes the command needs the rest of the plan
+		plan.Volumes[i].Data = "" // the file has it now
 		writable := v
 		writable.Flags &^= unix.MS_RDONLY
 		if trees[i], err = copyFrom(unix.AT_FDCWD, path, writable); err != nil {

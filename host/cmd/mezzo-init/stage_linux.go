@@ -4,13 +4,14 @@ import (
 	"errors"
 	"math"
 	"strconv"
-	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
+
+// The stage is the time between fork and exec in which the command's process sets its own limits and rights; see script.
 
 // needsStage reports whether the plan has limits or rights that only the command's own process can set. A visitor always needs it,
 // because it has descriptors of the machine's folders.
@@ -22,8 +23,8 @@ func needsStage(plan *initproto.Plan) bool {
 // spawnStage starts a process that sets its own limits and rights, and becomes the command. It returns when the process has its own
 // session. If a later step fails, the process says why and exits.
 //
-// The container may be running already. It can't control the process, which is as undumpable as mezzo-init until it executes the
-// command, and no step but that one uses a path.
+// The container may be running already. It can't trace or read the process, which is as undumpable as mezzo-init until it executes the
+// command. No earlier step uses a path.
 func spawnStage(plan *initproto.Plan, files []uintptr) (pid int, err error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -36,9 +37,11 @@ func spawnStage(plan *initproto.Plan, files []uintptr) (pid int, err error) {
 	if plan.Users != nil {
 		s.try(unix.SYS_CLOSE, uintptr(ours))
 		s.try(unix.SYS_READ, uintptr(theirs), address(s, new(byte)), 1) // until it has IDs
-		s.switchUser(0, 0, nil)
 	}
 	s.detach(plan, files, theirs)
+	if plan.Users != nil { // only now, or the container could stop it while we wait
+		s.switchUser(0, 0, nil)
+	}
 	if err = s.command(plan, diesWithParent(plan)); err == nil {
 		err = asOwnerOfUsers(plan, func() (err error) {
 			if pid, err = s.fork(cloneFlags(plan)); err != nil {
@@ -62,7 +65,7 @@ func spawnStage(plan *initproto.Plan, files []uintptr) (pid int, err error) {
 	return pid, nil
 }
 
-// become replaces this process by the command. It returns only if the plan is invalid.
+// become replaces this process by the command. It returns only if the steps can't be prepared.
 func become(plan *initproto.Plan) error {
 	s := newScript()
 	s.resetSignals()
@@ -110,20 +113,19 @@ func (s *script) detach(plan *initproto.Plan, files []uintptr, socket int) {
 		s.must("take the terminal", unix.SYS_IOCTL, 0, unix.TIOCSCTTY, 1)
 	}
 	s.try(unix.SYS_CLOSE, uintptr(socket))
+	// Exec would close them too late: the program's path could lead through /proc/self/fd to the machine's files.
 	if plan.Root == nil {
-		s.try(unix.SYS_CLOSE_RANGE, 3, math.MaxInt32) // Linux 5.9, which is older than what images need
-	} else { // exec would close them too late: the program's path could lead through /proc/self/fd to the machine's files
+		s.try(unix.SYS_CLOSE, uintptr(realProc))      //nolint:gosec // -1 fails
+		s.try(unix.SYS_CLOSE_RANGE, 3, math.MaxInt32) // it needs Linux 5.9; images need a newer one anyway
+	} else {
 		s.must("close descriptors", unix.SYS_CLOSE_RANGE, 3, math.MaxInt32)
 	}
 }
 
 // command adds the steps that set the plan's rights, run its Start hooks, and execute its command.
 func (s *script) command(plan *initproto.Plan, dieWithParent bool) error {
-	if err := s.applyRights(plan); err != nil {
+	if err := s.applyRights(plan, dieWithParent); err != nil {
 		return err
-	}
-	if dieWithParent {
-		s.try(unix.SYS_PRCTL, unix.PR_SET_PDEATHSIG, uintptr(syscall.SIGKILL)) // only now, because new IDs reset it
 	}
 	if plan.Root != nil {
 		for _, h := range plan.Root.Start {

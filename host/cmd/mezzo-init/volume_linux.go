@@ -190,7 +190,7 @@ func volumeTarget(path, sandbox string, volume tree) (int, error) {
 		return -1, err
 	}
 	found, err := os.Readlink(descriptorPath(target))
-	if err == nil && (found == "/" || found == "/proc" || strings.HasPrefix(found, "/proc/")) { // descriptorPath and ownProgram rely on /proc
+	if err == nil && (found == "/" || found == "/proc" || strings.HasPrefix(found, "/proc/")) { // descriptorPath relies on /proc
 		err = errors.New("volumes can't be mounted over " + found)
 	}
 	if err != nil {

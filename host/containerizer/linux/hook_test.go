@@ -49,3 +49,20 @@ func TestHooksGetState(t *testing.T) {
 		})
 	}
 }
+
+// The command of a nested container adopts orphans. It must not take one of them for the hook that it waits for.
+func TestHookAmongOrphans(t *testing.T) {
+	t.Parallel()
+	r := withNames(t)
+	r.launch(r.group("group"))
+	hook := func(script string) isolator.Hook {
+		return isolator.Hook{Type: isolator.StartContainer, Path: "/bin/sh", Args: []string{"sh", "-c", script}}
+	}
+	r.config.Isolators[0].Isolator.(byName).plan = isolator.Plan{Hooks: []isolator.Hook{
+		hook("(until test -e turn; do :; done; exit 3) & echo $! >orphan"),
+		hook(`read -r pid <orphan; : >turn; while read -r _ _ state _ </proc/$pid/stat && test $state != Z; do :; done`),
+	}}
+	if got := r.exec(r.nested("group", "image", "echo ran")); got != "ran\n" {
+		t.Errorf("got %q", got)
+	}
+}
