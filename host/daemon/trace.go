@@ -6,7 +6,6 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -19,37 +18,11 @@ import (
 
 // launchedBy returns the tasks that a message launches, and their executor, whose ID is empty for command tasks.
 func launchedBy(msg *linkv1.ToAgent) (tasks []tracing.Key, executor tracing.Key) {
-	runs := msg.GetRunGroup().GetTasks()
-	if one := msg.GetRunTask(); one != nil {
-		runs = []*linkv1.RunTask{one}
+	framework, id, launched := msg.Launches()
+	for _, task := range launched {
+		tasks = append(tasks, tracing.Key{Framework: framework, Task: task})
 	}
-	if len(runs) == 0 {
-		return nil, executor
-	}
-	const frameworkID, taskID, taskExecutor, executorID, value = 3, 2, 5, 1, 1 // the numbers of Mesos's fields
-	executor.Framework = peek(runs[0].GetFrameworkInfo(), frameworkID, value)
-	executor.Executor = peek(runs[0].GetTaskInfo(), taskExecutor, executorID, value)
-	for _, run := range runs {
-		tasks = append(tasks, tracing.Key{Framework: executor.Framework, Task: peek(run.GetTaskInfo(), taskID, value)})
-	}
-	return tasks, executor
-}
-
-// peek returns a text in an encoded message, or "". Decoding a whole task could hold up the master's loop.
-func peek(data []byte, path ...protowire.Number) string {
-	for len(path) > 0 {
-		number, _, size := protowire.ConsumeField(data)
-		if size < 0 {
-			return ""
-		}
-		if number != path[0] {
-			data = data[size:]
-			continue
-		}
-		data, _ = protowire.ConsumeBytes(data[protowire.SizeTag(number):])
-		path = path[1:]
-	}
-	return string(data)
+	return tasks, tracing.Key{Framework: framework, Executor: id}
 }
 
 // passTrace adds the trace of a framework's call to the message that launches its task.

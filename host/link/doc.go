@@ -2,8 +2,8 @@
 // protobuf messages in frames. Control messages, such as pings, overtake the data that is still queued. Tunnels have connections
 // of their own, to the same listener.
 //
-// The package doesn't know what the messages mean. It may import the generated messages and host/wirecheck, and nothing else from
-// the host.
+// The package knows of the messages only which of them can be dropped or merged. It may import the generated messages and
+// host/wirecheck, and nothing else from the host.
 package link
 
 import (
@@ -17,6 +17,8 @@ const (
 	// closed. When the agent reconnects, it learns everything that is still true.
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
+	// crowded is how many messages must wait for an agent before repeated orders are merged. That many fit into ownQueue.
+	crowded = 128
 	// messageOverhead is added to the size of each message between a framework and an executor, so tiny ones can't fill a queue.
 	messageOverhead = 4 << 10
 	// ownQueue is how many bytes a connection can always queue, even if its peer's shared limit is used up.

@@ -49,6 +49,12 @@ func (q *queue[T]) push(msg T, bytes, most int) bool {
 	return true
 }
 
+func (q *queue[T]) len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.items)
+}
+
 func (q *queue[T]) count(bytes int) {
 	if q.bytes += bytes; q.shared != nil {
 		q.shared.Add(int64(bytes))

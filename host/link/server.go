@@ -69,6 +69,8 @@ type conn struct {
 	mu sync.Mutex
 	// updates are the queued descriptions of frameworks, by the framework's id.
 	updates map[string]*linkv1.UpdateFramework
+	// orders are the queued messages that repeats can be merged into. It may be nil.
+	orders map[target][]*linkv1.ToAgent
 }
 
 func newConn(of *peer) *conn {
@@ -145,8 +147,12 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 	switch {
 	case size > linkv1.MaxMessage:
 		s.log.Error("dropped a message that is too long for an agent", "conn", id, "type", fmt.Sprintf("%T", msg.Body), "bytes", size)
+	case msg.GetOpenTunnel() != nil:
+		// Clients can ask for any number of these. If one gets lost, its request times out.
+		c.control.push(msg, messageOverhead+size, maxQueuedBytes/2)
 	case forControl(msg):
 		c.push(s, &c.control, msg, size)
+	case c.merge(msg):
 	case msg.GetMessage() != nil:
 		// These may get lost, so they don't count against the agent. Otherwise a framework could get it disconnected.
 		c.data.push(msg, messageOverhead+size, maxQueuedBytes/2)
@@ -203,11 +209,12 @@ func (c *conn) next() (proto.Message, error) {
 
 // dequeued must be called before a message is sent. From then on, it doesn't change.
 func (c *conn) dequeued(msg *linkv1.ToAgent) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if u := msg.GetUpdateFramework(); u != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
 		delete(c.updates, u.GetFrameworkId())
 	}
+	c.forgetOrder(msg)
 }
 
 // push queues a message, or closes the connection if the agent isn't reading.

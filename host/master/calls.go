@@ -211,11 +211,12 @@ func (m *Master) kill(f *Framework, call *scheduler.Call_Kill) {
 	m.tellKill(t, call.GetKillPolicy(), "")
 }
 
-// shutdownExecutor forwards a request to shut down an executor if its agent is connected.
+// shutdownExecutor forwards a request to shut down an executor if its agent is connected. The link merges repeats, but
+// made-up IDs could fill its queue.
 func (m *Master) shutdownExecutor(f *Framework, call *scheduler.Call_Shutdown) {
 	a := m.agents.get(call.GetAgentId().GetValue())
 	executor := call.GetExecutorId().GetValue()
-	if a == nil || !a.Connected || m.frameworkOn(a, f.ID) == nil || validateID(executor) != nil {
+	if a == nil || !a.Connected || m.frameworkOn(a, f.ID) == nil || !m.hasExecutor(a.ID, f.ID, executor) {
 		m.warn("SHUTDOWN of an unknown executor dropped", slog.String("framework", f.ID),
 			slog.String("agent", call.GetAgentId().GetValue()))
 		return

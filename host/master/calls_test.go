@@ -225,9 +225,9 @@ func TestMessages(t *testing.T) {
 		t.Fatalf("failure is %v", f)
 	}
 	r.call(id, stream, &scheduler.Call{Type: scheduler.Call_SHUTDOWN.Enum(), Shutdown: &scheduler.Call_Shutdown{
-		AgentId: agentID(agent), ExecutorId: &mesos.ExecutorID{Value: proto.String("e")},
+		AgentId: agentID(agent), ExecutorId: &mesos.ExecutorID{Value: proto.String("t")},
 	}})
-	if s := r.links[conn][len(r.links[conn])-1].GetShutdownExecutor(); s.GetExecutorId() != "e" {
+	if s := r.links[conn][len(r.links[conn])-1].GetShutdownExecutor(); s.GetExecutorId() != "t" {
 		t.Fatalf("the agent was sent %v", s)
 	}
 	r.call(id, stream, &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{

@@ -82,6 +82,20 @@ func (m *Master) runsOn(framework, agent string) bool {
 	return m.tasksOf.find(framework, agent) != nil || m.executorsOf.find(framework, agent) != nil
 }
 
+// hasExecutor reports whether an agent has something that a SHUTDOWN can name: an executor, or a task, which may be its own.
+func (m *Master) hasExecutor(agent, framework, id string) bool {
+	if t := m.tasks.get(taskKey(framework, id)); t != nil && t.Agent == agent || m.executors.get(executorKey(framework, agent, id)) != nil {
+		return true
+	}
+	o := m.orphans[agent]
+	if o == nil {
+		return false
+	}
+	_, executor := o.tasks[executorRef(framework, id)]
+	_, task := o.tasks[taskRef{framework, id}]
+	return executor || task
+}
+
 // dropExecutor removes an executor and releases its resources.
 func (m *Master) dropExecutor(e *Executor) {
 	m.executors.remove(e.key())

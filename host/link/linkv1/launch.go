@@ -1,0 +1,37 @@
+package linkv1
+
+import "google.golang.org/protobuf/encoding/protowire"
+
+// Launches returns the IDs of the tasks that a message launches, if any, and those of their framework and executor. Command tasks
+// have no executor.
+func (x *ToAgent) Launches() (framework, executor string, tasks []string) {
+	runs := x.GetRunGroup().GetTasks()
+	if one := x.GetRunTask(); one != nil {
+		runs = []*RunTask{one}
+	}
+	if len(runs) == 0 {
+		return "", "", nil
+	}
+	const frameworkID, taskID, taskExecutor, executorID, value = 3, 2, 5, 1, 1 // the numbers of Mesos's fields
+	for _, run := range runs {
+		tasks = append(tasks, peek(run.GetTaskInfo(), taskID, value))
+	}
+	return peek(runs[0].GetFrameworkInfo(), frameworkID, value), peek(runs[0].GetTaskInfo(), taskExecutor, executorID, value), tasks
+}
+
+// peek returns a text in an encoded message, or "". Decoding a whole task could hold up the master's loop.
+func peek(data []byte, path ...protowire.Number) string {
+	for len(path) > 0 {
+		number, _, size := protowire.ConsumeField(data)
+		if size < 0 {
+			return ""
+		}
+		if number != path[0] {
+			data = data[size:]
+			continue
+		}
+		data, _ = protowire.ConsumeBytes(data[protowire.SizeTag(number):])
+		path = path[1:]
+	}
+	return string(data)
+}

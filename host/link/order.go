@@ -1,0 +1,95 @@
+package link
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// An order tells an agent to kill a task or to shut down an executor. Clients can repeat orders as often as they like, which must
+// not get the agent disconnected. But the first one must arrive, and so must a shorter grace period. So in a crowded queue, a
+// repeat is merged into the order that already waits.
+
+// target is a task or an executor. A command task is both, with the same ID.
+type target struct{ framework, id string }
+
+// targetOf returns what a message ends, and whether it is an order.
+func targetOf(msg *linkv1.ToAgent) (target, bool) {
+	if k := msg.GetKillTask(); k != nil {
+		return target{k.GetFrameworkId(), k.GetTaskId()}, true
+	}
+	s := msg.GetShutdownExecutor()
+	return target{s.GetFrameworkId(), s.GetExecutorId()}, s != nil
+}
+
+// merge reports whether a message was merged into one that is still queued. If it wasn't, the caller must queue it.
+func (c *conn) merge(msg *linkv1.ToAgent) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	at, isOrder := targetOf(msg)
+	if !isOrder {
+		c.forgetOrdersBefore(msg)
+		return false
+	}
+	if slices.ContainsFunc(c.orders[at], func(old *linkv1.ToAgent) bool { return absorb(old.GetKillTask(), msg.GetKillTask()) }) {
+		return true
+	}
+	if c.data.len() >= crowded {
+		if k := msg.GetKillTask(); k != nil {
+			msg.Body = &linkv1.ToAgent_KillTask{KillTask: proto.CloneOf(k)} // the master keeps the original
+		}
+		if c.orders == nil {
+			c.orders = map[target][]*linkv1.ToAgent{}
+		}
+		c.orders[at] = append(c.orders[at], msg)
+	}
+	return false
+}
+
+// absorb makes an order do the job of a later one for the same target too, and reports whether it could. Nil is a shutdown.
+func absorb(old, later *linkv1.KillTask) bool {
+	if old == nil || later == nil {
+		return old == later
+	}
+	had, has := graceOf(old), graceOf(later)
+	if old.GetKilledBy() != later.GetKilledBy() || (had == nil) != (has == nil) { // only the agent knows the default
+		return false
+	}
+	if has.GetNanoseconds() < had.GetNanoseconds() {
+		old.KillPolicy = later.GetKillPolicy()
+	}
+	return true
+}
+
+func graceOf(k *linkv1.KillTask) *mesos.DurationInfo {
+	var policy mesos.KillPolicy
+	_ = proto.Unmarshal(k.GetKillPolicy(), &policy) // the master has encoded it
+	return policy.GetGracePeriod()
+}
+
+// forgetOrdersBefore keeps later orders from moving ahead of a message, if they would have no effect there.
+func (c *conn) forgetOrdersBefore(msg *linkv1.ToAgent) {
+	if msg.GetRegistered() != nil {
+		c.orders = nil
+	}
+	if len(c.orders) == 0 {
+		return
+	}
+	framework, executor, tasks := msg.Launches() // IDs can be used again
+	for _, id := range append(tasks, executor) {
+		delete(c.orders, target{framework, id})
+	}
+}
+
+// forgetOrder ends the merging of repeats into a message.
+func (c *conn) forgetOrder(msg *linkv1.ToAgent) {
+	at, _ := targetOf(msg)
+	if rest := slices.DeleteFunc(c.orders[at], func(old *linkv1.ToAgent) bool { return old == msg }); len(rest) > 0 {
+		c.orders[at] = rest
+	} else if delete(c.orders, at); len(c.orders) == 0 {
+		c.orders = nil // maps don't shrink
+	}
+}
