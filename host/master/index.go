@@ -77,6 +77,18 @@ func (x *index[T]) size(group string) int {
 // first returns the group's first object, or nil.
 func (x *index[T]) first(group string) *T { return x.next(&entry{place: place{group: group}}) }
 
+// firstOfLargest returns the first object of the largest group, or nil. Of several such objects, it returns the one with the lowest
+// key. It looks at every group, so use it only on small tables.
+func (x *index[T]) firstOfLargest() *T {
+	most, key := 0, ""
+	for _, g := range x.groups {
+		if first, _ := g.Min(); g.Len() > most || g.Len() == most && first.key < key {
+			most, key = g.Len(), first.key
+		}
+	}
+	return x.of.get(key)
+}
+
 // find returns the group's first object with the given order, or nil.
 func (x *index[T]) find(group, order string) *T {
 	at := entry{place: place{group, order}}

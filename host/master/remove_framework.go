@@ -73,7 +73,7 @@ func (m *Master) killForRemoval(t *Task) {
 	m.completeTask(t)
 }
 
-// keepFramework adds a framework to the completed ones, and forgets the oldest if there are too many.
+// keepFramework adds a framework to the completed ones. If there are too many, the principal that has the most loses its oldest.
 // Forgetting may take several steps; the id can't be used again until all of them are done.
 func (m *Master) keepFramework(f *Framework) {
 	f.past = m.nextPlace()
@@ -83,7 +83,7 @@ func (m *Master) keepFramework(f *Framework) {
 		if m.completedFrameworks.len() <= max(0, m.cfg.MaxCompletedFrameworks) {
 			return true
 		}
-		oldest := m.completedFrameworks.first("")
+		oldest := m.completedFrameworksOf.firstOfLargest()
 		m.forgetTasks(oldest.ID)
 		m.budget.Then(func() { m.completedFrameworks.remove(oldest.past) })
 		return false

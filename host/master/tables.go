@@ -13,6 +13,7 @@ type tables struct {
 	// completedFrameworks are sorted by when they completed.
 	completedFrameworks     table[Framework]
 	completedFrameworksByID *index[Framework]
+	completedFrameworksOf   *index[Framework] // by principal
 	// owners has the owner of each framework id, including those that are still being committed.
 	owners            table[owner]
 	ownersByPrincipal *index[owner]
@@ -77,6 +78,7 @@ func (t *tables) initFrameworks(m *Master) {
 	t.completedFrameworks = newTable(m, func(f *Framework) string { return f.past })
 	t.completedFrameworks.rev = rev
 	t.completedFrameworksByID = newIndex(&t.completedFrameworks, func(f *Framework) place { return place{group: f.ID} })
+	t.completedFrameworksOf = newIndex(&t.completedFrameworks, func(f *Framework) place { return place{group: "/" + f.Principal} })
 	t.owners = newTable(m, func(o *owner) string { return o.id })
 	t.owners.count = func(o *owner, n int) { m.chargePeer(o.peer, n*ownerSize(o.Principal)) }
 	t.ownersByPrincipal = newIndex(&t.owners, func(o *owner) place { return place{group: "/" + o.Principal} })
