@@ -132,6 +132,10 @@ func dropRights(plan *initproto.Plan, signs bool) error {
 func surviveSignals(plan *initproto.Plan) {
 	const setLen, ignore = 8, 1
 	var action [4]uint64 // the kernel's struct sigaction with SIG_DFL
+	// The runtime leaves these alone, so commands would ignore them if whoever started the agent did. The C library uses 32 and 34.
+	for _, n := range [...]unix.Signal{unix.SIGCONT, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU, 32, 34} {
+		_, _, _ = unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(n), uintptr(unsafe.Pointer(&action)), 0, setLen, 0, 0)
+	}
 	if !plan.OwnProcesses() {
 		action[0] = ignore
 	}

@@ -4,6 +4,7 @@ package linux_test
 
 import (
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -55,6 +56,18 @@ func TestStageKeepsFileLimit(t *testing.T) {
 	r := newRig(t)
 	if _, stdout, stderr := r.runToEnd(r.limited("files", "/bin/sh", "-c", "ulimit -Sn")); stdout != "1000\n" {
 		t.Errorf("got %q and %q", stdout, stderr)
+	}
+}
+
+func TestIgnoredSignalsAreNotInherited(t *testing.T) {
+	signal.Ignore(syscall.SIGTTIN)
+	t.Cleanup(func() { signal.Reset(syscall.SIGTTIN) })
+	r := newRig(t)
+	const command = "grep SigIgn /proc/self/status"
+	for _, s := range []containerizer.Spec{r.shell("plain", command), r.limited("limited", "/bin/sh", "-c", command)} {
+		if _, stdout, _ := r.runToEnd(s); stdout != "SigIgn:\t0000000000000000\n" {
+			t.Errorf("%s: %s", s.ID, stdout)
+		}
 	}
 }
 
