@@ -35,7 +35,7 @@ func newCp(o *Options) *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			box, err := findContainer(cmd.Context(), c, cmp.Or(source, target), framework)
+			box, err := c.FindContainer(cmd.Context(), cmp.Or(source, target), framework)
 			if err != nil {
 				return err
 			}

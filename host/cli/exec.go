@@ -48,7 +48,7 @@ func newExec(o *Options) *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			box, err := findContainer(cmd.Context(), c, a[0], f.framework)
+			box, err := c.FindContainer(cmd.Context(), a[0], f.framework)
 			if err != nil {
 				return f.exit(0, err)
 			}
@@ -61,14 +61,6 @@ func newExec(o *Options) *cobra.Command {
 	cmd.Flags().StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, `NAME=VALUE` (repeatable)")
 	cmd.Flags().StringVar(&f.framework, "framework", "", frameworkFlagHelp)
 	return cmd
-}
-
-func findContainer(ctx context.Context, c *client.Client, task, framework string) (*client.Container, error) {
-	found, err := c.FindTask(ctx, task, framework)
-	if err != nil {
-		return nil, err
-	}
-	return c.Container(found)
 }
 
 func (f *execFlags) command(arguments []string) (client.Command, error) {

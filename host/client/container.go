@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -105,7 +104,7 @@ func (c *Container) attach(ctx context.Context, query string) (*Process, error) 
 
 // open makes a call whose response is the container's output.
 func (c *Container) open(ctx context.Context, query string, call *agent.Call) (*Process, error) {
-	req, err := leader.Post("/api/v1"+query, call)
+	req, err := postQuickly("/api/v1"+query, call)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +137,7 @@ type Process struct {
 // Output copies the command's output until that ends. With a terminal, all of it goes to stdout. Call it only once.
 func (p *Process) Output(stdout, stderr io.Writer) error {
 	records := recordio.NewReader(p.response.Body, maxOutputRecord)
-	var message agent.ProcessIO
+	var s skimmer
 	for {
 		record, err := records.Next()
 		if errors.Is(err, io.EOF) {
@@ -147,14 +146,13 @@ func (p *Process) Output(stdout, stderr io.Writer) error {
 		if err != nil {
 			return leader.Away(fmt.Errorf("lost the connection to the task's agent: %w", err))
 		}
-		if err := proto.Unmarshal(record, &message); err != nil {
-			return fmt.Errorf("decode output: %w", err)
-		}
-		switch data := message.GetData(); data.GetType() {
-		case agent.ProcessIO_Data_STDOUT:
-			_, err = stdout.Write(data.GetData())
-		case agent.ProcessIO_Data_STDERR:
-			_, err = stderr.Write(data.GetData())
+		switch stream, data := s.output(record); {
+		case s.err != nil:
+			return fmt.Errorf("decode output: %w", s.err)
+		case stream == agent.ProcessIO_Data_STDOUT:
+			_, err = stdout.Write(data)
+		case stream == agent.ProcessIO_Data_STDERR:
+			_, err = stderr.Write(data)
 		}
 		if err != nil {
 			return fmt.Errorf("write output: %w", err)

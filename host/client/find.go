@@ -36,7 +36,23 @@ func (c *Client) FindTask(ctx context.Context, ref, owner string) (*mesos.Task, 
 	if err != nil {
 		return nil, err
 	}
-	all := tasks.All()
+	return c.chooseTask(ctx, tasks.All(), ref, owner)
+}
+
+// FindContainer finds a task as FindTask does, and returns the container that it runs in.
+func (c *Client) FindContainer(ctx context.Context, ref, owner string) (*Container, error) {
+	all, err := c.skimTasks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	task, err := c.chooseTask(ctx, all, ref, owner)
+	if err != nil {
+		return nil, err
+	}
+	return c.Container(task)
+}
+
+func (c *Client) chooseTask(ctx context.Context, all []*mesos.Task, ref, owner string) (*mesos.Task, error) {
 	if owner != "" {
 		f, err := c.FindFramework(ctx, owner)
 		if err != nil {

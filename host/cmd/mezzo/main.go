@@ -11,7 +11,9 @@ import (
 )
 
 func main() {
-	go client.Prepare()
+	if len(os.Args) < 2 || os.Args[1] != "exec" { // which does without protobuf's codecs
+		go client.Prepare()
+	}
 	root := cli.NewEveryday(passOn)
 	if cmd, _, err := root.Find(os.Args[1:]); err != nil || cmd == root {
 		passOn()
