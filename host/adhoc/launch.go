@@ -141,8 +141,8 @@ func mappedPorts(s *containerizer.Spec) (ports []uint64) {
 	return ports
 }
 
-// holdsOneOf returns one of the sorted ports that is among a container's resources. A sum of resources has each port only once, so
-// it doesn't show that hundreds of containers map the same ones, each with its own rules in the machine's firewall.
+// holdsOneOf returns a port from the sorted list that the container has among its resources. Adding up resources can't detect this,
+// because a sum lists each port once. Yet every mapping adds rules to the machine's firewall.
 func holdsOneOf(c *Container, ports []uint64) (port uint64, ok bool) {
 	for r := range c.Resources.All() {
 		if r.Name != "ports" {

@@ -106,7 +106,7 @@ func (s *skimmer) tasks(response []byte) (all []*mesos.Task) {
 
 func (s *skimmer) task(message []byte) *mesos.Task {
 	const name, taskID, frameworkID, agentID, state, status = 1, 2, 3, 5, 6, 8
-	const containerStatus, containerID = 13, 4 // within each other
+	const containerStatus, containerID = 13, 4 // fields of TaskStatus and ContainerStatus
 	t := &mesos.Task{}
 	var container []byte
 	for f := range s.fields(message) {

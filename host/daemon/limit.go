@@ -57,7 +57,7 @@ func raftConnections(c *config.Master) int {
 	return RaftConnections(openFiles())
 }
 
-// RaftConnections returns how many of its open files a master with raft_listen keeps for that listener.
+// RaftConnections returns how many file descriptors a master reserves for raft_listen.
 func RaftConnections(files int) int { return min(files/16, mostRaft) }
 
 // agentConnections returns the files that are left after HTTP clients, other masters, and a reserve for the registry, plugins and the log.

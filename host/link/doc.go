@@ -2,7 +2,7 @@
 // protobuf messages in frames. Control messages, such as pings, overtake the data that is still queued. Tunnels have connections
 // of their own, to the same listener.
 //
-// The package knows of the messages only which of them can be dropped or merged. It may import the generated messages and
+// All that the package knows about messages is which ones can be dropped or merged. It may import the generated messages and
 // host/wirecheck, and nothing else from the host.
 package link
 

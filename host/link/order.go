@@ -49,7 +49,7 @@ func (c *conn) merge(msg *linkv1.ToAgent) bool {
 	return false
 }
 
-// absorb makes an order do the job of a later one for the same target too, and reports whether it could. Nil is a shutdown.
+// absorb merges a later order for the same target into an earlier one, and reports whether it could. Nil stands for a shutdown.
 func absorb(old, later *linkv1.KillTask) bool {
 	if old == nil || later == nil {
 		return old == later
@@ -70,7 +70,8 @@ func graceOf(k *linkv1.KillTask) *mesos.DurationInfo {
 	return policy.GetGracePeriod()
 }
 
-// forgetOrdersBefore keeps later orders from moving ahead of a message, if they would have no effect there.
+// forgetOrdersBefore stops merging into earlier orders if msg launches their target again or registers the agent. An order that moved
+// ahead of such a message would have no effect.
 func (c *conn) forgetOrdersBefore(msg *linkv1.ToAgent) {
 	if msg.GetRegistered() != nil {
 		c.orders = nil

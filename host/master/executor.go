@@ -82,7 +82,7 @@ func (m *Master) runsOn(framework, agent string) bool {
 	return m.tasksOf.find(framework, agent) != nil || m.executorsOf.find(framework, agent) != nil
 }
 
-// hasExecutor reports whether an agent has something that a SHUTDOWN can name: an executor, or a task, which may be its own.
+// hasExecutor reports whether the agent has an executor with this ID. A command task counts as its own executor.
 func (m *Master) hasExecutor(agent, framework, id string) bool {
 	if t := m.tasks.get(taskKey(framework, id)); t != nil && t.Agent == agent || m.executors.get(executorKey(framework, agent, id)) != nil {
 		return true

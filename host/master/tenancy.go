@@ -87,8 +87,8 @@ func (x *acceptance) checkTenancy(l *launching) error {
 	return nil
 }
 
-// roleShare is how much of a principal's memory limit it takes to have tasks in one more role. Tasks keep their role when their
-// framework takes another, and the allocator and every reader need memory for each role and its ancestors.
+// roleShare is how much of max_principal_memory allows tasks in one more role. Tasks keep their role when their framework changes roles,
+// and the allocator and every reader need memory for each role and its ancestors.
 const roleShare = 64 << 10
 
 func (l launchedBytes) countRole(principal string, r resource.Resources, n int) {
@@ -103,7 +103,7 @@ func (l launchedBytes) countRole(principal string, r resource.Resources, n int) 
 	}
 }
 
-// checkRolesInUse returns an error if a launch would spread the tasks of a principal or a framework over too many roles.
+// checkRolesInUse returns an error if a launch would give the principal or the framework tasks in too many roles.
 func (x *acceptance) checkRolesInUse(l *launching) error {
 	roles, most := x.m.launched.roles[x.f.Principal], max(1, x.m.cfg.MaxPrincipalBytes/roleShare)
 	if x.f.Principal != "" && roles[x.role] == 0 && len(roles) >= most {

@@ -20,8 +20,8 @@ const (
 	//     setns enters its namespaces if it made its own user namespace.
 	//   - Each user has one keyring on the whole machine. Programs do without it, as on a kernel that has none.
 	SameUser Calls = 1 << iota
-	// Projects are the calls with which a file's owner can move it to any project, and so charge it to another task's disk quota, or keep
-	// a folder's new files out of all projects. A filter can't read which attributes change, so chattr doesn't work at all.
+	// Projects are the calls that let a file's owner get around disk quotas, by moving the file to another project or by keeping a folder's
+	// new files out of all projects. A filter can't see which attributes change, so chattr doesn't work at all.
 	Projects
 	// Subvolumes are the calls that create subvolumes and snapshots on Btrfs. The agent can't delete a sandbox that has some.
 	Subvolumes
@@ -53,8 +53,8 @@ func Forbid(calls Calls) error {
 // numbers are the numbers of system calls on one architecture. Newer calls have the same on all of them.
 type numbers struct{ setns, addKey, requestKey, keyctl, clone, unshare, ioctl, otherIoctl, perf uint32 }
 
-// Program returns the filter's program. Any program can also make the calls of the machine's 32-bit architecture, which have
-// other numbers.
+// Program returns the filter in BPF. It also covers the system calls of the machine's 32-bit architecture, which have other numbers and
+// are available to every process.
 func Program(calls Calls) []unix.SockFilter {
 	native := numbers{
 		unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL, unix.SYS_CLONE, unix.SYS_UNSHARE, unix.SYS_IOCTL, unix.SYS_IOCTL,

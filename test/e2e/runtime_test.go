@@ -278,7 +278,7 @@ func TestBadRuntimes(t *testing.T) {
 	awaitNoRuntimeState(t, a)
 }
 
-// In no runtime can a task charge its files to another project or to none, create subvolumes on Btrfs, or take another process's open files.
+// No runtime lets a task get around its disk quota, create subvolumes on Btrfs, or take another process's open files.
 func TestRuntimesForbidCalls(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})

@@ -172,7 +172,7 @@ func TestVolumesOfTheMachine(t *testing.T) {
 	}
 }
 
-// Nobody can fill the agent's disk with volumes, or take the room of all others.
+// Nobody can fill the agent's disk with volumes, or leave no room for other users.
 func TestLimitsOfLocalVolumes(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()

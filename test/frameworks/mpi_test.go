@@ -87,7 +87,7 @@ func TestMpirun(t *testing.T) {
 	})
 }
 
-// listPorts is a rank that prints the TCP ports on which its container listens, and stays.
+// listPorts is an MPI program that prints the container's listening TCP ports and keeps running.
 const listPorts = `ls -l /proc/[0-9]*/fd 2>/dev/null | sed -n "s/.*socket:.\([0-9]*\).$/ \1 /p" >sockets
 	grep -hFf sockets /proc/net/tcp* | sed -nE "s/^ *[0-9]+: \w+:(\w+) \w+:0000 0A .*/port \1/p"; echo listed; exec sleep 1000`
 
@@ -123,7 +123,7 @@ func knock(t *testing.T, c *cluster.Cluster, login []string) {
 	}
 }
 
-// awaitLog returns the file log of a folder, once it has a text n times.
+// awaitLog waits until the file named log in a folder contains a text n times, and returns its contents.
 func awaitLog(t *testing.T, dir, text string, n int) (out []byte) {
 	t.Helper()
 	cluster.Eventually(t, "the output has "+text, func() error {

@@ -108,8 +108,8 @@ func leaveOutput(t *testing.T, a *cluster.Agent, container string) {
 	api.Must(cluster.ContainerCall(launchSession, container+".x", cluster.Running("head -c 4000000 /dev/zero >>stdout")), 200, "")
 }
 
-// leaveEvents subscribes a framework, and causes megabytes of events that it doesn't read. If the master drops the stream before that,
-// leaveEvents returns how many it has caused.
+// leaveEvents subscribes a framework and causes megabytes of events without reading them. If the master drops the stream first, it
+// returns how many it caused.
 func leaveEvents(t *testing.T, c *cluster.Cluster, megabytes int) int {
 	f := subscribeDeaf(t, c)
 	body := ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(250, `{"task_id":{"value":"%d`+strings.Repeat("x", 4000)+`"}}`) + `]}`)
@@ -138,13 +138,13 @@ func sender(address, path string, header ...string) func(body string) {
 	}
 }
 
-// largeTask is about the most that a task's description can have, in bytes.
+// largeTask is roughly the size of the largest task description, in bytes.
 const largeTask = 3900 << 10
 
 // large gives a task the longest name, which is twice as long in JSON.
 func large(t *mesos.TaskInfo) { t.Name = new(strings.Repeat(`"`, largeTask)) }
 
-// fillWithTasks launches large tasks, on each agent as many as it takes, until one fails for the given reason. It returns those that run.
+// fillWithTasks launches large tasks on each agent until one fails for the given reason. It returns those that are running.
 func fillWithTasks(f *cluster.Framework, prefix, reason string) (running []string) {
 	on := map[string]int{}
 	for {
@@ -177,7 +177,7 @@ func sendAtOnce(times int, send func(body string), bodies ...string) {
 	all.Wait()
 }
 
-// ask sends a request of mallory, and doesn't read the response. An empty body makes it a GET.
+// ask sends a request as mallory, and doesn't read the response. An empty body makes it a GET.
 func ask(t *testing.T, address, path, body string) net.Conn {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {

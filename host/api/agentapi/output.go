@@ -22,8 +22,8 @@ import (
 const (
 	// maxStreams is how many streams of input and output each principal can have.
 	maxStreams = 128
-	// A record has up to firstPiece bytes of output. If there's more, that grows to usualPiece, and for maxFast outputs of each
-	// principal to lastPiece.
+	// A record starts with room for firstPiece bytes, and grows to usualPiece if there is more output. Each principal can have maxFast
+	// streams whose records grow further, to lastPiece.
 	firstPiece, usualPiece, lastPiece = 4 << 10, 16 << 10, 128 << 10
 	maxFast                           = 8
 	// heartbeatInterval is Mesos's default.

@@ -17,8 +17,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
-// readBody returns start and the rest of a request body, which Guard limits to most bytes. If the body is too long, the
-// error is a 413 that names the limit.
+// readBody reads the rest of a request body and appends it to start. most is the longest that the body can be. If it's longer than Guard
+// allows, the error is a 413 that names the limit.
 func readBody(r *http.Request, start []byte, most int64) ([]byte, error) {
 	if r.ContentLength < 0 { // most of these are short, too
 		more, err := io.ReadAll(io.LimitReader(r.Body, longBody))

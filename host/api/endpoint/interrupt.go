@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// InterruptWrites makes writes fail a second after ctx has ended, even if the client doesn't read. If the cause is one
-// of urgent, they fail at once. Call stop before the handler returns.
+// InterruptWrites makes writes fail a second after ctx has ended, even if the client doesn't read. If the cause is listed in urgent, they
+// fail at once. Call stop before the handler returns.
 func InterruptWrites(ctx context.Context, control *http.ResponseController, urgent ...error) (stop func()) {
 	done := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() {

@@ -28,7 +28,7 @@ func (a *Allowance) Room(who access.Principal, w http.ResponseWriter) *Room {
 	return &Room{turns: a, who: who, w: w, current: context.Background()}
 }
 
-// Until makes Make stop waiting when ctx ends, because the state that the response keeps in memory is too old then.
+// Until sets a context that ends when the response's state is too old to keep in memory. Make then stops waiting.
 func (r *Room) Until(ctx context.Context) {
 	if r != nil {
 		r.current = ctx

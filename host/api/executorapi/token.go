@@ -14,7 +14,7 @@ import (
 // The claims of a caller: the container that its token speaks for, or that the agent can't check tokens yet.
 const claimContainer, claimRecovering = "cid", "recovering"
 
-// ofExecutors follows the name of a principal in that of its executors.
+// ofExecutors is appended to a principal's name to form the name of its executors.
 const ofExecutors = " (executors)"
 
 // tokens authenticates executors. All executors of a principal have the same name, so they share their limits.

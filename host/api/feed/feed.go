@@ -14,8 +14,8 @@ import (
 // MaxBehind is how far a subscriber may fall behind, in bytes of changes.
 const MaxBehind = 64 << 20
 
-// MaxOwn is how far a principal may fall behind the changes of its own objects. There is no grace for those: in a second, it could
-// replace everything that it has, and the old objects would stay in memory.
+// MaxOwn is how far a subscriber may fall behind the changes to its own principal's objects. There is no grace period: a principal can
+// replace all its objects within a second, and the old ones would stay in memory.
 const MaxOwn = 8 << 20
 
 // grace is how long a subscriber always has to read a change. A tenant can cause more than MaxBehind at once, for example by

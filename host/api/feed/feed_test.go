@@ -73,6 +73,6 @@ func TestOwnChanges(t *testing.T) {
 		t.Errorf("the slow subscriber got %v", err)
 	}
 	if bytes, changes := other.Behind(); bytes != 2*(MaxOwn+1) || changes != 4 {
-		t.Errorf("another principal is %d bytes and %d changes behind", bytes, changes)
+		t.Errorf("the other principal's backlog: got %d bytes in %d changes, want %d in 4", bytes, changes, 2*(MaxOwn+1))
 	}
 }

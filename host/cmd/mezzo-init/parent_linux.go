@@ -85,7 +85,7 @@ func shareParentIPC(plan *initproto.Plan) error {
 	return unix.MoveMount(int(shm), "", unix.AT_FDCWD, "/dev/shm", unix.MOVE_MOUNT_F_EMPTY_PATH)
 }
 
-// visit moves this thread into a running container. From then on, the container controls every path, also /proc.
+// visit moves this thread into a running container. From then on, the container controls every path, including /proc.
 func visit(plan *initproto.Plan) (err error) {
 	if realProc, err = openRoot("/proc"); err != nil {
 		return err

@@ -81,7 +81,7 @@ func (p *prober) start(command initproto.Hook, conn *os.File) error {
 		root := *plan.Root
 		root.Start, plan.Root = nil, &root
 	}
-	pid, err := spawn(&plan, []uintptr{0, 2, 2}) // all that probes print goes to stderr, as in Mesos
+	pid, err := spawn(&plan, []uintptr{0, 2, 2}) // everything that probes print goes to stderr, as in Mesos
 	if err != nil {
 		return err
 	}

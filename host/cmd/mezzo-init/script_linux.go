@@ -9,7 +9,7 @@ import (
 )
 
 // script is a list of system calls that turn a process into a command. Package syscall can't set limits, capabilities or seccomp
-// filters between fork and exec, and starting another Go program for that would take longer than all the rest of a launch.
+// filters between fork and exec, and starting another Go program for that would add milliseconds to each launch.
 //
 // A forked copy of a Go program has no working runtime. So everything is prepared first, and the functions that run in the copy
 // allocate nothing and never grow the stack.
@@ -59,13 +59,13 @@ func (s *script) try(call uintptr, args ...uintptr) {
 	s.steps = append(s.steps, next)
 }
 
-// address returns a pointer as an argument of a call. It stays valid as long as the script.
+// address turns a pointer into an argument for a call. The script keeps the value alive.
 func address[T any](s *script, p *T) uintptr {
 	s.kept = append(s.kept, p)
 	return uintptr(unsafe.Pointer(p))
 }
 
-// execute adds the start of a program. If its name has no slash, it's looked up in the PATH of env.
+// execute adds a step that executes a program. A name without a slash is looked up in the PATH of env.
 func (s *script) execute(name string, args, env []string) error {
 	c, err := syscall.SlicePtrFromStrings(append([]string{name}, args...))
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *script) execute(name string, args, env []string) error {
 	return nil
 }
 
-// inChild adds steps that a child of the process takes. The process waits for it, and exits if it has failed.
+// inChild adds steps that run in a child process. The parent waits for the child, and exits if it failed.
 func (s *script) inChild(failure string, add func() error) error {
 	s.must("start a process", unix.SYS_CLONE, uintptr(unix.SIGCHLD))
 	fork := len(s.steps) - 1
@@ -112,7 +112,7 @@ func (s *script) fork(flags uint64) (int, error) {
 		return 0, err
 	}
 	pid, errno := s.runAfter(&start)
-	_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil) // it has just worked
+	_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil) // the same call has just succeeded
 	runtime.KeepAlive(s)
 	if errno != 0 {
 		return 0, errno
@@ -139,7 +139,7 @@ func (s *script) runAfter(fork *step) (uintptr, syscall.Errno) {
 	return pid, errno
 }
 
-// run takes the steps. It doesn't return.
+// run carries out the steps. It doesn't return.
 //
 //go:nosplit
 //go:norace
@@ -174,7 +174,7 @@ func (s *script) run() {
 	}
 }
 
-// search executes a program from the first folder that has it. It returns only if that fails.
+// search tries to execute the program from each folder of PATH. It returns only if none works.
 //
 //go:nosplit
 //go:norace

@@ -12,11 +12,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// keyVariable begins the variable with which a task asks for signed connections. The command doesn't get it, so it can tell that it worked.
+// keyVariable is the environment variable that asks for signed connections. mezzo-init removes it, which tells the command that signing
+// is on.
 const keyVariable = "MEZZO_TCP_KEY="
 
-// signer keeps strangers from the ports of programs that have no passwords, such as MPI. The kernel stops the command at each listen and
-// connect, and the signer gives the socket a key (RFC 2385). From then on, the kernel drops packets that aren't signed with it.
+// signer protects the ports of programs that have no passwords, such as MPI. The kernel pauses the command at each listen and connect,
+// and the signer gives the socket a key (RFC 2385). From then on, the kernel drops packets that aren't signed with it.
 type signer struct {
 	key         string
 	first, last uint64 // the ports that the kernel chooses from; connections to others aren't signed, so they reach ordinary servers
@@ -24,7 +25,7 @@ type signer struct {
 	calls       uintptr // the filter's descriptor
 }
 
-// signConnections starts a signer for the processes that this thread starts, if the plan has a key. It reports whether it has.
+// signConnections starts a signer if the plan has a key, and reports whether it did. It covers the processes that this thread starts.
 func signConnections(plan *initproto.Plan) (bool, error) {
 	at := slices.IndexFunc(plan.Env, func(v string) bool { return strings.HasPrefix(v, keyVariable) })
 	if at < 0 || plan.Outside() {

@@ -99,7 +99,7 @@ func (s *script) resetSignals() {
 	s.must("unblock signals", unix.SYS_RT_SIGPROCMASK, unix.SIG_SETMASK, nothing, 0, setLen)
 }
 
-// detach starts a session, makes files the descriptors 0, 1 and 2, and closes all others. None of files may be below its position.
+// detach starts a session, copies files to the descriptors 0, 1 and 2, and closes all others. files[i] must be at least i.
 func (s *script) detach(plan *initproto.Plan, files []uintptr, socket int) {
 	s.must("start a session", unix.SYS_SETSID)
 	for i, fd := range files {

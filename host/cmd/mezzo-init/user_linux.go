@@ -19,7 +19,7 @@ type accounts struct {
 	proc          root // the machine's, through which they were opened
 }
 
-// The longest lists, in bytes. Those of an image are read for every session, and no cgroup may count that memory.
+// Limits for /etc/passwd and /etc/group, in bytes. An image's files are read for every session, possibly outside of any cgroup.
 const machineList, imageList = 16 << 20, 256 << 10
 
 // readAccounts reads the lists in this thread's root filesystem. proc is the machine's /proc.

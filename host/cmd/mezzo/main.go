@@ -11,7 +11,7 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 2 || os.Args[1] != "exec" { // which does without protobuf's codecs
+	if len(os.Args) < 2 || os.Args[1] != "exec" { // exec doesn't need protobuf's codecs
 		go client.Prepare()
 	}
 	root := cli.NewEveryday(passOn)

@@ -61,8 +61,8 @@ func SetUp(sandboxes, sandbox string, shm Memory) error {
 	return nil
 }
 
-// CoverTemporary replaces the folders that all users can write to by empty ones, if the machine keeps them in memory. Otherwise, what a
-// task left there would take memory that others are promised. It spares small ones, and the one that has the sandbox. Call SetUp first.
+// CoverTemporary mounts an empty tmpfs over each shared temporary folder that the machine keeps in memory. Otherwise, a task's files
+// would outlive it and take memory promised to others. It skips small folders, and the one that contains the sandbox. Call SetUp first.
 func CoverTemporary(sandbox string) error {
 	const harmless = 16 << 20 // such as Debian's /run/lock
 	for _, folder := range [...]string{"/tmp", "/var/tmp", "/run/lock"} {

@@ -269,8 +269,8 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 	return err
 }
 
-// raiseScores raises the oom_score_adj of a running container's processes. It may miss those that are just starting, but once the kernel
-// has killed one of the others, the whole container is ended.
+// raiseScores raises the oom_score_adj of a running container's processes. It may miss processes that are just starting. That does no
+// harm: if the kernel kills any process, the whole container ends.
 func (i *Isolator) raiseScores(g group, score int) {
 	if score == 0 {
 		return
@@ -335,8 +335,8 @@ func (i *Isolator) Status(_ context.Context, r isolator.StatusRequest) (map[stri
 	return out, nil
 }
 
-// Cleanup kills everything in the container's cgroups and removes them, or leaves that for later if they still have files in memory.
-// Watch still reports if the container ran out of memory.
+// Cleanup kills the container's processes and removes its cgroups. Cgroups that still hold in-memory files are removed later. After
+// Cleanup, Watch can still report that the container ran out of memory.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
 	g, _, err := i.open(r.Container)
 	if err != nil {

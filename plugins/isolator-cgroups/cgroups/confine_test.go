@@ -366,8 +366,10 @@ func TestOOMScoreFollowsUpdates(t *testing.T) {
 	r := newFixture(t)
 	c, full := r.prepare(r.spec("hoarder", 100, 200_000)), filepath.Join(t.TempDir(), "full")
 	c.run("x=$(head -c 40000000 /dev/zero | tr '\\0' x); : >" + full + "; sleep 1000; :")
-	for deadline := time.Now().Add(time.Minute); missing(full) && time.Now().Before(deadline); {
-		time.Sleep(10 * time.Millisecond)
+	for deadline := time.Now().Add(5 * time.Minute); missing(full); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the command never filled its memory")
+		}
 	}
 	process := "/proc/" + strconv.Itoa(c.command.Process.Pid)
 	for _, mem := range []resource.Scalar{300_000, 32_000} {

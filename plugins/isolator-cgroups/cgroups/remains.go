@@ -25,7 +25,7 @@ const (
 // accountID names a tenant on an agent.
 type accountID struct{ parent, tenant string }
 
-// account has the containers of a tenant. It ends with the last one that could hold a file.
+// account lists a tenant's containers. It's deleted when the last one ends, since none is left to hold a file open.
 type account struct {
 	running map[group]bool
 	remains map[group]bool
@@ -99,7 +99,8 @@ func (i *Isolator) collect(id accountID, a *account) {
 	}
 }
 
-// inspect returns an account's remains, and how much memory each of its watched containers has requested. Without remains, collect must return.
+// inspect returns an account's remains, and how much memory each of its watched containers has requested. If it returns no remains,
+// collect must stop.
 func (i *Isolator) inspect(id accountID, a *account) ([]group, map[*member]int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -38,8 +38,8 @@ type runner struct {
 	slots   sync.Map // see slotsOf
 }
 
-// slotsOf returns a channel with room for as many plugins as can run at a time without slowing each other down until they time out.
-// Each principal has its own, because a task can keep a plugin busy for long, with many port mappings for example.
+// slotsOf returns the semaphore that limits a principal's running CNI plugins, which would otherwise slow each other down and time out.
+// Each principal has its own, because a task with many port mappings can keep a plugin busy for a long time.
 func (r *runner) slotsOf(principal string) chan struct{} {
 	const least, perCPU = 8, 4
 	slots, _ := r.slots.LoadOrStore(principal, make(chan struct{}, max(least, perCPU*runtime.NumCPU())))

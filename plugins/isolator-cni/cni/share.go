@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// holder says whose a container is, and in which networks it has an address or is about to get one.
+// holder records a container's principal, and the networks in which it has an address or is about to get one.
 type holder struct {
 	principal string
 	networks  []string
@@ -30,7 +30,7 @@ func holderOf(r *record) holder {
 	return h
 }
 
-// holders saves reading all records for each launch. A container counts as long as it has a folder.
+// holders is a cache, so that a launch doesn't have to read all records. A container counts as long as its folder exists.
 type holders struct {
 	mu       sync.Mutex
 	byFolder map[string]holder

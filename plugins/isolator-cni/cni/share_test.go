@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A principal can't take all addresses of a network, neither all at once nor after a restart.
+// The limit on a principal's addresses holds for concurrent launches and across restarts.
 func TestAddressesPerPrincipal(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

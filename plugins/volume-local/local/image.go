@@ -21,7 +21,8 @@ const (
 	leastSize = 8 << 20
 	// contents is the folder of an image that tasks get. Databases refuse to start in one that has a lost+found.
 	contents = "data"
-	// maker is the attribute of an image that has the ID of the user whose task made it. As its owner, that user could forge a file system.
+	// maker is the extended attribute that records whose task created an image. The user can't own the file, or they could forge a file
+	// system.
 	maker = "trusted.mezzo.user"
 )
 
@@ -53,7 +54,7 @@ func (v *Volumes) checkRoom(uid uint32) error {
 	return nil
 }
 
-// makeImage makes a file with a file system, which has the files of the folder root.
+// makeImage creates a file system image with the contents of the folder root.
 func makeImage(ctx context.Context, image, root string, size int64, uid uint32) error {
 	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)); err != nil {
 		return err
