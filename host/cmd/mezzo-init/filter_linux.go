@@ -11,11 +11,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
 )
 
-// forbidCalls forbids some system calls to the processes that this thread starts, unless they run as root. With them, a task could
-// harm other tasks.
+// forbidCalls forbids some system calls to the processes that this thread starts.
 func forbidCalls(plan *initproto.Plan) error {
+	if calls := forbiddenCalls(plan); calls != 0 {
+		return callfilter.Forbid(calls)
+	}
+	return nil
+}
+
+// forbiddenCalls returns the calls with which the command could harm other tasks. Root may use all of them.
+func forbiddenCalls(plan *initproto.Plan) callfilter.Calls {
 	if !plan.Namespaces || !plan.SwitchUser {
-		return nil
+		return 0
 	}
 	calls := callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes
 	if plan.NoUserNamespaces { // so no profile decides
@@ -24,7 +31,7 @@ func forbidCalls(plan *initproto.Plan) error {
 	if plan.NoUserNamespaces && plan.Cgroup == "" {
 		calls |= callfilter.UserNamespaces
 	}
-	return callfilter.Forbid(calls)
+	return calls
 }
 
 // forbidRest forbids user namespaces from within the stage. forbidCalls can't if the stage starts in a cgroup, which needs clone3.

@@ -29,6 +29,7 @@ type guest struct {
 	sandbox  int
 	mounts   int // its mount namespace if it has no pid namespace, or -1
 	streams  streams
+	script   *script // its process may still be running it
 }
 
 func newGuests() *guests { return &guests{arrived: make(chan struct{}, 1), all: map[int]*guest{}} }
@@ -39,6 +40,12 @@ func (all *guests) host(conn *connection, body []byte) error {
 	request, err := initproto.ParseGuest(body)
 	if err != nil {
 		return err
+	}
+	var plan *initproto.Plan
+	if request.Program == "" {
+		if plan, err = readPlan(conn); err != nil {
+			return errors.New("read the plan: " + err.Error())
+		}
 	}
 	note, err := io.ReadAll(io.LimitReader(conn, initproto.MaxPlan))
 	if err != nil {
@@ -54,7 +61,7 @@ func (all *guests) host(conn *connection, body []byte) error {
 		err = g.streams.rotate(request.Rotation, g.sandbox, files[initproto.GuestStdout], files[initproto.GuestStderr])
 	}
 	if err == nil {
-		err = all.start(g, request, files)
+		err = all.start(g, request, plan, files)
 	}
 	if err != nil {
 		g.streams.finish()
@@ -64,24 +71,17 @@ func (all *guests) host(conn *connection, body []byte) error {
 	return nil
 }
 
-func (all *guests) start(g *guest, request initproto.Guest, files []int) error {
-	attributes := &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0}, Sys: &syscall.SysProcAttr{Setsid: true, Cloneflags: uintptr(request.Flags)}}
-	for _, fd := range files[:initproto.GuestMounts] {
-		attributes.Files = append(attributes.Files, uintptr(fd))
-	}
-	if len(files) > initproto.GuestCgroup {
-		attributes.Sys.UseCgroupFD, attributes.Sys.CgroupFD = true, files[initproto.GuestCgroup]
-	}
+// start starts a guest's process, and keeps track of it. plan is nil if the agent's mezzo-init is to read it.
+func (all *guests) start(g *guest, request initproto.Guest, plan *initproto.Plan, files []int) error {
 	all.mu.Lock() // it may end at once
 	defer all.mu.Unlock()
 	var pid int
-	err := onOwnThread(func() (err error) {
-		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(10*time.Millisecond), 0, 0, 0) // as the agent does; see resetTimers
-		if err = enterNamespace(files[initproto.GuestMounts], unix.CLONE_NEWNS); err == nil {
-			pid, err = syscall.ForkExec(request.Program, []string{"mezzo-init", initproto.GuestArg}, attributes)
-		}
-		return err
-	})
+	var err error
+	if plan != nil {
+		pid, err = g.fork(plan, request.Flags, files)
+	} else {
+		pid, err = execGuest(request, files)
+	}
 	if err != nil {
 		return err
 	}
@@ -95,6 +95,25 @@ func (all *guests) start(g *guest, request initproto.Guest, files []int) error {
 	default:
 	}
 	return nil
+}
+
+// execGuest starts the agent's mezzo-init, which calls beGuest.
+func execGuest(request initproto.Guest, files []int) (pid int, err error) {
+	attributes := &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0}, Sys: &syscall.SysProcAttr{Setsid: true, Cloneflags: uintptr(request.Flags)}}
+	for _, fd := range files[:initproto.GuestMounts] {
+		attributes.Files = append(attributes.Files, uintptr(fd))
+	}
+	if len(files) > initproto.GuestCgroup {
+		attributes.Sys.UseCgroupFD, attributes.Sys.CgroupFD = true, files[initproto.GuestCgroup]
+	}
+	err = onOwnThread(func() (err error) {
+		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(10*time.Millisecond), 0, 0, 0) // as the agent does; see resetTimers
+		if err = enterNamespace(files[initproto.GuestMounts], unix.CLONE_NEWNS); err == nil {
+			pid, err = syscall.ForkExec(request.Program, []string{"mezzo-init", initproto.GuestArg}, attributes)
+		}
+		return err
+	})
+	return pid, err
 }
 
 func (all *guests) note(id string) (string, error) {
@@ -163,11 +182,7 @@ func killMembers(mounts int) (found bool) {
 // beGuest sets up a container and becomes its command. It returns only if that fails.
 func beGuest(socket, status *os.File) {
 	self, _ := os.Readlink("/proc/self") // that's still the agent's /proc
-	pid, err := strconv.ParseUint(self, 10, 32)
-	if err != nil {
-		return
-	}
-	_, _ = socket.Write(initproto.AppendMessage(nil, initproto.GuestHello(uint32(pid))))
+	_, _ = socket.Write(initproto.AppendMessage(nil, initproto.GuestHello(self)))
 	plan, err := readPlan(socket)
 	if err == nil {
 		err = setUp(plan)

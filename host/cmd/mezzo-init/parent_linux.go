@@ -59,9 +59,14 @@ func shareParentIPC(plan *initproto.Plan) error {
 	if plan.ParentMounts == "" {
 		return nil
 	}
+	mounts, err := unix.Open(plan.ParentMounts, unix.O_RDONLY|unix.O_CLOEXEC, 0) // other threads may see another /proc
+	if err != nil {
+		return err
+	}
+	defer closeAll(mounts)
 	var shm tree
-	err := onOwnThread(func() error {
-		if err := joinNamespace(initproto.Namespace{Path: plan.ParentMounts, Flag: unix.CLONE_NEWNS}); err != nil {
+	err = onOwnThread(func() error {
+		if err := enterNamespace(mounts, unix.CLONE_NEWNS); err != nil {
 			return err
 		}
 		folder, err := openSystem("/dev/shm", unix.TMPFS_MAGIC)

@@ -2,10 +2,13 @@ package main
 
 import (
 	"runtime"
+	"sync"
 	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
 // script is a list of system calls that turn a process into a command. Package syscall can't set limits, capabilities or seccomp
@@ -18,6 +21,9 @@ type script struct {
 	kept   []any // what the steps' arguments point to
 	path   [unix.PathMax]byte
 	status syscall.WaitStatus // of the last hook
+	opened []int              // see open
+	socket uintptr            // see awaitRelease
+	held   int                // how many steps come before the release
 }
 
 // step is a system call, unless it has a program.
@@ -39,10 +45,14 @@ type program struct {
 // reasons are the texts of error numbers.
 var reasons [unix.EHWPOISON + 1]string
 
-func newScript() *script {
+var listReasons = sync.OnceFunc(func() {
 	for n := range reasons[1:] {
 		reasons[n+1] = syscall.Errno(n + 1).Error()
 	}
+})
+
+func newScript() *script {
+	listReasons()
 	return &script{steps: make([]step, 0, 128)}
 }
 
@@ -96,14 +106,19 @@ func (s *script) inChild(failure string, add func() error) error {
 }
 
 // cloneArgs is the kernel's struct clone_args.
-type cloneArgs struct{ flags, _, _, _, signal, _, _, _, _, _, cgroup uint64 }
+type cloneArgs struct{ flags, _, _, _, signal, stack, stackSize, _, _, _, cgroup uint64 }
 
-// fork runs the script in a new process, and returns its ID. flags are those of clone(2).
-func (s *script) fork(flags uint64) (int, error) {
-	start := step{call: unix.SYS_CLONE, args: [5]uintptr{uintptr(flags) | uintptr(unix.SIGCHLD)}}
+// fork runs the script in a new process, and returns its ID. flags are those of clone(2), and cgroup is the folder for
+// CLONE_INTO_CGROUP. CLONE_VM saves copying this process's memory. The caller must then keep the script alive while the process runs it.
+func (s *script) fork(flags uint64, cgroup int) (int, error) {
+	args := &cloneArgs{flags: flags &^ unix.CLONE_VM, signal: uint64(unix.SIGCHLD), cgroup: uint64(cgroup)} //nolint:gosec // a descriptor
+	if flags&unix.CLONE_VM != 0 && sharesMemory {
+		stack := new([2048]byte) // the linker checks that the functions need far less
+		args.flags, args.stack, args.stackSize = flags, uint64(address(s, stack)), uint64(len(stack))
+	}
+	call, first, second := uintptr(unix.SYS_CLONE), uintptr(args.flags|args.signal), uintptr(args.stack+args.stackSize)
 	if flags&unix.CLONE_INTO_CGROUP != 0 {
-		args := &cloneArgs{flags: flags, signal: uint64(unix.SIGCHLD), cgroup: cgroupFD}
-		start = step{call: unix.SYS_CLONE3, args: [5]uintptr{address(s, args), unsafe.Sizeof(*args)}}
+		call, first, second = unix.SYS_CLONE3, address(s, args), unsafe.Sizeof(*args)
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -111,13 +126,13 @@ func (s *script) fork(flags uint64) (int, error) {
 	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &all, &before); err != nil { // Go's signal handlers must not run in the child
 		return 0, err
 	}
-	pid, errno := s.runAfter(&start)
+	pid := cloneAndRun(call, first, second, s)
 	_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil) // the same call has just succeeded
 	runtime.KeepAlive(s)
-	if errno != 0 {
-		return 0, errno
+	if pid < 0 {
+		return 0, syscall.Errno(-pid)
 	}
-	return int(pid), nil //nolint:gosec // process IDs are small
+	return pid, nil
 }
 
 func allSignals() (set unix.Sigset_t) {
@@ -125,18 +140,6 @@ func allSignals() (set unix.Sigset_t) {
 		set.Val[i] = ^set.Val[i]
 	}
 	return set
-}
-
-// runAfter forks, and returns only in the parent.
-//
-//go:nosplit
-//go:norace
-func (s *script) runAfter(fork *step) (uintptr, syscall.Errno) {
-	pid, _, errno := syscall.RawSyscall6(fork.call, fork.args[0], fork.args[1], 0, 0, 0, 0)
-	if errno == 0 && pid == 0 {
-		s.run()
-	}
-	return pid, errno
 }
 
 // run carries out the steps. It doesn't return.
@@ -154,14 +157,11 @@ func (s *script) run() {
 				result, _, errno = syscall.RawSyscall6(next.call, next.args[0], next.args[1], next.args[2], next.args[3], next.args[4], 0)
 			}
 		}
+		if i+1 == s.held && result != 1 {
+			break
+		}
 		if next.failure != "" && (errno != 0 || s.status != 0) {
-			say("mezzo-init: ")
-			say(next.failure)
-			if errno != 0 && int(errno) < len(reasons) { //nolint:gosec // small numbers
-				say(": ")
-				say(reasons[errno])
-			}
-			say("\n")
+			s.report(i, errno)
 			break
 		}
 		if result != 0 && next.skip > 0 {
@@ -207,8 +207,26 @@ func (s *script) search(p *program) syscall.Errno {
 	return found
 }
 
+// report says why a step has failed.
+//
 //go:nosplit
 //go:norace
-func say(text string) {
-	_, _, _ = syscall.RawSyscall6(unix.SYS_WRITE, 2, uintptr(unsafe.Pointer(unsafe.StringData(text))), uintptr(len(text)), 0, 0, 0)
+func (s *script) report(step int, errno syscall.Errno) {
+	fd, start, end := uintptr(2), "mezzo-init: ", "\n"
+	if step < s.held {
+		fd, start, end = s.socket, string(initproto.ReplyError), ""
+	}
+	say(fd, start)
+	say(fd, s.steps[step].failure)
+	if errno != 0 && int(errno) < len(reasons) { //nolint:gosec // small numbers
+		say(fd, ": ")
+		say(fd, reasons[errno])
+	}
+	say(fd, end)
+}
+
+//go:nosplit
+//go:norace
+func say(fd uintptr, text string) {
+	_, _, _ = syscall.RawSyscall6(unix.SYS_WRITE, fd, uintptr(unsafe.Pointer(unsafe.StringData(text))), uintptr(len(text)), 0, 0, 0)
 }

@@ -44,7 +44,7 @@ func spawnStage(plan *initproto.Plan, files []uintptr) (pid int, err error) {
 	}
 	if err = s.command(plan, diesWithParent(plan)); err == nil {
 		err = asOwnerOfUsers(plan, func() (err error) {
-			if pid, err = s.fork(cloneFlags(plan)); err != nil {
+			if pid, err = s.fork(cloneFlags(plan), cgroupFD); err != nil {
 				return errors.New("start the command's process: " + err.Error())
 			}
 			return nil

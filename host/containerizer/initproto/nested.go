@@ -4,13 +4,18 @@ package initproto
 // mezzo-init with GuestArg. That process sets up the container and then becomes the command. The host never sees a plan, so it can
 // be of another release than the agent.
 //
+// An agent that has started the host itself can also leave the set-up to it. The plan then comes between the request and the note,
+// and the host forks the guest.
+//
 // On its start socket, a guest first sends GuestHello. It doesn't send ReplySpawned, but closes the socket.
 
 // GuestArg is the argument of a mezzo-init that becomes a guest's command.
 const GuestArg = "guest"
 
-// GuestHello returns the message with a guest's process id, as the agent sees it.
-func GuestHello(pid uint32) Message { return withNumber(ControlVersion, Done, pid) }
+// GuestHello returns the message with a guest's process ID, as the agent sees it. It's in decimal, and zero bytes may follow.
+func GuestHello(pid string) Message {
+	return Message{Version: ControlVersion, Kind: Done, Body: []byte(pid)}
+}
 
 // Requests that have been there since version 3.
 const (
@@ -44,7 +49,7 @@ const (
 // Guest says how to start a guest. Its encoding never changes.
 type Guest struct {
 	ID       string
-	Program  string // in the agent's mount namespace
+	Program  string // in the agent's mount namespace; if it's empty, the host does the set-up
 	Flags    uint64 // of clone(2)
 	Rotation Rotation
 }

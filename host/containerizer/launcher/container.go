@@ -138,12 +138,11 @@ func (c *container) adopt(p process, pid int, start uint64) {
 	}
 }
 
-// begin moves the container to running.
+// begin moves the container to running. The caller closes launched.
 func (c *container) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.phase, c.started, c.waiting = running, time.Now(), ""
-	close(c.launched)
 }
 
 // end moves the container to ended.
@@ -171,6 +170,14 @@ func (c *container) release() {
 		c.process.close()
 		c.process = nil
 	}
+}
+
+// alive reports whether the container's first process is known to be running.
+func (c *container) alive() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p, ok := c.process.(interface{ ended() bool })
+	return ok && !p.ended()
 }
 
 // reached reports whether the container has come as far as p.

@@ -128,6 +128,10 @@ func (l *initRuntime) listenControl(c *container) (socket *os.File, err error) {
 
 // withControl calls f with a path that leads to a container's control socket, and is short if the system permits that.
 func (l *Launcher) withControl(id string, f func(path string) error) error {
+	const longest = 100
+	if path := filepath.Join(l.controlFolder(), controlName(id)); len(path) <= longest {
+		return f(path)
+	}
 	folder, err := os.Open(l.controlFolder())
 	if err != nil {
 		return err

@@ -3,16 +3,20 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // guestProcess is the command of a nested container without a mezzo-init of its own; see initproto.Host.
@@ -42,11 +46,26 @@ func (l *initRuntime) createGuest(ctx context.Context, c *container, plan *merge
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = ours.SetDeadline(time.Unix(1, 0)) })()
-	err = l.askHost(ctx, c, plan, start, []*os.File{plan.stdout, plan.stderr, theirs, status})
+	request := initproto.Guest{ID: c.id, Program: l.config.InitPath, Flags: uint64(plan.cloneFlags(true)), Rotation: start.Rotation}
+	rest := start.Note
+	start.Note, start.Probes = "", nil
+	message := initproto.AppendPlan(nil, start)
+	if c.root().forksGuests() && isSimple(start, plan) && len(message) <= maxForked {
+		request.Program, rest, message = "", string(message)+rest, nil
+		// Processes that share memory also share their oom_score_adj, and the kernel kills them together.
+		if c.spec.ShareCgroups && c.parent == c.root() {
+			request.Flags |= shareMemory
+		}
+	}
+	err = l.askHost(ctx, c, request, rest, []*os.File{plan.stdout, plan.stderr, theirs, status}, plan.unified)
 	_ = theirs.Close()
 	var p *osProcess
 	if err == nil {
 		p, err = findGuest(ours)
+	}
+	h := &heldInit{runtime: l, c: c, socket: ours}
+	if errors.Is(err, os.ErrProcessDone) {
+		err = cmp.Or(h.ready(ctx), err) // it may have said why
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start a process in container %q: %w", c.root().id, err), ours.Close())
@@ -56,18 +75,37 @@ func (l *initRuntime) createGuest(ctx context.Context, c *container, plan *merge
 	c.record.HostPid, c.record.HostStart = host.Pid, host.Start
 	c.mu.Unlock()
 	c.adopt(guestProcess{c, p}, p.pid, p.start)
-	start.Note, start.Probes = "", nil
-	_, _ = ours.Write(initproto.AppendPlan(nil, start)) // if this fails, ready returns the reason
-	return &heldInit{runtime: l, c: c, socket: ours}, nil
+	if message != nil {
+		_, _ = ours.Write(message) // if this fails, ready returns the reason
+	}
+	return h, nil
 }
 
-// askHost sends the request to start a guest with these descriptors.
-func (l *initRuntime) askHost(ctx context.Context, c *container, plan *merged, start *initproto.Plan, files []*os.File) error {
-	for _, path := range []string{"/proc/self/ns/mnt", c.spec.Sandbox, plan.unified} {
+// maxForked is the size of the largest plan that a host reads. It takes the memory of the root container, which may have little.
+const maxForked = 64 << 10
+
+// isSimple reports whether a host can set a guest up. It can't for another pid namespace. Volumes and hooks could keep it waiting, and
+// nobody could kill the waiting thread without ending the host's other guests.
+func isSimple(p *initproto.Plan, m *merged) bool {
+	return m.sharedPID && p.Root == nil && len(p.Volumes) == 0 && len(p.Prestart) == 0 && !m.hasNamespace(isolator.CgroupNamespace)
+}
+
+// forksGuests reports whether the container's mezzo-init can be asked to set guests up. One that an earlier agent has started may be of
+// another release.
+func (c *container) forksGuests() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p, ok := c.process.(*controlled)
+	return ok && p.child && closesRanges()
+}
+
+// askHost sends the request to start a guest with these descriptors, and then the rest.
+func (l *initRuntime) askHost(ctx context.Context, c *container, guest initproto.Guest, rest string, files []*os.File, cgroup string) error {
+	for _, path := range []string{"/proc/self/ns/mnt", c.spec.Sandbox, cgroup} {
 		if path == "" {
 			break
 		}
-		f, err := os.Open(path)
+		f, err := openUnpolled(path, os.O_RDONLY, 0)
 		if err != nil {
 			return err
 		}
@@ -78,12 +116,12 @@ func (l *initRuntime) askHost(ctx context.Context, c *container, plan *merged, s
 	for i, f := range files {
 		fds[i] = int(f.Fd())
 	}
-	request := initproto.HostRequest(initproto.Guest{ID: c.id, Program: l.config.InitPath, Flags: uint64(plan.cloneFlags(true)), Rotation: start.Rotation})
+	request := initproto.HostRequest(guest)
 	return l.converseInTurn(ctx, c.root(), func(conn *conversation) error {
 		if _, _, err := conn.WriteMsgUnix(initproto.AppendMessage(nil, request), syscall.UnixRights(fds...), nil); err != nil {
 			return err
 		}
-		_, err := io.WriteString(conn, start.Note)
+		_, err := io.WriteString(conn, rest)
 		if err = errors.Join(err, conn.CloseWrite()); err == nil {
 			_, err = readReply(conn)
 		}
@@ -97,16 +135,11 @@ func findGuest(socket *os.File) (*osProcess, error) {
 	if err != nil {
 		return nil, err
 	}
-	pid := int(hello.Number())
-	start, err := startTime(pid)
+	pid, err := strconv.Atoi(strings.TrimRight(string(hello.Body), "\x00"))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read its process ID: %w", err)
 	}
-	p, err := findProcess(pid, start, "")
-	if p == nil && err == nil {
-		err = os.ErrProcessDone
-	}
-	return p, err
+	return openProcess(pid)
 }
 
 // wait returns when the command has ended and the host has recorded that, or takes too long.

@@ -89,7 +89,8 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	if err := l.isolate(ctx, c, plan); err != nil {
 		return err
 	}
-	if c.parent != nil && (c.record.Debug || c.spec.ShareCgroups) {
+	inherited := c.record.Guest && c.parent == c.root() // from the host, which started it
+	if c.parent != nil && (c.record.Debug || c.spec.ShareCgroups) && !inherited {
 		if err := l.inheritScore(c.parent, c.process.number()); err != nil {
 			return err
 		}
@@ -110,6 +111,7 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	}
 	c.begin()
 	l.emit(containerizer.Started{ID: c.id, Pid: c.process.number(), Networks: plan.Networks, NetClass: plan.NetClsClassID})
+	close(c.launched) // only now, or a nested container's Started could come first
 	return nil
 }
 

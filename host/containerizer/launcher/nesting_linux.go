@@ -20,9 +20,11 @@ func (m *merged) openNamespaces(c *container, kinds ...isolator.NamespaceType) (
 	r := c.recorded()
 	var all []initproto.Namespace
 	for _, kind := range kinds {
-		f, err := os.Open(fmt.Sprintf("/proc/%d/ns/%s", r.Pid, cmp.Or(namespaceFiles[kind], string(kind))))
+		f, err := openUnpolled(fmt.Sprintf("/proc/%d/ns/%s", r.Pid, cmp.Or(namespaceFiles[kind], string(kind))), os.O_RDONLY, 0)
 		if err == nil {
 			m.namespaces = append(m.namespaces, f)
+		}
+		if err == nil && !r.Heritage.Idle { // without a command, nobody has moved it
 			err = checkOwner(f)
 		}
 		if err != nil {
@@ -30,7 +32,7 @@ func (m *merged) openNamespaces(c *container, kinds ...isolator.NamespaceType) (
 		}
 		all = append(all, initproto.Namespace{Path: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()), Flag: uint64(namespaceFlags[kind])})
 	}
-	if start, err := startTime(r.Pid); err != nil || start != r.Start { // another process may have the number by now
+	if !c.alive() { // another process may have the number by now
 		return nil, fmt.Errorf("container %q has ended", c.id)
 	}
 	return all, nil

@@ -14,6 +14,9 @@ import (
 // ownNamespaces are the namespaces that every container gets.
 const ownNamespaces = unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS
 
+// shareMemory lets a guest use its host's memory until it executes its command.
+const shareMemory = unix.CLONE_VM
+
 var namespaceFlags = map[isolator.NamespaceType]uintptr{
 	isolator.PIDNamespace:     unix.CLONE_NEWPID,
 	isolator.MountNamespace:   unix.CLONE_NEWNS,

@@ -12,6 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
+const shareMemory = 0
+
 // reserve does nothing here.
 func reserve(*os.File, int64) error { return nil }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	goruntime "runtime"
 	"slices"
@@ -69,31 +70,44 @@ func calmInit(f func()) {
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the default
 }
 
+// closesRanges reports whether the kernel has close_range, which came with Linux 5.9.
+var closesRanges = sync.OnceValue(func() bool { return unix.CloseRange(math.MaxInt32, math.MaxInt32, 0) == nil })
+
 // findProcess returns a process that an earlier agent started, or nil if it has ended.
 func findProcess(pid int, start uint64, _ string) (*osProcess, error) {
+	p, err := openProcess(pid)
+	if errors.Is(err, os.ErrProcessDone) {
+		return nil, nil //nolint:nilnil // see above
+	}
+	if err == nil && p.start != start { // another process has the number by now
+		p.close()
+		return nil, nil //nolint:nilnil // see above
+	}
+	return p, err
+}
+
+// openProcess returns the process that has an ID now, or os.ErrProcessDone.
+func openProcess(pid int) (*osProcess, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	// If a thread has the number by now, older kernels answer EINVAL and newer ones ENOENT.
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
-		return nil, nil //nolint:nilnil // see above
+		return nil, os.ErrProcessDone
+	}
+	p := &osProcess{pid: pid}
+	if err == nil {
+		p.pidfd, err = pollable(fd)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open process %d: %w", pid, err)
 	}
-	file, err := pollable(fd)
-	if err != nil {
-		return nil, fmt.Errorf("open process %d: %w", pid, err)
-	}
-	p := &osProcess{pid: pid, start: start, pidfd: file}
-	// Another process may have the number by now. Then its start time differs.
-	now, err := startTime(pid)
-	if err == nil && now == start && !p.ended() {
+	if p.start, err = startTime(pid); err == nil && !p.ended() {
 		return p, nil
 	}
 	p.close()
 	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH) {
 		return nil, fmt.Errorf("look at process %d: %w", pid, err)
 	}
-	return nil, nil //nolint:nilnil // see above
+	return nil, os.ErrProcessDone
 }
 
 // pollable returns a pidfd as a file, so that waiting for it doesn't block a thread.

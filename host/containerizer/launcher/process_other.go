@@ -51,6 +51,10 @@ func forkProcess(path string, args, env []string, files []uintptr, _ uintptr, _ 
 // calmInit only calls f here.
 func calmInit(f func()) { f() }
 
+func closesRanges() bool { return false }
+
+func openProcess(int) (*osProcess, error) { return nil, errors.New("guests need Linux") }
+
 // findProcess returns a process that an earlier agent started, or nil if it has ended.
 func findProcess(pid int, _ uint64, file string) (*osProcess, error) {
 	status, err := os.Open(file)

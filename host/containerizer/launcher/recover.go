@@ -108,6 +108,7 @@ func (l *Launcher) resume(ctx context.Context, c *container) (containerizer.Reco
 	switch {
 	case c.process != nil:
 		c.begin()
+		close(c.launched)
 		l.watch(c, l.isolatorsOf(c))
 		r.State, r.Pid = containerizer.Running, c.process.number()
 		l.spawn(func() { l.follow(c) })

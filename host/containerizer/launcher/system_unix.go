@@ -32,6 +32,19 @@ var openRegular = plainfile.OpenOwn
 // outputPair returns the two ends of a debug container's stdout or stderr. They're sockets, because a task can lock a pipe forever.
 var outputPair = socketPair
 
+// openUnpolled is os.OpenFile for files that never make a reader wait. It saves the five system calls that find this out.
+func openUnpolled(path string, flags int, mode uint32) (*os.File, error) {
+	for {
+		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, mode)
+		if err == nil {
+			return os.NewFile(uintptr(fd), path), nil
+		}
+		if !errors.Is(err, syscall.EINTR) {
+			return nil, &os.PathError{Op: "open", Path: path, Err: err}
+		}
+	}
+}
+
 // openCached opens a file in the cache. It belongs to a task's user, who could put a lease on it: a blocking open would then take 45
 // seconds.
 func openCached(path string) (*os.File, error) {

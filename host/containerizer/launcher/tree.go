@@ -19,8 +19,11 @@ func (l *Launcher) nest(c *container) error {
 		return nil
 	}
 	parent := l.containers[c.spec.Parent]
-	if parent == nil || parent.reached(ended) {
+	if parent == nil {
 		return containerizer.ErrUnknownContainer
+	}
+	if parent.reached(ended) {
+		return errors.Join(parent.failureForChildren(), containerizer.ErrUnknownContainer)
 	}
 	depth := 1
 	for above := parent; above != nil; above = above.parent {
