@@ -179,6 +179,7 @@ func (a *Agent) containerStarted(c *container, pid int) {
 	a.touch(c.executor)
 	if c.task == nil {
 		a.awaitSubscription(c.executor, a.cfg.RegistrationTimeout)
+		a.eachLiveTask(c.executor.tasks, a.announceStart)
 		return
 	}
 	a.taskStarted(c.task)

@@ -198,6 +198,10 @@ func (a *Agent) settle(e *executor) {
 		if e.allowed && e.next() != nil {
 			a.launchExecutor(e)
 		}
+	case e.container.phase == phaseLaunching:
+		if !e.custom && e.next() != nil && e.sized.equal(e.needs()) { // their containers are prepared while the executor's starts
+			a.deliver(e.next())
+		}
 	case e.container.phase == phaseRunning:
 		if a.resize(e) && e.next() != nil && (!e.custom || e.stream != 0) {
 			a.deliver(e.next())
@@ -254,6 +258,7 @@ func (a *Agent) launchExecutor(e *executor) {
 		}
 	}
 	a.emit(Launch{Spec: s})
+	a.unsettle(e)
 }
 
 // keepCompleted keeps what readers need of a task that its executor has just forgotten. Completed tasks never take more than half

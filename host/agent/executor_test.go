@@ -305,7 +305,7 @@ func TestExecutorLacksWhatTasksHaveAlone(t *testing.T) {
 	r.say(inExecutor("t1", true, with(inPod), with(func(ti *mesos.TaskInfo) {
 		ti.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), LinuxInfo: &mesos.LinuxInfo{ShareCgroups: proto.Bool(false)}}
 	})))
-	if l, ok := r.did[len(r.did)-1].(Launch); !ok || !l.Spec.Resources.IsEmpty() {
+	if l, ok := r.did[len(r.did)-2].(Launch); !ok || !l.Spec.Idle || !l.Spec.Resources.IsEmpty() {
 		t.Errorf("%v, with %s", describeAll(r.did), l.Spec.Resources)
 	}
 }

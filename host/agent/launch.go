@@ -155,6 +155,9 @@ func (a *Agent) launch(c *container, ti *mesos.TaskInfo) {
 	a.recordTask(c.task)
 	a.touch(c.task.executor)
 	a.emit(Launch{Spec: a.spec(c, ti)})
+	if c.nested() && c.executor.container.phase == phaseRunning {
+		a.announceStart(c.task)
+	}
 }
 
 // refuse ends a task that never got a container.

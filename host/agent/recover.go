@@ -281,10 +281,10 @@ func (a *Agent) resume(t *task, all map[string]containerizer.Recovered) {
 			a.emit(Destroy{Container: c.id})
 		}
 	case !there, found.State == containerizer.Unstarted:
-		c.end.restarted = len(t.stream.statuses) == 0
+		c.end.restarted = t.unstarted()
 		a.finish(c)
 	case found.State == containerizer.Ended:
-		if len(t.stream.statuses) == 0 && t.kill == nil {
+		if t.unstarted() && t.kill == nil {
 			a.containerStarted(c, 0)
 		}
 		c.end.waitStatus, c.end.known = found.WaitStatus, found.Known
@@ -297,7 +297,7 @@ func (a *Agent) resume(t *task, all map[string]containerizer.Recovered) {
 // resumeRunning continues a task whose container is running.
 func (a *Agent) resumeRunning(c *container, pid int) {
 	t := c.task
-	if len(t.stream.statuses) == 0 && t.kill == nil {
+	if t.unstarted() && t.kill == nil {
 		a.containerStarted(c, pid)
 		return
 	}

@@ -40,6 +40,10 @@ type sizing struct {
 	limits    map[string]resource.Limit // nil if the size is unknown
 }
 
+func (s sizing) equal(other sizing) bool {
+	return s.limits != nil && s.resources.Equal(other.resources) && maps.Equal(s.limits, other.limits)
+}
+
 // needs returns the size for an executor and its tasks. Where a task has no limit, its request counts.
 func (e *executor) needs() sizing {
 	s := sizing{e.resources, map[string]resource.Limit{}}
@@ -80,7 +84,7 @@ func (a *Agent) resize(e *executor) (right bool) {
 		// They can't be taken from a running container, and others are about to get them.
 		a.evict(e, "it has the GPUs or mapped ports of a task that has ended")
 	case e.sizing != nil || failed && len(e.queue) == 0:
-	case e.sized.limits != nil && e.sized.resources.Equal(want.resources) && maps.Equal(e.sized.limits, want.limits):
+	case e.sized.equal(want):
 		return true
 	default:
 		e.sizing = &want

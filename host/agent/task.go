@@ -102,13 +102,31 @@ func (a *Agent) setState(t *task, s mesos.TaskState) {
 	a.touch(t.executor)
 }
 
+// unstarted reports whether no update has said yet that the task runs or has ended.
+func (t *task) unstarted() bool {
+	return t.state == mesos.TaskState_TASK_STAGING || t.state == mesos.TaskState_TASK_STARTING
+}
+
+// announceStart sends TASK_STARTING for a task of the default executor whose container is being launched. As in Mesos, the update has no
+// addresses yet.
+func (a *Agent) announceStart(t *task) {
+	if t.own == nil || t.own.phase != phaseLaunching || t.kill != nil || t.state != mesos.TaskState_TASK_STAGING {
+		return
+	}
+	s := a.executorStatus(t, mesos.TaskState_TASK_STARTING, "")
+	s.ContainerStatus.NetworkInfos = nil
+	a.update(t, s)
+}
+
 // taskStarted reports that a task's command has started. If the task is already being killed, it sends no updates,
 // because the container is being destroyed.
 func (a *Agent) taskStarted(t *task) {
 	if t.kill != nil {
 		return
 	}
-	a.update(t, a.executorStatus(t, mesos.TaskState_TASK_STARTING, ""))
+	if t.state == mesos.TaskState_TASK_STAGING {
+		a.update(t, a.executorStatus(t, mesos.TaskState_TASK_STARTING, ""))
+	}
 	a.update(t, a.executorStatus(t, mesos.TaskState_TASK_RUNNING, ""))
 	a.startChecks(t)
 	if t.facts.completion >= 0 {
