@@ -52,7 +52,20 @@ func (s *server) broadcast(kind string, fields object) {
 		select {
 		case to.requests <- e:
 		default:
-			to.end()
+			s.streams.Delete(to)
+			to.hangUp()
+		}
+	}
+}
+
+// hangUp ends a stream and drops its events at once, because its handler can be stuck in a write for writeTime.
+func (s *stream) hangUp() {
+	s.end()
+	for {
+		select {
+		case <-s.requests:
+		default:
+			return
 		}
 	}
 }
