@@ -56,12 +56,12 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 		if e := c.jobs[name]; e != nil && e.spec().Type != v.Spec.Type {
 			return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, name, e.spec().Type)
 		}
-		specs[name], instances = &v.Spec, instances+c.most(&v.Spec)
+		specs[name], instances = &v.Spec, instances+max(c.most(&v.Spec), c.earlierCount(name))
 	}
 	for name, e := range c.jobs {
 		if size += e.size; specs[name] == nil {
 			if specs[name] = e.spec(); !e.Stopped {
-				instances += c.most(e.spec())
+				instances += max(c.most(e.spec()), c.earlierCount(name))
 			}
 		}
 	}
@@ -78,6 +78,19 @@ func (c *Core) most(s *job.Spec) int {
 		return len(c.agents)
 	}
 	return *s.Count
+}
+
+// earlierCount returns how many instances a job can want whatever its latest version says: those of its active run, or of the
+// version that it falls back to.
+func (c *Core) earlierCount(name string) int {
+	e := c.jobs[name]
+	if e == nil {
+		return 0
+	}
+	if stable := e.Version(e.Stable); stable != nil {
+		return c.most(&stable.Spec)
+	}
+	return len(e.LastRun().Attempts)
 }
 
 // checkOrder refuses dependencies that can never be met.

@@ -338,3 +338,33 @@ func TestUpdateStoresOnlyTheNewVersion(t *testing.T) {
 	stored := w.state.Job("web").Versions
 	w.equal(fmt.Sprint(len(stored), stored[0].Number, stored[len(stored)-1].Number), "20 11 30")
 }
+
+// A job that gets a lower count can still want its earlier instances: for its run, or for the version that it falls back to.
+func TestEarlierCountsStayWithinTheLimit(t *testing.T) {
+	t.Parallel()
+	for kind, more := range map[string]string{"service": "", "batch": `cron { schedule = "@yearly" }`} {
+		t.Run(kind, func(t *testing.T) {
+			w := newWorld(t, "a")
+			spec := func(name string, n int, more string) string {
+				return fmt.Sprintf(`job %q { type = %q; count = %d; task { command = "x" } %s }`, name, kind, n, more)
+			}
+			first := w.parse(spec("a", 3, more))
+			first.Restart = true
+			w.done(w.Submit(first))
+			w.pass(20)
+			for n, count := range []int{10_000, 10_000, 10_000, 10_000, 9997} {
+				w.submit("%s", spec(fmt.Sprint(n), count, more))
+			}
+			lower := spec("a", 0, more+`; after = ["0"]`)
+			_, err := w.Submit(w.parse(lower + spec("b", 1, more)))
+			w.contains(err, "50000 instances")
+			w.submit("%s", lower)
+			w.pass(20)
+			w.equal(count(w.state.Instances("a"), live), "3")
+			_, err = w.Submit(w.parse(spec("b", 1, more)))
+			w.contains(err, "50000 instances")
+			w.done(w.Submit(job.Submission{Stop: []string{"a"}}))
+			w.submit("%s", spec("b", 3, more))
+		})
+	}
+}
