@@ -368,3 +368,14 @@ func TestEarlierCountsStayWithinTheLimit(t *testing.T) {
 		})
 	}
 }
+
+func TestMessagesAreCutInBytes(t *testing.T) {
+	w := deployed(t, "")
+	w.keep(0, 6)
+	id, long := sorted(w.tasks)[0].Instance.ID, "x"+strings.Repeat("\U0001F600", 600)
+	w.Probed(id, job.Healthy, long, false)
+	w.equal(len(w.instances[id].Message), "497")
+	w.Update(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_FAILED.Enum(), Message: &long})
+	w.step()
+	w.equal(w.state.Job("web").LastFailure.Message, long[:497])
+}

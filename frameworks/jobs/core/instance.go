@@ -2,9 +2,9 @@ package core
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -15,6 +15,8 @@ const (
 	// proven is how long an instance must run for earlier failures to be forgotten.
 	proven    = time.Minute
 	keptEnded = 10
+	// maxMessage is in bytes. A job keeps the messages of its ended instances and runs.
+	maxMessage = 500
 )
 
 // Subscribed notes a new connection to the master.
@@ -44,11 +46,11 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	c.edit(i)
 	i.TaskState = s.GetState().String()
 	if !i.Dismissed && i.Phase != job.Killing && (s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active()) {
-		i.Message = fmt.Sprintf("%.500s", s.GetMessage())
+		i.Message = shorten(s.GetMessage())
 	}
 	switch {
 	case !phase.Active():
-		i.Message = cmp.Or(i.Message, fmt.Sprintf("%.500s", s.GetMessage()), i.TaskState)
+		i.Message = cmp.Or(i.Message, shorten(s.GetMessage()), i.TaskState)
 		c.end(i, phase)
 	case phase == job.Unreachable && !live(i):
 		c.end(i, job.Lost)
@@ -56,6 +58,11 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 		c.enter(i, phase)
 		c.observe(i, s)
 	}
+}
+
+// shorten returns a copy of the beginning of a message, so that the rest doesn't stay in memory.
+func shorten(message string) string {
+	return strings.Clone(strings.ToValidUTF8(message[:min(len(message), maxMessage)], ""))
 }
 
 func phaseOf(s *mesos.TaskStatus) job.Phase {
@@ -115,7 +122,7 @@ func (c *Core) Probed(id string, condition job.Condition, problem string, fatal 
 	c.edit(i)
 	i.Hurried = i.Hurried || condition&i.Unmet == job.Ready
 	c.meet(i, condition, problem == "")
-	i.Message = fmt.Sprintf("%.500s", problem)
+	i.Message = shorten(problem)
 	if fatal {
 		c.kill(i)
 	}
