@@ -34,6 +34,9 @@ func (l agentLink) Hello() *linkv1.Hello {
 func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome) {
 	l.daemon.ports.keepMaster(master)
 	l.daemon.welcome.Store(w)
+	if err := l.daemon.durable.SaveGuarded(!w.GetAnonymousClients()); err != nil {
+		l.daemon.Log.Warn("cannot remember for the next start whether executors need their tokens", "error", err)
+	}
 	l.daemon.loop.Post(agent.MasterConnected{Conn: agent.ConnID(conn), Epoch: epoch, Address: master, Welcome: w})
 }
 

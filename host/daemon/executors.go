@@ -75,7 +75,10 @@ func (a *agentDaemon) Post(e agent.Event) { a.recovered.Load().Post(e) }
 // executorRoute returns the executor API for the agent's port.
 func (a *agentDaemon) executorRoute() endpoint.Route {
 	return a.executors.api.Route(func() bool {
-		guarded, _ := a.Authenticates() // executors without tokens must be able to return while no master is there
+		guarded, known := a.Authenticates()
+		if !known { // executors must be able to return while no master is there
+			guarded = a.durable.Guarded()
+		}
 		return guarded && a.conf.AuthenticateHTTPExecutors
 	}, httpConnections()/4)
 }

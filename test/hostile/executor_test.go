@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -80,6 +81,30 @@ func TestExecutors(t *testing.T) {
 	b.framework.StepBack()
 	b.framework.LaunchIn(exampleExecutor("honest"), cluster.Shell("honest", "true"))
 	b.framework.End("honest", "RUNNING FINISHED")
+}
+
+// An agent that relies on its master's authentication asks for tokens after a restart, too, before it has reached a master.
+func TestExecutorsAfterRestart(t *testing.T) {
+	c := configure(t, cluster.Site{})
+	a := c.Agents[0]
+	c.Site.Agent, c.Site.AgentAuthorizer = `executor_shutdown_grace_period = "100ms"`, false
+	cluster.Write(t, a.Dir, "agent.hcl", c.AgentConfig(a))
+	c.Start()
+	f := cluster.Subscribe(t, c, as(shop))
+	p := f.Puppet(a, "victim")
+	c.Master.End(syscall.SIGTERM)
+	a.Kill()
+	a.Start()
+	cluster.Eventually(t, "the agent has recovered", func() error { return cluster.GetJSON(a.Address, "/state", nil) })
+	call := fmt.Sprintf(`{"type":"SUBSCRIBE","subscribe":{},"framework_id":{"value":%q},"executor_id":{"value":"victim"}}`, f.ID.GetValue())
+	r, err := http.Post("http://"+a.Address+cluster.ExecutorPath, cluster.JSON.Media, strings.NewReader(call))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _ = r.Body.Close(); r.StatusCode != http.StatusUnauthorized {
+		t.Errorf("a stranger who subscribes as the executor gets %s", r.Status)
+	}
+	p.Subscribe()
 }
 
 const agentFiles = 600

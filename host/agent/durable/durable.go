@@ -1,6 +1,6 @@
 // Package durable stores the few things about an agent that must survive a reboot: its id, the description that it sent
-// to the master, the random id of its work directory, a description of its isolators, its reservations and volumes, and the
-// offer operations whose end isn't acknowledged. They are in an embedded
+// to the master, the random id of its work directory, a description of its isolators, its reservations and volumes, the
+// offer operations whose end isn't acknowledged, and whether its master authenticates clients. They are in an embedded
 // database, and a change is on disk before anyone relies on it. The database's lock also protects the work directory,
 // so two agents can't share one.
 //
@@ -18,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -56,6 +57,7 @@ var (
 	infoKey     = []byte("info")
 	isolatorKey = []byte("isolators")
 	reservedKey = []byte("reserved")
+	guardedKey  = []byte("guarded")
 	// operations are in a bucket of their own, by UUID.
 	operations = []byte("operations")
 	// destroyed has the disks of volumes whose data isn't deleted yet, by the paths of their folders.
@@ -81,6 +83,7 @@ type Store struct {
 	instance string
 	agent    Agent
 	isolator []byte
+	guarded  atomic.Bool
 
 	mu     sync.Mutex
 	closed bool
@@ -163,6 +166,7 @@ func (s *Store) load() error {
 			}
 		}
 		s.isolator = append(s.isolator, b.Get(isolatorKey)...)
+		s.guarded.Store(string(b.Get(guardedKey)) == "true")
 		s.agent = Agent{
 			ID: string(b.Get(idKey)), Info: bytes.Clone(b.Get(infoKey)), Reserved: bytes.Clone(b.Get(reservedKey)),
 			Operations: map[string][]byte{},
@@ -212,6 +216,21 @@ func (s *Store) SaveIsolators(text []byte) error {
 	if err := s.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucket).Put(isolatorKey, text) }); err != nil {
 		return fmt.Errorf("write %s: %w", s.db.Path(), err)
 	}
+	return nil
+}
+
+// Guarded reports whether the last master that the agent has reached authenticates clients.
+func (s *Store) Guarded() bool { return s.guarded.Load() }
+
+// SaveGuarded stores what Guarded returns. It returns once that is on disk. Calls must not overlap.
+func (s *Store) SaveGuarded(yes bool) error {
+	if s.guarded.Load() == yes {
+		return nil
+	}
+	if err := s.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucket).Put(guardedKey, strconv.AppendBool(nil, yes)) }); err != nil {
+		return fmt.Errorf("write %s: %w", s.db.Path(), err)
+	}
+	s.guarded.Store(yes)
 	return nil
 }
 

@@ -185,6 +185,23 @@ func TestIsolators(t *testing.T) {
 	}
 }
 
+func TestGuarded(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, want := range []bool{false, true, false} {
+		s, err := Open(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Guarded(); got != want {
+			t.Errorf("Guarded = %t, want %t", got, want)
+		}
+		if err := errors.Join(s.SaveGuarded(!want), s.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestDamagedDatabase(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
