@@ -136,6 +136,19 @@ func (a *Agent) CgroupRoots() []string {
 	return append(roots, unified...)
 }
 
+// Cgroups returns the folders of a container's cgroups. One of them is in its principal's cgroup.
+func (a *Agent) Cgroups(id string) []string {
+	var out []string
+	for _, root := range a.CgroupRoots() {
+		for _, pattern := range []string{root + "/", root + "/principal@*/"} {
+			if found, _ := filepath.Glob(pattern + id); id != "" {
+				out = append(out, found...)
+			}
+		}
+	}
+	return out
+}
+
 // Restart starts an agent that has ended and waits until it has registered again.
 func (c *Cluster) Restart(a *Agent) {
 	c.T.Helper()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,14 +27,7 @@ func allSame(t *testing.T, processes []leak.Process) {
 
 // cgroupsOf are the folders of a container's cgroups, those that are there.
 func cgroupsOf(a *cluster.Agent, s *mesos.TaskStatus) []string {
-	id := s.GetContainerStatus().GetContainerId().GetValue()
-	var out []string
-	for _, root := range a.CgroupRoots() {
-		if dir := filepath.Join(root, id); id != "" && cluster.Exists(dir) {
-			out = append(out, dir)
-		}
-	}
-	return out
+	return a.Cgroups(s.GetContainerStatus().GetContainerId().GetValue())
 }
 
 // number reads a file that holds one.

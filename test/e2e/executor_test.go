@@ -43,9 +43,9 @@ func hasCPUs(t *testing.T, a *cluster.Agent, s *mesos.TaskStatus, cpus float64) 
 	t.Helper()
 	cluster.Eventually(t, fmt.Sprint("the container has CPUs: ", cpus), func() error {
 		var seen []string
-		for _, root := range a.CgroupRoots() {
+		for _, folder := range cgroupsOf(a, s) {
 			for name, each := range map[string]float64{"cpu.shares": 1024, "cpu.weight": 100} {
-				text, _ := os.ReadFile(filepath.Join(root, s.GetContainerStatus().GetContainerId().GetValue(), name))
+				text, _ := os.ReadFile(filepath.Join(folder, name))
 				if n, _ := strconv.ParseFloat(strings.TrimSpace(string(text)), 64); math.Abs(n-cpus*each) <= 1 {
 					return nil
 				}

@@ -22,8 +22,8 @@ func start(t *testing.T, settings string) (*cluster.Agent, *cluster.Framework) {
 
 // cgroupFile returns a file of a running task's cgroup.
 func cgroupFile(a *cluster.Agent, s *mesos.TaskStatus, name string) string {
-	for _, root := range a.CgroupRoots() {
-		if text, err := os.ReadFile(filepath.Join(root, s.GetContainerStatus().GetContainerId().GetValue(), name)); err == nil {
+	for _, folder := range a.Cgroups(s.GetContainerStatus().GetContainerId().GetValue()) {
+		if text, err := os.ReadFile(filepath.Join(folder, name)); err == nil {
 			return string(text)
 		}
 	}

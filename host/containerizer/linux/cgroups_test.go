@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -57,6 +58,11 @@ func (r *rig) cgroupsLeft() []string {
 	return found
 }
 
+// countCgroups returns how many lines of /proc/self/cgroup name a container's cgroups.
+func (r *rig) countCgroups(text, id string) int {
+	return len(regexp.MustCompile(":/mezzo/"+r.config.Instance+"/(principal@[0-9a-f]+/)?"+id+"\n").FindAllString(text, -1))
+}
+
 func TestInCgroups(t *testing.T) {
 	t.Parallel()
 	r := withCgroups(t, cgroups.Config{})
@@ -66,8 +72,7 @@ func TestInCgroups(t *testing.T) {
 	r.c.Launch(context.Background(), r.confined("in", "cat /proc/self/cgroup; (cat /proc/self/cgroup); sleep 1000", 500, 64000))
 	want[containerizer.Started](r, "in")
 	folders := len(r.cgroupsLeft())
-	inside := ":/mezzo/" + r.config.Instance + "/in\n"
-	until(t, "its cgroups", func() bool { return strings.Count(r.read("in", "stdout"), inside) == 2*folders })
+	until(t, "its cgroups", func() bool { return r.countCgroups(r.read("in", "stdout"), "in") == 2*folders })
 	if wanted := map[bool]int{false: 4, true: 1}[wantUnified]; folders != wanted {
 		t.Errorf("there are cgroups in %d hierarchies, want %d", folders, wanted)
 	}

@@ -4,7 +4,6 @@ package linux_test
 
 import (
 	"io"
-	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -90,7 +89,7 @@ func TestNestedCgroups(t *testing.T) {
 		withInit := r.nested(parent, "input-"+parent, command)
 		withInit.Stdin = true
 		for _, s := range []containerizer.Spec{withInit, debug(parent, "debug-"+parent, command), r.nested(parent, "below-"+parent, command)} {
-			if out := r.exec(s); strings.Count(out, r.config.Instance+"/"+owner+"\n") != len(r.cgroupsLeft()) {
+			if out := r.exec(s); r.countCgroups(out, owner) != len(r.cgroupsLeft()) {
 				t.Errorf("%s is in %s", s.ID, out)
 			}
 		}

@@ -2,7 +2,7 @@
 
 // Package cgroups is an isolator that limits containers with Linux control groups, version 1 or 2. It sets a CPU weight
 // and a hard CPU limit, soft and hard memory limits, a limit on processes, and the devices that a container may use. It
-// reports containers that run out of memory. Each container has the cgroup root/instance/id, so agents on the same machine don't interfere.
+// reports containers that run out of memory. Each container has its cgroups below root/instance, so agents on the same machine don't interfere.
 //
 // The package accesses the kernel's files directly, because a container needs only a dozen of them and must start within
 // a millisecond. It imports only the SDK and golang.org/x/sys/unix.
@@ -44,8 +44,14 @@ type hierarchy interface {
 	paths(g group) []string
 	// pids returns the folder in which the processes of a cgroup are counted.
 	pids(path string) string
-	// memory returns the folder in which a container's memory is counted.
+	// place returns the path of a container's cgroups for processes and performance events.
+	place(g group) string
+	// memory returns the folder in which a container's or an account's memory is counted.
 	memory(g group) string
+	// weigh gives an account the CPU weight and the protected memory of its containers, where these depend on the parent's.
+	weigh(account group, weight, low int64) error
+	// squeeze reclaims an account's memory until it has no more than most, and keeps it there, if that's possible without killing.
+	squeeze(account group, most int64)
 	// usage returns false if the container doesn't exist.
 	usage(g group) (isolator.Usage, bool)
 	outOfMemory(g group) memoryReport
@@ -63,6 +69,7 @@ type Isolator struct {
 	log       *slog.Logger
 	machine   int64    // the machine's memory in bytes
 	pids      int64    // see usablePids; 0 if it isn't known
+	free      int64    // see freeRemains
 	classes   *classes // nil without the controller net_cls
 
 	mu      sync.Mutex
@@ -70,8 +77,7 @@ type Isolator struct {
 	members map[string]map[*member]bool // by parent cgroup
 	owners  map[string]string           // of the cgroups of nested containers that have none of their own, by ID
 
-	accounts map[accountID]*account
-	tenants  map[group]accountID // of running containers; Cleanup may come without a handle
+	accounts accounts
 }
 
 // New returns an isolator, or an error that says what is wrong with the machine or the configuration.
@@ -88,9 +94,9 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 		return nil, err
 	}
 	i := &Isolator{
-		config: c, hierarchy: h, log: host.Logger, machine: machine, pids: usablePids(machinePids()),
+		config: c, hierarchy: h, log: host.Logger, machine: machine, free: freeRemains, pids: usablePids(machinePids()),
 		records: map[string]*record{}, members: map[string]map[*member]bool{}, owners: map[string]string{},
-		accounts: map[accountID]*account{}, tenants: map[group]accountID{},
+		accounts: accounts{byPath: map[string]*account{}, byContainer: map[string]*account{}},
 	}
 	if v1, ok := h.(*separate); ok && v1.uses("net_cls") {
 		i.classes = &classes{folder: v1.at["net_cls"], taken: map[uint16]string{}}
@@ -105,8 +111,9 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	return i, err
 }
 
-// handleVersion is the version of the handle's format.
-const handleVersion = 1
+// handleVersion is the version of the handle's format. Version 1 had no accounts. A plugin that knows only that one would take an account
+// for an unknown container, and have all tasks in it killed, so it must refuse ours.
+const handleVersion = 2
 
 // handle is what the plugin must know about a container after a restart.
 type handle struct {
@@ -116,6 +123,7 @@ type handle struct {
 	Class       uint32 `json:"class,omitempty"`   // of network packets
 	Owner       string `json:"owner,omitempty"`   // the container whose cgroups this one shares
 	Tenant      string `json:"tenant,omitempty"`  // the principal, or the framework if it has none
+	Account     string `json:"account,omitempty"` // see group
 	Memory      int64  `json:"memory,omitempty"`  // how many bytes it has requested at its start
 }
 
@@ -123,8 +131,8 @@ type handle struct {
 func (i *Isolator) open(c isolator.Container) (group, handle, error) {
 	h := handle{Root: i.config.Root}
 	if len(c.Handle.Data) > 0 {
-		if c.Handle.HandleVersion != handleVersion {
-			return group{}, h, sdk.Errorf(sdk.FailedPrecondition, "the handle of container %s has version %d, but only version %d is supported",
+		if c.Handle.HandleVersion < 1 || c.Handle.HandleVersion > handleVersion {
+			return group{}, h, sdk.Errorf(sdk.FailedPrecondition, "the handle of container %s has version %d, but only versions 1 to %d are supported",
 				c.ID, c.Handle.HandleVersion, handleVersion)
 		}
 		if err := json.Unmarshal(c.Handle.Data, &h); err != nil {
@@ -132,10 +140,14 @@ func (i *Isolator) open(c isolator.Container) (group, handle, error) {
 		}
 	}
 	g, err := newGroup(h.Root, c)
+	if g.account = h.Account; err == nil && len(c.Handle.Data) == 0 {
+		g = i.locate(g)
+	}
 	return g, h, err
 }
 
-// Recover returns the containers that have cgroups of this agent but aren't in the request. It changes nothing.
+// Recover returns the containers that have cgroups of this agent but aren't in the request. It removes only the cgroups of tenants
+// without containers.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	roots := []string{i.config.Root}
 	ours := map[string]bool{}
@@ -152,7 +164,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 			i.owners[c.ID] = h.Owner
 			i.mu.Unlock()
 		}
-		i.admit(g, h.Tenant)
+		i.readmit(g, h)
 		ours[g.path()] = true
 		if !slices.Contains(roots, g.root) {
 			roots = append(roots, g.root)
@@ -164,9 +176,13 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 		if err != nil {
 			return nil, err
 		}
-		ids, err := i.hierarchy.list(parent.parent())
+		ids, err := i.containers(parent.parent())
 		if err != nil {
 			return nil, withCode(fmt.Errorf("list the cgroups of this agent: %w", err))
+		}
+		if len(ids) == 0 {
+			i.closeAccounts(parent)
+			i.hierarchy.removeParents(parent)
 		}
 		for _, id := range ids {
 			g := group{root: root, instance: r.Instance, id: id}
@@ -174,7 +190,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 				continue
 			}
 			c := isolator.Container{ID: id, Instance: r.Instance}
-			if c.Handle, err = newHandle(handle{Root: root}); err != nil {
+			if c.Handle, err = newHandle(handle{Root: root, Account: i.locate(g).account}); err != nil {
 				return nil, err
 			}
 			unknown = append(unknown, c)
@@ -198,7 +214,16 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		return i.shared(s.Container)
 	}
 	set := i.settingsOf(s.Resources, s.Limits)
+	tenant := cmp.Or(s.Principal, s.Framework)
+	if tenant != "" {
+		g.account = accountName(tenant)
+	}
+	requested := claim{g, memoryOf(s.Resources), set.weight, set.request}
+	i.admit(tenant, requested) // first, so that nobody removes the tenant's cgroup
 	paths, err := i.hierarchy.create(g, set)
+	if err == nil {
+		err = i.settle(requested)
+	}
 	var class uint32
 	if err == nil && i.classes != nil {
 		class, err = i.classes.assign(g)
@@ -211,12 +236,11 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	}
 	h, err := newHandle(handle{
 		Root: g.root, OOMScoreAdj: set.oomScoreAdj(memoryOf(s.Resources.NonRevocable()), i.machine), Devices: i.config.LimitDevices, Class: class,
-		Tenant: cmp.Or(s.Principal, s.Framework), Memory: memoryOf(s.Resources),
+		Tenant: tenant, Account: g.account, Memory: memoryOf(s.Resources),
 	})
 	if err != nil {
 		return isolator.Plan{}, err
 	}
-	i.admit(g, cmp.Or(s.Principal, s.Framework))
 	return isolator.Plan{Handle: h, CgroupPaths: paths, NetClsClassID: class}, nil
 }
 
@@ -266,7 +290,7 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 		set.memory = unlimited // it has more than its request
 	}
 	i.raiseScores(g, set.oomScoreAdj(memoryOf(r.Resources.NonRevocable()), i.machine))
-	return err
+	return cmp.Or(err, i.settle(claim{g, memoryOf(r.Resources), set.weight, set.request}))
 }
 
 // raiseScores raises the oom_score_adj of a running container's processes. It may miss processes that are just starting. That does no
@@ -275,7 +299,7 @@ func (i *Isolator) raiseScores(g group, score int) {
 	if score == 0 {
 		return
 	}
-	pids, _ := members(i.hierarchy.pids(g.path())) // the container may have ended, and so may each process
+	pids, _ := members(i.hierarchy.pids(i.hierarchy.place(g))) // the container may have ended, and so may each process
 	for _, pid := range pids {
 		if folder := "/proc/" + strconv.Itoa(pid); count(folder, "oom_score_adj") < int64(score) {
 			_ = write(folder, "oom_score_adj", int64(score))
@@ -335,18 +359,15 @@ func (i *Isolator) Status(_ context.Context, r isolator.StatusRequest) (map[stri
 	return out, nil
 }
 
-// Cleanup kills the container's processes and removes its cgroups. Cgroups that still hold in-memory files are removed later. After
-// Cleanup, Watch can still report that the container ran out of memory.
+// Cleanup kills the container's processes and removes its cgroups. After Cleanup, Watch can still report that the container ran out of memory.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
 	g, _, err := i.open(r.Container)
 	if err != nil {
 		return err
 	}
 	i.checkMemory(g)
-	for _, ended := range i.retire(g) {
-		if err := i.remove(ctx, ended); err != nil {
-			return err
-		}
+	if err := i.remove(ctx, g); err != nil {
+		return err
 	}
 	i.close(g)
 	i.mu.Lock()
@@ -367,7 +388,10 @@ func (i *Isolator) remove(ctx context.Context, g group) error {
 		err := i.hierarchy.remove(g)
 		switch {
 		case err == nil:
-			i.hierarchy.removeParents(g)
+			if !i.retire(g) {
+				i.closeAccounts(g)
+				i.hierarchy.removeParents(g)
+			}
 			if i.classes != nil {
 				i.classes.release(g.path())
 			}

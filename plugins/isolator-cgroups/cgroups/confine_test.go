@@ -52,7 +52,7 @@ func TestOutOfMemoryBetween(t *testing.T) {
 	r := newFixture(t)
 	c := r.prepare(r.spec("between", 100, 32000))
 	c.run("tail /dev/zero; echo; sleep 1000")
-	g := group{r.config.Root, r.instance, "between"}
+	g := group{root: r.config.Root, instance: r.instance, id: "between"}
 	until(t, "the kill", func() bool { return r.i.hierarchy.outOfMemory(g).kills > 0 })
 	r.restart()
 	if unknown, err := r.i.Recover(t.Context(), isolator.RecoverRequest{Instance: r.instance, Containers: []isolator.Container{c.Container}}); err != nil || len(unknown) > 0 {

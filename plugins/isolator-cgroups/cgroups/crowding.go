@@ -88,7 +88,7 @@ func (i *Isolator) hasMembers(parent string) bool {
 // count returns 0 if the file has no number.
 func count(folder, name string) int64 {
 	if n := number(folder, name); n != nil {
-		return int64(*n) //nolint:gosec // a number of processes
+		return int64(*n) //nolint:gosec // the kernel counts in signed numbers
 	}
 	return 0
 }
@@ -107,7 +107,7 @@ func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 	i.mu.Unlock()
 	excess := map[string]int64{}
 	for n, c := range all {
-		all[n].used = count(i.hierarchy.pids(c.group.path()), "pids.current")
+		all[n].used = count(i.hierarchy.pids(i.hierarchy.place(c.group)), "pids.current")
 		excess[c.tenant] += all[n].used - c.share
 	}
 	slices.SortFunc(all, func(a, b counted) int { return cmp.Compare(b.used-b.share, a.used-a.share) })

@@ -107,6 +107,7 @@ type confined struct {
 	r       *fixture
 	plan    isolator.Plan
 	command *exec.Cmd
+	files   []*os.File // for the command
 }
 
 // prepare prepares a container, which is cleaned up after the test.
@@ -127,6 +128,7 @@ func (c *confined) run(script string, devices ...isolator.Device) {
 	t := c.r.t
 	t.Helper()
 	c.command = exec.Command("/bin/sh", "-c", "read go; "+script)
+	c.command.ExtraFiles = c.files
 	in, err := c.command.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -16,16 +16,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// group names a container's cgroups: root/instance/id below each hierarchy.
-type group struct{ root, instance, id string }
+// group names a container's cgroups: root/instance/account/id in the hierarchy that counts memory, and root/instance/id in the others.
+// Containers without a tenant, and those of earlier releases, have no account. Without an ID, it names the account's own cgroup.
+type group struct{ root, instance, account, id string }
 
 func (g group) path() string   { return path.Join(g.root, g.instance, g.id) }
+func (g group) nested() string { return path.Join(g.root, g.instance, g.account, g.id) }
 func (g group) parent() string { return path.Join(g.root, g.instance) }
 
 // newGroup returns the name of a container's cgroups. It rejects IDs that would point elsewhere.
 func newGroup(root string, c isolator.Container) (group, error) {
 	for _, name := range []string{c.ID, c.Instance} {
-		if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00") {
+		if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00") || isAccount(name) {
 			return group{}, sdk.Errorf(sdk.InvalidArgument, "%q can't be the name of a cgroup", name)
 		}
 	}

@@ -24,7 +24,7 @@ func (i *Isolator) shared(c isolator.Container) (isolator.Plan, error) {
 	if err != nil {
 		return isolator.Plan{}, err
 	}
-	paths := slices.DeleteFunc(i.hierarchy.paths(g), missing)
+	paths := slices.DeleteFunc(i.hierarchy.paths(i.locate(g)), missing)
 	if len(paths) == 0 {
 		return isolator.Plan{}, sdk.Errorf(sdk.FailedPrecondition, "container %s can't share the cgroups of %s, which has none", c.ID, owner)
 	}

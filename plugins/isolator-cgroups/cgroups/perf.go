@@ -144,7 +144,13 @@ func (i *Isolator) sampleSome(s *sampler, groups []string) {
 	began := time.Now()
 	counters := map[string][][]int{}
 	for _, name := range groups {
-		fds, err := s.open(name)
+		i.mu.Lock()
+		v := i.records[name]
+		i.mu.Unlock()
+		if v == nil {
+			continue
+		}
+		fds, err := s.open(v.place)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			i.log.Warn("can't count a container's performance events", "container", filepath.Base(name), "error", err)
 		}

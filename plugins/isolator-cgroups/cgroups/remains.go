@@ -3,129 +3,176 @@
 package cgroups
 
 import (
-	"context"
 	"fmt"
 	"maps"
+	"math"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A task can pass a file in memory to another one, and end. The kernel goes on charging that memory to the ended task's cgroup, while the
-// master offers it to others. So we keep such a cgroup to see what it still has, and count that toward the tenant's running containers.
+// A task can pass a pipe, a socket or a file in memory to another one, and end. That memory stays in use, while the master offers it to
+// others. The kernel goes on charging it to the tenant's cgroup, so the remains are what that has beyond its containers. They must fit
+// into what the tenant's containers have requested and don't use.
 
 const (
-	// leastRemains is what a cgroup must have to be kept. The kernel's figures aren't more exact.
-	leastRemains = 1 << 20
 	// freeRemains is how much a tenant may have on top of its requests.
 	freeRemains = 64 << 20
+	// auditInterval is how often remains are measured. That usually reads three files for each tenant.
+	auditInterval = 500 * time.Millisecond
+	// graceChecks is how many checks the remains may be too large without shrinking: the kernel takes a while to free memory.
+	graceChecks = 3
+	// leastShrinking is how much they must shrink between two checks.
+	leastShrinking = 16 << 20
+	// reclaimTimeout is how long to wait for the kernel to drop caches. A task can refill them forever.
+	reclaimTimeout = 30 * time.Second
 )
 
-// accountID names a tenant on an agent.
-type accountID struct{ parent, tenant string }
-
-// account lists a tenant's containers. It's deleted when the last one ends, since none is left to hold a file open.
-type account struct {
-	running map[group]bool
-	remains map[group]bool
-	checked bool // by collect
+// startAudit starts to measure an account's remains, unless that happens already. The caller holds the accounts' lock.
+func (i *Isolator) startAudit(a *account) {
+	if !a.audited {
+		a.audited = true
+		go i.audit(a)
+	}
 }
 
-// admit adds a container to its tenant's account.
-func (i *Isolator) admit(g group, tenant string) {
-	if tenant == "" {
-		return
-	}
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	id := accountID{g.parent(), tenant}
-	if i.accounts[id] == nil {
-		i.accounts[id] = &account{running: map[group]bool{}, remains: map[group]bool{}}
-	}
-	i.accounts[id].running[g], i.tenants[g] = true, id
+// claims returns those of an account's containers.
+func (i *Isolator) claims(a *account) []claim {
+	i.accounts.mu.Lock()
+	defer i.accounts.mu.Unlock()
+	return slices.Collect(maps.Values(a.running))
 }
 
-// retire takes an ended container from its tenant's account, and returns the cgroups to remove now.
-func (i *Isolator) retire(g group) []group {
-	folder := i.hierarchy.memory(g)
-	keep := table(folder, "memory.stat")["shmem"] >= leastRemains && read(folder, "cgroup.procs") == ""
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	id := i.tenants[g]
-	delete(i.tenants, g)
-	a := i.accounts[id]
-	if a == nil {
-		return []group{g}
-	}
-	if delete(a.running, g); len(a.running) == 0 {
-		delete(i.accounts, id)
-		return append(slices.Collect(maps.Keys(a.remains)), g)
-	}
-	if !keep {
-		return []group{g}
-	}
-	if a.remains[g] = true; !a.checked {
-		a.checked = true
-		go i.collect(id, a)
-	}
-	return nil
-}
-
-// collect ends a tenant's containers if the remains don't fit into what they have requested. It returns when there are no more remains.
-func (i *Isolator) collect(id accountID, a *account) {
-	for over := false; ; {
-		time.Sleep(crowdingInterval)
-		remains, running := i.inspect(id, a)
-		if len(remains) == 0 {
+// audit ends a tenant's containers if the remains don't fit into what they have requested. It returns when none are left.
+func (i *Isolator) audit(a *account) {
+	i.hierarchy.squeeze(a.group, unlimited) // the plugin may have died in reclaim
+	checks, least := 0, int64(math.MaxInt64)
+	for {
+		time.Sleep(auditInterval)
+		claims := i.claims(a)
+		if len(claims) == 0 {
 			return
 		}
-		left := i.measure(a, remains)
-		excess := left - freeRemains
-		for m, requested := range running {
-			if excess > 0 {
-				stat := table(i.hierarchy.memory(m.group), "memory.stat")
-				excess -= max(requested-int64(stat["anon"]+stat["rss"]+stat["shmem"]), 0) //nolint:gosec // amounts of memory; rss is version 1's anon
+		b := i.balance(a.group, claims)
+		switch {
+		case b.excess <= 0:
+			checks, least = 0, math.MaxInt64
+		case checks == 0:
+			i.reclaim(a.group, b.held-b.excess)
+			checks, least = 1, b.excess
+		case b.excess < least-leastShrinking:
+			least = b.excess
+		default:
+			if checks++; checks >= graceChecks {
+				i.endAll(a, b.remains)
 			}
 		}
-		if over && excess > 0 { // only the second time, because the kernel takes a while to free a container's own files
-			for m := range running { // there is no telling which one holds the files
-				i.evict(m, isolator.Limitation{Reason: isolator.LimitationMemory, Message: fmt.Sprintf(
-					"Memory limit exceeded: ended tasks of %s have left %d MB of files in memory on this agent, which count toward its other tasks. "+
-						"Close or delete the files, or request more memory", id.tenant, left>>20)})
-			}
-		}
-		over = excess > 0
 	}
 }
 
-// inspect returns an account's remains, and how much memory each of its watched containers has requested. If it returns no remains,
-// collect must stop.
-func (i *Isolator) inspect(id accountID, a *account) ([]group, map[*member]int64) {
+// balance describes the memory of a tenant, in bytes and without cached files.
+type balance struct {
+	held    int64 // all of it
+	remains int64 // what belongs to no container
+	excess  int64 // how much of that doesn't fit; the other figures are only exact if this is positive
+}
+
+func (i *Isolator) balance(tenant group, claims []claim) balance {
+	folder := i.hierarchy.memory(tenant)
+	b := balance{held: held(folder)}
+	b.excess = b.held - i.free
+	for _, c := range claims {
+		if c.group.account != "" {
+			b.excess -= min(c.memory, b.held)
+		}
+	}
+	if b.excess <= 0 {
+		return b
+	}
+	// The folder also has the containers that another process of this plugin has prepared, during a reload.
+	ids, err := folders(folder)
+	if err != nil {
+		return balance{}
+	}
+	used, inside := map[string]int64{}, int64(0)
+	for _, id := range ids {
+		used[id] = held(filepath.Join(folder, id))
+		inside += used[id]
+	}
+	b.held = min(b.held, held(folder)) // containers may have freed memory in the meantime
+	b.remains = b.held - inside
+	b.excess = b.remains - i.free
+	for _, c := range claims {
+		if c.group.account == "" {
+			used[c.group.id] = held(i.hierarchy.memory(c.group))
+		}
+		b.excess -= min(max(c.memory-used[c.group.id], 0), b.held)
+	}
+	return b
+}
+
+// held returns how much memory a cgroup and its children have, apart from caches. It subtracts those from the total, because the kernel's
+// statistics have no line for some kinds of memory, such as pages that only a pipe refers to.
+func held(folder string) int64 {
+	total := count(folder, "memory.current")
+	if total == 0 {
+		total = count(folder, "memory.usage_in_bytes") + count(folder, "memory.kmem.tcp.usage_in_bytes")
+	}
+	stat := table(folder, "memory.stat")
+	line := func(v1, v2 string) int64 {
+		if n, ok := stat["total_"+v1]; ok {
+			return int64(n) //nolint:gosec // an amount of memory
+		}
+		return int64(stat[v2]) //nolint:gosec // the same
+	}
+	files := line("cache", "file") - line("shmem", "shmem")
+	// Some files that aren't shmem have no disk either, such as those of memfd_secret. But mapped files count as cached even if they're
+	// locked: anybody can lock a library that another tenant has read first.
+	droppable := line("active_file", "active_file") + line("inactive_file", "inactive_file") + line("mapped_file", "file_mapped")
+	return max(total-min(files, droppable)-line("", "slab_reclaimable"), 0)
+}
+
+// reclaim has the kernel drop a tenant's caches until it has no more than most. Some of the kernel's own caches look like remains: the
+// inodes of files that ended tasks have used, and the removed cgroups that cached files refer to.
+func (i *Isolator) reclaim(tenant group, most int64) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		i.hierarchy.squeeze(tenant, most)
+		i.hierarchy.squeeze(tenant, unlimited)
+	}()
+	select {
+	case <-done:
+	case <-time.After(reclaimTimeout):
+	}
+}
+
+// endAll ends all of a tenant's containers. There is no telling which one holds the remains.
+func (i *Isolator) endAll(a *account, remains int64) {
+	why := isolator.Limitation{Reason: isolator.LimitationMemory, Message: fmt.Sprintf(
+		"Memory limit exceeded: ended tasks of %s have left %d MB in files, pipes or sockets on this agent, which count toward its other tasks. "+
+			"Close or delete them, or request more memory", a.tenant, remains>>20)}
+	watched := map[group]*member{}
 	i.mu.Lock()
-	defer i.mu.Unlock()
-	if a.checked = len(a.remains) > 0 && i.accounts[id] == a; !a.checked {
-		return nil, nil
+	for m := range i.members[a.group.parent()] {
+		watched[m.group] = m
 	}
-	running := map[*member]int64{}
-	for m := range i.members[id.parent] {
-		if a.running[m.group] {
-			running[m] = m.memory
+	i.mu.Unlock()
+	for _, c := range i.claims(a) {
+		if m := watched[c.group]; m != nil {
+			i.evict(m, why)
+			continue
+		}
+		// Tasks that end before they're watched could pass the remains on forever.
+		i.mu.Lock()
+		if v := i.records[c.group.path()]; v != nil && v.reached == nil {
+			v.reached = &why
+		}
+		i.mu.Unlock()
+		if err := killMembers(i.hierarchy.memory(c.group)); err != nil {
+			i.log.Warn("can't end a container of a principal that has too much memory", "container", c.group.id, "error", err)
 		}
 	}
-	return slices.Collect(maps.Keys(a.remains)), running
-}
-
-// measure returns how many bytes the remains have, and removes those that have next to none.
-func (i *Isolator) measure(a *account, remains []group) (sum int64) {
-	for _, g := range remains {
-		if n := table(i.hierarchy.memory(g), "memory.stat")["shmem"]; n >= leastRemains {
-			sum += int64(n) //nolint:gosec // an amount of memory
-		} else if i.remove(context.Background(), g) == nil {
-			i.mu.Lock()
-			delete(a.remains, g)
-			i.mu.Unlock()
-		}
-	}
-	return sum
 }

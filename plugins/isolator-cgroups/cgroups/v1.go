@@ -24,6 +24,8 @@ type separate struct {
 	used []string          // those in which new containers get a cgroup
 	swap bool
 
+	accounts string // the hierarchy with the tenants' cgroups, if there is one
+
 	together int64 // how many processes and threads all containers can have together; 0 if it isn't known
 }
 
@@ -50,6 +52,12 @@ func newSeparate(c Config, used []string) (*separate, error) {
 			h.used = append(h.used, at)
 		}
 	}
+	h.accounts = h.at["memory"]
+	for name, at := range h.at {
+		if name != "memory" && at == h.accounts {
+			h.accounts = ""
+		}
+	}
 	if !h.uses("blkio") {
 		return h, nil
 	}
@@ -65,7 +73,16 @@ func hasController(base, name string) bool {
 
 // folder returns a container's cgroup for a controller. It's relative, and so doesn't exist, if the machine lacks the controller.
 func (h *separate) folder(g group, controller string) string {
-	return filepath.Join(h.at[controller], g.path())
+	return h.in(h.at[controller], g)
+}
+
+// in returns a container's or an account's cgroup in a hierarchy. Only that for memory has accounts, and only if no other controller
+// shares it: they would change how that one divides its resource.
+func (h *separate) in(at string, g group) string {
+	if at == h.accounts || g.id == "" {
+		return filepath.Join(at, g.nested())
+	}
+	return filepath.Join(at, g.path())
 }
 
 // uses reports whether new containers get a cgroup for a controller.
@@ -74,7 +91,7 @@ func (h *separate) uses(controller string) bool { return slices.Contains(h.used,
 func (h *separate) create(g group, s settings) ([]string, error) {
 	paths := make([]string, 0, len(h.used))
 	for _, at := range h.used {
-		folder := filepath.Join(at, g.path())
+		folder := h.in(at, g)
 		if err := makeFolder(folder); err != nil {
 			return nil, withCode(fmt.Errorf("make cgroup: %w", err))
 		}
@@ -208,7 +225,7 @@ func limitBuffers(folder string, request int64) error {
 func (h *separate) remove(g group) error {
 	var errs error
 	for _, at := range h.all {
-		errs = errors.Join(errs, removeFolder(filepath.Join(at, g.path())))
+		errs = errors.Join(errs, removeFolder(h.in(at, g)))
 	}
 	return errs
 }
@@ -237,7 +254,7 @@ func (h *separate) list(parent string) ([]string, error) {
 func (h *separate) paths(g group) []string {
 	var out []string
 	for _, at := range h.all {
-		out = append(out, filepath.Join(at, g.path()))
+		out = append(out, h.in(at, g))
 	}
 	return out
 }
@@ -363,3 +380,11 @@ func quotaOf(micros string) *float64 {
 func (h *separate) pids(path string) string { return filepath.Join(h.at["pids"], path) }
 
 func (h *separate) memory(g group) string { return h.folder(g, "memory") }
+
+func (h *separate) place(g group) string { return g.path() }
+
+func (h *separate) weigh(group, int64, int64) error { return nil }
+
+func (h *separate) squeeze(account group, most int64) {
+	_ = write(h.memory(account), "memory.limit_in_bytes", most) // the kernel refuses if it can't reclaim enough
+}

@@ -161,3 +161,18 @@ func TestV1Pressure(t *testing.T) {
 		return u.MemLowPressureCounter != nil && *u.MemLowPressureCounter > 0 && *u.MemLowPressureCounter >= *u.MemCriticalPressureCounter
 	})
 }
+
+// Version 1 doesn't say how much of the kernel's memory is only cached. Such memory of ended tasks is dropped, and ends no task.
+func TestCachedNamesAreDropped(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	r.i.free = 4 << 20
+	stays := r.stay("shop", 4_000)
+	watch := stays.watch(t.Context())
+	r.finish("shop", "cd "+t.TempDir()+"; long="+strings.Repeat("x", 240)+"; for a in $(seq 200); do for b in $(seq 200); do [ -e $long-$a-$b ]; done; done; true")
+	account := r.i.hierarchy.memory(group{root: r.config.Root, instance: r.instance, account: accountName("shop")})
+	until(t, "the names are dropped", func() bool { return len(watch) > 0 || held(account) < 9<<20 })
+	if len(watch) > 0 {
+		t.Errorf("got %+v", <-watch)
+	}
+}

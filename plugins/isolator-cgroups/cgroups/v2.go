@@ -41,7 +41,7 @@ func newUnified(c Config, more []string) (*unified, error) {
 }
 
 func (h *unified) create(g group, s settings) ([]string, error) {
-	folder := filepath.Join(h.base, g.path())
+	folder := h.memory(g)
 	if err := makeFolder(folder); err != nil {
 		return nil, withCode(fmt.Errorf("make cgroup: %w", err))
 	}
@@ -59,12 +59,13 @@ func (h *unified) create(g group, s settings) ([]string, error) {
 
 // enable turns on the controllers in all parents of the container's cgroup, unless they are already on.
 func (h *unified) enable(g group) error {
-	on := strings.Fields(read(filepath.Join(h.base, g.parent()), "cgroup.subtree_control"))
+	parent := path.Dir(g.nested())
+	on := strings.Fields(read(filepath.Join(h.base, parent), "cgroup.subtree_control"))
 	if len(lacking(on, h.wanted)) == 0 {
 		return nil
 	}
 	above := h.base
-	for _, name := range append([]string{""}, strings.Split(path.Clean(g.parent()), "/")...) {
+	for _, name := range append([]string{""}, strings.Split(parent, "/")...) {
 		above = filepath.Join(above, name)
 		if err := writeText(above, "cgroup.subtree_control", "+"+strings.Join(h.wanted, " +")); err != nil {
 			return fmt.Errorf("enable controllers in %s: %w", above, err)
@@ -74,7 +75,7 @@ func (h *unified) enable(g group) error {
 }
 
 func (h *unified) apply(g group, s settings, fresh bool) error {
-	folder := filepath.Join(h.base, g.path())
+	folder := h.memory(g)
 	if err := write(folder, "cpu.weight", s.weight); err != nil {
 		return err
 	}
@@ -105,7 +106,7 @@ func (h *unified) allow(g group, rules []rule) error {
 		return withCode(err)
 	}
 	defer program.Close() // the cgroup keeps it
-	return withCode(attach(program, filepath.Join(h.base, g.path())))
+	return withCode(attach(program, h.memory(g)))
 }
 
 // initThreadsV2 is how many threads mezzo-init may have. They all count against the process limit.
@@ -139,7 +140,7 @@ func (h *unified) applySwap(folder string, s settings) error {
 }
 
 func (h *unified) remove(g group) error {
-	folder := filepath.Join(h.base, g.path())
+	folder := h.memory(g)
 	err := removeFolder(folder)
 	if errors.Is(err, errBusy) {
 		// Let the kernel kill processes that fork as fast as they are killed.
@@ -156,10 +157,10 @@ func (h *unified) list(parent string) ([]string, error) {
 	return folders(filepath.Join(h.base, parent))
 }
 
-func (h *unified) paths(g group) []string { return []string{filepath.Join(h.base, g.path())} }
+func (h *unified) paths(g group) []string { return []string{h.memory(g)} }
 
 func (h *unified) usage(g group) (isolator.Usage, bool) {
-	folder := filepath.Join(h.base, g.path())
+	folder := h.memory(g)
 	if _, err := os.Stat(folder); err != nil {
 		return isolator.Usage{}, false
 	}
@@ -196,7 +197,7 @@ func (h *unified) usage(g group) (isolator.Usage, bool) {
 }
 
 func (h *unified) outOfMemory(g group) memoryReport {
-	folder := filepath.Join(h.base, g.path())
+	folder := h.memory(g)
 	r := memoryReport{kills: table(folder, "memory.events")["oom_kill"]}
 	if r.kills == 0 { // the rest is more expensive to read
 		return r
@@ -215,9 +216,27 @@ func (h *unified) pressure(group) (*pressure, error) { return nil, nil } //nolin
 
 // watch returns a channel that gets a value each time the container may have run out of memory, until stop is called.
 func (h *unified) watch(g group) (<-chan struct{}, func(), error) {
-	return h.events.watch(filepath.Join(h.base, g.path(), "memory.events"))
+	return h.events.watch(filepath.Join(h.memory(g), "memory.events"))
 }
 
 func (h *unified) pids(path string) string { return filepath.Join(h.base, path) }
 
-func (h *unified) memory(g group) string { return filepath.Join(h.base, g.path()) }
+func (h *unified) memory(g group) string { return filepath.Join(h.base, g.nested()) }
+
+func (h *unified) place(g group) string { return g.nested() }
+
+// weigh is needed because the kernel first divides CPU time and protection among the accounts.
+func (h *unified) weigh(account group, weight, low int64) error {
+	if err := write(h.memory(account), "cpu.weight", min(max(weight, minWeight), maxWeight)); err != nil {
+		return err
+	}
+	return write(h.memory(account), "memory.low", max(low, 0))
+}
+
+func (h *unified) squeeze(account group, most int64) {
+	high := "max"
+	if most != unlimited {
+		high = strconv.FormatInt(most, 10)
+	}
+	_ = writeText(h.memory(account), "memory.high", high) // the cgroup may be gone
+}

@@ -78,3 +78,24 @@ func TestV2Perf(t *testing.T) {
 		return p != nil && p.DurationSecs >= 0.01 && p.Counts[0].Event == "context-switches" && p.Counts[0].Value > 0 && p.Counts[1].Value > 0
 	})
 }
+
+// A principal's cgroup has the CPU weight and the protected memory of its containers together.
+func TestV2Accounts(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	first, second := r.prepareFor("shop", "first", 64_000), r.prepareFor("shop", "second", 32_000)
+	check := func(wanted string) {
+		t.Helper()
+		if got := first.file("", "../cpu.weight") + " " + first.file("", "../memory.low"); got != wanted {
+			t.Errorf("got %s, want %s", got, wanted)
+		}
+	}
+	check("200 100663296")
+	if err := r.i.Update(t.Context(), isolator.UpdateRequest{Container: first.Container, Resources: given(t, 3000, 128_000, false)}); err != nil {
+		t.Fatal(err)
+	}
+	check("400 167772160")
+	r.recover(first.Container, second.Container)
+	second.clean()
+	check("300 134217728")
+}

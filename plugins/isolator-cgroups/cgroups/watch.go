@@ -24,6 +24,7 @@ type memoryReport struct {
 // record remembers whether a container reached a limit. It's kept for a while after the container was cleaned up, for
 // those who call Watch late.
 type record struct {
+	place    string               // see hierarchy
 	reached  *isolator.Limitation // nil if no limit was reached
 	pressure *pressure            // nil before the first Watch, after the cleanup, and if the kernel doesn't count it
 	perf     *isolator.PerfSample // the last one, or nil
@@ -40,7 +41,7 @@ func (i *Isolator) recordOf(g group) *record {
 	defer i.mu.Unlock()
 	v := i.records[g.path()]
 	if v == nil {
-		v = &record{cleaned: make(chan struct{})}
+		v = &record{place: i.hierarchy.place(g), cleaned: make(chan struct{})}
 		i.records[g.path()] = v
 	}
 	return v
