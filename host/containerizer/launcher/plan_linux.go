@@ -89,6 +89,20 @@ func hideControl(p *initproto.Plan, folder string) {
 	}
 }
 
+// hideFolders covers folders of the machine with an empty one that can't be written to. They share a file system, which is cheaper. It can't
+// be the cover of the sandboxes: no volume may be mounted on that.
+func hideFolders(p *initproto.Plan, folders []string) {
+	if !p.Namespaces || len(folders) == 0 {
+		return
+	}
+	const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+	covers := []initproto.Mount{{Source: "hidden", Target: folders[0], Type: "tmpfs", Flags: flags, Data: "mode=755"}}
+	for _, folder := range folders[1:] {
+		covers = append(covers, initproto.Mount{Source: folders[0], Target: folder, Flags: unix.MS_BIND})
+	}
+	p.Mounts = append(covers, p.Mounts...) // isolators may cover the folders' parents
+}
+
 func initMounts(mounts []isolator.Mount) ([]initproto.Mount, error) {
 	out := make([]initproto.Mount, 0, len(mounts))
 	for _, m := range mounts {

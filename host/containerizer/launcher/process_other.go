@@ -29,6 +29,9 @@ func shortPath(folder *os.File) string { return folder.Name() }
 // hideControl does nothing: there are no private mounts.
 func hideControl(*initproto.Plan, string) {}
 
+// hideFolders does nothing either.
+func hideFolders(*initproto.Plan, []string) {}
+
 func forkProcess(path string, args, env []string, files []uintptr, _ uintptr, _ string) (*osProcess, error) {
 	pid, err := syscall.ForkExec(path, args, &syscall.ProcAttr{
 		Dir: "/", Env: env, Files: files, Sys: &syscall.SysProcAttr{Setsid: true},

@@ -31,6 +31,7 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 		return nil, err
 	}
 	hideControl(start, l.controlFolder())
+	hideFolders(start, plan.hiddenStarters(c.spec.Sandbox))
 	if err := l.addHooks(start, c, plan); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 )
 
 // Tasks can't reach each other's sandboxes, even if they run as the same user.
@@ -184,5 +186,40 @@ func TestMessageQueuesArePrivate(t *testing.T) {
 	}
 	if magic := "19800202"; stdout != magic+"\n1\n" {
 		t.Errorf("it sees %q; %s", stdout, stderr)
+	}
+}
+
+// A task can't ask cron, at or systemd to start a program outside of its container, unless it's root or has their folder as a volume.
+func TestStartersAreHidden(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
+	if err := errors.Join(os.MkdirAll("/var/spool", 0o755), syscall.Mount("none", "/var/spool", "tmpfs", 0, "mode=755")); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount("/var/spool", syscall.MNT_DETACH)
+	folders := []string{"/run/dbus", "/run/user", "/var/spool/at", "/var/spool/cron"}
+	for _, folder := range folders {
+		if err := errors.Join(os.MkdirAll(folder, 0o755), syscall.Mount("none", folder, "tmpfs", 0, "mode=777")); err != nil {
+			t.Fatal(err)
+		}
+		defer syscall.Unmount(folder, syscall.MNT_DETACH)
+		if err := os.WriteFile(folder+"/way-out", nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := newRig(t, func(c *launcher.Config) { c.Volumes = folderPlugin("/run") })
+	look := "for f in " + strings.Join(folders, " ") + "; do if test -e $f/way-out || echo >$f/job; then echo $f; fi; done"
+	for id, c := range map[string]struct {
+		user    string
+		volumes []containerizer.Volume
+		want    []string
+	}{
+		"nobody": {"nobody", nil, nil},
+		"root":   {"root", nil, folders},
+		"volume": {"nobody", []containerizer.Volume{{Driver: "folder", Name: "dbus", Path: "/run/dbus"}}, folders[:1]},
+	} {
+		spec := r.shell(id, look)
+		spec.User, spec.Volumes = c.user, c.volumes
+		if status, stdout, stderr := r.runToEnd(spec); status != 0 || !slices.Equal(strings.Fields(stdout), c.want) {
+			t.Errorf("%s: wait status %d, it reaches %q; %s", id, status, stdout, stderr)
+		}
 	}
 }
