@@ -102,9 +102,9 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 }
 
 // check measures a GPU. It returns an error if no task should get it.
-func (i *Isolator) check(uuid string) (isolator.GPUUsage, error) {
+func (i *Isolator) check(uuid string, search bool) (isolator.GPUUsage, error) {
 	usage, err := i.driver.Check(uuid)
-	return usage, cmp.Or(err, i.evict(uuid, i.driver.Users(uuid)))
+	return usage, cmp.Or(err, i.evict(uuid, search))
 }
 
 // handleVersion is the version of the handle's format.
@@ -247,8 +247,16 @@ func (i *Isolator) Usage(_ context.Context, r isolator.UsageRequest) (map[string
 	return out, nil
 }
 
-// Cleanup takes the container's GPUs back.
-func (i *Isolator) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
+// recheckTimeout is how long Cleanup waits for the driver.
+const recheckTimeout = 5 * time.Second
+
+// Cleanup takes the container's GPUs back. Nobody gets them until a check has found that it hasn't passed them on.
+func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
+	gpus := i.ledger.of(r.Container.ID)
+	i.monitor.withhold(gpus)
 	i.ledger.release(r.Container.ID)
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	i.monitor.recheck(ctx, gpus)
 	return nil
 }

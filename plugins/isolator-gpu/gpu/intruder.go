@@ -3,38 +3,65 @@
 package gpu
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 )
 
+// errKept means that a GPU was passed on by the task that had it.
+var errKept = errors.New("a process has kept it open")
+
 // evict kills the processes of other containers that use a GPU. Limits on devices only keep a task from opening one, but it can get an
-// open one from another task, and keep it when that has ended.
+// open one from another task, and keep it when that has ended. With search, it also kills those that only have the GPU open.
 //
 // It returns an error if no container has the GPU, but a process still uses it. Outside of containers, only processes that
 // compute count: a desktop draws with every GPU.
-func (i *Isolator) evict(uuid string, users Users) (busy error) {
-	for _, pid := range slices.Concat(users.Computing, users.Drawing) {
-		process, err := os.FindProcess(pid) // first, so that the signal can't hit a later process with this ID
-		if err != nil {
-			continue
-		}
-		if cgroups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)); err == nil {
-			// isolator-cgroups names a cgroup after its container.
-			names := strings.FieldsFunc(string(cgroups), func(r rune) bool { return r == '/' || r == '\n' })
-			intruder, free := i.ledger.judge(uuid, names)
-			if intruder != "" {
-				i.log.Warn("killing a process that uses a GPU that its container wasn't given", "gpu", uuid, "container", intruder, "pid", pid)
-				_ = process.Kill() // it may have ended
-			}
-			if free && (intruder != "" || slices.Contains(users.Computing, pid)) {
-				busy = fmt.Errorf("no task has it, but process %d uses it", pid)
+func (i *Isolator) evict(uuid string, search bool) (busy error) {
+	users := i.driver.Users(uuid)
+	for _, pid := range users.all() {
+		intruder, free, err := i.inspect(uuid, pid)
+		switch {
+		case err == nil && free && (intruder || slices.Contains(users.Computing, pid)):
+			busy = fmt.Errorf("no task has it, but process %d uses it", pid)
+		case err != nil && slices.Contains(i.driver.Users(uuid).all(), pid): // so it hasn't ended just now
+			// The driver names the process that started to use the GPU, whoever has the descriptor now.
+			if search = true; free {
+				busy = fmt.Errorf("no task has it, but %w: the driver still lists process %d, which has ended", errKept, pid)
 			}
 		}
-		_ = process.Release()
+	}
+	if !search {
+		return busy
+	}
+	for _, pid := range i.holders(uuid) {
+		if intruder, free, _ := i.inspect(uuid, pid); intruder && free {
+			busy = fmt.Errorf("no task has it, but %w: %d", errKept, pid)
+		}
 	}
 	return busy
+}
+
+func (u Users) all() []int { return slices.Concat(u.Computing, u.Drawing) }
+
+// inspect kills a process if its container wasn't given a GPU, and reports whether the GPU is free. An error means that it has ended.
+func (i *Isolator) inspect(uuid string, pid int) (intruder, free bool, err error) {
+	process, _ := os.FindProcess(pid) // first, so that the signal can't hit a later process with this ID; it never fails on Linux
+	defer process.Release()           //nolint:errcheck // it only closes a descriptor
+	names, err := cgroupNames(pid)
+	container, free := i.ledger.judge(uuid, names)
+	if container != "" {
+		i.log.Warn("killing a process that uses a GPU that its container wasn't given", "gpu", uuid, "container", container, "pid", pid)
+		_ = process.Kill() // it may have ended
+	}
+	return container != "", free, err
+}
+
+// cgroupNames returns the names in a process's cgroup paths. isolator-cgroups names a cgroup after its container.
+func cgroupNames(pid int) ([]string, error) {
+	cgroups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	return strings.FieldsFunc(string(cgroups), func(r rune) bool { return r == '/' || r == '\n' }), err
 }
 
 // judge takes the names in a process's cgroup paths. It returns the container among them if none of them has the GPU, and whether

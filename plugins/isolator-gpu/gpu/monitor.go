@@ -36,12 +36,17 @@ type monitor struct {
 	state map[string]*state // by UUID
 }
 
-type checker func(uuid string) (isolator.GPUUsage, error)
+// checker measures a GPU. With search, it also looks for processes that have kept it open.
+type checker func(uuid string, search bool) (isolator.GPUUsage, error)
 
 type state struct {
 	usage  isolator.GPUUsage // at the last check
 	broken error
 	asked  time.Time // zero between checks
+
+	withheld int             // how many calls of withhold have had no check yet
+	waiting  []chan struct{} // of recheck; closed after the next check
+	wake     chan struct{}
 }
 
 var errUnknown = errors.New("the driver hasn't answered yet")
@@ -50,7 +55,7 @@ var errUnknown = errors.New("the driver hasn't answered yet")
 func newMonitor(ctx context.Context, check checker, gpus []GPU, missing []string) *monitor {
 	m := &monitor{check: check, gpus: gpus, missing: missing, state: map[string]*state{}}
 	for _, g := range gpus {
-		m.state[g.UUID] = &state{broken: errUnknown}
+		m.state[g.UUID] = &state{broken: errUnknown, wake: make(chan struct{}, 1)}
 	}
 	var first sync.WaitGroup
 	for _, g := range gpus {
@@ -75,15 +80,54 @@ func (m *monitor) follow(uuid string, checked func()) {
 	for once := true; ; once = false {
 		m.mu.Lock()
 		s.asked = time.Now()
+		waiting, search := s.waiting, len(s.waiting) > 0 || errors.Is(s.broken, errKept)
+		s.waiting = nil
 		m.mu.Unlock()
-		usage, err := m.check(uuid)
+		usage, err := m.check(uuid, search)
 		m.mu.Lock()
 		s.usage, s.broken, s.asked = usage, err, time.Time{}
+		s.withheld -= len(waiting)
 		m.mu.Unlock()
+		for _, done := range waiting {
+			close(done)
+		}
 		if once {
 			checked()
 		}
-		time.Sleep(checkInterval)
+		select {
+		case <-time.After(checkInterval):
+		case <-s.wake:
+		}
+	}
+}
+
+// withhold keeps GPUs from tasks until the check that recheck asks for.
+func (m *monitor) withhold(gpus []GPU) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, g := range gpus {
+		m.state[g.UUID].withheld++
+	}
+}
+
+// recheck has withheld GPUs checked now. It returns when they were, or when ctx ends.
+func (m *monitor) recheck(ctx context.Context, gpus []GPU) {
+	var all []chan struct{}
+	m.mu.Lock()
+	for _, g := range gpus {
+		s, done := m.state[g.UUID], make(chan struct{})
+		s.waiting, all = append(s.waiting, done), append(all, done)
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+	m.mu.Unlock()
+	for _, done := range all {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
 	}
 }
 
@@ -100,8 +144,13 @@ func (m *monitor) usage(gpus []GPU) []isolator.GPUUsage {
 	return out
 }
 
-// works reports whether a GPU works.
-func (m *monitor) works(uuid string) bool { return m.problem(uuid) == nil }
+// works reports whether a task can get a GPU.
+func (m *monitor) works(uuid string) bool {
+	m.mu.Lock()
+	withheld := m.state[uuid].withheld > 0
+	m.mu.Unlock()
+	return !withheld && m.problem(uuid) == nil
+}
 
 func (m *monitor) problem(uuid string) error {
 	m.mu.Lock()

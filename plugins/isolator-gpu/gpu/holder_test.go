@@ -1,0 +1,130 @@
+//go:build linux
+
+package gpu
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// listing is a driver that lists a process as the user of every GPU, unless that's 0.
+type listing struct {
+	fake
+	pid atomic.Int64
+}
+
+func (l *listing) Users(string) Users {
+	if pid := int(l.pid.Load()); pid != 0 {
+		return Users{Computing: []int{pid}}
+	}
+	return Users{}
+}
+
+// withOwner returns an isolator with two GPUs, which are /dev/full and /dev/zero. The container "owner" has the first one.
+func withOwner(t *testing.T) (*Isolator, *listing) {
+	t.Helper()
+	d := &listing{fake: fake{gpus: []GPU{
+		{UUID: "a", Devices: []isolator.Device{{Major: 1, Minor: 7}}}, {UUID: "b", Devices: []isolator.Device{{Major: 1, Minor: 5}}},
+	}}}
+	i, err := New(t.Context(), host(t), Config{}, d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { d.end.Store(true) })
+	i.ledger.restore(map[string][]string{"owner": {"a"}, "neighbor": {"b"}})
+	return i, d
+}
+
+// hold starts a container without GPUs whose process has a device open.
+func hold(t *testing.T, i *Isolator, device string, uid uint32) *exec.Cmd {
+	t.Helper()
+	folder, ok := newCgroup(t, "/sys/fs/cgroup", unix.CGROUP2_SUPER_MAGIC)
+	if !ok {
+		folder, _ = newCgroup(t, "/sys/fs/cgroup/devices", unix.CGROUP_SUPER_MAGIC)
+	}
+	file, err := os.Open(device)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	cmd := exec.Command("sleep", "1000")
+	cmd.ExtraFiles, cmd.SysProcAttr = []*os.File{file}, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid}}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { end(cmd) })
+	if err := os.WriteFile(folder+"/cgroup.procs", []byte(strconv.Itoa(cmd.Process.Pid)), 0); err != nil {
+		t.Fatal(err)
+	}
+	i.ledger.share(filepath.Base(folder), "")
+	return cmd
+}
+
+// end terminates a process, and reports whether it had been killed before.
+func end(cmd *exec.Cmd) bool {
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	err := cmd.Wait()
+	return err != nil && strings.Contains(err.Error(), "killed")
+}
+
+func release(t *testing.T, i *Isolator) {
+	t.Helper()
+	if err := i.Cleanup(t.Context(), isolator.CleanupRequest{Container: isolator.Container{ID: "owner"}}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func checkAgain(t *testing.T, i *Isolator) {
+	i.monitor.withhold(i.ledger.gpus)
+	i.monitor.recheck(t.Context(), i.ledger.gpus)
+}
+
+// When a task ends, processes of other tasks that still have its GPU open are killed.
+func TestHolders(t *testing.T) {
+	t.Parallel()
+	i, _ := withOwner(t)
+	const nobody = 65534
+	holder, other, monitoring := hold(t, i, "/dev/full", nobody), hold(t, i, "/dev/urandom", nobody), hold(t, i, "/dev/full", 0)
+	release(t, i)
+	i.monitor.mu.Lock()
+	for i.monitor.state["a"].withheld > 0 { // on a busy machine, Cleanup stops waiting
+		i.monitor.mu.Unlock()
+		time.Sleep(time.Millisecond)
+		i.monitor.mu.Lock()
+	}
+	i.monitor.mu.Unlock()
+	if !end(holder) || end(other) || end(monitoring) {
+		t.Error("the holder wasn't killed, or another process was")
+	}
+	checkAgain(t, i)
+	if _, err := i.ledger.take("next", 1, i.monitor.works); err != nil {
+		t.Error(err)
+	}
+}
+
+// The driver lists what a process has set up on a GPU under its ID, even if the process has passed that on and ended.
+func TestUsersThatEnded(t *testing.T) {
+	t.Parallel()
+	i, d := withOwner(t)
+	d.pid.Store(1 << 30) // above the kernel's highest ID
+	release(t, i)
+	if _, err := i.ledger.take("next", 1, i.monitor.works); err == nil {
+		t.Error("the next task got a GPU that is still in use")
+	}
+	d.pid.Store(0)
+	checkAgain(t, i)
+	if _, err := i.ledger.take("next", 1, i.monitor.works); err != nil {
+		t.Error(err)
+	}
+}
