@@ -26,7 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Isolator connects containers to networks. All it knows about them is on disk.
+// Isolator connects containers to networks. All it knows about them can be recovered from the disk.
 type Isolator struct {
 	config Config
 	runner *runner
@@ -49,6 +49,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	}
 	c.warn(host)
 	i := &Isolator{config: c, runner: &runner{timeout: c.Timeout}, log: host.Logger, data: host.DataDir}
+	i.holders.all = map[string]holder{}
 	if c.Ports != nil {
 		i.checked, _ = c.Ports.bounds() // which check has found valid
 		i.listeners.every = c.Ports.Interval
@@ -56,7 +57,8 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	return i, nil
 }
 
-// Recover returns the containers that are connected, or were when the machine stopped, and that the agent doesn't know.
+// Recover counts the addresses of the containers that are connected, or were when the machine stopped. It returns those that the
+// agent doesn't know.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	folders, err := os.ReadDir(filepath.Join(i.data, r.Instance))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -64,8 +66,10 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	}
 	var unknown []isolator.Container
 	for _, f := range folders {
-		if !slices.ContainsFunc(r.Containers, func(c isolator.Container) bool { return c.ID == f.Name() }) {
-			unknown = append(unknown, isolator.Container{ID: f.Name(), Instance: r.Instance})
+		found := isolator.Container{ID: f.Name(), Instance: r.Instance}
+		i.recount(found)
+		if !slices.ContainsFunc(r.Containers, func(c isolator.Container) bool { return c.ID == found.ID }) {
+			unknown = append(unknown, found)
 		}
 	}
 	return unknown, nil
@@ -116,6 +120,9 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 	r := &record{Version: recordVersion, Principal: s.Principal, Hostname: name, PluginDirs: i.config.PluginDirs, Connections: connections}
 	if err := i.admit(s.Container, r); err != nil {
 		return nil, err
+	}
+	if err := os.MkdirAll(i.folder(s.Container), 0o700); err != nil {
+		return nil, full(err)
 	}
 	if err := i.save(s.Container, r); err != nil {
 		return nil, full(err)
@@ -198,6 +205,7 @@ func (i *Isolator) remove(ctx context.Context, c isolator.Container, r *record) 
 	if err := os.RemoveAll(i.folder(c)); err != nil {
 		return err
 	}
+	i.holders.remove(c.ID)
 	_ = os.Remove(filepath.Dir(i.folder(c))) // unless there are other containers
 	return nil
 }

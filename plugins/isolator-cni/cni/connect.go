@@ -55,7 +55,7 @@ func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
 			return nil, sdk.Errorf(sdk.FailedPrecondition, "use network configuration %s: %w", n.file, err)
 		}
 		out = append(out, connection{
-			Network: a.Name, Interface: "eth" + strconv.Itoa(len(out)), Config: config, Capabilities: capabilities(a),
+			Network: a.Name, Interface: "eth" + strconv.Itoa(len(out)), Config: config, Capabilities: capabilities(a), size: n.size(),
 		})
 	}
 	return out, nil

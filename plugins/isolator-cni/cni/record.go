@@ -37,6 +37,8 @@ type connection struct {
 	Addresses    []string       `json:"addresses,omitempty"` // without prefix lengths
 	// Failed is set if the CNI plugins couldn't connect the container, or never tried.
 	Failed bool `json:"failed,omitempty"`
+
+	size int // of the network; see network.size
 }
 
 const recordName = "record.json"

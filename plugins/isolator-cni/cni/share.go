@@ -3,10 +3,6 @@
 package cni
 
 import (
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 
@@ -14,75 +10,88 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
+// blindLimit is how many addresses a principal can have by default in a network of unknown size.
+const blindLimit = 250
+
 // holder records a container's principal, and the networks in which it has an address or is about to get one.
 type holder struct {
 	principal string
 	networks  []string
 }
 
-func holderOf(r *record) holder {
-	h := holder{principal: r.Principal}
+// holders has the containers that have a record. Recover fills it. That is enough during a reload, too: the agent waits for the
+// previous process's calls first.
+type holders struct {
+	mu  sync.Mutex
+	all map[string]holder // by container ID
+}
+
+// add counts a container. The caller holds the lock.
+func (h *holders) add(container string, r *record) {
+	one := holder{principal: r.Principal}
 	for _, c := range r.Connections {
-		if c.Network != noNetwork {
-			h.networks = append(h.networks, c.Network)
+		one.networks = append(one.networks, c.Network)
+	}
+	h.all[container] = one
+}
+
+func (h *holders) remove(container string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.all, container)
+}
+
+// count returns how many addresses a principal has in a network, and how many all others have. The caller holds the lock.
+func (h *holders) count(principal, network string) (own, others int) {
+	for _, one := range h.all {
+		switch {
+		case !slices.Contains(one.networks, network):
+		case one.principal == principal:
+			own++
+		default:
+			others++
 		}
 	}
-	return h
+	return own, others
 }
 
-// holders is a cache, so that a launch doesn't have to read all records. A container counts as long as its folder exists.
-type holders struct {
-	mu       sync.Mutex
-	byFolder map[string]holder
-}
-
-// admit makes a container's folder, unless its principal already has its share of the addresses in one of the networks.
-// Containers without a principal have no limit.
-func (i *Isolator) admit(c isolator.Container, r *record) error {
-	most, asked := i.config.MaxAddresses, holderOf(r)
-	if most == 0 || asked.principal == "" || len(asked.networks) == 0 {
-		return full(os.MkdirAll(i.folder(c), 0o700))
-	}
+// recount counts a container that an earlier process has connected.
+func (i *Isolator) recount(c isolator.Container) {
 	i.holders.mu.Lock()
 	defer i.holders.mu.Unlock()
-	if err := i.findHolders(c); err != nil {
-		return full(err)
+	if r, _ := i.load(c); r != nil { // one unreadable record must not stop all launches
+		i.holders.add(c.ID, r)
 	}
-	for _, network := range asked.networks {
-		has := 0
-		for _, h := range i.holders.byFolder {
-			if h.principal == asked.principal && slices.Contains(h.networks, network) {
-				has++
-			}
-		}
-		if has >= most {
-			return sdk.Errorf(sdk.FailedPrecondition, "principal %q already has %d addresses in network %q on this agent, and the limit is %d; "+
-				"use another agent, or raise max_addresses_per_principal in the config of isolator-cni", asked.principal, has, network, most)
-		}
-	}
-	i.holders.byFolder[i.folder(c)] = asked // its record comes later, so that nobody waits for the disk here
-	return full(os.MkdirAll(i.folder(c), 0o700))
 }
 
-// findHolders updates i.holders to have the agent's containers other than c. It looks at the disk each time, because during a
-// reload, another process connects and disconnects containers too. The caller holds the lock.
-func (i *Isolator) findHolders(c isolator.Container) error {
-	entries, err := os.ReadDir(filepath.Dir(i.folder(c)))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("list connected containers: %w", err)
-	}
-	found := make(map[string]holder, len(entries))
-	for _, e := range entries {
-		other := isolator.Container{Instance: c.Instance, ID: e.Name()}
-		if other.ID == c.ID {
+// admit counts a container, unless its principal already has its share of the addresses in one of the networks.
+func (i *Isolator) admit(c isolator.Container, r *record) error {
+	i.holders.mu.Lock()
+	defer i.holders.mu.Unlock()
+	delete(i.holders.all, c.ID) // an earlier attempt couldn't save its record
+	for _, to := range r.Connections {
+		if r.Principal == "" || to.Network == noNetwork {
 			continue
 		}
-		if h, ok := i.holders.byFolder[i.folder(other)]; ok {
-			found[i.folder(other)] = h
-		} else if r, _ := i.load(other); r != nil { // one unreadable record must not stop all launches
-			found[i.folder(other)] = holderOf(r)
+		own, others := i.holders.count(r.Principal, to.Network)
+		if most, why := i.config.share(to.size, others); most > 0 && own >= most {
+			return sdk.Errorf(sdk.FailedPrecondition, "principal %q already has %d addresses in network %q on this agent, and the limit is %d%s; "+
+				"use another agent, or raise max_addresses_per_principal in the config of isolator-cni", r.Principal, own, to.Network, most, why)
 		}
 	}
-	i.holders.byFolder = found
+	i.holders.add(c.ID, r)
 	return nil
+}
+
+// share returns how many addresses a principal can have in a network of some size, in which others have some. 0 means no limit.
+// The text explains a limit that isn't fixed.
+func (c Config) share(size, others int) (most int, why string) {
+	switch {
+	case c.MaxAddresses != nil:
+		return *c.MaxAddresses, ""
+	case size == 0:
+		return blindLimit, ""
+	}
+	left := size - others
+	return max(1, left*3/4), " (three quarters of what other principals have left)"
 }

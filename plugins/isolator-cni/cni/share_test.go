@@ -16,7 +16,7 @@ import (
 func TestAddressesPerPrincipal(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.config.MaxAddresses = 2
+	f.config.MaxAddresses = new(2)
 	f.restart()
 	f.plugin("quick", `cat >/dev/null; echo {}`)
 	f.network("blue", map[string]any{"type": "quick"})
@@ -54,8 +54,10 @@ func TestAddressesPerPrincipal(t *testing.T) {
 	if launches.Wait(); len(connected) != 2 {
 		t.Fatalf("%d containers are connected, want 2", len(connected))
 	}
-	previous := f.i
 	f.restart()
+	if _, err := f.i.Recover(t.Context(), isolator.RecoverRequest{Instance: f.instance}); err != nil {
+		t.Fatal(err)
+	}
 	if admitted(spec("mallory", "red", "blue")) {
 		t.Error("a restart lifts the limit")
 	}
@@ -66,9 +68,31 @@ func TestAddressesPerPrincipal(t *testing.T) {
 		f.prepare(spec("", "blue"))
 		f.prepare(spec("mallory", noNetwork))
 	}
-	// During a reload, the previous process finishes its calls.
-	if err := previous.Cleanup(t.Context(), isolator.CleanupRequest{Container: (<-connected).Container}); err != nil {
-		t.Fatal(err)
-	}
+	f.cleanup(<-connected)
 	f.prepare(spec("mallory", "blue"))
+}
+
+// By default, each tenant who takes all it can leaves addresses for the next one.
+func TestDefaultShare(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.plugin("quick", `cat >/dev/null; echo {}`)
+	f.network("blue", map[string]any{"type": "quick", "ipam": map[string]any{"type": "host-local", "subnet": "10.0.0.0/28"}}) // 13 addresses
+	for n, want := range []int{9, 3, 1} {
+		got := 0
+		for ; got <= want; got++ {
+			s := f.spec(fmt.Sprintf("tenant%d-%d", n, got), "blue")
+			s.Principal = fmt.Sprint("tenant", n)
+			defer f.cleanup(s)
+			if _, err := f.i.Prepare(t.Context(), s); err != nil {
+				if !strings.Contains(err.Error(), "three quarters") {
+					t.Error(err)
+				}
+				break
+			}
+		}
+		if got != want {
+			t.Errorf("tenant %d got %d addresses, want %d", n, got, want)
+		}
+	}
 }
