@@ -58,19 +58,19 @@ func (e *Executor) size() (size int) {
 	return size
 }
 
-// trimHistory forgets completed tasks until the rest fits into maxHistoryBytes. The framework with the largest history loses its
-// oldest tasks first, so that large tasks don't push out those of others.
+// trimHistory forgets completed tasks until the rest fits into maxHistoryBytes. The principal with the largest history loses
+// first, so that nobody can push out the tasks of others. It loses the oldest tasks of its framework with the largest history.
 func (a *Agent) trimHistory() {
 	for v := &a.view; v.history > maxHistoryBytes; {
 		var live *framework
-		most, ended := 0, -1
+		principal, most, ended := a.largestHistory(), 0, -1
 		for _, f := range a.frameworks {
-			if f.view.history > most || live != nil && f.view.history == most && f.id < live.id {
+			if f.principal == principal && (f.view.history > most || live != nil && f.view.history == most && f.id < live.id) {
 				live, most = f, f.view.history
 			}
 		}
 		for i, f := range v.completed {
-			if f.history > most {
+			if f.Principal == principal && f.history > most {
 				ended, most = i, f.history
 			}
 		}
@@ -80,6 +80,36 @@ func (a *Agent) trimHistory() {
 			v.dropExecutor(live)
 		}
 	}
+}
+
+// largestHistory returns the principal whose completed tasks and frameworks take the most memory.
+func (a *Agent) largestHistory() (principal string) {
+	sizes, most := map[string]int{}, 0
+	for _, f := range a.frameworks {
+		sizes[f.principal] += f.view.history
+	}
+	for _, f := range a.view.completed {
+		sizes[f.Principal] += f.history
+	}
+	for p, size := range sizes {
+		if size > most || size == most && p < principal {
+			principal, most = p, size
+		}
+	}
+	return principal
+}
+
+// trimFrameworks forgets a completed framework if there are too many: the oldest of the principal that has the most.
+func (v *view) trimFrameworks() {
+	if len(v.completed) <= maxCompletedFrameworks {
+		return
+	}
+	counts := map[string]int{}
+	for _, f := range v.completed {
+		counts[f.Principal]++
+	}
+	oldest := slices.MaxFunc(v.completed, func(a, b *Framework) int { return counts[a.Principal] - counts[b.Principal] })
+	v.dropFramework(slices.Index(v.completed, oldest))
 }
 
 // dropExecutor forgets a framework's oldest completed executor. Readers may hold the old slice, so it's copied.

@@ -102,13 +102,11 @@ func (a *Agent) completeExecutor(e *executor) {
 func (v *view) completeFramework(f *framework) {
 	v.record(Change{Framework: v.recordFramework(f), Removed: true})
 	v.frameworks, _, _ = v.frameworks.Delete([]byte(f.id))
-	if len(v.completed) == maxCompletedFrameworks {
-		v.dropFramework(0)
-	}
 	seen := f.snapshot()
 	seen.history = f.view.history + len(f.info)
 	v.history += len(f.info)
 	v.completed = append(v.completed, seen)
+	v.trimFrameworks()
 }
 
 // completedTask reports whether a task is one of the completed ones that the agent remembers.

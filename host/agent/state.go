@@ -73,7 +73,7 @@ func (s *State) Framework(id string) *Framework {
 	return f
 }
 
-// CompletedFrameworks returns the last 50 frameworks that no longer have tasks on this agent, oldest first.
+// CompletedFrameworks returns up to 50 frameworks that no longer have tasks on this agent, oldest first.
 func (s *State) CompletedFrameworks() []*Framework { return s.completed }
 
 // Executors yields the executors that aren't completed, sorted by framework id and executor id.

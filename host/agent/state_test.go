@@ -131,6 +131,35 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
+// A principal can't push the completed tasks of others out of the history, with many frameworks or with large ones.
+func TestHistoryIsFair(t *testing.T) {
+	t.Parallel()
+	for name, attack := range map[string]struct{ frameworks, bytes int }{
+		"many": {maxCompletedFrameworks + 5, 0}, "large": {maxCompletedFrameworks - 5, 100 << 10},
+	} {
+		r := newRig(t)
+		r.register()
+		complete := func(principal, framework string, bytes int) {
+			r.say(runMessage(framework, "x", func(fi *mesos.FrameworkInfo, ti *mesos.TaskInfo) {
+				fi.Principal, ti.Data = &principal, make([]byte, bytes)
+			}))
+			task := r.a.frameworks[framework].tasks["x"]
+			r.container(containerizer.Failed{ID: task.executor.container.id, Message: "x"})
+			r.container(containerizer.Cleaned{ID: task.executor.container.id})
+			r.a.forget(task)
+			r.step(Started{})
+		}
+		complete("shop", "honest", 200<<10)
+		for n := range attack.frameworks {
+			complete("mallory", fmt.Sprint("g", n), attack.bytes)
+		}
+		done := r.a.State().CompletedFrameworks()
+		if len(done) > attack.frameworks || done[0].ID != "honest" || len(done[0].Completed) != 1 {
+			t.Errorf("%s: got %d frameworks, the first is %s with %d tasks", name, len(done), done[0].ID, len(done[0].Completed))
+		}
+	}
+}
+
 func TestSignalNames(t *testing.T) {
 	t.Parallel()
 	for sig, want := range map[int]string{9: "Killed", 15: "Terminated", 34: "Real-time signal 0", 33: "Unknown signal 33"} {
