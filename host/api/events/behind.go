@@ -17,14 +17,14 @@ func DropIfBehind[S any, C feed.Change](ctx context.Context, w http.ResponseWrit
 	if f == nil {
 		return func() {}
 	}
-	sub, _, err := f.SubscribeAs(context.WithoutCancel(ctx), who.Name) // a client can end ctx and still keep its connection
+	held, release, err := f.Hold(context.WithoutCancel(ctx), who.Name) // a client can end ctx and still keep its connection
 	if err != nil {
 		return func() {} // there is no state
 	}
-	room.Until(sub.Context())
-	leave := endpoint.InterruptWrites(sub.Context(), http.NewResponseController(w), feed.ErrSlow)
+	room.Until(held)
+	leave := endpoint.InterruptWrites(held, http.NewResponseController(w), feed.ErrSlow)
 	return func() {
 		leave()
-		sub.Close()
+		release()
 	}
 }

@@ -1,44 +1,38 @@
-package events_test
+package events
 
 import (
-	"net/http"
-	"net/http/httptest"
+	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
-	"github.com/mezzo-cluster/mezzo/host/api/events"
 	"github.com/mezzo-cluster/mezzo/host/api/feed"
 )
 
-type hugeChange struct{}
-
-func (hugeChange) Size() int     { return feed.MaxBehind + 1 }
-func (hugeChange) Owner() string { return "" }
-
-// A client that stops reading loses its connection once the state has moved on.
+// A client that stops reading loses its connection once the state has moved on. One that only takes a few seconds doesn't.
 func TestStalledReadIsDropped(t *testing.T) {
 	t.Parallel()
-	var f feed.Feed[int, hugeChange]
-	f.Publish(new(1), nil)
-	dropped := make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		defer close(dropped)
-		defer events.DropIfBehind(r.Context(), w, access.Anonymous, nil, &f)()
-		for err := error(nil); err == nil; {
-			_, err = w.Write(make([]byte, 1<<20))
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(0)
+		from, to := net.Pipe()
+		go func() {
+			defer to.Close()
+			defer DropIfBehind(t.Context(), pipe{to}, access.Anonymous, nil, &r.feed)()
+			for err := error(nil); err == nil; {
+				_, err = to.Write([]byte{0})
+			}
+		}()
+		synctest.Wait()
+		r.feed.Publish(new(2), []change{feed.MaxBehind + 1})
+		time.Sleep(10 * time.Second)
+		if _, err := from.Read(make([]byte, 1)); err != nil {
+			t.Errorf("after a short pause: %v", err)
 		}
-	}))
-	defer server.Close()
-	resp, err := server.Client().Get(server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	f.Publish(new(2), []hugeChange{{}})
-	select {
-	case <-dropped:
-	case <-time.After(time.Minute):
-		t.Error("the response is still open")
-	}
+		time.Sleep(50 * time.Second)
+		if _, err := from.Read(make([]byte, 1)); err == nil {
+			t.Error("the response is still open")
+		}
+		from.Close()
+	})
 }

@@ -1,5 +1,5 @@
-// Package events answers the operator's SUBSCRIBE: a snapshot, and then an event for each change in a feed. A subscriber
-// has no queue. Its events are authorized and encoded when it's ready for them.
+// Package events answers the operator's SUBSCRIBE: a snapshot, and then an event for each change in a feed. A subscriber's
+// events are authorized and encoded only as far ahead as its outbox allows. The rest waits in the feed, which all share.
 //
 // It imports host/access, and host/api/endpoint and feed.
 package events
@@ -7,7 +7,9 @@ package events
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -51,6 +53,7 @@ type stream[S any, C feed.Change] struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 	media   endpoint.Media
+	out     *outbox
 }
 
 // Serve answers a SUBSCRIBE until the client leaves or falls behind, or until the feed ends.
@@ -66,35 +69,81 @@ func (src Source[S, C]) Serve(w http.ResponseWriter, r *http.Request, who access
 	}
 	defer snapshotSent()
 	defer src.Room.Leave()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
 	sub, state, err := src.Feed.SubscribeAs(ctx, who.Name)
 	if err != nil {
-		return endpoint.Unavailable(time.Second, "There are no events now: %v", err)
+		return noEvents(err)
 	}
 	defer sub.Close()
 	ctx = sub.Context()
 	s := stream[S, C]{Source: src, all: all, who: who, w: w, control: http.NewResponseController(w), media: media}
+	s.out = &outbox{room: all.unsent, who: who, ready: make(chan struct{}, 1)}
 	defer endpoint.InterruptWrites(ctx, s.control, feed.ErrSlow)()
 	defer all.logEnd(ctx, who, r.RemoteAddr)
-	if err := s.begin(ctx, state); err != nil {
-		return endpoint.AccessError(err)
+	defer s.start(ctx, sub)()
+	if err := s.begin(ctx, state, end); err != nil {
+		return err
 	}
 	snapshotSent()
 	src.Room.Leave()
-	_ = s.follow(ctx, sub) // a stream has no way to report errors: the client subscribes again
-	return nil
+	for {
+		select {
+		case <-ctx.Done():
+			return nil // a stream has no way to report errors: the client subscribes again
+		case <-s.out.ready:
+			if err := s.out.empty(s.flush); err != nil {
+				end(err)
+			}
+		}
+	}
 }
 
-// begin sends SUBSCRIBED.
-func (s *stream[S, C]) begin(ctx context.Context, state *S) error {
+func noEvents(why error) error {
+	return endpoint.Unavailable(time.Second, "There are no events now: %v", why)
+}
+
+// begin sends SUBSCRIBED. It calls end if the state becomes too old meanwhile.
+func (s *stream[S, C]) begin(ctx context.Context, state *S, end context.CancelCauseFunc) error {
+	held, release, err := s.Feed.Hold(ctx, s.who.Name)
+	if err != nil {
+		return noEvents(err)
+	}
+	defer release()
+	defer context.AfterFunc(held, func() { end(context.Cause(held)) })()
 	part, failed, err := s.Snapshot(ctx, state)
 	if err != nil {
-		return err
+		return endpoint.AccessError(err)
 	}
 	s.w.Header().Set("Connection", "close")
-	return endpoint.LargeRecord(s.w, s.media, &operator.Event{Type: operator.Event_SUBSCRIBED.Enum()}, endpoint.Part{
+	return endpoint.AccessError(endpoint.LargeRecord(s.w, s.media, &operator.Event{Type: operator.Event_SUBSCRIBED.Enum()}, endpoint.Part{
 		Name: "subscribed", Parts: []endpoint.Part{part},
 		Doubles: []endpoint.Double{{Name: "heartbeat_interval_seconds", Value: heartbeatInterval.Seconds()}},
-	}, failed)
+	}, failed))
+}
+
+// start fills the outbox on another goroutine, and closes the subscription if that fails. stop waits for the goroutine and drops
+// what is left. It passes on a panic, which then ends only this response.
+func (s *stream[S, C]) start(ctx context.Context, sub *feed.Subscription[S, C]) (stop func()) {
+	ended := make(chan error, 1)
+	go func() {
+		defer close(ended)
+		defer sub.Close()
+		defer func() {
+			if x := recover(); x != nil {
+				ended <- fmt.Errorf("create events: %v\n%s", x, debug.Stack())
+			}
+		}()
+		_ = s.follow(ctx, sub)
+	}()
+	return func() {
+		sub.Close()
+		err := <-ended
+		_ = s.out.empty(func([]byte) error { return nil })
+		if err != nil {
+			panic(err)
+		}
+	}
 }
 
 // follow sends changes and heartbeats. While the authorizer is down, changes wait.
@@ -103,7 +152,7 @@ func (s *stream[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C])
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
 	var changes []C
-	err := s.write(heartbeat)
+	err := s.write(ctx, heartbeat)
 	for err == nil {
 		ready, retry := sub.Ready(), (<-chan time.Time)(nil)
 		if changes != nil {
@@ -113,7 +162,7 @@ func (s *stream[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C])
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-ticker.C:
-			err = s.write(heartbeat)
+			err = s.write(ctx, heartbeat)
 		case <-ready:
 			_, changes, err = sub.Take()
 		case <-retry:
@@ -153,20 +202,25 @@ func (s *stream[S, C]) create(ctx context.Context, p Pending) error {
 		return err
 	}
 	defer release()
-	return s.write(p.Events()...)
+	return s.write(ctx, p.Events()...)
 }
 
-// write sends each event in an HTTP chunk of its own, because some clients take chunks for records.
-func (s *stream[S, C]) write(all ...*operator.Event) error {
+// write puts events into the outbox.
+func (s *stream[S, C]) write(ctx context.Context, all ...*operator.Event) error {
 	for _, e := range all {
 		body, err := endpoint.Encode(s.media, e)
 		if err != nil {
 			return err
 		}
-		_, err = s.w.Write(recordio.Append(nil, body))
-		if err = errors.Join(err, s.control.Flush()); err != nil {
+		if err := s.out.put(ctx, recordio.Append(nil, body)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// flush sends a record in an HTTP chunk of its own, because some clients take chunks for records.
+func (s *stream[S, C]) flush(record []byte) error {
+	_, err := s.w.Write(record)
+	return errors.Join(err, s.control.Flush())
 }

@@ -47,6 +47,14 @@ func newRig(most int) *rig {
 
 // subscribe returns a function that checks the next event. "end" is the end of the stream.
 func (r *rig) subscribe(t *testing.T, name string) (expect func(string)) {
+	expect = r.open(t, name)
+	expect("SUBSCRIBED")
+	expect("HEARTBEAT")
+	return expect
+}
+
+// open is like subscribe, but reads nothing yet.
+func (r *rig) open(t *testing.T, name string) (expect func(string)) {
 	src := Source[int, change]{
 		Feed: &r.feed,
 		Snapshot: func(context.Context, *int) (endpoint.Part, func() error, error) {
@@ -62,18 +70,21 @@ func (r *rig) subscribe(t *testing.T, name string) (expect func(string)) {
 	from, to := net.Pipe()
 	go func() {
 		defer to.Close()
+		defer func() {
+			if x := recover(); x != nil && x != any(http.ErrAbortHandler) {
+				panic(x)
+			}
+		}()
 		_ = src.Serve(pipe{to}, new(http.Request).WithContext(t.Context()), access.Principal{Name: name}, endpoint.JSON, r.all)
 	}()
 	records := recordio.NewReader(from, 1<<10)
-	expect = func(want string) {
+	synctest.Wait()
+	return func(want string) {
 		t.Helper()
 		if got, err := records.Next(); (err != nil) != (want == "end") || err == nil && !bytes.Contains(got, []byte(want)) {
 			t.Fatalf("%s got %s, %v; want %s", name, got, err, want)
 		}
 	}
-	expect("SUBSCRIBED")
-	expect("HEARTBEAT")
-	return expect
 }
 
 func TestEventsWaitForTheAuthorizer(t *testing.T) {
@@ -94,12 +105,47 @@ func TestBlockedStreamIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(2)
 		slow, fast := r.subscribe(t, "slow"), r.subscribe(t, "fast")
+		synctest.Wait()
+		defer r.all.unsent.TryTake(access.Principal{Name: "slow"}, maxUnsent)() // its outbox is full
 		for range 4 {
 			r.feed.Publish(new(1), []change{feed.MaxBehind / 2})
 			fast("TASK_ADDED")
 			time.Sleep(2 * time.Second)
 		}
 		slow("end")
+	})
+}
+
+// Large changes with small events don't end the stream of a client that pauses, in the snapshot or later.
+func TestPausingReaderIsKept(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(1)
+		expect := r.open(t, "shop")
+		for _, first := range [][]string{{"SUBSCRIBED", "HEARTBEAT"}, nil} {
+			for range 3 {
+				r.feed.Publish(new(1), []change{2 * feed.MaxBehind})
+				time.Sleep(2 * time.Second)
+			}
+			for _, want := range append(first, "TASK_ADDED", "TASK_ADDED", "TASK_ADDED") {
+				expect(want)
+			}
+		}
+	})
+}
+
+// A client can't keep an old state in memory by not reading its snapshot. Its outbox is freed, too.
+func TestUnreadSnapshotIsDropped(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(1)
+		expect := r.open(t, "mallory")
+		r.feed.Publish(new(1), []change{2 * feed.MaxBehind})
+		time.Sleep(time.Minute)
+		expect("end")
+		if r.all.unsent.TryTake(access.Principal{Name: "mallory"}, maxUnsent) == nil {
+			t.Error("its events still take room")
+		}
 	})
 }
 

@@ -22,6 +22,8 @@ const (
 	// six times as much.
 	large    = 16 << 10
 	maxLarge = 4 << 20
+	// maxUnsent is how many bytes each principal can have in the outboxes of its streams.
+	maxUnsent = 4 << 20
 )
 
 var errTooMany = errors.New("there are too many subscribers")
@@ -30,6 +32,7 @@ var errTooMany = errors.New("there are too many subscribers")
 type Subscribers struct {
 	most           int
 	reading, large *endpoint.Allowance
+	unsent         *access.Shares
 	log            *slog.Logger
 
 	mu  sync.Mutex
@@ -43,7 +46,7 @@ type subscriber struct {
 
 // NewSubscribers returns Subscribers with room for most. Each takes 1 from reading until it has read its snapshot.
 func NewSubscribers(most int, reading *endpoint.Allowance, log *slog.Logger) *Subscribers {
-	return &Subscribers{most: most, reading: reading, large: endpoint.NewAllowance(maxLarge), log: log}
+	return &Subscribers{most: most, reading: reading, large: endpoint.NewAllowance(maxLarge), unsent: access.NewShares(maxUnsent), log: log}
 }
 
 // Len returns the number of subscribers.

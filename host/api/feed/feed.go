@@ -22,6 +22,10 @@ const MaxOwn = 8 << 20
 // removing a large framework, and that must not end the subscriptions of others.
 const grace = time.Second
 
+// holdGrace is how long a reader always has to finish with a state, whatever others change. It can be much longer than grace,
+// because what a state keeps in memory doesn't grow.
+const holdGrace = 30 * time.Second
+
 // Reasons why a subscription ends.
 var (
 	ErrSlow  = errors.New("the subscriber reads too slowly")
@@ -106,6 +110,7 @@ type Subscription[S any, C Change] struct {
 	feed      *Feed[S, C]
 	at        *batch[C] // the next one to take
 	principal string
+	grace     time.Duration
 	own       int64 // the size of the principal's changes that it hasn't taken
 	ready     chan struct{}
 	warned    bool            // a timer will call endIfSlow
@@ -126,14 +131,32 @@ func (f *Feed[S, C]) SubscribeAs(ctx context.Context, principal string) (*Subscr
 	if f.state == nil {
 		return nil, nil, ErrEnded
 	}
+	return f.subscribe(ctx, principal), f.state, nil
+}
+
+// Hold is for a client that reads the current state and needs no changes. The context ends with ErrSlow when that state is too
+// old to keep in memory. It also ends with ctx, with the feed, and at release. The error is ErrEnded.
+func (f *Feed[S, C]) Hold(ctx context.Context, principal string) (_ context.Context, release func(), err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.state == nil {
+		return nil, nil, ErrEnded
+	}
+	s := f.subscribe(ctx, principal)
+	s.at, s.grace = &batch[C]{offset: s.at.offset, published: time.Now()}, holdGrace // not in the list, so it keeps no changes
+	return s.ctx, s.Close, nil
+}
+
+// subscribe adds a subscription. The caller holds the lock.
+func (f *Feed[S, C]) subscribe(ctx context.Context, principal string) *Subscription[S, C] {
 	if f.last == nil {
 		f.last, f.subscribers, f.owned = &batch[C]{}, map[*Subscription[S, C]]struct{}{}, map[string]int64{}
 	}
-	s := &Subscription[S, C]{feed: f, at: f.last, principal: principal, ready: make(chan struct{}, 1)}
+	s := &Subscription[S, C]{feed: f, at: f.last, principal: principal, grace: grace, ready: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	f.subscribers[s] = struct{}{}
 	context.AfterFunc(s.ctx, s.Close)
-	return s, f.state, nil
+	return s
 }
 
 // Ready returns a channel that has a value when there may be changes, or when the subscription has ended.
@@ -183,7 +206,7 @@ func (s *Subscription[S, C]) endIfSlow() {
 	if s.at == nil || s.feed.last.offset-s.at.offset <= MaxBehind {
 		return
 	}
-	switch left := grace - time.Since(s.at.published); {
+	switch left := s.grace - time.Since(s.at.published); {
 	case left <= 0:
 		s.end(ErrSlow)
 	case !s.warned:
