@@ -160,17 +160,19 @@ func launchConnected(ctx context.Context, c *cluster, n int) (launch, destroy fl
 // awaitDisconnected waits until isolator-cni has no more records of containers. The agent doesn't wait that long before it reports the
 // end of a task.
 func (c *cluster) awaitDisconnected(ctx context.Context) error {
-	for {
-		left, err := filepath.Glob(filepath.Join(c.dir, "agent", "plugins", "*", "*", "*", "record.json"))
-		if len(left) == 0 || err != nil {
-			return err
+	left, err := filepath.Glob(filepath.Join(c.dir, "agent", "plugins", "*", "*", "*", "record.json"))
+	for len(left) > 0 { // listing them again each time would take CPU time from what is measured
+		if _, err := os.Stat(left[0]); errors.Is(err, os.ErrNotExist) {
+			left = left[1:]
+			continue
 		}
 		select {
 		case <-time.After(20 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("%d containers are still connected: %w", len(left), ctx.Err())
+			return fmt.Errorf("up to %d containers are still connected: %w", len(left), ctx.Err())
 		}
 	}
+	return err
 }
 
 // awaitAll waits until n tasks have reached a state.

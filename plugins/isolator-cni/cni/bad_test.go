@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -69,7 +71,7 @@ func TestBusyPrincipal(t *testing.T) {
 	var busy sync.WaitGroup
 	defer busy.Wait()
 	defer stop()
-	all := cap(f.i.runner.slotsOf(""))
+	all := cap(f.i.runner.slotsOf(queue{}))
 	for n := range all {
 		s := f.spec(fmt.Sprint("busy", n), "slow")
 		s.Principal = "mallory"
@@ -87,6 +89,37 @@ func TestBusyPrincipal(t *testing.T) {
 		t.Error(err)
 	}
 	f.cleanup(s)
+}
+
+// A container keeps its slot from its first CNI plugin to its last, so those that have begun finish first.
+func TestSlotLastsForAllPlugins(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	one := make(chan struct{}, 1)
+	f.i.runner.slots.Store(queue{}, one)
+	f.i.runner.slots.Store(queue{disconnecting: true}, one)
+	f.plugin("note", `cat >/dev/null; echo $CNI_CONTAINERID >>`+f.path("order")+`; echo {}`)
+	f.network("blue", map[string]any{"type": "note"}, map[string]any{"type": "note"})
+	var all sync.WaitGroup
+	for n := range 6 {
+		all.Go(func() {
+			s := f.spec(fmt.Sprint("slot", n), "blue")
+			if _, err := f.i.Prepare(t.Context(), s); err != nil {
+				t.Error(err)
+			}
+			f.cleanup(s)
+		})
+	}
+	all.Wait()
+	order, err := os.ReadFile(f.path("order"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for pair := range slices.Chunk(strings.Fields(string(order)), 2) {
+		if len(pair) != 2 || pair[0] != pair[1] {
+			t.Fatalf("the plugins ran for %q", order)
+		}
+	}
 }
 
 // If a CNI plugin can't disconnect a container, everything stays for the next try.

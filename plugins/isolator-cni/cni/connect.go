@@ -80,7 +80,7 @@ func capabilities(n isolator.Network) map[string]any {
 // cniFor returns the library and its arguments for one connection. The library keeps the results of CNI plugins in the container's
 // folder.
 func (i *Isolator) cniFor(c isolator.Container, r *record, to connection) (*libcni.CNIConfig, *libcni.RuntimeConf) {
-	run := &session{i.runner, r.Principal, filepath.Join(i.folder(c), "result-"+to.Interface+".json")}
+	run := &session{i.runner, filepath.Join(i.folder(c), "result-"+to.Interface+".json")}
 	lib := libcni.NewCNIConfigWithCacheDir(r.PluginDirs, filepath.Join(i.folder(c), "cache"), run)
 	args := &libcni.RuntimeConf{ContainerID: c.ID, IfName: to.Interface, CapabilityArgs: to.Capabilities}
 	if path := namespacePath(c); hasNamespace(path) {
@@ -99,7 +99,11 @@ func (i *Isolator) connect(ctx context.Context, c isolator.Container, r *record,
 		return types.DNS{}, sdk.Errorf(sdk.FailedPrecondition, "connect to network %q: %w", to.Network, err)
 	}
 	lib, args := i.cniFor(c, r, *to)
-	answer, err := lib.AddNetworkList(ctx, list, args)
+	var answer types.Result
+	err = i.runner.inSlot(ctx, queue{principal: r.Principal}, func() (err error) {
+		answer, err = lib.AddNetworkList(ctx, list, args)
+		return err
+	})
 	if err != nil {
 		return types.DNS{}, sdk.Errorf(codeOf(err), "connect to network %q: %w", to.Network, err)
 	}
@@ -180,7 +184,9 @@ func (i *Isolator) disconnect(ctx context.Context, c isolator.Container, r *reco
 	list, err := libcni.NetworkConfFromBytes(from.Config)
 	if err == nil {
 		lib, args := i.cniFor(c, r, from)
-		err = lib.DelNetworkList(ctx, list, args)
+		err = i.runner.inSlot(ctx, queue{principal: r.Principal, disconnecting: true}, func() error {
+			return lib.DelNetworkList(ctx, list, args)
+		})
 	}
 	if err != nil {
 		return sdk.Errorf(codeOf(err), "disconnect from network %q: %w", from.Network, err)

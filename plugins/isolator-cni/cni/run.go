@@ -38,24 +38,39 @@ type runner struct {
 	slots   sync.Map // see slotsOf
 }
 
-// slotsOf returns the semaphore that limits a principal's running CNI plugins, which would otherwise slow each other down and time out.
+// queue is a principal's containers that wait to be connected, or those that wait to be disconnected.
+type queue struct {
+	principal     string
+	disconnecting bool
+}
+
+// slotsOf returns the semaphore that limits a queue's running CNI plugins, which would otherwise slow each other down and time out.
 // Each principal has its own, because a task with many port mappings can keep a plugin busy for a long time.
-func (r *runner) slotsOf(principal string) chan struct{} {
+func (r *runner) slotsOf(q queue) chan struct{} {
 	const least, perCPU = 8, 4
-	slots, _ := r.slots.LoadOrStore(principal, make(chan struct{}, max(least, perCPU*runtime.NumCPU())))
+	n := max(least, perCPU*runtime.NumCPU())
+	if q.disconnecting {
+		n *= 2 // much of that is waiting for the kernel to release rules and interfaces
+	}
+	slots, _ := r.slots.LoadOrStore(q, make(chan struct{}, n))
 	return slots.(chan struct{})
 }
 
-// run runs a CNI plugin for a principal and returns what it prints. If the plugin takes too long, run kills it with everything that
-// it has started.
-func (r *runner) run(ctx context.Context, principal, path string, stdin []byte, env []string) ([]byte, error) {
-	slots := r.slotsOf(principal)
+// inSlot calls f, which runs all CNI plugins of a connection, when the queue has a free slot. If each plugin waited for its own
+// slot, a burst of containers would all be at the same plugin, and wait for the same lock of the kernel with idle CPUs.
+func (r *runner) inSlot(ctx context.Context, q queue, f func() error) error {
+	slots := r.slotsOf(q)
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
+		return f()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
+}
+
+// run runs a CNI plugin and returns what it prints. If the plugin takes too long, run kills it with everything that it has started.
+func (r *runner) run(ctx context.Context, path string, stdin []byte, env []string) ([]byte, error) {
 	ctx, stop := context.WithTimeout(ctx, r.timeout)
 	defer stop()
 	var out, complaints output
