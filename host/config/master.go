@@ -47,6 +47,7 @@ func (m *Master) fields() []field {
 		duration("offer_timeout", &m.OfferTimeout),
 		{name: "weights", set: m.setWeights},
 		size("max_principal_memory", &m.MaxPrincipalMemory),
+		{name: "max_agent_share", set: m.setAgentShares},
 		count("max_completed_frameworks", &m.MaxCompletedFrameworks, 0),
 		count("max_completed_tasks_per_framework", &m.MaxCompletedTasksPerFramework, 0),
 		count("max_unreachable_tasks_per_framework", &m.MaxUnreachableTasksPerFramework, 0),
@@ -67,6 +68,22 @@ func (m *Master) setWeights(v cty.Value) error {
 		if err := errors.Join(resource.ValidateRole(role), quota.CheckWeight(weight)); err != nil {
 			return fmt.Errorf("role %q: %w", role, err)
 		}
+	}
+	return nil
+}
+
+// setAgentShares keeps the default for resources that v doesn't name.
+func (m *Master) setAgentShares(v cty.Value) error {
+	var percents map[string]int
+	v, err := convert.Convert(v, cty.Map(cty.Number))
+	if err != nil || gocty.FromCtyValue(v, &percents) != nil {
+		return errors.New(`must have a whole percentage for each resource, as in { ports = 50 }`)
+	}
+	for name, percent := range percents {
+		if percent < 1 || percent > 100 {
+			return fmt.Errorf("resource %q: must be a percentage from 1 to 100, where 100 means no limit", name)
+		}
+		m.MaxAgentShare[name] = percent
 	}
 	return nil
 }

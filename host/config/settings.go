@@ -107,7 +107,9 @@ type Master struct {
 	Weights map[string]float64
 	// MaxPrincipalMemory limits the memory for the frameworks and tasks of one principal, in bytes.
 	MaxPrincipalMemory int64
-	RootSubmissions    bool
+	// MaxAgentShare says for some resources how many percent a principal may take of what others leave on an agent.
+	MaxAgentShare   map[string]int
+	RootSubmissions bool
 }
 
 // Agent is the agent block. The defaults for times are those of Mesos.
@@ -251,6 +253,7 @@ func newMaster() *Master {
 		RegistryMaxAgentCount:           102400,
 		OfferTimeout:                    5 * time.Minute,
 		MaxPrincipalMemory:              64 << 20,
+		MaxAgentShare:                   map[string]int{"ports": 75},
 		MaxCompletedFrameworks:          50,
 		MaxCompletedTasksPerFramework:   1000,
 		MaxUnreachableTasksPerFramework: 1000,

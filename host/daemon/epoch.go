@@ -64,7 +64,7 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 		MinReturningPercent: 100 - c.RecoveryAgentRemovalLimit, RemovalInterval: c.AgentRemovalRateLimit.Interval(),
 		DrainGrace: c.DrainMaxGracePeriod, DrainAcknowledgementTimeout: c.DrainAcknowledgementTimeout, RequireDomain: c.RequireAgentDomain,
 		RegistryInterval: c.RegistryGCInterval, RegistryMaxAge: c.RegistryMaxAgentAge, RegistryMaxCount: c.RegistryMaxAgentCount,
-		OfferTimeout: c.OfferTimeout, Weights: c.Weights, NoRootSubmissions: !c.RootSubmissions,
+		OfferTimeout: c.OfferTimeout, Weights: c.Weights, MaxAgentShare: c.MaxAgentShare, NoRootSubmissions: !c.RootSubmissions,
 		MaxCompletedFrameworks: orNone(c.MaxCompletedFrameworks), MaxCompletedTasks: orNone(c.MaxCompletedTasksPerFramework),
 		MaxUnreachableTasks: orNone(c.MaxUnreachableTasksPerFramework),
 	}, from.State, now())

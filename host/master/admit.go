@@ -235,6 +235,9 @@ func (m *Master) adoptTask(a *Agent, f *Framework, rt *reportedTask) *Task {
 
 // adoptUsed counts what a task or an executor uses according to its agent. It returns what Agent.adopt does.
 func (m *Master) adoptUsed(a *Agent, framework string, r resource.Resources) resource.Resources {
+	if f := m.frameworks.get(framework); f != nil {
+		a.editUse(framework).principal = f.Principal
+	}
 	r = a.adopt(framework, r)
 	if !a.joining && !r.IsEmpty() {
 		m.updateAllocator(allocator.Allocated{Framework: framework, Agent: a.ID, Resources: r})

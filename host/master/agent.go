@@ -84,6 +84,8 @@ type Use struct {
 	Offered resource.Resources
 	// Ending is the part of Used that is held by tasks and executors of a removed framework. The id may be somebody else's by now.
 	Ending resource.Resources
+
+	principal string // of the framework
 }
 
 // Info decodes the AgentInfo.

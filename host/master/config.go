@@ -55,6 +55,8 @@ type Config struct {
 	// for themselves, for the tasks and frameworks that this master knows only from their reports, and for registrations and
 	// messages that it isn't done with.
 	MaxAgentBytes int
+	// MaxAgentShare says for some resources how many percent a principal may take of what others leave on an agent.
+	MaxAgentShare map[string]int
 	// NoRootSubmissions rejects frameworks and tasks that would run as root.
 	NoRootSubmissions bool
 

@@ -101,6 +101,11 @@ func (x *acceptance) convert(op *mesos.Offer_Operation, c conversion.Conversion)
 			return mesosErrorf("The shared volume has been offered again in the meantime")
 		}
 	}
+	if op.GetType() == mesos.Offer_Operation_RESERVE {
+		if err := x.checkCaps(false, c.From); err != nil {
+			return err
+		}
+	}
 	if err := x.m.operate(x.agent, x.f, x.f.Principal, op, c); err != nil {
 		return err
 	}

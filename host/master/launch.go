@@ -82,15 +82,15 @@ func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resou
 
 // launch puts all tasks and their executor into the books, or nothing. The caller sends l.runs to the agent.
 func (x *acceptance) launch(l *launching) error {
-	size := 0
+	size, parts := 0, make([]resource.Resources, 0, 2)
 	for _, t := range l.tasks {
 		x.m.dropClaims(t.ref(), t.Agent)
-		size += t.size()
+		size, parts = size+t.size(), append(parts, t.Resources)
 	}
 	if l.executor != nil {
-		size += l.executor.size()
+		size, parts = size+l.executor.size(), append(parts, l.executor.Resources)
 	}
-	if err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.checkRolesInUse(l), x.checkTenancy(l)); err != nil {
+	if err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.checkRolesInUse(parts), x.checkTenancy(l), x.checkCaps(true, parts...)); err != nil {
 		return err
 	}
 	if l.executor != nil {

@@ -41,6 +41,7 @@ type Master struct {
 	counted   *Counters
 	accounts  map[holder]*account
 	launched  launchedBytes
+	caps      []shareCap
 	secret    []byte // for proofs; empty if the registry has none
 
 	// roles are committed. nextRoles differ from them while a change is being committed.
@@ -94,7 +95,7 @@ func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 	m := &Master{
 		cfg: cfg, now: t, rev: 1, fresh: true, budget: work.NewBudget(cfg.StepBudget),
 		leader: Leader{ID: cfg.ID, Epoch: cfg.Epoch, Info: cfg.Info, Started: cfg.Started, Elected: t.Wall},
-		region: cfg.Info.GetDomain().GetFaultDomain().GetRegion().GetName(), counted: &Counters{},
+		region: cfg.Info.GetDomain().GetFaultDomain().GetRegion().GetName(), counted: &Counters{}, caps: capsOf(cfg.MaxAgentShare),
 		launched: launchedBytes{ofTenant: map[occupant]int{}, onPeer: map[string]int{}, local: map[occupant]int{}, roles: map[string]map[string]int{}},
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),

@@ -79,11 +79,21 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 	}
 	m.nextOffer++
 	agent.offer(o.Framework, o.Resources)
+	agent.editUse(f.ID).principal, o.watched = f.Principal, m.mayHoard(f, agent, o)
 	m.offers.put(o)
 	if m.cfg.OfferTimeout > 0 {
-		m.setTimer(TimerOffer, o.ID, m.cfg.OfferTimeout)
+		m.setOfferTimer(o)
 	}
 	return o, ""
+}
+
+// setOfferTimer sets the timer for when an offer expires, or for the next check whether it hoards.
+func (m *Master) setOfferTimer(o *Offer) {
+	after := o.since + m.cfg.OfferTimeout - m.now.Mono
+	if o.watched {
+		after = min(after, hoardingTimeout)
+	}
+	m.setTimer(TimerOffer, o.ID, after)
 }
 
 // refusal returns why an allocation can't become an offer, or "" if it can.
@@ -194,9 +204,13 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 // offeredFor returns the age of an offer for the allocator. It's never 0, which would mean that there was no offer.
 func (m *Master) offeredFor(since time.Duration) time.Duration { return max(m.now.Mono-since, 1) }
 
-// offerTimer takes back an offer that has expired. Others are asked before the framework gets the resources again.
+// offerTimer takes back an offer that has expired or that hoards. Others are asked before the framework gets the resources again.
 func (m *Master) offerTimer(id string) {
-	if o := m.offers.get(id); o != nil {
+	switch o := m.offers.get(id); {
+	case o == nil:
+	case o.watched && m.now.Mono-o.since < m.cfg.OfferTimeout && !m.hoards(o):
+		m.setOfferTimer(o)
+	default:
 		m.returnOffer(o, true, &allocator.Filter{})
 	}
 }

@@ -104,7 +104,7 @@ func (l launchedBytes) countRole(principal string, r resource.Resources, n int) 
 }
 
 // checkRolesInUse returns an error if a launch would give the principal or the framework tasks in too many roles.
-func (x *acceptance) checkRolesInUse(l *launching) error {
+func (x *acceptance) checkRolesInUse(parts []resource.Resources) error {
 	roles, most := x.m.launched.roles[x.f.Principal], max(1, x.m.cfg.MaxPrincipalBytes/roleShare)
 	if x.f.Principal != "" && roles[x.role] == 0 && len(roles) >= most {
 		return mesosErrorf("Principal '%s' already has tasks in %d roles: use one of those (an operator can raise max_principal_memory)",
@@ -112,11 +112,8 @@ func (x *acceptance) checkRolesInUse(l *launching) error {
 	}
 	// The next leader stops counting a framework's tasks on an agent if their resources are too large; see addApart.
 	size := x.agent.editUse(x.f.ID).Used.NonShared().Size()
-	for _, t := range l.tasks {
-		size += t.Resources.Size()
-	}
-	if l.executor != nil {
-		size += l.executor.Resources.Size()
+	for _, r := range parts {
+		size += r.Size()
 	}
 	if size > maxTotal {
 		return mesosErrorf("The framework's tasks on this agent have too many different roles and resources: use fewer roles, or other agents")

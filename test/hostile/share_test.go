@@ -1,0 +1,31 @@
+//go:build linux
+
+package hostile
+
+import (
+	"strings"
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+func withPorts(first, last uint64) cluster.Change {
+	return func(t *mesos.TaskInfo) {
+		t.Resources = append(t.Resources, &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{
+			Range: []*mesos.Value_Range{{Begin: &first, End: &last}},
+		}})
+	}
+}
+
+func TestTinyTaskCannotTakeAllPorts(t *testing.T) {
+	c := start(t, cluster.Site{})
+	f := cluster.Subscribe(t, c, as(mallory))
+	f.Launch(cluster.Shell("all", "sleep 1000", withPorts(31000, 32000)))
+	if why := f.Await("all", mesos.TaskState_TASK_ERROR).GetMessage(); !strings.Contains(why, "may have 751 of the 'ports'") {
+		t.Errorf("the task failed with %q", why)
+	}
+	f.Run(cluster.Shell("most", "sleep 1000", withPorts(31000, 31750)))
+	f.StepAside()
+	cluster.Subscribe(t, c, as(shop)).Run(cluster.Shell("ftp", "sleep 1000", withPorts(31900, 32000)))
+}
