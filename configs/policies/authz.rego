@@ -266,6 +266,15 @@ deny contains sprintf("the team may not use the network %s, only those that data
 	not network in networks
 }
 
+# The same for limits above a task's request, which quotas don't count. A task with a higher limit for mem can fill its machine, and get other
+# tasks killed. So give teams that don't trust each other "limits": ["cpus"].
+deny contains sprintf("the team may not set a limit for %s above the request; request more, or have an administrator add it to the team's limits in data.json", [name]) if {
+	input.action == "run_task"
+	limits := data.teams[input.subject.principal].limits
+	some name in input.object.limits
+	not name in limits
+}
+
 users contains user if {
 	some user in data.teams[input.subject.principal].users
 	user != "root"

@@ -10,7 +10,7 @@ operator := {"principal": "operator", "authenticated": true, "claims": {}}
 nobody := {"authenticated": false, "claims": {}}
 
 teams := {
-	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "reserve": true},
+	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "limits": ["cpus"], "reserve": true},
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
 	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"]},
 }
@@ -184,6 +184,14 @@ test_only_administrators_run_privileged_containers if {
 	not allowed(web, "run_task", object.union(task, {"privileges": ["privileged"]}))
 	not allowed(web, "run_task", object.union(task, {"privileges": ["agent_pid"]}))
 	allowed(operator, "run_task", object.union(task, {"privileges": ["privileged", "agent_ipc"]}))
+}
+
+test_teams_exceed_only_the_listed_requests if {
+	task := {"user": "web", "framework": {"principal": "web"}}
+	allowed(web, "run_task", object.union(task, {"limits": ["cpus"]}))
+	not allowed(web, "run_task", object.union(task, {"limits": ["cpus", "mem"]}))
+	research := {"principal": "research", "authenticated": true}
+	allowed(research, "run_task", {"user": "research", "limits": ["mem"], "framework": {"principal": "research"}})
 }
 
 test_teams_use_only_their_images if {

@@ -138,6 +138,8 @@ func (t *Task) Field(name string) authorizer.Value {
 		return hostPaths(t.info())
 	case "resources":
 		return resources(t.info())
+	case "limits":
+		return limits(t.info())
 	case "capabilities":
 		return capabilities(t.info())
 	case "seccomp_profile":
@@ -218,11 +220,32 @@ func resources(info *mesos.TaskInfo) authorizer.Value {
 	return list(slices.Compact(names))
 }
 
+// limits returns the names of the resources whose limit is above the task's request. Only cpus and mem can have a limit.
+func limits(info *mesos.TaskInfo) authorizer.Value {
+	var names []string
+	for _, name := range []string{"cpus", "mem"} {
+		limit := info.GetLimits()[name]
+		if limit == nil {
+			continue
+		}
+		request := 0.0
+		for _, r := range info.GetResources() {
+			if r.GetName() == name {
+				request += r.GetScalar().GetValue()
+			}
+		}
+		if limit.GetValue() > request {
+			names = append(names, name)
+		}
+	}
+	return list(names)
+}
+
 // Each implements authorizer.FieldSource.
 func (t *Task) Each(yield func(string, authorizer.Value) bool) {
 	each(t, []string{
 		"id", "name", "user", "role", "state", "agent_id", "executor_id", "labels", "images", "volumes", "volume_options", "host_paths", "networks",
-		"resources", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
+		"resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
 	}, yield)
 }
 

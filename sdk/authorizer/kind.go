@@ -91,6 +91,7 @@ var kinds = []KindInfo{
 		texts("host_paths", "the paths of the agent's machine that it mounts"),
 		texts("networks", "the networks it's connected to; host is the agent's own"),
 		texts("resources", "the names of the resources it uses, such as gpus"),
+		texts("limits", "the names of the resources whose limit is above its request: cpus and mem"),
 		texts("capabilities", "the Linux capabilities it asks for, such as CAP_NET_RAW"),
 		text("seccomp_profile", "the name of the seccomp profile it asks for, or unconfined for none; not set for the agent's default"),
 		texts("privileges", "privileged if its container gets all rights of root; agent_ipc and agent_pid if it shares these namespaces of the agent; own_cgroups for a nested container that a client launches outside of its parent's limits"),

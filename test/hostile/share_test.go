@@ -3,6 +3,7 @@
 package hostile
 
 import (
+	"math"
 	"strings"
 	"testing"
 
@@ -28,4 +29,22 @@ func TestTinyTaskCannotTakeAllPorts(t *testing.T) {
 	f.Run(cluster.Shell("most", "sleep 1000", withPorts(31000, 31750)))
 	f.StepAside()
 	cluster.Subscribe(t, c, as(shop)).Run(cluster.Shell("ftp", "sleep 1000", withPorts(31900, 32000)))
+}
+
+// Quotas count only requests. With a higher limit, a tiny task can fill the machine's memory.
+func TestPoliciesDenyLimits(t *testing.T) {
+	c := configure(t, cluster.Site{})
+	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {"mallory": {"roles": ["mallory"], "users": ["nobody"], "limits": ["cpus"]}}}`)
+	c.Start()
+	limited := func(mem float64) []cluster.Change {
+		return []cluster.Change{cluster.Resources(cluster.Scalar("cpus", 0.1), cluster.Scalar("mem", 64)), func(t *mesos.TaskInfo) {
+			t.Limits = map[string]*mesos.Value_Scalar{"cpus": {Value: new(math.Inf(1))}, "mem": {Value: &mem}}
+		}}
+	}
+	f := cluster.Subscribe(t, c, as(mallory))
+	f.Launch(cluster.Shell("above", "true", limited(math.Inf(1))...), cluster.Shell("equal", "true", limited(64)...))
+	if why := f.Await("above", mesos.TaskState_TASK_ERROR).GetMessage(); !strings.Contains(why, "limit for mem above the request") {
+		t.Errorf("the task failed with %q", why)
+	}
+	f.Await("equal", mesos.TaskState_TASK_FINISHED)
 }
