@@ -238,6 +238,7 @@ func (m *Master) adoptUsed(a *Agent, framework string, r resource.Resources) res
 	if f := m.frameworks.get(framework); f != nil {
 		a.editUse(framework).principal = f.Principal
 	}
+	m.weighUse(a, framework)
 	r = a.adopt(framework, r)
 	if !a.joining && !r.IsEmpty() {
 		m.updateAllocator(allocator.Allocated{Framework: framework, Agent: a.ID, Resources: r})

@@ -42,9 +42,13 @@ func (d *discard) do(ev Event) []Effect {
 
 // offered makes the allocator propose resources of an agent, and returns the id of the offer.
 func (d *discard) offered(agent string, r resource.Resources) string {
+	return d.offeredTo("*", agent, r)
+}
+
+func (d *discard) offeredTo(role, agent string, r resource.Resources) string {
 	d.n++
 	for _, e := range d.do(Allocations{Generation: 1, Batch: []allocator.Allocation{
-		{ID: d.n, Framework: d.id, Role: "*", Agent: agent, Resources: r},
+		{ID: d.n, Framework: d.id, Role: role, Agent: agent, Resources: r},
 	}}) {
 		if a, ok := e.(AllocatorAnswer); ok {
 			return a.Answers[0].OfferID

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/conversion"
@@ -152,6 +153,14 @@ func (m *Master) weigh(a *Agent, parts int) {
 	const perTouch, most = 16, 60
 	for range min((a.Total.Len()+parts/8)/perTouch, most, m.budget.Room()) {
 		m.budget.Touch()
+	}
+}
+
+// weighUse ends the step if what a framework uses on an agent has many roles or ranges. Each task that is added or removed copies all of it.
+func (m *Master) weighUse(a *Agent, framework string) {
+	const large = 16 << 10
+	if i, found := slices.BinarySearchFunc(a.Uses, framework, compareUse); found && a.Uses[i].Used.Size() > large {
+		m.budget.End()
 	}
 }
 

@@ -213,6 +213,7 @@ func (m *Master) orphanTask(t *Task, foreign bool) {
 	var holds resource.Resources
 	if !t.freed {
 		holds = t.Resources
+		m.weighUse(a, t.Framework)
 		a.orphan(t.Framework, holds)
 	}
 	m.orphansOn(a.ID).put(t.ref(), orphan{holds: holds, foreign: foreign})
@@ -233,6 +234,7 @@ func (m *Master) leaveOrphan(ref taskRef, agent string, t orphan) {
 	t.foreign = true
 	m.orphansOn(agent).put(ref, t)
 	if !t.ending.IsEmpty() {
+		m.weighUse(a, ref.framework)
 		u := a.editUse(ref.framework)
 		u.Ending = sumOf(u.Ending, t.ending)
 	}

@@ -79,6 +79,7 @@ func (m *Master) freeUsed(framework, agent string, r resource.Resources) {
 	if a == nil {
 		return // the agent is gone, and its accounting with it
 	}
+	m.weighUse(a, framework)
 	a.free(framework, r)
 	if !r.IsEmpty() && !a.joining {
 		m.updateAllocator(allocator.Recovered{Framework: framework, Agent: agent, Resources: r})

@@ -111,6 +111,7 @@ func (x *acceptance) checkRolesInUse(parts []resource.Resources) error {
 			x.f.Principal, len(roles))
 	}
 	// The next leader stops counting a framework's tasks on an agent if their resources are too large; see addApart.
+	x.m.weighUse(x.agent, x.f.ID)
 	size := x.agent.editUse(x.f.ID).Used.NonShared().Size()
 	for _, r := range parts {
 		size += r.Size()
