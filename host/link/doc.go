@@ -14,7 +14,8 @@ import (
 
 const (
 	// maxQueued and maxQueuedBytes limit the messages that wait for the other end. If more pile up, the connection is
-	// closed. When the agent reconnects, it learns everything that is still true.
+	// closed. When the agent reconnects, it learns everything that is still true. maxQueued is for messages whose size doesn't
+	// count. It has room for linkv1.MaxTasks launches, and as many descriptions of frameworks.
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
 	// crowded is how many messages must wait for an agent before repeated orders are merged. That many fit into ownQueue.

@@ -76,6 +76,30 @@ func TestRepeatedCallsCannotDisconnectAgent(t *testing.T) {
 	}
 }
 
+// The master limits the tasks on an agent. What is left must not close the connection, whatever frameworks add to the launches.
+func TestLaunchesCannotDisconnectAgent(t *testing.T) {
+	t.Parallel()
+	const ofOneTenant = 10_000
+	runStalled(t, "with acknowledgements and orders", func(t *testing.T, s *Server, c *conn) {
+		for range maxQueued {
+			s.Send(c.id, &linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: &linkv1.Acknowledge{}}})
+		}
+		for n := range linkv1.MaxTasks {
+			s.Send(c.id, &linkv1.ToAgent{Body: &linkv1.ToAgent_RunTask{RunTask: &linkv1.RunTask{}}})
+			s.Send(c.id, &linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkId: fmt.Sprint(n)}}})
+		}
+		for n := range ofOneTenant {
+			id := fmt.Sprintf("%0255d", n)
+			for _, order := range []*linkv1.ToAgent{kill("f", id, "", -1), kill("f", id, "", 1), kill("f", id, "web", -1), kill("f", id, "web", 1), shutdown(id)} {
+				s.Send(c.id, order)
+			}
+		}
+		if c.ctx.Err() != nil {
+			t.Error("the connection was closed")
+		}
+	})
+}
+
 func TestOnlyRepeatsAreMerged(t *testing.T) {
 	t.Parallel()
 	type list = []*linkv1.ToAgent

@@ -2,6 +2,7 @@ package link
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -17,6 +18,7 @@ type queue[T any] struct {
 	mu       sync.Mutex
 	items    []queued[T]
 	bytes    int
+	unsized  int          // items whose size doesn't count
 	keys     map[any]bool // of the items that have one
 	finished bool
 	// shared counts the bytes of all queues that have a limit together. It may be nil.
@@ -32,7 +34,7 @@ type queued[T any] struct {
 }
 
 // push queues a message that takes up some bytes of memory, and never blocks. It returns false if the queue is full: it
-// and those that it shares with would hold more than most bytes, or it already holds maxQueued messages.
+// and those that it shares with would hold more than most bytes, or bytes is 0 and it already holds maxQueued such messages.
 func (q *queue[T]) push(msg T, bytes, most int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -40,11 +42,11 @@ func (q *queue[T]) push(msg T, bytes, most int) bool {
 	if q.shared != nil && bytes > 0 && used+bytes > ownQueue {
 		used = int(q.shared.Load())
 	}
-	if len(q.items) >= maxQueued || used+bytes > most {
+	if bytes == 0 && q.unsized >= maxQueued || used+bytes > most {
 		return false
 	}
 	q.items = append(q.items, queued[T]{msg: msg, bytes: bytes})
-	q.count(bytes)
+	q.count(bytes, 1)
 	q.wake()
 	return true
 }
@@ -55,18 +57,37 @@ func (q *queue[T]) len() int {
 	return len(q.items)
 }
 
-func (q *queue[T]) count(bytes int) {
-	if q.bytes += bytes; q.shared != nil {
-		q.shared.Add(int64(bytes))
+// count counts an item, or subtracts it if n is -1.
+func (q *queue[T]) count(bytes, n int) {
+	if bytes == 0 {
+		q.unsized += n
 	}
+	if q.bytes += n * bytes; q.shared != nil {
+		q.shared.Add(int64(n * bytes))
+	}
+}
+
+// shed drops the messages that may get lost, and reports whether there were any. They must have no key.
+func (q *queue[T]) shed(losable func(T) bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	before := len(q.items)
+	q.items = slices.DeleteFunc(q.items, func(item queued[T]) bool {
+		drop := losable(item.msg)
+		if drop {
+			q.count(item.bytes, -1)
+		}
+		return drop
+	})
+	return len(q.items) < before
 }
 
 // discard drops the messages, and stops sharing the limit.
 func (q *queue[T]) discard() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.count(-q.bytes)
-	q.items, q.keys, q.shared = nil, nil, nil
+	q.count(q.bytes, -1)
+	q.items, q.keys, q.shared, q.unsized = nil, nil, nil, 0
 }
 
 // pushOnce queues a message whose size doesn't count, unless one with the same key is still waiting. It returns false if the
@@ -74,13 +95,14 @@ func (q *queue[T]) discard() {
 func (q *queue[T]) pushOnce(msg T, key any) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.keys[key] || len(q.items) >= maxQueued {
+	if q.keys[key] || q.unsized >= maxQueued {
 		return q.keys[key]
 	}
 	if q.keys == nil {
 		q.keys = map[any]bool{}
 	}
 	q.items, q.keys[key] = append(q.items, queued[T]{msg: msg, key: key}), true
+	q.count(0, 1)
 	q.wake()
 	return true
 }
@@ -107,7 +129,7 @@ func (q *queue[T]) pop() (msg T, err error) {
 	first := q.items[0]
 	q.items[0] = queued[T]{}
 	q.items = q.items[1:]
-	q.count(-first.bytes)
+	q.count(first.bytes, -1)
 	delete(q.keys, first.key)
 	return first.msg, nil
 }

@@ -160,7 +160,7 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 		// These may get lost, too, because the agent repeats its update. They have extra room that framework messages can't take.
 		c.data.push(msg, reactionWeight*(itemOverhead+size), maxQueuedBytes/4*3)
 	case msg.GetRunTask() != nil, msg.GetRunGroup() != nil:
-		c.push(s, &c.data, msg, 0) // the master keeps the task in memory anyway, and counts its secrets
+		c.push(s, &c.data, msg, 0) // the master keeps the task in memory anyway, counts its secrets, and stays within linkv1.MaxTasks
 	case msg.GetUpdateFramework() != nil:
 		if !c.replace(msg.GetUpdateFramework()) {
 			c.push(s, &c.data, msg, 0) // as above
@@ -219,11 +219,17 @@ func (c *conn) dequeued(msg *linkv1.ToAgent) {
 
 // push queues a message, or closes the connection if the agent isn't reading.
 func (c *conn) push(s *Server, q *queue[*linkv1.ToAgent], msg *linkv1.ToAgent, size int) {
-	if !q.push(msg, size, maxQueuedBytes) && c.ctx.Err() == nil {
+	if q.push(msg, size, maxQueuedBytes) || c.ctx.Err() != nil {
+		return
+	}
+	if !q.shed(isLosable) || !q.push(msg, size, maxQueuedBytes) {
 		s.log.Warn("agent isn't reading its messages; closing the connection", "conn", c.id)
 		c.cancel(errClosedByMaster)
 	}
 }
+
+// isLosable reports whether a message must give up its room for one that has to arrive.
+func isLosable(m *linkv1.ToAgent) bool { return m.GetMessage() != nil || m.GetAcknowledge() != nil }
 
 // Close ends a connection after a second, in which queued messages can still be sent.
 func (s *Server) Close(id string) {

@@ -3,18 +3,19 @@ package master
 import (
 	"unique"
 
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // An agent that reconnects reports all its tasks, and is refused if they take too much memory. So the master must never
 // launch more than an agent can report, or a tenant could lock the agent out.
 
-// occupant is a principal on the agents that share limits, or on one agent on the master's machine.
+// occupant is a principal on an agent, or without the agent, on all agents that share limits. The peer is empty on the master's machine.
 type occupant struct{ principal, peer, agent string }
 
-// maxLocalTasks limits a principal's tasks and executors on an agent on the master's machine, which can report any number. However
-// small they are, each takes about 6 KB of the agent's memory, even if the agent refuses it.
-const maxLocalTasks = 10_000
+// maxTenantTasks limits a principal's tasks and executors on an agent. However small they are, each takes about 6 KB of the agent's
+// memory, even if the agent refuses it. And the link must be able to queue the launches and kills of all of them.
+const maxTenantTasks = 10_000
 
 // tenancy says whose limit a task or an executor counts against. It is zero unless this master has launched it.
 type tenancy = unique.Handle[occupant]
@@ -23,7 +24,7 @@ type tenancy = unique.Handle[occupant]
 type launchedBytes struct {
 	ofTenant map[occupant]int
 	onPeer   map[string]int
-	local    map[occupant]int // counts tasks and executors, not bytes, for agents on the master's machine
+	onAgent  map[occupant]int // counts tasks and executors, not bytes
 	// roles counts the tasks and executors of each principal, by their role.
 	roles map[string]map[string]int
 }
@@ -41,10 +42,10 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 	}
 	t, size := of.Value(), n*reportedSize(encoded, r)
 	l.countRole(t.principal, r, n)
-	if t.peer == "" {
-		if l.local[t] += n; l.local[t] == 0 {
-			delete(l.local, t)
-		}
+	if l.onAgent[t] += n; l.onAgent[t] == 0 {
+		delete(l.onAgent, t)
+	}
+	if t.agent = ""; t.peer == "" {
 		return
 	}
 	if l.ofTenant[t] += size; l.ofTenant[t] == 0 {
@@ -58,12 +59,12 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 // checkTenancy returns an error unless there is room for a launch. A tenant can have two fifths of the room that others leave.
 // The rest is for later tenants, and for the frameworks and operations in reports.
 func (x *acceptance) checkTenancy(l *launching) error {
-	t, more := occupant{principal: x.f.Principal, peer: x.agent.peer}, 0
-	if t == (occupant{}) {
-		return nil // without authentication, there are no other tenants
+	t, more := occupant{x.f.Principal, x.agent.peer, x.agent.ID}, 0
+	if err := x.m.checkTaskCount(t, len(l.tasks)); err != nil {
+		return err
 	}
-	if t.peer == "" {
-		t.agent = x.agent.ID
+	if t.principal == "" && t.peer == "" {
+		return nil // without authentication, there are no other tenants
 	}
 	for _, task := range l.tasks {
 		task.tenancy, more = unique.Make(t), more+reportedSize(task.Encoded, task.Resources)
@@ -71,18 +72,32 @@ func (x *acceptance) checkTenancy(l *launching) error {
 	if e := l.executor; e != nil {
 		e.tenancy, more = unique.Make(t), more+reportedSize(e.Encoded, e.Resources)
 	}
-	if t.peer == "" {
-		if x.m.launched.local[t]+len(l.tasks) > maxLocalTasks {
-			return mesosErrorf("Principal '%s' may have only %d tasks and executors on this agent: acknowledge the tasks that have ended, or use other agents",
-				t.principal, maxLocalTasks)
-		}
-		return nil
+	if t.agent = ""; t.peer == "" {
+		return nil // an agent on the master's machine can report any amount
 	}
 	own := x.m.launched.ofTenant[t]
 	others := x.m.launched.onPeer[t.peer] - own + x.m.present(holder{aPeer, t.peer})
 	if own+more > (x.m.cfg.MaxAgentBytes-others)/5*2 {
 		return mesosErrorf("Principal '%s' has too many or too large tasks on this agent and those with the same certificate: "+
 			"acknowledge the tasks that have ended, or use other agents (an operator can raise max_agents_per_certificate)", t.principal)
+	}
+	return nil
+}
+
+// checkTaskCount returns an error if an agent would have too many tasks. If it stalled, their launches would fill its queue, and it would be
+// disconnected. A principal can have half of the room that others leave.
+func (m *Master) checkTaskCount(t occupant, more int) error {
+	all := m.tasksOn.size(t.agent)
+	if o := m.orphans[t.agent]; o != nil {
+		all += len(o.tasks)
+	}
+	if all+more > linkv1.MaxTasks {
+		return mesosErrorf("This agent may have only %d tasks: acknowledge the tasks that have ended, or use other agents", linkv1.MaxTasks)
+	}
+	own := m.launched.onAgent[t]
+	if most := min(maxTenantTasks, (linkv1.MaxTasks-(all-own))/2); t.principal != "" && own+more > most {
+		return mesosErrorf("Principal '%s' may have only %d tasks and executors on this agent: acknowledge the tasks that have ended, or use other agents",
+			t.principal, most)
 	}
 	return nil
 }

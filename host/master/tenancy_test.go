@@ -146,10 +146,48 @@ func TestTasksOnLocalAgentAreLimited(t *testing.T) {
 		}
 		return r.m.tasks.len() - before
 	}
-	if n := launch("greedy", agent, maxLocalTasks+1); n != maxLocalTasks {
-		t.Errorf("%d tasks were launched, want %d", n, maxLocalTasks)
+	if n := launch("greedy", agent, maxTenantTasks+1); n != maxTenantTasks {
+		t.Errorf("%d tasks were launched, want %d", n, maxTenantTasks)
 	}
 	if launch("modest", agent, 1) != 1 || launch("greedy", other, 1) != 1 {
 		t.Error("the limit also blocked another principal, or a launch on another agent")
 	}
+}
+
+// If an agent stalls, all launches wait in its queue. Whoever launches them, they must fit.
+func TestTasksOnAnyAgentAreLimited(t *testing.T) {
+	t.Parallel()
+	d := &discard{rig: newRig(t, func(c *Config) { c.MaxAgentBytes = 1 << 30 })}
+	conn := d.connectAs("remote", "i")
+	d.say(conn, registering(agentInfo("", "h1"), nil))
+	agent := d.registered(conn)
+	launch := func(principal string, n, want int) {
+		t.Helper()
+		stream := StreamID(fmt.Sprint(principal, n))
+		for _, e := range d.do(Subscribe{Stream: stream, Info: of(principal, "")}) {
+			if c, ok := e.(Commit); ok {
+				d.do(Committed{ID: c.ID})
+			}
+		}
+		for f := range d.m.State().Frameworks() {
+			if f.Stream == stream {
+				d.id, d.stream = f.ID, stream
+			}
+		}
+		tasks := make([]*mesos.TaskInfo, n)
+		for i := range tasks {
+			tasks[i] = command(fmt.Sprint(i), agent, "mem:0.01")
+		}
+		before := d.m.tasks.len()
+		if d.finish(d.event(accepting([]string{d.offered(agent, mustParse("mem:1000"))}, tasks...))); d.m.tasks.len()-before != want {
+			t.Fatalf("%q launched %d of %d tasks, want %d", principal, d.m.tasks.len()-before, n, want)
+		}
+	}
+	launch("greedy", maxTenantTasks+1, maxTenantTasks)
+	d.finish(Teardown{Framework: d.id}) // the agent hasn't heard of it
+	launch("greedy", 1, 0)
+	launch("", linkv1.MaxTasks-maxTenantTasks-100, linkv1.MaxTasks-maxTenantTasks-100)
+	launch("second", 100, 50)
+	launch("modest", 1, 1)
+	launch("", 100, 49)
 }

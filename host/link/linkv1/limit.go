@@ -27,6 +27,10 @@ const (
 	MaxOrder = 64 << 10
 )
 
+// MaxTasks is how many tasks a master launches on one agent, including ended ones that aren't acknowledged. The link can queue all
+// their launches.
+const MaxTasks = 30_000
+
 // Peer returns the name under which the agents at the other end of a connection share limits: the name in their
 // certificate, or without one, their host. It is empty for Unix sockets, which only trusted users can connect to.
 func Peer(principal, address string) string {
