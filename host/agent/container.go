@@ -124,8 +124,7 @@ func (a *Agent) containerEvent(ev containerizer.Event) {
 		a.containerStarted(c, e.Pid)
 	case containerizer.Failed:
 		if c.phase == phaseLaunching {
-			c.end.failed = &e
-			a.finish(c) // nothing runs; the containerizer remembers what it has to clean up
+			a.containerFailed(c, e)
 		}
 	case containerizer.Probed:
 		a.probed(c.task, e)
@@ -179,10 +178,24 @@ func (a *Agent) containerStarted(c *container, pid int) {
 	a.touch(c.executor)
 	if c.task == nil {
 		a.awaitSubscription(c.executor, a.cfg.RegistrationTimeout)
-		a.eachLiveTask(c.executor.tasks, a.announceStart)
+		a.eachLiveTask(c.executor.tasks, func(t *task) {
+			a.announceStart(t)
+			if t.own != nil && t.own.end.failed != nil {
+				a.finish(t.own)
+			}
+		})
 		return
 	}
 	a.taskStarted(c.task)
+}
+
+// containerFailed ends a container that never started. While its executor is still being launched, a task waits for the result: if the
+// executor is the cause, all tasks fail with its message, and none is killed because of another.
+func (a *Agent) containerFailed(c *container, why containerizer.Failed) {
+	c.end.failed = &why
+	if !c.nested() || c.stopped() || c.executor.container.phase != phaseLaunching {
+		a.finish(c) // nothing runs; the containerizer remembers what it has to clean up
+	}
 }
 
 // containerEnded waits until the container is cleaned up before the agent reports the task's end. Otherwise, resources
@@ -214,7 +227,9 @@ func (a *Agent) cleanupLate(id string) {
 
 // finish reports the end of a container's task or executor. The container is gone or never started.
 func (a *Agent) finish(c *container) {
-	if c.end.failed != nil && !c.stopped() {
+	if c.nested() && c.phase == phaseLaunching && c.executor.container.end.failed != nil {
+		c.end.failed = &containerizer.Failed{Message: c.executor.container.end.failed.Message} // that counts as one error
+	} else if c.end.failed != nil && !c.stopped() {
 		a.counts.launchErrors++
 	}
 	a.cancelTimer(c.cleanupTimer())
@@ -228,7 +243,7 @@ func (a *Agent) finish(c *container) {
 		a.terminate(c.task, a.terminalStatus(c))
 	}
 	if c.end.failed != nil {
-		c.end.failed.Message = "" // the statuses have it, and it can be long
+		a.budget.Then(func() { c.end.failed.Message = "" }) // the statuses have it by then, and it can be long
 	}
 }
 

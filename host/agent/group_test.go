@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -52,5 +53,70 @@ func TestRestartWhileTaskOfGroupIsStarting(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%v: got %v, want %v", found, got, want)
 		}
+	}
+}
+
+// launchPair launches a group of the tasks a and b in a new default executor, and returns their containers.
+func (r *rig) launchPair() (executor, a, b string) {
+	r.t.Helper()
+	r.register()
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_RunGroup{RunGroup: &linkv1.RunGroup{
+		Tasks: []*linkv1.RunTask{inExecutor("a", true, with(inPod)).GetRunTask(), inExecutor("b", true, with(inPod)).GetRunTask()},
+	}}})
+	f := r.a.frameworks["f1"]
+	return f.current["pod"].container.id, f.tasks["a"].own.id, f.tasks["b"].own.id
+}
+
+// The containerizer reports the tasks first, unless the executor's container had already failed when they were launched.
+func TestAllTasksFailWithTheirExecutorsLaunch(t *testing.T) {
+	t.Parallel()
+	for _, order := range [][]int{{1, 2, 0}, {1, 0, 2}, {0, 1, 2}} {
+		r := newRig(t)
+		executor, a, b := r.launchPair()
+		events := []containerizer.Failed{{ID: executor, Message: "no address is left"}, {ID: a, Message: "no parent"}, {ID: b, Message: "no parent"}}
+		for _, i := range order {
+			r.container(events[i])
+		}
+		for _, id := range []string{"a", "b"} {
+			if s := r.lastUpdate(id); s.GetState() != mesos.TaskState_TASK_FAILED || s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED ||
+				s.GetMessage() != "Failed to launch container: no address is left" {
+				t.Errorf("%v: %v", order, s)
+			}
+		}
+		if n := r.a.counts.launchErrors; n != 1 {
+			t.Errorf("%v: %d launch errors", order, n)
+		}
+	}
+}
+
+func TestTaskFailsBeforeItsExecutorRuns(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name string
+		then func(r *rig, executor string)
+		want mesos.TaskState
+	}{
+		{"started", func(r *rig, executor string) { r.container(containerizer.Started{ID: executor, Pid: 42}) }, mesos.TaskState_TASK_FAILED},
+		{"killed", func(r *rig, _ string) { r.killTask("a") }, mesos.TaskState_TASK_KILLED},
+	} {
+		r := newRig(t)
+		executor, a, b := r.launchPair()
+		r.container(containerizer.Failed{ID: a, Message: "no such image"})
+		c.then(r, executor)
+		r.container(containerizer.Failed{ID: b, Reason: containerizer.Destroyed})
+		if tasks := r.a.frameworks["f1"].tasks; tasks["a"].state != c.want || tasks["b"].state != mesos.TaskState_TASK_KILLED {
+			t.Errorf("%s: a is %v, and b is %v", c.name, tasks["a"].state, tasks["b"].state)
+		}
+	}
+}
+
+func TestKillWhileExecutorsLaunchFails(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	executor, _ := r.launchPod()
+	r.killTask("t1")
+	r.container(containerizer.Failed{ID: executor, Message: "no address is left"})
+	if s := r.lastUpdate("t1"); s.GetState() != mesos.TaskState_TASK_KILLED || s.GetReason() != mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH {
+		t.Error(s)
 	}
 }

@@ -109,7 +109,11 @@ func (a *Agent) endTask(t *task, k kill, grace time.Duration) {
 		if t.kill == nil {
 			k.cause = causeLaunching
 			a.setKill(t, k, 0)
-			a.emit(Destroy{Container: c.id})
+			if c.end.failed != nil { // see containerFailed
+				a.finish(c)
+			} else {
+				a.emit(Destroy{Container: c.id})
+			}
 		}
 	case phaseRunning:
 		if t.kill != nil {
