@@ -17,7 +17,8 @@ import (
 // fork starts the guest without starting another Go program, which takes longer than all the rest. It sets the container up on this
 // thread, and forks. Only the new process joins the container's cgroups, because isolators kill whatever is in those.
 //
-// The thread then returns to the namespaces of the first thread. That's faster than ending it, but it has to stay with this goroutine.
+// The thread then returns to the first thread's namespaces, which is faster than ending it. It stays locked, because it no longer shares
+// its working directory with the other threads.
 func (g *guest) fork(plan *initproto.Plan, flags uint64, files []int) (_ int, err error) {
 	runtime.LockOSThread()
 	first, err := unix.PidfdOpen(os.Getpid(), 0)
@@ -50,7 +51,7 @@ func (g *guest) fork(plan *initproto.Plan, flags uint64, files []int) (_ int, er
 	return s.fork(flags&unix.CLONE_VM, 0)
 }
 
-// guest adds the steps that beGuest takes after the set-up. It opens the machine's files, so call it before that.
+// guest adds the steps that turn the child into the command, as beGuest does. Call it before setUp, which hides the files that it opens.
 func (s *script) guest(plan *initproto.Plan, files []int) error {
 	socket, status := files[initproto.GuestSocket], files[initproto.GuestStatus]
 	proc, err := s.open("/proc", unix.O_PATH)
@@ -83,7 +84,7 @@ func (s *script) guest(plan *initproto.Plan, files []int) error {
 	return s.command(plan, false)
 }
 
-// closeOthers closes all descriptors above 2, except these. A copy of mezzo-init has those of other guests, and of the machine's folders.
+// closeOthers closes all descriptors above 2, except these. The child has inherited those of other guests, and the machine's /proc.
 func (s *script) closeOthers(keep ...int) {
 	from := 3
 	slices.Sort(keep)

@@ -84,8 +84,8 @@ func (l *initRuntime) createGuest(ctx context.Context, c *container, plan *merge
 // maxForked is the size of the largest plan that a host reads. It takes the memory of the root container, which may have little.
 const maxForked = 64 << 10
 
-// isSimple reports whether a host can set a guest up. It can't for another pid namespace. Volumes and hooks could keep it waiting, and
-// nobody could kill the waiting thread without ending the host's other guests.
+// isSimple reports whether a host can set a guest up. It can't mount /proc for another pid namespace. Volumes and hooks could keep it
+// waiting, and nobody could kill the waiting thread without ending the host's other guests.
 func isSimple(p *initproto.Plan, m *merged) bool {
 	return m.sharedPID && p.Root == nil && len(p.Volumes) == 0 && len(p.Prestart) == 0 && !m.hasNamespace(isolator.CgroupNamespace)
 }

@@ -89,7 +89,7 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	if err := l.isolate(ctx, c, plan); err != nil {
 		return err
 	}
-	inherited := c.record.Guest && c.parent == c.root() // from the host, which started it
+	inherited := c.record.Guest && c.parent == c.root() // it already has the oom_score_adj of its host
 	if c.parent != nil && (c.record.Debug || c.spec.ShareCgroups) && !inherited {
 		if err := l.inheritScore(c.parent, c.process.number()); err != nil {
 			return err

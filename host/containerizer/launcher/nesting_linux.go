@@ -24,7 +24,7 @@ func (m *merged) openNamespaces(c *container, kinds ...isolator.NamespaceType) (
 		if err == nil {
 			m.namespaces = append(m.namespaces, f)
 		}
-		if err == nil && !r.Heritage.Idle { // without a command, nobody has moved it
+		if err == nil && !r.Heritage.Idle { // only a command could have made namespaces of its own
 			err = checkOwner(f)
 		}
 		if err != nil {
