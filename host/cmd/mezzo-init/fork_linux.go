@@ -19,7 +19,7 @@ import (
 //
 // The thread then returns to the first thread's namespaces, which is faster than ending it. It stays locked, because it no longer shares
 // its working directory with the other threads.
-func (g *guest) fork(plan *initproto.Plan, flags uint64, files []int) (_ int, err error) {
+func (g *guest) fork(plan *initproto.Plan, flags uint64, files []int) (int, error) {
 	runtime.LockOSThread()
 	first, err := unix.PidfdOpen(os.Getpid(), 0)
 	if err != nil {
@@ -29,9 +29,8 @@ func (g *guest) fork(plan *initproto.Plan, flags uint64, files []int) (_ int, er
 	if err := enterNamespace(files[initproto.GuestMounts], unix.CLONE_NEWNS); err != nil {
 		return 0, err
 	}
-	defer func() {
-		err = errors.Join(err, unix.Setns(first, unix.CLONE_NEWNS|unix.CLONE_NEWIPC|unix.CLONE_NEWUTS|unix.CLONE_NEWNET))
-	}()
+	// If this fails, the thread only keeps the guest's namespaces alive until the next guest comes.
+	defer unix.Setns(first, unix.CLONE_NEWNS|unix.CLONE_NEWIPC|unix.CLONE_NEWUTS|unix.CLONE_NEWNET) //nolint:errcheck // see above
 	if err := unix.Unshare(int(flags &^ unix.CLONE_VM)); err != nil { //nolint:gosec // flags of clone
 		return 0, errors.New("make namespaces: " + err.Error())
 	}
@@ -81,7 +80,10 @@ func (s *script) guest(plan *initproto.Plan, files []int) error {
 		s.filter("forbid system calls", callfilter.Program(calls))
 	}
 	s.resetSignals()
-	return s.command(plan, false)
+	if err := s.command(plan, false); err != nil { // as in Mesos, the task runs and fails
+		s.write("", 2, []byte("mezzo-init: "+err.Error()+"\n"))
+	}
+	return nil
 }
 
 // closeOthers closes all descriptors above 2, except these. The child has inherited those of other guests, and the machine's /proc.

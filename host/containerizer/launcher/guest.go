@@ -53,7 +53,7 @@ func (l *initRuntime) createGuest(ctx context.Context, c *container, plan *merge
 	if c.root().forksGuests() && isSimple(start, plan) && len(message) <= maxForked {
 		request.Program, rest, message = "", string(message)+rest, nil
 		// Processes that share memory also share their oom_score_adj, and the kernel kills them together.
-		if c.spec.ShareCgroups && c.parent == c.root() {
+		if c.spec.ShareCgroups && c.parent == c.root() && staysUndumpable() {
 			request.Flags |= shareMemory
 		}
 	}
@@ -88,6 +88,13 @@ const maxForked = 64 << 10
 // waiting, and nobody could kill the waiting thread without ending the host's other guests.
 func isSimple(p *initproto.Plan, m *merged) bool {
 	return m.sharedPID && p.Root == nil && len(p.Volumes) == 0 && len(p.Prestart) == 0 && !m.hasNamespace(isolator.CgroupNamespace)
+}
+
+// staysUndumpable reports whether a process is out of its new user's reach when it switches users. Otherwise, a task could write to the
+// memory that a guest shares with its host, which runs as root.
+func staysUndumpable() bool {
+	setting, err := os.ReadFile("/proc/sys/fs/suid_dumpable")
+	return err == nil && string(setting) != "1\n"
 }
 
 // forksGuests reports whether the container's mezzo-init can be asked to set guests up. One that an earlier agent has started may be of

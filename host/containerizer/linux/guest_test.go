@@ -61,6 +61,12 @@ func TestForkedGuestsAreLikeOthers(t *testing.T) {
 			}
 		}
 	}
+	nameless := r.nested("group", "nameless", "")
+	nameless.Command = containerizer.Command{}
+	if status, _, stderr := r.runToEnd(nameless); status != 1<<8 || !strings.Contains(stderr, "Failed to execute") {
+		t.Errorf("without a program: status %d, %s", status, stderr)
+	}
+	r.c.Destroy(t.Context(), "nameless")
 	r.restart()
 	for name, change := range variants {
 		if other := run("started-"+name, change); forked[name] != other {
