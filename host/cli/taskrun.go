@@ -143,6 +143,7 @@ func (r *taskRun) update(ctx context.Context, s *mesos.TaskStatus) {
 	case r.started[s.GetTaskId().GetValue()] || s.GetAgentId() == nil:
 	case framework.IsTerminal(s.GetState()):
 		r.follow(ctx, s)
+	case r.job.Group != nil && s.GetState() == mesos.TaskState_TASK_STARTING: // its container is still being launched
 	case r.console != nil:
 		r.attach(ctx, s)
 	case r.job.Group == nil || s.GetContainerStatus() != nil:
