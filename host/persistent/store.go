@@ -88,13 +88,8 @@ func (s *Store) next(f Folder, j *job) func() error {
 	case j.delete:
 		j.delete = false
 		return func() error {
-			if err := f.Delete(); err != nil {
+			if err := s.Delete(f); err != nil {
 				return err
-			}
-			if f.Whole() {
-				if err := s.reclaim(f.Disk); err != nil {
-					return err
-				}
 			}
 			return s.Deleted(f)
 		}
@@ -105,6 +100,14 @@ func (s *Store) next(f Folder, j *job) func() error {
 	delete(s.jobs, f.Path)
 	close(j.done)
 	return nil
+}
+
+// Delete deletes a volume's data and waits for that. The caller must keep others from opening the folder meanwhile.
+func (s *Store) Delete(f Folder) error {
+	if err := f.Delete(); err != nil || !f.Whole() {
+		return err
+	}
+	return s.reclaim(f.Disk)
 }
 
 // Open returns the path of a volume's folder, without links, once a container can use it. mounted says that

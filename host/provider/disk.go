@@ -147,7 +147,7 @@ func (s *storage) publish(ctx context.Context, list []*mesos.Resource) error {
 		return errors.New("the provider has no such volume")
 	}
 	for r := range all.All() {
-		err = errors.Join(err, s.mount(ctx, r))
+		err = errors.Join(err, s.mount(ctx, r, s.state.Capabilities[r.Disk.Source.ID]))
 	}
 	return err
 }
@@ -157,11 +157,11 @@ func (s *storage) key(r resource.Resource) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(s.id()+r.Disk.Source.ID)))
 }
 
-// mount mounts a disk, and puts a link to it where the agent expects it.
-func (s *storage) mount(ctx context.Context, r resource.Resource) error {
+// mount mounts a disk, and puts a link to it where the agent expects it. Workers can call it, too.
+func (s *storage) mount(ctx context.Context, r resource.Resource, how volume.Capability) error {
 	d, link := diskOf(r), persistent.FolderOf(s.m.WorkDir, r).Path
 	path, err := s.disks.Mount(ctx, volume.MountRequest{
-		Volume: s.key(r), Driver: driverOf(s.Info), Name: d.ID, Options: d.Metadata, Capability: s.state.Capabilities[d.ID], Disk: true,
+		Volume: s.key(r), Driver: driverOf(s.Info), Name: d.ID, Options: d.Metadata, Capability: how, Disk: true,
 	})
 	if old, _ := os.Readlink(link); err != nil || old == path {
 		return err

@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/persistent"
 	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
@@ -57,6 +58,7 @@ type Manager struct {
 	Config
 	infos  checkpoint.Store[[]byte]
 	states checkpoint.Store[storageState]
+	empty  func(persistent.Folder) error
 
 	configuring sync.Mutex // guards configured; take it before mu
 	configured  map[string]*configured
@@ -78,7 +80,7 @@ func Open(c Config) (*Manager, error) {
 	m := &Manager{
 		Config: c, infos: checkpoint.Store[[]byte]{Dir: dir}, states: checkpoint.Store[storageState]{Dir: dir},
 		configured: map[string]*configured{}, known: map[string]*mesos.ResourceProviderInfo{}, subscriptions: map[string]*Subscription{},
-		counters: map[string]*counters{},
+		counters: map[string]*counters{}, empty: (&persistent.Store{WorkDir: c.WorkDir}).Delete,
 	}
 	ids, err := m.infos.Except(infoFolder, nil)
 	for _, id := range ids {

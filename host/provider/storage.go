@@ -12,7 +12,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/conversion"
-	"github.com/mezzo-cluster/mezzo/host/persistent"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -22,13 +21,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// storage is a running storage provider. It handles one event at a time, so a task never gets a disk that is still being emptied.
+// storage is a running storage provider. It handles one event at a time.
 type storage struct {
 	*Subscription
-	disks   Disks
-	state   storageState
-	total   resource.Resources
-	version []byte
+	disks    Disks
+	state    storageState
+	total    resource.Resources
+	version  []byte
+	emptying emptying
 }
 
 // storageState is what a storage provider has on disk. Messages are encoded, and operations are found by their UUIDs in hex.
@@ -41,13 +41,18 @@ type storageState struct {
 	Ended map[string][]byte `json:"ended"`
 	// Capabilities say how to mount disks, by their IDs.
 	Capabilities map[string]volume.Capability `json:"capabilities"`
+	// Emptying has the disks that may still have the data of destroyed volumes, by their IDs, and the operations that wait for each.
+	Emptying map[string][]string `json:"emptying,omitempty"`
 }
 
 func (m *Manager) loadStorage(sub *Subscription) (s *storage, err error) {
-	s = &storage{Subscription: sub}
+	s = &storage{Subscription: sub, emptying: emptying{running: map[string]bool{}, results: make(chan emptied)}}
 	var found bool
 	if s.state, found, err = m.states.Load(stateFolder, s.id()); !found {
 		s.state = storageState{Ended: map[string][]byte{}, Capabilities: map[string]volume.Capability{}}
+	}
+	if s.state.Emptying == nil {
+		s.state.Emptying = map[string][]string{}
 	}
 	var all mesos.Offer_Operation_Reserve
 	if err = cmp.Or(err, proto.Unmarshal(s.state.Total, &all)); err != nil {
@@ -99,6 +104,12 @@ func (s *storage) serve(ctx context.Context) error {
 	if seconds := s.Info.GetStorage().GetReconciliationIntervalSeconds(); seconds > 0 {
 		interval = time.Duration(min(max(seconds, 0.1), 1e6) * float64(time.Second))
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer func() {
+		stop()
+		s.Close()
+		s.emptying.workers.Wait() // one that outlived the provider could delete the data of the next volume
+	}()
 	look := time.NewTimer(0)
 	err := s.report()
 	for err == nil {
@@ -106,8 +117,11 @@ func (s *storage) serve(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-look.C:
+			s.startEmptying(ctx)
 			err = s.refresh(ctx)
 			look.Reset(interval)
+		case e := <-s.emptying.results:
+			err = s.endEmptying(ctx, e)
 		case e, open := <-s.Events:
 			if !open {
 				return errors.New("too many events were waiting for it")
@@ -122,20 +136,43 @@ func (s *storage) serve(ctx context.Context) error {
 func (s *storage) report() error {
 	s.version = newUUID().GetValue()
 	e := agent.ProviderChanged{Provider: agent.Provider{Info: s.Info, Total: s.total, Version: s.version}}
-	for key, data := range s.state.Ended {
-		var m mesos.OperationStatus
-		uuid, err := hex.DecodeString(key)
-		if err = cmp.Or(err, proto.Unmarshal(data, &m)); err != nil {
-			return err
-		}
-		status, err := s.readStatus(&mesos.UUID{Value: uuid}, &m)
+	for key := range s.state.Ended {
+		status, err := s.statusOf(key)
 		if err != nil {
 			return err
 		}
 		e.Operations = append(e.Operations, status)
 	}
+	for _, op := range s.emptying.destructions {
+		e.Operations = append(e.Operations, s.pending(op.GetOperationUuid().GetValue()))
+	}
 	s.post(e)
 	return nil
+}
+
+// statusOf returns what the agent may know about an operation in Ended.
+func (s *storage) statusOf(key string) (none agent.ProviderStatus, _ error) {
+	var m mesos.OperationStatus
+	uuid, err := hex.DecodeString(key)
+	if err = cmp.Or(err, proto.Unmarshal(s.state.Ended[key], &m)); err != nil {
+		return none, err
+	}
+	if s.awaitsEmptying(key) {
+		return s.pending(uuid), nil
+	}
+	return s.readStatus(&mesos.UUID{Value: uuid}, &m)
+}
+
+func (s *storage) postEnd(key string) error {
+	status, err := s.statusOf(key)
+	if err == nil {
+		s.post(status)
+	}
+	return err
+}
+
+func keyOf(op *resourceprovider.Event_ApplyOperation) string {
+	return hex.EncodeToString(op.GetOperationUuid().GetValue())
 }
 
 func (s *storage) handle(ctx context.Context, e *resourceprovider.Event) error {
@@ -143,7 +180,7 @@ func (s *storage) handle(ctx context.Context, e *resourceprovider.Event) error {
 	case resourceprovider.Event_APPLY_OPERATION:
 		return s.apply(ctx, e.GetApplyOperation())
 	case resourceprovider.Event_PUBLISH_RESOURCES:
-		s.published(e.GetPublishResources().GetUuid(), s.publish(ctx, e.GetPublishResources().GetResources()))
+		s.publishWhenEmpty(ctx, e.GetPublishResources())
 	case resourceprovider.Event_ACKNOWLEDGE_OPERATION_STATUS: // saved with the next change: a repeat does no harm
 		delete(s.state.Ended, hex.EncodeToString(e.GetAcknowledgeOperationStatus().GetOperationUuid().GetValue()))
 	case resourceprovider.Event_RECONCILE_OPERATIONS: // the agent has been told of all that have ended, and ignores later statuses
@@ -158,10 +195,18 @@ func (s *storage) drop(uuid *mesos.UUID, why string) {
 	s.post(agent.ProviderStatus{Provider: s.id(), Operation: uuid.GetValue(), State: mesos.OperationState_OPERATION_DROPPED, Message: why})
 }
 
-func (s *storage) apply(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (err error) {
+func (s *storage) apply(ctx context.Context, op *resourceprovider.Event_ApplyOperation) error {
 	if !bytes.Equal(op.GetResourceVersionUuid().GetValue(), s.version) {
 		s.count(op, mesos.OperationState_OPERATION_DROPPED)
 		s.drop(op.GetOperationUuid(), "The resource provider's resources have changed in the meantime")
+		return nil
+	}
+	return s.begin(ctx, op)
+}
+
+func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (err error) {
+	if d := op.GetInfo().GetDestroyDisk(); d != nil && s.needsEmptying(d.GetSource()) {
+		s.emptying.destructions = append(s.emptying.destructions, op)
 		return nil
 	}
 	if s.state.Begun, err = proto.Marshal(op); err != nil {
@@ -177,16 +222,16 @@ func (s *storage) apply(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 	if m.GetState() != mesos.OperationState_OPERATION_FINISHED && op.GetInfo().GetCreateDisk() == nil && op.GetInfo().GetDestroyDisk() == nil {
 		return s.report() // the agent has counted on the result
 	}
-	status, err := s.readStatus(op.GetOperationUuid(), m)
-	if err == nil {
-		s.post(status)
+	if s.awaitsEmptying(keyOf(op)) {
+		s.startEmptying(ctx)
+		return nil
 	}
-	return err
+	return s.postEnd(keyOf(op))
 }
 
 // carryOut ends an operation that has begun, and saves how. While it's unknown whether the driver has acted, it tries again.
 func (s *storage) carryOut(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (*mesos.OperationStatus, error) {
-	key := hex.EncodeToString(op.GetOperationUuid().GetValue())
+	key := keyOf(op)
 	made, err := s.convert(ctx, key, op.GetInfo())
 	for pause := (backoff.Backoff{First: time.Second, Last: 30 * time.Second}); err != nil && !sdk.CodeOf(err).Final() && pause.Wait(ctx) == nil; {
 		s.m.Log.Warn("storage driver unavailable; trying again", "name", s.Info.GetName(), "error", err)
@@ -203,7 +248,9 @@ func (s *storage) carryOut(ctx context.Context, op *resourceprovider.Event_Apply
 		return nil, err
 	}
 	s.state.Begun = nil
-	s.count(op, status.GetState())
+	if !s.awaitsEmptying(key) {
+		s.count(op, status.GetState())
+	}
 	return status, s.save()
 }
 
@@ -224,10 +271,8 @@ func (s *storage) convert(ctx context.Context, key string, op *mesos.Offer_Opera
 			c.To, err = s.createDisk(ctx, "mezzo-"+key, r, op.GetCreateDisk())
 		case op.GetType() == mesos.Offer_Operation_DESTROY_DISK:
 			c.To, err = s.destroyDisk(ctx, r)
-		case op.GetType() == mesos.Offer_Operation_DESTROY:
-			if err = s.mount(ctx, r); err == nil {
-				err = persistent.FolderOf(s.m.WorkDir, r).Delete()
-			}
+		case op.GetType() == mesos.Offer_Operation_DESTROY && !s.emptying.running[r.Disk.Source.ID]: // refuse it if the disk can't be reached
+			err = s.mount(ctx, r, s.state.Capabilities[r.Disk.Source.ID])
 		}
 	}
 	total, overflow := c.Unallocate().Apply(s.total)
@@ -235,5 +280,10 @@ func (s *storage) convert(ctx context.Context, key string, op *mesos.Offer_Opera
 		return made, err
 	}
 	s.total = total
+	if op.GetType() == mesos.Offer_Operation_DESTROY {
+		for r := range c.From.All() {
+			s.state.Emptying[r.Disk.Source.ID] = append(s.state.Emptying[r.Disk.Source.ID], key)
+		}
+	}
 	return c.To, nil
 }
