@@ -66,10 +66,10 @@ func (c *call) statusOf(j *job.Job) appStatus {
 	for _, i := range instances {
 		s.count(j, i)
 	}
-	if deploying(c.state, j) {
+	if c.deploying(c.state, j) {
 		s.Deployments = []object{{"id": j.Deployment.ID}}
 	}
-	if deploying(c.state, j) && len(s.ReadinessChecks) > 0 && c.embeds(".readiness") {
+	if c.deploying(c.state, j) && len(s.ReadinessChecks) > 0 && c.embeds(".readiness") {
 		name := fmt.Sprintf("%.100s", s.ReadinessChecks[0].Name)
 		s.ReadinessCheckResults = each(instances, func(i *job.Instance) object {
 			return object{"name": name, "taskId": i.ID, "ready": i.Phase == job.Running && i.Unmet&job.Ready == 0}

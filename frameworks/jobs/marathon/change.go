@@ -201,7 +201,7 @@ func (c *call) claim(ch *change) error {
 			ch.Expect[name] = 0
 		case !isApp(j):
 			return refuse(http.StatusConflict, "%s is a job of `mezzo job`, not an app", name)
-		case deploying(c.state, j) && !c.flag("force"):
+		case c.deploying(c.state, j) && !c.flag("force"):
 			r := refuse(http.StatusConflict, "App is locked by one or more deployments. Wait for /%s, or add ?force=true.", name)
 			r.Deployments = []object{{"id": j.Deployment.ID}}
 			return r

@@ -17,13 +17,27 @@ const abandonedNote = "marathon.abandoned"
 const stopApp = "StopApplication"
 
 // deploying reports whether an app is locked by a deployment.
-func deploying(s *job.State, j *job.Job) bool {
-	return isApp(j) && j.Deployment.Phase.Active() && !abandoned(s, j.Deployment.ID)
+func (s *server) deploying(state *job.State, j *job.Job) bool {
+	return isApp(j) && j.Deployment.Phase.Active() && !s.abandoned(state, j.Deployment.ID)
+}
+
+// abandonment is a parsed abandonedNote, which can have an ID for each app.
+type abandonment struct {
+	note string
+	ids  map[string]bool
 }
 
 // abandoned reports whether a deployment was deleted without a rollback.
-func abandoned(s *job.State, id string) bool {
-	return slices.Contains(strings.Fields(s.Notes[abandonedNote]), id)
+func (s *server) abandoned(state *job.State, id string) bool {
+	a := s.abandonment.Load()
+	if note := state.Notes[abandonedNote]; a == nil || a.note != note {
+		a = &abandonment{note, map[string]bool{}}
+		for one := range strings.FieldsSeq(note) {
+			a.ids[one] = true
+		}
+		s.abandonment.Store(a)
+	}
+	return a.ids[id]
 }
 
 type action struct {
@@ -59,10 +73,10 @@ type deployment struct {
 	failed bool
 }
 
-// deploymentsIn returns the deployments that are under way, and the one with the ID also, if any app still has it.
-func deploymentsIn(s *job.State, also string) map[string]*deployment {
+// deploymentsIn returns the latest deployments of all jobs, by ID.
+func (s *server) deploymentsIn(state *job.State) map[string]*deployment {
 	all := map[string]*deployment{}
-	for _, j := range s.Jobs() {
+	for _, j := range state.Jobs() {
 		id, began := j.Deployment.ID, j.Current().Time
 		if j.Stopped {
 			began = j.Deployment.Progress
@@ -73,12 +87,27 @@ func deploymentsIn(s *job.State, also string) map[string]*deployment {
 		if isApp(j) {
 			all[id].actions = append(all[id].actions, actionOf(j))
 		}
-		if deploying(s, j) {
+		if s.deploying(state, j) {
 			all[id].open[j.Name] = true
 		}
 	}
-	maps.DeleteFunc(all, func(id string, d *deployment) bool { return len(d.open) == 0 && (id != also || also == "") })
 	return all
+}
+
+// underWay returns copies of the deployments that aren't done.
+func underWay(all map[string]*deployment) map[string]*deployment {
+	open := map[string]*deployment{}
+	for id, d := range all {
+		if len(d.open) > 0 {
+			open[id] = d.clone()
+		}
+	}
+	return open
+}
+
+// clone returns a copy whose progress can be changed.
+func (d *deployment) clone() *deployment {
+	return &deployment{id: d.id, version: d.version, actions: d.actions, open: maps.Clone(d.open)}
 }
 
 // event returns the fields of the events about a deployment.
@@ -88,7 +117,7 @@ func (d *deployment) event() object {
 }
 
 func (c *call) listDeployments() (any, error) {
-	all := slices.SortedFunc(maps.Values(deploymentsIn(c.state, "")), func(a, b *deployment) int { return cmp.Compare(a.version, b.version) })
+	all := slices.SortedFunc(maps.Values(underWay(c.deploymentsIn(c.state))), func(a, b *deployment) int { return cmp.Compare(a.version, b.version) })
 	return each(all, func(d *deployment) object {
 		return object{
 			"id": d.id, "version": d.version, "affectedApps": each(d.actions, func(a action) string { return a.App }), "affectedPods": []string{},
@@ -100,7 +129,7 @@ func (c *call) listDeployments() (any, error) {
 
 // cancelDeployment puts the apps back to how they were before a deployment.
 func (c *call) cancelDeployment() (any, error) {
-	d := deploymentsIn(c.state, "")[c.item]
+	d := underWay(c.deploymentsIn(c.state))[c.item]
 	if d == nil {
 		return nil, refuse(http.StatusNotFound, "DeploymentPlan %s does not exist", c.item)
 	}
@@ -134,7 +163,7 @@ func (c *call) cancelDeployment() (any, error) {
 func (c *call) abandon(d *deployment) (any, error) {
 	ids := map[string]bool{d.id: true}
 	for _, j := range c.state.Jobs() {
-		if isApp(j) && j.Deployment.Phase.Active() && !deploying(c.state, j) {
+		if isApp(j) && j.Deployment.Phase.Active() && !c.deploying(c.state, j) {
 			ids[j.Deployment.ID] = true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"time"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
@@ -36,12 +37,46 @@ func newEvent(kind string, at time.Time, fields object) event {
 
 // stream is a client of /v2/events.
 type stream struct {
+	server   *server
 	w        http.ResponseWriter
 	kinds    []string // empty for all
 	requests chan event
 	end      context.CancelFunc
 	// deployments has those whose end the client hasn't been told.
 	deployments map[string]*deployment
+	// unsent has what the current turn has made.
+	unsent []event
+}
+
+// overview has the deployments of a state. Nobody may change them.
+type overview struct {
+	of          weak.Pointer[job.State]
+	deployments map[string]*deployment
+}
+
+// sharedDeployments is like deploymentsIn, but reads a state only once for all streams and events. The caller must hold translating.
+func (s *server) sharedDeployments(state *job.State) map[string]*deployment {
+	if s.overview.of.Value() != state {
+		s.overview = overview{weak.Make(state), s.deploymentsIn(state)}
+	}
+	return s.overview.deployments
+}
+
+// inTurn does work while no other stream of the team does. It sends the events afterwards, so that a slow client holds up nobody.
+func (s *stream) inTurn(work func()) {
+	func() {
+		s.server.translating.Lock()
+		defer s.server.translating.Unlock()
+		work()
+	}()
+	for _, e := range s.unsent {
+		s.send(e)
+	}
+	s.unsent = nil
+}
+
+func (s *stream) add(kind string, at time.Time, fields object) {
+	s.unsent = append(s.unsent, newEvent(kind, at, fields))
 }
 
 // broadcast sends an event about a request to all clients, and hangs up on those that are too slow.
@@ -79,7 +114,8 @@ func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	ctx, end := context.WithCancel(r.Context())
 	defer end()
 	changes := s.team.Events(ctx)
-	out := &stream{w, r.URL.Query()["event_type"], make(chan event, backlog), end, deploymentsIn(s.team.State(), "")}
+	out := &stream{server: s, w: w, kinds: r.URL.Query()["event_type"], requests: make(chan event, backlog), end: end}
+	out.inTurn(func() { out.deployments = underWay(s.sharedDeployments(s.team.State())) })
 	s.streams.Store(out, nil)
 	defer s.streams.Delete(out)
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -96,7 +132,7 @@ func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 			if !more {
 				return
 			}
-			out.translate(s.team.State(), e)
+			out.inTurn(func() { out.translate(s.team.State(), e) })
 		}
 	}
 }
@@ -111,20 +147,20 @@ func (s *stream) send(e event) {
 	}
 }
 
-// translate sends Marathon's events for one of the scheduler's. The state may be newer, so the job may be gone.
+// translate adds Marathon's events for one of the scheduler's. The state may be newer, so the job may be gone.
 func (s *stream) translate(state *job.State, e job.Event) {
 	j := state.Job(e.Job)
 	switch {
 	case j != nil && !isApp(j):
 	case e.Instance != nil:
 		s.taskChanged(j, e)
-	case abandoned(state, e.Deployment.ID):
+	case s.server.abandoned(state, e.Deployment.ID):
 		delete(s.deployments, e.Deployment.ID)
 	case e.Deployment.Phase.Active():
 		s.began(state, e)
 	default:
 		if e.Deployment.Phase == job.Succeeded && (j == nil || j.Stopped && j.Deployment.ID == e.Deployment.ID) {
-			s.send(newEvent("app_terminated_event", e.Time, object{"appId": "/" + e.Job}))
+			s.add("app_terminated_event", e.Time, object{"appId": "/" + e.Job})
 		}
 		s.ended(e)
 	}
@@ -133,15 +169,15 @@ func (s *stream) translate(state *job.State, e job.Event) {
 func (s *stream) taskChanged(j *job.Job, e job.Event) {
 	t, before := taskOf(j, e.Instance), cmp.Or(e.Before, &job.Instance{})
 	if t.State != stateOf(before) {
-		s.send(newEvent("status_update_event", e.Time, object{
+		s.add("status_update_event", e.Time, object{
 			"appId": t.AppID, "taskId": t.ID, "slaveId": t.SlaveID, "taskStatus": t.State, "message": e.Instance.Message,
 			"host": t.Host, "ipAddresses": t.IPAddresses, "ports": t.Ports, "version": t.Version,
-		}))
+		})
 	}
 	if alive := isHealthy(e.Instance); len(t.HealthCheckResults) > 0 && alive != isHealthy(before) {
-		s.send(newEvent("health_status_changed_event", e.Time, object{
+		s.add("health_status_changed_event", e.Time, object{
 			"appId": t.AppID, "taskId": t.ID, "instanceId": t.ID, "version": t.Version, "alive": alive,
-		}))
+		})
 	}
 }
 
@@ -149,9 +185,9 @@ func (s *stream) taskChanged(j *job.Job, e job.Event) {
 func (s *stream) began(state *job.State, e job.Event) {
 	id := e.Deployment.ID
 	if s.deployments[id] == nil {
-		d := cmp.Or(deploymentsIn(state, id)[id], &deployment{id: id, version: stamp(e.Time), open: map[string]bool{}})
+		d := cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time), open: map[string]bool{}}).clone()
 		s.deployments[id] = d
-		s.send(newEvent("deployment_info", e.Time, d.event()))
+		s.add("deployment_info", e.Time, d.event())
 	}
 	s.deployments[id].open[e.Job] = true
 }
@@ -169,9 +205,9 @@ func (s *stream) ended(e job.Event) {
 	case d.failed:
 	case e.Deployment.Phase != job.Succeeded:
 		d.failed = true
-		s.send(newEvent("deployment_failed", e.Time, d.event()))
+		s.add("deployment_failed", e.Time, d.event())
 	case len(d.open) == 0:
-		s.send(newEvent("deployment_step_success", e.Time, d.event()))
-		s.send(newEvent("deployment_success", e.Time, d.event()))
+		s.add("deployment_step_success", e.Time, d.event())
+		s.add("deployment_success", e.Time, d.event())
 	}
 }

@@ -2,7 +2,16 @@ package marathon
 
 import (
 	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"slices"
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // A client that is hung up on can block its handler for a while. Its events must not stay in memory until then.
@@ -17,5 +26,70 @@ func TestSlowClientsKeepNoEvents(t *testing.T) {
 	}
 	if ctx.Err() == nil || len(slow.requests) > 0 {
 		t.Errorf("the stream has %d events, and the error %v", len(slow.requests), ctx.Err())
+	}
+}
+
+// manyDeployments returns a state in which each app has its own deployment, and the events that have begun them.
+func manyDeployments(apps int) (state *job.State, events []job.Event) {
+	var c job.Change
+	for n := range apps {
+		name := fmt.Sprint("app", n)
+		d := job.Deployment{ID: "of-" + name, Phase: job.Running}
+		c.Jobs = append(c.Jobs, &job.Job{Name: name, Deployment: d, Versions: []*job.Version{{Spec: job.Spec{Meta: map[string]string{job.AppKey: "{}"}}}}})
+		c.Notes = map[string]string{abandonedNote: c.Notes[abandonedNote] + " old-" + name}
+		events = append(events, job.Event{Job: name, Deployment: d})
+	}
+	return job.NewState().Apply(c), events
+}
+
+// It counts the allocations of the whole process, so it can't be parallel.
+func TestEventsCostTheSameWithManyApps(t *testing.T) {
+	bytesPerEvent := func(apps int) int {
+		state, events := manyDeployments(apps)
+		w := httptest.NewRecorder()
+		out := &stream{server: &server{}, w: w, deployments: map[string]*deployment{}}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for _, e := range events {
+			out.inTurn(func() { out.translate(state, e) })
+		}
+		runtime.ReadMemStats(&after)
+		if got := strings.Count(w.Body.String(), "StartApplication"); got != 2*apps { // in the plan and in the current step
+			t.Errorf("the events of %d apps have %d actions", apps, got)
+		}
+		return int(after.TotalAlloc-before.TotalAlloc) / apps
+	}
+	if few, many := bytesPerEvent(20), bytesPerEvent(400); many > 2*few {
+		t.Errorf("an event takes %d bytes with 20 apps, and %d with 400", few, many)
+	}
+}
+
+// watchedWriter calls a function for each write.
+type watchedWriter struct {
+	http.ResponseWriter
+	watch func()
+}
+
+func (w watchedWriter) Write(b []byte) (int, error) {
+	w.watch()
+	return len(b), nil
+}
+
+func TestStreamsTakeTurnsButNotWhileTheyWrite(t *testing.T) {
+	t.Parallel()
+	s, state := &server{}, []bool(nil)
+	look := func() {
+		free := s.translating.TryLock()
+		if state = append(state, free); free {
+			s.translating.Unlock()
+		}
+	}
+	out := &stream{server: s, w: watchedWriter{watch: look}}
+	out.inTurn(func() {
+		out.add("deployment_info", time.Now(), object{})
+		look()
+	})
+	if !slices.Equal(state, []bool{false, true}) {
+		t.Errorf("whether other streams can work while one works, and while it writes: %v", state)
 	}
 }
