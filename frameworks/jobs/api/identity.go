@@ -20,8 +20,6 @@ const (
 	// identityTime is how long the master's word about some credentials holds, and outageTime how long if no master answers.
 	identityTime = 10 * time.Second
 	outageTime   = time.Hour
-	// maxStrangers is how many unknown credentials the master is asked about at once.
-	maxStrangers = 8
 )
 
 // identity is what the master says about a request's credentials.
@@ -34,6 +32,11 @@ type identity struct {
 	Problem   string    `json:"problem"`
 
 	asked, confirmed time.Time
+}
+
+// valid reports whether the master's word still holds if no master answers.
+func (i identity) valid() bool {
+	return time.Since(i.confirmed) < outageTime && (i.Expires.IsZero() || time.Now().Before(i.Expires))
 }
 
 // in reports whether a list has the principal, or one of its groups as "group:NAME".
@@ -57,7 +60,7 @@ func Principal(ctx context.Context) string {
 // authenticate accepts the credentials that the master accepts. Anonymous clients must be on this machine: from there, they could
 // use the master directly, too.
 func (s *Server) authenticate(r *http.Request) (identity, error) {
-	who, err := s.identify(r.Context(), r.Header.Get("Authorization"))
+	who, err := s.identify(r.Context(), r.RemoteAddr, r.Header.Get("Authorization"))
 	// The name matters because a web page can make its own name point to this machine.
 	if err == nil && who.Principal == "" && !s.Insecure && (!IsLoopback(r.RemoteAddr) || !IsLoopback(r.Host)) {
 		err = refusal{http.StatusForbidden, "the masters have no authentication, so the scheduler accepts only requests to localhost"}
@@ -71,20 +74,22 @@ func IsLoopback(address string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-func (s *Server) identify(ctx context.Context, credentials string) (identity, error) {
+func (s *Server) identify(ctx context.Context, remote, credentials string) (identity, error) {
 	key := sha256.Sum256([]byte(credentials))
 	known, _ := s.identities.Get(key)
-	valid := time.Since(known.confirmed) < outageTime && (known.Expires.IsZero() || time.Now().Before(known.Expires))
+	valid := known.valid()
 	if valid && time.Since(known.asked) < identityTime {
 		return known, nil
 	}
 	patience := time.Second
 	if !valid {
-		select {
-		case s.strangers <- struct{}{}:
-			defer func() { <-s.strangers }()
-		case <-ctx.Done():
-			return identity{}, ctx.Err()
+		leave, err := s.strangers.enter(ctx, remote)
+		if err != nil {
+			return identity{}, err
+		}
+		defer leave()
+		if now, _ := s.identities.Get(key); now.valid() { // another request has asked meanwhile
+			return now, nil
 		}
 		patience = 8 * time.Second
 	}

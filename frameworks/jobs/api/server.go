@@ -71,13 +71,13 @@ type Server struct {
 	Insecure bool
 
 	identities *lru.Cache[[sha256.Size]byte, identity]
-	strangers  chan struct{}
+	strangers  *gate
 }
 
 // Handler returns the API. Call it once.
 func (s *Server) Handler() http.Handler {
 	s.identities, _ = lru.New[[sha256.Size]byte, identity](1000) // the size is valid
-	s.strangers = make(chan struct{}, maxStrangers)
+	s.strangers = newGate()
 	for _, t := range s.Teams {
 		t.open, t.busy = make(chan struct{}, maxOpen), make(chan struct{}, maxBusy)
 		t.addRoutes()
@@ -169,11 +169,11 @@ func isStream(r *http.Request) bool { return r.Method == http.MethodGet && r.URL
 // whileAdmitted returns a context that ends when a request's credentials no longer give access to a team.
 func (s *Server) whileAdmitted(r *http.Request, t *Team) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.Context())
-	credentials := r.Header.Get("Authorization")
+	remote, credentials := r.RemoteAddr, r.Header.Get("Authorization")
 	go func() {
 		defer cancel()
 		for backoff.Sleep(ctx, time.Second) == nil {
-			if who, err := s.identify(ctx, credentials); err != nil || !t.admits(who) && !who.in(s.Admins) {
+			if who, err := s.identify(ctx, remote, credentials); err != nil || !t.admits(who) && !who.in(s.Admins) {
 				return
 			}
 		}

@@ -1,0 +1,62 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// The master can be slow to reject credentials, for example if it asks a directory.
+func TestStrangersDontLockOutUsers(t *testing.T) {
+	t.Parallel()
+	for _, addresses := range []string{"192.0.2.1:%d", "[2001:db8::%d]:1", "127.0.0.%d:1"} {
+		flood, end := context.WithCancel(t.Context())
+		var held atomic.Int64
+		asked := make(chan struct{}, 100)
+		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Authorization") == "right" {
+				_, _ = io.WriteString(w, `{"principal": "alice"}`)
+				return
+			}
+			defer held.Add(-1)
+			if asked <- struct{}{}; held.Add(1) == maxStrangers && flood.Err() == nil {
+				t.Errorf("strangers from %s have all slots", addresses)
+				end()
+			}
+			select {
+			case <-flood.Done():
+			case <-r.Context().Done():
+			}
+		}))
+		masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &Server{Masters: masters}
+		s.Handler()
+		signIn := func(ctx context.Context, from, credentials string) (identity, error) {
+			return s.authenticate((&http.Request{RemoteAddr: from, Header: http.Header{"Authorization": {credentials}}}).WithContext(ctx))
+		}
+		var strangers sync.WaitGroup
+		for n := range cap(asked) {
+			strangers.Go(func() { _, _ = signIn(flood, fmt.Sprintf(addresses, n+1), fmt.Sprint("wrong", n)) })
+		}
+		<-asked
+		if who, err := signIn(t.Context(), "192.0.2.2:1", "right"); who.Principal != "alice" {
+			t.Errorf("a user can't sign in: %v", err)
+		}
+		end()
+		strangers.Wait()
+		master.Close()
+		if left := len(s.strangers.sources) + len(s.strangers.slots); left > 0 {
+			t.Errorf("%d sources and slots are left", left)
+		}
+	}
+}
