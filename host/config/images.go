@@ -1,7 +1,9 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"strings"
 
@@ -50,12 +52,7 @@ func newImages() Images {
 func (i *Images) fields() []field {
 	return []field{
 		text("registry", &i.Registry).and(i.checkRegistry),
-		text("appc_simple_discovery_uri_prefix", &i.AppcPrefix).and(func() error {
-			if !strings.HasPrefix(i.AppcPrefix, "https://") && !strings.HasPrefix(i.AppcPrefix, "http://") {
-				return fmt.Errorf("must begin with https:// or http://")
-			}
-			return nil
-		}),
+		text("appc_simple_discovery_uri_prefix", &i.AppcPrefix).and(i.checkAppcPrefix),
 		textMap("mirrors", &i.Mirrors).and(func() error {
 			for of, mirror := range i.Mirrors {
 				if err := checkHosts(of, mirror); err != nil {
@@ -78,6 +75,17 @@ func (i *Images) fields() []field {
 		texts("keep", &i.Keep),
 		boolean("docker_ignore_runtime", &i.DockerIgnoreRuntime),
 	}
+}
+
+// checkAppcPrefix accepts credentials only if the name of a task's image can't change the host that gets them.
+func (i *Images) checkAppcPrefix() error {
+	if !strings.HasPrefix(i.AppcPrefix, "https://") && !strings.HasPrefix(i.AppcPrefix, "http://") {
+		return errors.New("must begin with https:// or http://")
+	}
+	if u, err := url.Parse(i.AppcPrefix); strings.Contains(i.AppcPrefix, "@") && (err != nil || u.Host == "" || u.Path == "") {
+		return errors.New(`with credentials, it must look like "https://NAME:PASSWORD@HOST/", with the last slash, and with special characters percent-encoded`)
+	}
+	return nil
 }
 
 // checkRegistry accepts a host, the absolute path of a folder, or a URL as in Mesos's --docker_registry.

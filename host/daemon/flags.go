@@ -3,10 +3,14 @@ package daemon
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
 )
+
+// userinfo matches the credentials in a URL. The name is hidden, too, because it can be a token.
+var userinfo = regexp.MustCompile(`://[^/\s]*@`)
 
 // flags returns settings for /flags, with names in snake_case and values as text. It adds the fields of nested structs
 // (such as TLS) with a prefix.
@@ -39,7 +43,7 @@ func addFlags(out map[string]string, prefix string, v reflect.Value) {
 				addFlags(out, name+"_", field)
 				continue
 			}
-			out[name] = fmt.Sprint(value)
+			out[name] = userinfo.ReplaceAllString(fmt.Sprint(value), "://(hidden)@")
 		}
 	}
 }

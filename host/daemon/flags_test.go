@@ -23,3 +23,16 @@ func TestFlagsHideCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagsHideCredentialsInURLs(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]string{
+		"https://me:se@cret@example.com/a/": "https://(hidden)@example.com/a/", "https://token@example.com/": "https://(hidden)@example.com/",
+		"https://example.com/@team/": "https://example.com/@team/",
+	} {
+		all := flags(&config.Agent{Images: config.Images{AppcPrefix: value}, Masters: []string{value, value}})
+		if all["images_appc_prefix"] != want || all["masters"] != "["+want+" "+want+"]" {
+			t.Errorf("%s is shown as %s and %s", value, all["images_appc_prefix"], all["masters"])
+		}
+	}
+}

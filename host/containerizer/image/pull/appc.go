@@ -47,7 +47,7 @@ type label struct {
 
 // appc pulls an appc image with those that it depends on. They are always downloaded: appc has no way to ask whether a task may have them.
 func (p *puller) appc(ctx context.Context) (*image.Image, error) {
-	p.report(fmt.Sprintf("Pulling image %s from %s", p.job.Name, p.job.Sources.AppcPrefix))
+	p.report(fmt.Sprintf("Pulling image %s from %s", p.job.Name, withoutCredentials(p.job.Sources.AppcPrefix)))
 	var layers []string
 	m, err := p.aci(ctx, p.job.Name, *p.job.Appc, &layers)
 	if err != nil {
@@ -73,6 +73,7 @@ func (p *puller) aci(ctx context.Context, name string, want image.Appc, layers *
 		return nil, fmt.Errorf("it consists of more than %d images, or one depends on itself", mostACIs)
 	}
 	m, id, err := p.fetchACI(ctx, address)
+	address = withoutCredentials(address)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", address, err)
@@ -97,7 +98,11 @@ func (p *puller) aci(ctx context.Context, name string, want image.Appc, layers *
 var (
 	aciName  = regexp.MustCompile(`^[a-z0-9]+([-._~/][a-z0-9]+)*$`)
 	aciLabel = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+~-]*$`)
+	userinfo = regexp.MustCompile(`://[^/]*@`)
 )
+
+// withoutCredentials returns an address for reports and errors, which the task's owner can read.
+func withoutCredentials(address string) string { return userinfo.ReplaceAllString(address, "://") }
 
 // addressOf returns where an image is by appc's simple discovery. Policies have decided about the name, so neither it nor the labels can lead
 // elsewhere.

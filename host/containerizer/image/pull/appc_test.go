@@ -1,0 +1,39 @@
+//go:build linux
+
+package pull
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
+)
+
+// The owner of a task reads the reports and the error.
+func TestOnlyTheServerSeesAppcCredentials(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password == "hunter2" {
+			w.WriteHeader(http.StatusTeapot)
+		}
+	}))
+	defer server.Close()
+	var shown string
+	p := &puller{report: func(line string) { shown += line }, job: image.Job{
+		Folder: t.TempDir(), Name: "app", Appc: &image.Appc{},
+		Sources: image.Sources{StallTimeout: time.Hour, AppcPrefix: strings.Replace(server.URL, "//", "//me:hunter2@", 1) + "/"},
+	}}
+	if err := os.Mkdir(filepath.Join(p.job.Folder, "staging"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	_, err := p.appc(t.Context())
+	if shown += fmt.Sprint(err); strings.Contains(shown, "hunter2") || !strings.Contains(shown, "teapot") || !strings.Contains(shown, server.URL) {
+		t.Errorf("the task's owner sees: %s", shown)
+	}
+}
