@@ -31,7 +31,7 @@ func (g *guest) fork(plan *initproto.Plan, flags uint64, files []int) (int, erro
 	}
 	// If this fails, the thread only keeps the guest's namespaces alive until the next guest comes.
 	defer unix.Setns(first, unix.CLONE_NEWNS|unix.CLONE_NEWIPC|unix.CLONE_NEWUTS|unix.CLONE_NEWNET) //nolint:errcheck // see above
-	if err := unix.Unshare(int(flags &^ unix.CLONE_VM)); err != nil { //nolint:gosec // flags of clone
+	if err := unix.Unshare(int(flags &^ unix.CLONE_VM)); err != nil {                               //nolint:gosec // flags of clone
 		return 0, errors.New("make namespaces: " + err.Error())
 	}
 	s := newScript()
