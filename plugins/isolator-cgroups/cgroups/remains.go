@@ -26,7 +26,7 @@ const (
 	graceChecks = 3
 	// leastShrinking is how much they must shrink between two checks.
 	leastShrinking = 16 << 20
-	// reclaimTimeout is how long to wait for the kernel to drop caches. A task can refill them forever.
+	// reclaimTimeout is how long to wait for the kernel to drop caches, in all checks together. A task can refill them forever.
 	reclaimTimeout = 30 * time.Second
 )
 
@@ -49,6 +49,7 @@ func (i *Isolator) claims(a *account) []claim {
 func (i *Isolator) audit(a *account) {
 	i.hierarchy.squeeze(a.group, unlimited) // the plugin may have died in reclaim
 	checks, least := 0, int64(math.MaxInt64)
+	var deadline time.Time // for dropping caches
 	for {
 		time.Sleep(auditInterval)
 		claims := i.claims(a)
@@ -56,11 +57,17 @@ func (i *Isolator) audit(a *account) {
 			return
 		}
 		b := i.balance(a.group, claims)
+		if checks == 0 {
+			deadline = time.Now().Add(reclaimTimeout)
+		}
+		if b.excess > 0 && time.Now().Before(deadline) { // at every check, because tasks that have ended since the last one leave caches, too
+			i.reclaim(a.group, b.held-b.excess, deadline)
+			b = i.balance(a.group, i.claims(a))
+		}
 		switch {
 		case b.excess <= 0:
 			checks, least = 0, math.MaxInt64
 		case checks == 0:
-			i.reclaim(a.group, b.held-b.excess)
 			checks, least = 1, b.excess
 		case b.excess < least-leastShrinking:
 			least = b.excess
@@ -136,7 +143,7 @@ func held(folder string) int64 {
 
 // reclaim has the kernel drop a tenant's caches until it has no more than most. Some of the kernel's own caches look like remains: the
 // inodes of files that ended tasks have used, and the removed cgroups that cached files refer to.
-func (i *Isolator) reclaim(tenant group, most int64) {
+func (i *Isolator) reclaim(tenant group, most int64, deadline time.Time) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -145,7 +152,7 @@ func (i *Isolator) reclaim(tenant group, most int64) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(reclaimTimeout):
+	case <-time.After(time.Until(deadline)):
 	}
 }
 

@@ -9,7 +9,9 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -171,6 +173,49 @@ func TestCachedNamesAreDropped(t *testing.T) {
 	watch := stays.watch(t.Context())
 	r.finish("shop", "cd "+t.TempDir()+"; long="+strings.Repeat("x", 240)+"; for a in $(seq 200); do for b in $(seq 200); do [ -e $long-$a-$b ]; done; done; true")
 	account := r.i.hierarchy.memory(group{root: r.config.Root, instance: r.instance, account: accountName("shop")})
+	until(t, "the names are dropped", func() bool { return len(watch) > 0 || held(account) < 9<<20 })
+	if len(watch) > 0 {
+		t.Errorf("got %+v", <-watch)
+	}
+}
+
+// pausing is a hierarchy that waits for the test after it has reclaimed memory for the first time.
+type pausing struct {
+	hierarchy
+	first           sync.Once
+	paused, resumed chan struct{}
+}
+
+func (h *pausing) squeeze(account group, most int64) {
+	if h.hierarchy.squeeze(account, most); most == unlimited {
+		return
+	}
+	h.hierarchy.squeeze(account, unlimited)
+	h.first.Do(func() {
+		close(h.paused)
+		<-h.resumed
+	})
+}
+
+// The caches of a task that ends just after the kernel has dropped those of another one are dropped, too.
+func TestCachedNamesAreDroppedAgain(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	h := &pausing{hierarchy: r.i.hierarchy, paused: make(chan struct{}), resumed: make(chan struct{})}
+	r.i.free, r.i.hierarchy = 4<<20, h
+	watch := r.stay("shop", 4_000).watch(t.Context())
+	build := func() {
+		r.finish("shop", "cd "+t.TempDir()+"; long="+strings.Repeat("x", 240)+"; for a in $(seq 200); do for b in $(seq 200); do [ -e $long-$a-$b ]; done; done; true")
+	}
+	build()
+	select {
+	case <-h.paused:
+	case <-time.After(patience):
+		t.Fatal("timed out waiting until memory is reclaimed")
+	}
+	build()
+	close(h.resumed)
+	account := h.memory(group{root: r.config.Root, instance: r.instance, account: accountName("shop")})
 	until(t, "the names are dropped", func() bool { return len(watch) > 0 || held(account) < 9<<20 })
 	if len(watch) > 0 {
 		t.Errorf("got %+v", <-watch)
