@@ -9,7 +9,9 @@
 package disk
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -50,7 +52,9 @@ type Isolator struct {
 	limits  checkpoint.Store[uint64] // those that Update has changed
 	ended   checkpoint.Store[remains]
 	volumes checkpoint.Store[[]volume]
-	joining sync.Mutex // held while a volume gets its project
+
+	smallWalks, largeWalks, joins *gate // by tenant
+	limiting                      *gate // by the folder of the volume that gets its quota
 
 	mu         sync.Mutex
 	containers map[string]*container // by ID
@@ -80,7 +84,11 @@ type handle struct {
 	Owner   string   `json:"owner,omitempty"`   // the container whose limit this one shares
 	Root    string   `json:"root,omitempty"`    // of a nested container
 	Paid    uint64   `json:"paid,omitempty"`    // its own disk resource
+	Tenant  string   `json:"tenant,omitempty"`  // a hash of the principal, or of the framework if it has none
 }
+
+// tenant returns whom the container belongs to. A container from a version that didn't note that counts as a tenant of its own.
+func (h *handle) tenant() string { return cmp.Or(h.Tenant, h.Folders[0]) }
 
 // New returns an isolator, or an error that says what is wrong with the configuration.
 func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
@@ -93,7 +101,10 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	limits := checkpoint.Store[uint64]{Dir: filepath.Join(host.DataDir, "limits")}
 	ended := checkpoint.Store[remains]{Dir: filepath.Join(host.DataDir, "ended")}
 	volumes := checkpoint.Store[[]volume]{Dir: filepath.Join(host.DataDir, "volumes")}
-	return &Isolator{config: c, volumes: volumes, ended: ended, limits: limits, log: host.Logger, worker: newWorker(), containers: map[string]*container{}}, nil
+	return &Isolator{
+		config: c, volumes: volumes, ended: ended, limits: limits, log: host.Logger, worker: newWorker(), containers: map[string]*container{},
+		smallWalks: newGate(1), largeWalks: newGate(walksPerTenant), joins: newGate(walksPerTenant), limiting: newGate(1),
+	}, nil
 }
 
 // Recover remembers the agent's containers. What others have left behind is only in their sandboxes, which the agent deletes.
@@ -131,26 +142,27 @@ func (i *Isolator) find(id string) *container {
 }
 
 // Prepare finds out where the container writes, and with project quotas sets its limit.
-func (i *Isolator) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, error) {
+func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
 	if s.Container.ID == "" || !filepath.IsAbs(s.Sandbox) {
 		return isolator.Plan{}, sdk.Errorf(sdk.InvalidArgument, "container %q has no ID or no sandbox", s.Container.ID)
 	}
 	known := i.find(s.Container.ID)
 	if known == nil {
 		h := handle{Folders: append([]string{s.Sandbox}, s.ImageWrites...), Limit: limitOf(s.Resources)}
+		h.Tenant = fmt.Sprintf("%x", sha256.Sum256([]byte(cmp.Or(s.Principal, s.Framework))))
 		i.share(&h, s)
 		if i.tooManyRemains(h.Root) {
 			return isolator.Plan{}, sdk.Errorf(sdk.ResourceExhausted, "%d ended containers below %s still have sandboxes: remove some, or lower gc_delay", maxRemains, h.Root)
 		}
 		if i.config.Method == methodXFS {
-			if err := i.startProject(&h); err != nil {
+			if err := i.startProject(ctx, &h); err != nil {
 				return isolator.Plan{}, err
 			}
 		}
 		i.remember(s.Container.ID, h)
 		known = i.find(s.Container.ID)
 	}
-	if err := i.setVolumes(s.Container, known, s.Volumes); err != nil {
+	if err := i.setVolumes(ctx, s.Container, known, s.Volumes); err != nil {
 		return isolator.Plan{}, err
 	}
 	data, err := json.Marshal(known.handle)

@@ -3,11 +3,10 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 	"unsafe"
 
@@ -76,7 +75,7 @@ func quotaOf(folder *os.File, id uint32) (quota, error) {
 
 // startProject puts a container's folders into its owner's project, or into a new one with its limit. If no ID is free, the
 // container gets no project, and its files are added up instead: one tenant's sandboxes can take all IDs.
-func (i *Isolator) startProject(h *handle) error {
+func (i *Isolator) startProject(ctx context.Context, h *handle) error {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(h.Folders[0], &stat); err != nil {
 		return sdk.Errorf(sdk.FailedPrecondition, "find the sandbox's file system: %w", err)
@@ -102,7 +101,7 @@ func (i *Isolator) startProject(h *handle) error {
 		}
 	}
 	for _, f := range h.Folders {
-		if err := join(f, h.Project); err != nil {
+		if err := i.join(ctx, h.tenant(), f, h.Project); err != nil {
 			return sdk.Errorf(sdk.FailedPrecondition, "put %s into project %d: %w", f, h.Project, err)
 		}
 	}
@@ -172,25 +171,32 @@ func (a *attributes) call(f *os.File, request uintptr) error {
 }
 
 // join puts a folder with everything in it into a project. New files inherit it. Links lead to nothing outside of the folder.
-func join(path string, project uint32) error {
-	top, err := os.OpenRoot(path)
-	if err != nil {
-		return err
-	}
-	defer top.Close()
-	return filepath.WalkDir(path, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.IsDir() && !entry.Type().IsRegular() {
+func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32) error {
+	return i.joins.do(ctx, tenant, func() error {
+		all, err := newWalk(path)
+		if err != nil {
 			return err
 		}
-		name, _ = filepath.Rel(path, name) // it's below
-		return joinFile(top, name, project)
+		defer all.close()
+		all.visit = func(folder *os.File, name string) error { return joinFile(folder, name, project) }
+		err = setProject(all.levels[0].folder, project)
+		for done := false; !done && err == nil; {
+			if err = ctx.Err(); err == nil {
+				done, err = all.step()
+			}
+		}
+		return err
 	})
 }
 
-// joinFile puts one file or folder into a project. It skips anything else that a task has put there in the meantime.
-func joinFile(top *os.Root, name string, project uint32) error {
-	f, err := plainfile.OpenIn(top, name)
-	if errors.Is(err, plainfile.ErrNotRegular) {
+// joinFile puts one file into a project, or the folder itself if the name is "". It skips a file that a task has deleted in the
+// meantime, or replaced with something else.
+func joinFile(folder *os.File, name string, project uint32) error {
+	if name == "" {
+		return setProject(folder, project)
+	}
+	f, err := plainfile.Open(fmt.Sprintf("/proc/self/fd/%d/%s", folder.Fd(), name), os.O_RDONLY|unix.O_NOFOLLOW)
+	if errors.Is(err, plainfile.ErrNotRegular) || errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {

@@ -3,11 +3,13 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -170,5 +172,43 @@ func TestProjectUpdate(t *testing.T) {
 	err := i.Update(t.Context(), isolator.UpdateRequest{Container: parent, Resources: specOf(t, "", 8).Resources})
 	if err := errors.Join(err, fill(t, 2, child.Sandbox, "after")); err != nil {
 		t.Error(err)
+	}
+}
+
+// sampling is a context that notes the largest heap at which it was asked for its error.
+type sampling struct {
+	context.Context
+	most int64
+}
+
+func (s *sampling) Err() error {
+	s.most = max(s.most, heap())
+	return s.Context.Err()
+}
+
+// All files and folders join the project, a few at a time. What links lead to doesn't.
+func TestJoin(t *testing.T) {
+	at, i := mountXFS(t, "loop"), newIsolator(t, Config{})
+	box, outside := filepath.Join(at, "box"), makeFile(t, 0, at, "outside", "file")
+	want := map[string]uint32{box: 7, box + "/a": 7, makeFile(t, 0, box, "a", "b", "file"): 7, outside: 0, filepath.Dir(outside): 0}
+	for n := range 2 * stepSize {
+		want[makeFile(t, 0, box, fmt.Sprint(strings.Repeat("x", 250), n))] = 7
+	}
+	if err := errors.Join(os.Symlink(outside, box+"/file"), os.Symlink(filepath.Dir(outside), box+"/folder")); err != nil {
+		t.Fatal(err)
+	}
+	ctx, before := &sampling{Context: t.Context()}, heap()
+	if err := i.join(ctx, "tenant", box, 7); err != nil || ctx.most == 0 || ctx.most-before > 100<<10 {
+		t.Errorf("join held %d bytes: %v", ctx.most-before, err)
+	}
+	for name, project := range want {
+		f, err := os.Open(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var a attributes
+		if err := errors.Join(a.call(f, getAttributes), f.Close()); err != nil || a.Project != project {
+			t.Fatalf("%s is in project %d, want %d: %v", name, a.Project, project, err)
+		}
 	}
 }

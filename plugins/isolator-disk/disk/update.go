@@ -13,12 +13,12 @@ import (
 )
 
 // Update changes a container's limit and its persistent volumes.
-func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
+func (i *Isolator) Update(ctx context.Context, r isolator.UpdateRequest) error {
 	c, limit := i.find(r.Container.ID), limitOf(r.Resources)
 	if c == nil {
 		return sdk.Errorf(sdk.NotFound, "container %s is unknown", r.Container.ID)
 	}
-	if err := i.setVolumes(r.Container, c, r.Volumes); err != nil {
+	if err := i.setVolumes(ctx, r.Container, c, r.Volumes); err != nil {
 		return err
 	}
 	if c.Owner != "" || limit == c.limit.Load() {

@@ -34,7 +34,7 @@ func (i *Isolator) volumesOf(c *container) []volume {
 }
 
 // setVolumes replaces a container's persistent volumes.
-func (i *Isolator) setVolumes(id isolator.Container, c *container, asked []isolator.Volume) error {
+func (i *Isolator) setVolumes(ctx context.Context, id isolator.Container, c *container, asked []isolator.Volume) error {
 	var all []volume
 	for _, a := range asked {
 		if a.PersistenceID == "" {
@@ -42,7 +42,7 @@ func (i *Isolator) setVolumes(id isolator.Container, c *container, asked []isola
 		}
 		v := volume{ID: a.PersistenceID, Folder: a.HostPath, Limit: a.SizeBytes, Whole: a.WholeDisk, ReadOnly: a.ReadOnly}
 		if i.config.Method == methodXFS && !v.Whole {
-			if err := i.limitVolume(&v); err != nil {
+			if err := i.limiting.do(ctx, v.Folder, func() error { return i.limitVolume(ctx, c, &v) }); err != nil {
 				return sdk.Errorf(sdk.FailedPrecondition, "limit persistent volume %q: %w", v.ID, err)
 			}
 		}
@@ -65,9 +65,7 @@ func (i *Isolator) setVolumes(id isolator.Container, c *container, asked []isola
 const projectAttribute = "trusted.mezzo.project"
 
 // limitVolume sets the quota of a volume's project. The volume may have been resized since its last use.
-func (i *Isolator) limitVolume(v *volume) error {
-	i.joining.Lock()
-	defer i.joining.Unlock()
+func (i *Isolator) limitVolume(ctx context.Context, c *container, v *volume) error {
 	folder, err := os.Open(v.Folder)
 	if err != nil {
 		return err
@@ -81,7 +79,7 @@ func (i *Isolator) limitVolume(v *volume) error {
 	if v.Project, err = i.takeProject(folder); err != nil || v.Project == 0 {
 		return err
 	}
-	if err := errors.Join(i.setQuota(folder, v.Project, 0), join(v.Folder, v.Project)); err != nil {
+	if err := errors.Join(i.setQuota(folder, v.Project, 0), i.join(ctx, c.tenant(), v.Folder, v.Project)); err != nil {
 		return err
 	}
 	binary.BigEndian.PutUint32(id[:], v.Project)
@@ -109,7 +107,7 @@ func (i *Isolator) recoverVolumes(instance string) error {
 func (i *Isolator) checkVolumes(ctx context.Context, c *container) (isolator.Limitation, bool) {
 	filled := map[string]uint64{}
 	for _, v := range i.volumesOf(c) {
-		used, err := i.measureVolume(ctx, v)
+		used, err := i.measureVolume(ctx, c, v)
 		if l, reached := i.compare(v.Project, v.Limit, used, err); reached && !v.Whole && !v.ReadOnly {
 			l.Message += fmt.Sprintf(" in persistent volume '%s'", v.ID)
 			return l, true
@@ -126,7 +124,7 @@ func (i *Isolator) checkVolumes(ctx context.Context, c *container) (isolator.Lim
 	return isolator.Limitation{}, false
 }
 
-func (i *Isolator) measureVolume(ctx context.Context, v volume) (uint64, error) {
+func (i *Isolator) measureVolume(ctx context.Context, c *container, v volume) (uint64, error) {
 	switch {
 	case v.Whole:
 		var s unix.Statfs_t
@@ -136,7 +134,7 @@ func (i *Isolator) measureVolume(ctx context.Context, v volume) (uint64, error) 
 		q, err := readQuota(v.Folder, v.Project)
 		return q.bytes(), err
 	default:
-		return i.worker.measure(ctx, v.Folder, math.MaxUint64)
+		return i.measureFolder(ctx, c, v.Folder, math.MaxUint64)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"runtime"
 
@@ -22,12 +21,18 @@ var errTooDeep = fmt.Errorf("folders are nested more than %d deep, which can't b
 // stepSize is how many files are measured before it's another container's turn.
 const stepSize = 500
 
+// walksPerTenant is how many large folders of one tenant are measured at once, and how many of its folders join projects at once.
+const walksPerTenant = 4
+
 // walk adds up the space of all files in a folder. It stays on the folder's file system, and follows no links, whatever the task does in
 // the meantime. It keeps only a few names of each folder in memory, however many files there are.
 type walk struct {
 	levels []level
 	device uint64
 	bytes  uint64
+	buffer [1024]byte // for reading names; its size limits how many of them each level keeps
+	// visit, if set, gets each regular file, and each folder with the name "" before the folder is read.
+	visit func(folder *os.File, name string) error
 }
 
 type level struct {
@@ -69,27 +74,38 @@ func (w *walk) step() (done bool, err error) {
 		}
 		top := &w.levels[len(w.levels)-1]
 		if len(top.names) == 0 {
-			top.names, err = top.folder.Readdirnames(100)
-			if errors.Is(err, io.EOF) || errors.Is(err, os.ErrNotExist) { // or the task has deleted the folder
-				_ = top.folder.Close()
-				w.levels = w.levels[:len(w.levels)-1]
-				continue
-			}
-			if err != nil {
+			if err := w.read(top); err != nil {
 				return false, err
 			}
+			continue
 		}
 		name := top.names[0]
 		top.names = top.names[1:]
-		if err := w.add(int(top.folder.Fd()), name); err != nil {
+		if err := w.add(top.folder, name); err != nil {
 			return false, err
 		}
 	}
 	return false, nil
 }
 
+// read gets the next names of the deepest folder, or leaves it if there are none.
+func (w *walk) read(top *level) error {
+	n, err := unix.Getdents(int(top.folder.Fd()), w.buffer[:])
+	switch {
+	case err == nil && n > 0:
+		_, _, top.names = unix.ParseDirent(w.buffer[:n], -1, nil)
+	case err == nil || errors.Is(err, unix.ENOENT): // or the task has deleted the folder
+		_ = top.folder.Close()
+		w.levels = w.levels[:len(w.levels)-1]
+	case !errors.Is(err, unix.EINTR):
+		return fmt.Errorf("read folder %q: %w", top.folder.Name(), err)
+	}
+	return nil
+}
+
 // add measures one file, or enters a folder.
-func (w *walk) add(parent int, name string) error {
+func (w *walk) add(folder *os.File, name string) error {
+	parent := int(folder.Fd())
 	var stat unix.Stat_t
 	err := unix.Fstatat(parent, name, &stat, unix.AT_SYMLINK_NOFOLLOW)
 	if errors.Is(err, unix.ENOENT) {
@@ -102,6 +118,9 @@ func (w *walk) add(parent int, name string) error {
 		return nil
 	}
 	w.bytes += size(&stat)
+	if stat.Mode&unix.S_IFMT == unix.S_IFREG && w.visit != nil {
+		return w.visit(folder, name)
+	}
 	if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
 		return nil
 	}
@@ -115,7 +134,11 @@ func (w *walk) add(parent int, name string) error {
 	if err != nil {
 		return fmt.Errorf("open folder %q: %w", name, err)
 	}
-	w.levels = append(w.levels, level{folder: os.NewFile(uintptr(fd), name)})
+	entered := os.NewFile(uintptr(fd), name)
+	w.levels = append(w.levels, level{folder: entered})
+	if w.visit != nil {
+		return w.visit(entered, "")
+	}
 	return nil
 }
 
@@ -175,4 +198,40 @@ func (w worker) measure(ctx context.Context, path string, enough uint64) (uint64
 	}
 	all.close()
 	return all.bytes, err
+}
+
+// measureSmall is like measure, but takes one turn and keeps nothing open. It reports false if that gave no answer.
+func (w worker) measureSmall(path string, enough uint64) (bytes uint64, ok bool) {
+	answer := make(chan bool)
+	w <- func() {
+		all, err := newWalk(path)
+		if err != nil {
+			answer <- errors.Is(err, os.ErrNotExist)
+			return
+		}
+		done, err := all.step()
+		all.close()
+		bytes = all.bytes
+		answer <- err == nil && (done || bytes > enough)
+	}
+	ok = <-answer
+	return bytes, ok
+}
+
+// measureFolder measures one of a container's folders. However many containers a tenant has, it gets only a few of the worker's turns
+// in each round, and only a few of its walks hold memory and descriptors. Small folders don't wait for large ones.
+func (i *Isolator) measureFolder(ctx context.Context, c *container, path string, enough uint64) (bytes uint64, err error) {
+	var ok bool
+	err = i.smallWalks.do(ctx, c.tenant(), func() error {
+		bytes, ok = i.worker.measureSmall(path, enough)
+		return nil
+	})
+	if ok || err != nil {
+		return bytes, err
+	}
+	err = i.largeWalks.do(ctx, c.tenant(), func() (err error) {
+		bytes, err = i.worker.measure(ctx, path, enough)
+		return err
+	})
+	return bytes, err
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -166,12 +167,53 @@ func TestMovingFiles(t *testing.T) {
 func TestPipeJoinsNoProject(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	top, err := os.OpenRoot(dir)
+	top, err := os.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer top.Close()
 	if err := errors.Join(unix.Mkfifo(dir+"/pipe", 0o600), joinFile(top, "pipe", 7)); err != nil {
 		t.Error(err)
+	}
+}
+
+func heap() int64 {
+	runtime.GC()
+	runtime.GC() // empties pools
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc) //nolint:gosec // can't overflow
+}
+
+// A walk keeps little of each folder that it's in. The test isn't parallel, because it measures the heap.
+func TestWalkMemory(t *testing.T) {
+	const depth = 20
+	dir := t.TempDir()
+	for n := range depth {
+		for f := range 40 {
+			makeFile(t, 0, dir, strings.Repeat("d/", n), strings.Repeat("x", 250)+strconv.Itoa(f))
+		}
+	}
+	before := heap()
+	w, err := newWalk(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.close()
+	var held int64
+	w.visit = func(*os.File, string) error {
+		if len(w.levels) == depth && held == 0 {
+			held = heap() - before
+		}
+		return nil
+	}
+	for done := false; !done; {
+		if done, err = w.step(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Log(held, "bytes")
+	if held == 0 || held > depth*4<<10 {
+		t.Errorf("a walk in %d folders holds %d bytes", depth, held)
 	}
 }

@@ -73,7 +73,7 @@ func (i *Isolator) measure(ctx context.Context, c *container) (uint64, error) {
 		enough = limit
 	}
 	for _, folder := range i.foldersOf(c) {
-		n, err := i.worker.measure(ctx, folder, enough)
+		n, err := i.measureFolder(ctx, c, folder, enough)
 		if used += n; err != nil {
 			return used, err
 		}
