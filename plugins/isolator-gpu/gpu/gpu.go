@@ -140,8 +140,8 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 }
 
 // Prepare gives the container as many GPUs as its resources say, and the driver's files if it wants them.
-func (i *Isolator) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, error) {
-	gpus, err := i.assign(s)
+func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
+	gpus, err := i.await(ctx, s)
 	if err != nil {
 		return isolator.Plan{}, err
 	}
@@ -154,6 +154,25 @@ func (i *Isolator) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, e
 		return isolator.Plan{}, err
 	}
 	return plan, nil
+}
+
+// awaitTimeout is how long Prepare waits for GPUs. That's enough for a search that is under way and for the next one.
+const awaitTimeout = 2 * searchTimeout
+
+// await is like assign, but waits for GPUs that are still being checked after their last task. The agent may have offered them already.
+func (i *Isolator) await(ctx context.Context, s isolator.Spec) ([]GPU, error) {
+	for began := time.Now(); ; {
+		gpus, err := i.assign(s)
+		if err == nil || sdk.CodeOf(err) != sdk.ResourceExhausted ||
+			i.ledger.countFree(i.monitor.expected) < amount(s.Resources) || time.Since(began) > awaitTimeout {
+			return gpus, err
+		}
+		select {
+		case <-time.After(50 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // assign returns a container's GPUs. A nested container uses those of its parent. If they aren't enough, it needs cgroups of its own.

@@ -15,22 +15,29 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// searchTimeout limits the search for holders. A task could open enough files to make it take minutes.
-const searchTimeout = time.Second
+// A task could open enough files, or start enough processes, to make the search for holders take minutes.
+const (
+	thoroughSearch = time.Second      // after this, it looks only at the first descriptors of each process
+	searchTimeout  = 10 * time.Second // after this, it stops
+)
 
 // holders returns the processes that have a GPU open, although their containers weren't given it. It can't see a descriptor that waits
 // in a socket, for example.
-func (i *Isolator) holders(uuid string) (pids []int) {
+func (i *Isolator) holders(uuid string, began time.Time) (pids []int) {
 	devices := i.ledger.ownDevices(uuid)
 	all, _ := os.ReadDir("/proc") // without it, there is nothing to find
-	deadline := time.Now().Add(searchTimeout)
+	deadline := began.Add(thoroughSearch)
 	for _, entry := range all {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil {
 			continue
 		}
+		if time.Since(began) > searchTimeout {
+			i.log.Warn("too many processes to check which of them have a GPU open; skipping the rest", "gpu", uuid, "processes", len(all))
+			break
+		}
 		names, _ := cgroupNames(pid) // it may have ended
-		if intruder, _ := i.ledger.judge(uuid, names); intruder != "" && hasOpen(pid, devices, deadline) && !isAdministrator(pid) {
+		if i.ledger.intrudes(uuid, names) && hasOpen(pid, devices, deadline) && !isAdministrator(pid) {
 			pids = append(pids, pid)
 		}
 	}

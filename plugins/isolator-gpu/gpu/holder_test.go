@@ -11,11 +11,13 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // listing is a driver that lists a process as the user of every GPU, unless that's 0.
@@ -127,4 +129,66 @@ func TestUsersThatEnded(t *testing.T) {
 	if _, err := i.ledger.take("next", 1, i.monitor.works); err != nil {
 		t.Error(err)
 	}
+}
+
+// The search ends when its time is up, however many processes are left.
+func TestSearchEnds(t *testing.T) {
+	t.Parallel()
+	i, _ := withOwner(t)
+	hold(t, i, "/dev/full", 65534)
+	synctest.Test(t, func(t *testing.T) { // where the clock stands still
+		for age, want := range map[time.Duration]int{2 * thoroughSearch: 1, 2 * searchTimeout: 0} {
+			if got := i.holders("a", time.Now().Add(-age)); len(got) != want {
+				t.Errorf("after %v, the search finds %v, want %d processes", age, got, want)
+			}
+		}
+	})
+}
+
+// slow is a driver that works, but whose checks wait while it has a channel.
+type slow struct {
+	listing
+	wait atomic.Pointer[chan struct{}]
+}
+
+func (s *slow) Shared() ([]isolator.Device, error) { return nil, nil }
+
+func (s *slow) Check(uuid string) (isolator.GPUUsage, error) {
+	if wait := s.wait.Load(); wait != nil {
+		<-*wait
+	}
+	return s.listing.Check(uuid)
+}
+
+// The agent offers a GPU again when Cleanup returns. The next task waits until it's safe to use, but not forever.
+func TestPrepareWaits(t *testing.T) {
+	dir := host(t)
+	synctest.Test(t, func(t *testing.T) {
+		d := &slow{listing: listing{fake: fake{gpus: []GPU{{UUID: "a"}}}}}
+		i, err := New(t.Context(), dir, Config{}, d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		i.ledger.restore(map[string][]string{"owner": {"a"}})
+		r, _ := resource.Parse("gpus:1", "*")
+		next := func(when string, ok bool, least, most time.Duration) {
+			began := time.Now()
+			_, err := i.Prepare(t.Context(), isolator.Spec{Container: isolator.Container{ID: "owner"}, Resources: r})
+			if took := time.Since(began); (err == nil) != ok || took < least || took > most {
+				t.Errorf("%s: Prepare took %v: %v", when, took, err)
+			}
+		}
+		wait := make(chan struct{})
+		d.wait.Store(&wait)
+		release(t, i)
+		time.AfterFunc(time.Second, func() { close(wait) })
+		next("during the check", true, time.Second, 2*time.Second)
+		d.pid.Store(1 << 30)
+		release(t, i)
+		next("while a process keeps it", false, awaitTimeout, awaitTimeout+time.Second)
+		d.pid.Store(0)
+		next("when that has ended", true, 0, 2*checkInterval)
+		d.end.Store(true)
+		time.Sleep(2 * checkInterval)
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 // errKept means that a GPU was passed on by the task that had it.
@@ -35,7 +36,7 @@ func (i *Isolator) evict(uuid string, search bool) (busy error) {
 	if !search {
 		return busy
 	}
-	for _, pid := range i.holders(uuid) {
+	for _, pid := range i.holders(uuid, time.Now()) {
 		if intruder, free, _ := i.inspect(uuid, pid); intruder && free {
 			busy = fmt.Errorf("no task has it, but %w: %d", errKept, pid)
 		}
@@ -69,16 +70,30 @@ func cgroupNames(pid int) ([]string, error) {
 func (l *ledger) judge(uuid string, names []string) (intruder string, free bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	free = l.restored
-	for container, uuids := range l.held {
-		switch has, named := slices.Contains(uuids, uuid), slices.Contains(names, container); {
-		case has && named:
-			return "", false
-		case has:
-			free = false
-		case named && l.restored:
+	for _, uuids := range l.held {
+		if slices.Contains(uuids, uuid) {
+			return l.findIntruder(uuid, names), false
+		}
+	}
+	return l.findIntruder(uuid, names), l.restored
+}
+
+// intrudes reports whether judge would return a container. It takes no longer with more containers.
+func (l *ledger) intrudes(uuid string, names []string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.findIntruder(uuid, names) != ""
+}
+
+func (l *ledger) findIntruder(uuid string, names []string) (intruder string) {
+	for _, container := range names {
+		uuids, known := l.held[container]
+		if slices.Contains(uuids, uuid) {
+			return ""
+		}
+		if known && l.restored {
 			intruder = container
 		}
 	}
-	return intruder, free
+	return intruder
 }

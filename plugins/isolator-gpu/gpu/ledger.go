@@ -43,23 +43,34 @@ func (l *ledger) take(container string, n int, works func(uuid string) bool) ([]
 	if len(l.held[container]) > 0 {
 		return l.find(l.held[container]), nil
 	}
+	free := l.findFree(works)
+	if len(free) < n {
+		return nil, sdk.Errorf(sdk.ResourceExhausted, "the task needs %d GPUs, but only %d of this machine's %d are free and work", n, len(free), len(l.gpus))
+	}
+	l.held[container] = free[:n]
+	return l.find(free[:n]), nil
+}
+
+// countFree returns how many GPUs are usable and belong to no container.
+func (l *ledger) countFree(usable func(uuid string) bool) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.findFree(usable))
+}
+
+func (l *ledger) findFree(usable func(uuid string) bool) (free []string) {
 	taken := map[string]bool{}
 	for _, uuids := range l.held {
 		for _, u := range uuids {
 			taken[u] = true
 		}
 	}
-	var free []string
 	for _, g := range l.gpus {
-		if !taken[g.UUID] && works(g.UUID) {
+		if !taken[g.UUID] && usable(g.UUID) {
 			free = append(free, g.UUID)
 		}
 	}
-	if len(free) < n {
-		return nil, sdk.Errorf(sdk.ResourceExhausted, "the task needs %d GPUs, but only %d of this machine's %d are free and work", n, len(free), len(l.gpus))
-	}
-	l.held[container] = free[:n]
-	return l.find(free[:n]), nil
+	return free
 }
 
 // of returns the GPUs of a container.

@@ -152,6 +152,12 @@ func (m *monitor) works(uuid string) bool {
 	return !withheld && m.problem(uuid) == nil
 }
 
+// expected reports whether a GPU works, or should when the search for its holders is over and they have ended.
+func (m *monitor) expected(uuid string) bool {
+	err := m.problem(uuid)
+	return err == nil || errors.Is(err, errKept)
+}
+
 func (m *monitor) problem(uuid string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
