@@ -3,7 +3,8 @@ package api
 import (
 	"context"
 	"net/netip"
-	"sync"
+
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // The master is asked about maxStrangers unknown credentials at once, of which maxPerSource can be from one source.
@@ -12,20 +13,11 @@ const maxStrangers, maxPerSource = 8, 2
 // gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead
 // of other sources.
 type gate struct {
-	slots chan struct{}
-
-	mu      sync.Mutex
-	sources map[netip.Prefix]*source
+	slots   chan struct{}
+	sources turn.Lines
 }
 
-type source struct {
-	slots    chan struct{}
-	requests int
-}
-
-func newGate() *gate {
-	return &gate{slots: make(chan struct{}, maxStrangers), sources: map[netip.Prefix]*source{}}
-}
+func newGate() *gate { return &gate{slots: make(chan struct{}, maxStrangers)} }
 
 // sourceOf returns the addresses that a client can probably choose from.
 func sourceOf(remote string) netip.Prefix {
@@ -42,37 +34,15 @@ func sourceOf(remote string) netip.Prefix {
 
 // enter waits for a client's turn. Unless it returns an error, call leave after the check.
 func (g *gate) enter(ctx context.Context, remote string) (leave func(), _ error) {
-	from := sourceOf(remote)
-	own := g.count(from, 1)
+	done, err := g.sources.Take(ctx, sourceOf(remote).String(), maxPerSource)
+	if err != nil {
+		return nil, err
+	}
 	select {
-	case own <- struct{}{}:
-		select {
-		case g.slots <- struct{}{}:
-			return func() {
-				<-g.slots
-				<-own
-				g.count(from, -1)
-			}, nil
-		case <-ctx.Done():
-			<-own
-		}
+	case g.slots <- struct{}{}:
+		return func() { <-g.slots; done() }, nil
 	case <-ctx.Done():
+		done()
+		return nil, ctx.Err()
 	}
-	g.count(from, -1)
-	return nil, ctx.Err()
-}
-
-// count adds to the number of a source's requests, and returns its slots. It forgets a source that has no requests.
-func (g *gate) count(from netip.Prefix, n int) chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	s := g.sources[from]
-	if s == nil {
-		s = &source{slots: make(chan struct{}, maxPerSource)}
-		g.sources[from] = s
-	}
-	if s.requests += n; s.requests == 0 {
-		delete(g.sources, from)
-	}
-	return s.slots
 }

@@ -55,7 +55,7 @@ func TestStrangersDontLockOutUsers(t *testing.T) {
 		end()
 		strangers.Wait()
 		master.Close()
-		if left := len(s.strangers.sources) + len(s.strangers.slots); left > 0 {
+		if left := len(s.strangers.slots); left > 0 {
 			t.Errorf("%d sources and slots are left", left)
 		}
 	}

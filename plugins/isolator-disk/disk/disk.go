@@ -5,7 +5,7 @@
 // volume has a limit of its own, and other volumes don't count.
 //
 // It measures files one by one, which works on every file system, or with XFS's project quotas. It imports only the SDK,
-// internal/plainfile and golang.org/x/sys/unix.
+// internal/plainfile, internal/turn and golang.org/x/sys/unix.
 package disk
 
 import (
@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -53,8 +54,8 @@ type Isolator struct {
 	ended   checkpoint.Store[remains]
 	volumes checkpoint.Store[[]volume]
 
-	smallWalks, largeWalks, joins *gate // by tenant
-	limiting                      *gate // by the folder of the volume that gets its quota
+	smallWalks, largeWalks, joins turn.Lines // by tenant
+	limiting                      turn.Lines // by the folder of the volume that gets its quota
 
 	mu         sync.Mutex
 	containers map[string]*container // by ID
@@ -103,7 +104,6 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	volumes := checkpoint.Store[[]volume]{Dir: filepath.Join(host.DataDir, "volumes")}
 	return &Isolator{
 		config: c, volumes: volumes, ended: ended, limits: limits, log: host.Logger, worker: newWorker(), containers: map[string]*container{},
-		smallWalks: newGate(1), largeWalks: newGate(walksPerTenant), joins: newGate(walksPerTenant), limiting: newGate(1),
 	}, nil
 }
 

@@ -172,7 +172,7 @@ func (a *attributes) call(f *os.File, request uintptr) error {
 
 // join puts a folder with everything in it into a project. New files inherit it. Links lead to nothing outside of the folder.
 func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32) error {
-	return i.joins.do(ctx, tenant, func() error {
+	return i.joins.Do(ctx, tenant, walksPerTenant, func() error {
 		all, err := newWalk(path)
 		if err != nil {
 			return err

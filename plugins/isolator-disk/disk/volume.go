@@ -42,7 +42,7 @@ func (i *Isolator) setVolumes(ctx context.Context, id isolator.Container, c *con
 		}
 		v := volume{ID: a.PersistenceID, Folder: a.HostPath, Limit: a.SizeBytes, Whole: a.WholeDisk, ReadOnly: a.ReadOnly}
 		if i.config.Method == methodXFS && !v.Whole {
-			if err := i.limiting.do(ctx, v.Folder, func() error { return i.limitVolume(ctx, c, &v) }); err != nil {
+			if err := i.limiting.Do(ctx, v.Folder, 1, func() error { return i.limitVolume(ctx, c, &v) }); err != nil {
 				return sdk.Errorf(sdk.FailedPrecondition, "limit persistent volume %q: %w", v.ID, err)
 			}
 		}

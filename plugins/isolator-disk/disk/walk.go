@@ -222,14 +222,14 @@ func (w worker) measureSmall(path string, enough uint64) (bytes uint64, ok bool)
 // in each round, and only a few of its walks hold memory and descriptors. Small folders don't wait for large ones.
 func (i *Isolator) measureFolder(ctx context.Context, c *container, path string, enough uint64) (bytes uint64, err error) {
 	var ok bool
-	err = i.smallWalks.do(ctx, c.tenant(), func() error {
+	err = i.smallWalks.Do(ctx, c.tenant(), 1, func() error {
 		bytes, ok = i.worker.measureSmall(path, enough)
 		return nil
 	})
 	if ok || err != nil {
 		return bytes, err
 	}
-	err = i.largeWalks.do(ctx, c.tenant(), func() (err error) {
+	err = i.largeWalks.Do(ctx, c.tenant(), walksPerTenant, func() (err error) {
 		bytes, err = i.worker.measure(ctx, path, enough)
 		return err
 	})

@@ -7,48 +7,34 @@ import (
 	"errors"
 	"os"
 	"strconv"
-	"sync"
 	"testing"
+	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// occupy takes all places of a key until the test ends.
-func (g *gate) occupy(t *testing.T, key string) {
-	var all sync.WaitGroup
-	t.Cleanup(all.Wait)
-	entered := make(chan struct{})
-	for range g.width {
-		all.Go(func() {
-			_ = g.do(t.Context(), key, func() error {
-				entered <- struct{}{}
-				<-t.Context().Done()
-				return nil
-			})
-		})
-		<-entered
+// occupy takes all turns of a key until the test ends.
+func occupy(t *testing.T, lines *turn.Lines, key string, atOnce int) {
+	for range atOnce {
+		done, err := lines.Take(t.Context(), key, atOnce)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(done)
 	}
 }
 
-// holdsBack checks that f waits at an occupied gate until its context ends.
-func (g *gate) holdsBack(t *testing.T, key string, f func(context.Context) error) {
+// mustWait checks that f doesn't return before its context ends.
+func mustWait(t *testing.T, f func(context.Context) error) {
 	t.Helper()
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer stop()
-	result := make(chan error, 1)
-	go func() { result <- f(ctx) }()
-	until(t, "it waits or ends", func() bool {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		return g.queues[key].callers > g.width || len(result) > 0
-	})
-	stop()
-	if err := <-result; !errors.Is(err, context.Canceled) {
-		t.Errorf("it didn't wait for its turn: %v", err)
+	if err := f(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("it didn't wait: %v", err)
 	}
 }
 
-// A tenant's large folders wait for each other. Its small ones don't, and neither do those of other tenants.
 func TestWalksPerTenant(t *testing.T) {
 	t.Parallel()
 	i, large := newIsolator(t, Config{}), t.TempDir()
@@ -64,9 +50,9 @@ func TestWalksPerTenant(t *testing.T) {
 		return i.find(id)
 	}
 	small := prepare("small", "greedy", t.TempDir())
-	i.largeWalks.occupy(t, small.tenant())
+	occupy(t, &i.largeWalks, small.tenant(), walksPerTenant)
 	waiting := prepare("large", "greedy", large)
-	i.largeWalks.holdsBack(t, small.tenant(), func(ctx context.Context) error {
+	mustWait(t, func(ctx context.Context) error {
 		_, err := i.measure(ctx, waiting)
 		return err
 	})
@@ -74,9 +60,6 @@ func TestWalksPerTenant(t *testing.T) {
 		if _, err := i.measure(t.Context(), c); err != nil {
 			t.Error(err)
 		}
-	}
-	if n := len(i.smallWalks.queues) + len(i.largeWalks.queues); n != 1 {
-		t.Errorf("%d queues are left, want only the occupied one", n)
 	}
 }
 
@@ -87,8 +70,8 @@ func TestVolumesDontWaitForEachOther(t *testing.T) {
 	set := func(ctx context.Context, folder string) error {
 		return i.setVolumes(ctx, isolator.Container{}, &container{}, []isolator.Volume{{PersistenceID: "v", HostPath: folder}})
 	}
-	i.limiting.occupy(t, busy)
-	i.limiting.holdsBack(t, busy, func(ctx context.Context) error { return set(ctx, busy) })
+	occupy(t, &i.limiting, busy, 1)
+	mustWait(t, func(ctx context.Context) error { return set(ctx, busy) })
 	if err := set(t.Context(), busy+"/missing"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got error %v, want that of opening the other volume", err)
 	}

@@ -1,0 +1,59 @@
+// Package turn limits how much is done at a time for each tenant, so that none keeps the others waiting. It imports only the standard
+// library.
+package turn
+
+import (
+	"context"
+	"sync"
+)
+
+// Lines has a line of callers for each key. Callers with different keys never wait for each other. The zero value is ready.
+type Lines struct {
+	mu    sync.Mutex
+	lines map[string]*line // by key, while it has callers
+}
+
+type line struct {
+	taken   chan struct{}
+	callers int // that have a turn or wait for one
+}
+
+// Take waits until fewer than atOnce callers with this key have a turn, or until ctx ends. Unless it returns an error, call done once
+// when the turn is over. All callers must pass the same atOnce.
+func (l *Lines) Take(ctx context.Context, key string, atOnce int) (done func(), err error) {
+	l.mu.Lock()
+	own := l.lines[key]
+	if own == nil {
+		if l.lines == nil {
+			l.lines = map[string]*line{}
+		}
+		own = &line{taken: make(chan struct{}, atOnce)}
+		l.lines[key] = own
+	}
+	own.callers++
+	l.mu.Unlock()
+	leave := func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if own.callers--; own.callers == 0 {
+			delete(l.lines, key)
+		}
+	}
+	select {
+	case own.taken <- struct{}{}:
+		return func() { <-own.taken; leave() }, nil
+	case <-ctx.Done():
+		leave()
+		return nil, context.Cause(ctx)
+	}
+}
+
+// Do calls f during a turn; see Take.
+func (l *Lines) Do(ctx context.Context, key string, atOnce int, f func() error) error {
+	done, err := l.Take(ctx, key, atOnce)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return f()
+}
