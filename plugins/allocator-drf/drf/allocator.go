@@ -36,7 +36,8 @@ type Allocator struct {
 	recovery   recovery
 	cycle      *cycle // in progress, or nil
 	expiries   expiries
-	compactAt  int // number of expiries at which to call compact
+	compactAt  int       // number of expiries at which to call compact
+	recounted  time.Time // when a principal at its limit last caused a compact
 
 	proposed map[uint64]proposal // by ID, until answered
 	orphans  map[string][]uint64 // IDs of uncounted proposals, by agent, for agents that were removed

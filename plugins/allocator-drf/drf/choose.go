@@ -105,11 +105,19 @@ func (s *search) ask(c *client) bool {
 // skipDecliners makes this visit skip the clients that have declined all that is free. In an idle cluster, that's nearly
 // all of them, and one pass over the filters is much cheaper than asking each.
 func (a *Allocator) skipDecliners(now time.Time, ag *agent) {
-	var checked *resource.Resources
+	var checked *refusal
 	var covers bool
+	var waiting *client // its principal has no effort left, so it won't be asked either
 	for i := range ag.filters {
 		f := &ag.filters[i]
 		if f.refused != checked {
+			if f.client == waiting || !f.holds(now) {
+				continue
+			}
+			if !a.mayCompare(now, f, ag) {
+				waiting = f.client
+				continue
+			}
 			checked, covers = f.refused, f.refused.Contains(ag.available()) && f.refused.Contains(ag.Total.Shared())
 		}
 		if covers && f.holds(now) {

@@ -12,12 +12,14 @@ import (
 type agent struct {
 	allocator.Agent
 	uses    []use
-	used    resource.Resources  // sum of all uses, without allocation role
-	free    resource.Resources  // cached result of available
-	fresh   bool                // whether free is up to date
-	filters []filter            // sorted by the number of their client
-	refused *resource.Resources // of the latest filter; equal filters share it
-	spare   vector              // unreserved total minus use, if there are guarantees
+	used    resource.Resources // sum of all uses, without allocation role
+	free    resource.Resources // cached result of available
+	fresh   bool               // whether free is up to date
+	bytes   int                // cached result of availableBytes, or 0
+	filters []filter           // sorted by the number of their client
+	refused *refusal           // of the latest filter
+	charges []*charge          // for refused, one for each principal
+	spare   vector             // unreserved total minus use, if there are guarantees
 	// passed are the clients that have declined some of the resources since all others were asked.
 	passed   map[*client]bool
 	restarts int              // how often passed was cleared before all had been asked
@@ -68,9 +70,17 @@ func (a *agent) set(agent allocator.Agent) {
 func (a *agent) available() resource.Resources {
 	if !a.fresh {
 		a.free = a.Total.NonShared().Minus(a.used)
-		a.fresh = true
+		a.fresh, a.bytes = true, 0
 	}
 	return a.free
+}
+
+// availableBytes estimates the memory of what available returns.
+func (a *agent) availableBytes() int {
+	if free := a.available(); a.bytes == 0 {
+		a.bytes = memoryOf(free)
+	}
+	return a.bytes
 }
 
 // take adds resources, which have no allocation role, to the client's use.

@@ -18,8 +18,10 @@ const (
 	fitEffort = 25
 	// maxAsked is how many clients one call of Allocate may ask. Then updates have their turn.
 	maxAsked = 100_000
-	// maxFilters is how many filters of a principal may last longer than an interval. Each takes over 100 bytes.
-	maxFilters = 250_000
+	// freeCompares is how many of a principal's filters on an agent are compared with what's free before that counts as work.
+	freeCompares = 16
+	// compareBytes is how many bytes of resources can be compared for a unit of work.
+	compareBytes = 64
 )
 
 // effortOf returns the work to ask whether a client with these minimums can be offered an agent.
@@ -33,7 +35,10 @@ type effort struct {
 	frameworks int // that share it
 	since      time.Time
 	spent      int
-	expiries   int // of its filters
+	expiries   int    // of its filters
+	refused    int    // bytes that the resources of its filters take
+	visit      uint64 // the last one that compared its filters
+	compares   int    // in that visit
 }
 
 // share makes the work for a framework count for its principal. Without authentication, all frameworks are the same
@@ -59,19 +64,29 @@ func (a *Allocator) unshare(f *framework) {
 	if f.effort == nil {
 		return
 	}
-	if f.effort.frameworks--; f.effort.frameworks == 0 {
-		delete(a.efforts, f.effort.principal)
-	}
+	f.effort.frameworks--
+	a.forgetIfIdle(f.effort)
 	f.effort = nil
 }
 
-// count adds to the number of the principal's expiries, and reports whether it has too many.
-func (e *effort) count(expiries int) (tooMany bool) {
-	if e == nil {
-		return false
+// forgetIfIdle removes a principal that has neither frameworks nor filters. Filters outlast their framework until the next compact.
+func (a *Allocator) forgetIfIdle(e *effort) {
+	if e.frameworks == 0 && e.expiries == 0 {
+		delete(a.efforts, e.principal)
 	}
-	e.expiries += expiries
-	return e.expiries > maxFilters
+}
+
+// mayCompare counts the work to compare a filter with what is free on the agent. It returns false if the principal has to wait.
+func (a *Allocator) mayCompare(now time.Time, f *filter, ag *agent) bool {
+	e := f.client.framework.effort
+	if e == nil {
+		return true
+	}
+	if e.visit != a.visits {
+		e.visit, e.compares = a.visits, 0
+	}
+	e.compares++
+	return e.compares <= freeCompares || a.spend(now, e, max(f.refused.bytes, ag.availableBytes())/compareBytes)
 }
 
 // spend counts work for a principal. It returns false if the principal has to wait. Work that exceeds the limit counts in

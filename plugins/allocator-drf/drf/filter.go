@@ -12,7 +12,7 @@ import (
 // filter keeps an agent's resources from being offered again to a client that declined them.
 type filter struct {
 	client     *client
-	refused    *resource.Resources // without allocation role
+	refused    *refusal
 	until      time.Time
 	generation uint64
 }
@@ -31,17 +31,14 @@ func (a *agent) filtersOf(c *client) (from, to int) {
 	return from, to
 }
 
-// refuse adds a filter. It removes filters that have expired or that the new one makes redundant.
-func (a *agent) refuse(now time.Time, c *client, refused resource.Resources, until time.Time) {
+// refuse adds a filter with the latest refusal. It removes filters that have expired or that the new one makes redundant.
+func (a *agent) refuse(now time.Time, c *client, until time.Time) {
 	from, to := a.filtersOf(c)
 	kept := slices.DeleteFunc(a.filters[from:to], func(f filter) bool {
-		return !f.holds(now) || (!f.until.After(until) && refused.Contains(*f.refused))
+		return !f.holds(now) || (!f.until.After(until) && a.refused.Contains(f.refused.Resources))
 	})
 	const most = 32 // otherwise, a client could pile them up by declining other ports each time
 	kept = slices.Delete(kept, 0, max(0, len(kept)+1-most))
-	if a.refused == nil || !a.refused.Equal(refused) {
-		a.refused = &refused
-	}
 	a.filters = slices.Replace(a.filters, from+len(kept), to, filter{client: c, refused: a.refused, until: until, generation: c.generation})
 }
 
@@ -62,6 +59,9 @@ func (a *agent) unfilter(now time.Time, c *client) bool {
 	from, to := a.filtersOf(c)
 	from += len(slices.DeleteFunc(a.filters[from:to], func(f filter) bool { return !f.holds(now) }))
 	a.filters = slices.Delete(a.filters, from, to)
+	if isSparse(len(a.filters), cap(a.filters)) {
+		a.filters = append([]filter(nil), a.filters...)
+	}
 	return from < to
 }
 
@@ -70,7 +70,7 @@ type expiry struct {
 	at         time.Time
 	agent      *agent
 	client     *client
-	effort     *effort // which counts it
+	charge     *charge // nil if there is no limit
 	generation uint64  // of the filter
 	number     uint64  // breaks ties
 }
@@ -105,7 +105,7 @@ func (e *expiries) Pop() any {
 func (a *Allocator) expire(now time.Time) {
 	for len(a.expiries) > 0 && !a.expiries[0].at.After(now) {
 		e := heap.Pop(&a.expiries).(expiry) // the heap has only this type
-		if e.effort.count(-1); e.agent.gone {
+		if a.refund(e.charge); e.agent.gone {
 			continue
 		}
 		if e.agent.unfilter(now, e.client) {
@@ -115,19 +115,29 @@ func (a *Allocator) expire(now time.Time) {
 }
 
 // filterFor adds a filter that lasts for the given time, but at least one allocation interval. If the
-// principal has too many, it lasts just that interval.
+// principal has too many or too large ones, it lasts just that interval.
 func (a *Allocator) filterFor(now time.Time, ag *agent, c *client, refused resource.Resources, refuse time.Duration) {
-	if c.framework.effort.count(1) {
+	ag.setRefused(refused)
+	e := c.framework.effort
+	charged := ag.chargeTo(e)
+	if a.overcharged(e) && now.Sub(a.recounted).Abs() >= recountInterval {
+		a.recounted = now
+		a.compact()
+	}
+	if a.overcharged(e) {
 		refuse = 0
 	}
 	until := now.Add(max(refuse, a.settings.interval))
-	ag.refuse(now, c, refused, until)
+	ag.refuse(now, c, until)
 	a.numbers++
-	heap.Push(&a.expiries, expiry{at: until, agent: ag, client: c, effort: c.framework.effort, generation: c.generation, number: a.numbers})
+	heap.Push(&a.expiries, expiry{at: until, agent: ag, client: c, charge: charged, generation: c.generation, number: a.numbers})
 	if len(a.expiries) >= a.compactAt {
 		a.compact()
 	}
 }
+
+// recountInterval is how often a principal at its limit may cause a compact. Until then, its cleared filters still count.
+const recountInterval = 10 * time.Second
 
 // leastCompact is the number of expiries below which compact isn't worth calling.
 const leastCompact = 1024
@@ -144,7 +154,7 @@ func (a *Allocator) compact() {
 			return f.until.Equal(e.at) && f.generation == e.generation
 		})
 		if void {
-			e.effort.count(-1)
+			a.refund(e.charge)
 		}
 		return void
 	})

@@ -153,7 +153,7 @@ func (a *Allocator) removeAgent(id string) {
 	}
 	a.orphan(ag)
 	a.countTotal(ag, -1)
-	ag.gone = true
+	ag.gone, ag.filters = true, nil // expiries keep the agent in memory
 	delete(a.agents, id)
 	last := a.list[len(a.list)-1]
 	a.recheck(ag.index)

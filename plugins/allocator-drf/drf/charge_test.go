@@ -1,0 +1,147 @@
+package drf
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+const largeAgent = "cpus:1000;mem:1000000;disk:1000;ports:[1-65535]"
+
+// tenant adds a framework of the principal "team", with its ID as its role.
+func (w *world) tenant(id string) {
+	w.Helper()
+	f := scheduler(id, id)
+	f.Principal = "team"
+	w.update(allocator.FrameworkAdded{Framework: f})
+}
+
+// refuses makes a tenant decline resources of an agent, whether or not it would be offered them.
+func (w *world) refuses(id, agent string, r resource.Resources, refuse time.Duration) {
+	w.a.filterFor(w.now, w.a.agents[agent], w.a.client(id, id), r, refuse)
+}
+
+// scraps returns a part of largeAgent with that many port ranges. It neither contains nor shares memory with that for another n.
+func scraps(t testing.TB, n, ranges int) resource.Resources {
+	ports := make(resource.Ranges, ranges)
+	for i := range ports {
+		ports[i] = resource.Range{Begin: uint64(2*i + 1), End: uint64(2*i + 1)}
+	}
+	r, err := resource.New(resource.Resource{Name: "cpus", Scalar: resource.Scalar(1 + n)}, resource.Resource{Name: "mem", Scalar: resource.Scalar(1e9 - n)},
+		resource.Resource{Name: "disk", Scalar: 1}, resource.Resource{Name: "ports", Kind: resource.KindRanges, Ranges: ports})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestMemoryOfFiltersIsLimited(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const year = 365 * 24 * time.Hour
+	long := func(w *world, agent string, r resource.Resources) { w.refuses("f", agent, r, year) }
+	for name, tc := range map[string]struct {
+		filters, ranges int
+		decline         func(w *world, agent string, r resource.Resources)
+	}{
+		"different resources": {160_000, 1, long},
+		"fragmented ports":    {800, 10_000, long},
+		"shared with a filter that expires": {800, 10_000, func(w *world, agent string, r resource.Resources) {
+			w.refuses("f", agent, r, time.Second)
+			w.tenant("g")
+			w.refuses("g", agent, r, year)
+			w.now = w.now.Add(time.Second)
+			w.a.expire(w.now)
+		}},
+		"of removed frameworks": {800, 10_000, func(w *world, agent string, r resource.Resources) {
+			long(w, agent, r)
+			w.update(allocator.FrameworkRemoved{ID: "f"})
+			w.tenant("f")
+		}},
+	} {
+		w := newWorld(t)
+		w.tenant("f")
+		agents := tc.filters / 16
+		for i := range agents {
+			w.agent(fmt.Sprint(i), largeAgent)
+		}
+		before := heapSize()
+		for i := range tc.filters {
+			tc.decline(w, fmt.Sprint(i%agents), scraps(t, i, tc.ranges))
+		}
+		w.a.expire(w.now.Add(time.Second))
+		if got := (heapSize() - before) >> 20; got > 100 {
+			t.Errorf("%s: filters take %d MiB, want at most 100", name, got)
+		}
+		runtime.KeepAlive(w)
+	}
+}
+
+// Five frameworks of a principal can each decline something else on every agent, however many there are.
+func TestOrdinaryFiltersFitLargeClusters(t *testing.T) {
+	t.Parallel()
+	const agents, frameworks = 20_000, 5 // more than fits the limit of a small cluster
+	w := newWorld(t)
+	for i := range agents {
+		w.agent(fmt.Sprint(i), largeAgent)
+	}
+	for n := range frameworks {
+		w.tenant(fmt.Sprint("f", n))
+		r := scraps(t, n, 1)
+		for i := range agents {
+			w.refuses(fmt.Sprint("f", n), fmt.Sprint(i), r, time.Hour)
+		}
+	}
+	w.a.expire(start.Add(time.Minute))
+	for _, ag := range w.a.list {
+		if w.a.visits++; len(ag.filters) != frameworks {
+			t.Fatalf("agent %s has %d filters, want %d", ag.ID, len(ag.filters), frameworks)
+		}
+		w.a.skipDecliners(start, ag)
+	}
+	if spent := w.a.efforts["team"].spent; spent != 0 {
+		t.Errorf("the filters cost an effort of %d, want none", spent)
+	}
+}
+
+func TestComparingManyFiltersTakesEffort(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.agent("x", largeAgent)
+	for i := range 100 {
+		w.tenant(fmt.Sprint("f", i))
+		w.refuses(fmt.Sprint("f", i), "x", scraps(t, i, 1000), time.Hour)
+	}
+	w.framework("bystander", "b")
+	for range 1000 {
+		w.a.visits++
+		w.a.skipDecliners(start, w.a.agents["x"])
+	}
+	if spent := w.a.efforts["team"].spent; spent < maxEffort || spent > maxEffort+1000 {
+		t.Errorf("got an effort of %d, want it to stop at %d", spent, maxEffort)
+	}
+	if got := w.one(); got.Framework != "bystander" {
+		t.Errorf("got an offer to %s, want one to the bystander", got.Framework)
+	}
+}
+
+func TestClearedFiltersAreRefunded(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.tenant("f")
+	w.agent("x", largeAgent)
+	team := w.a.efforts["team"]
+	w.refuses("f", "x", scraps(t, 0, 1000), time.Hour)
+	others := maxRefused - team.refused
+	team.refused += others
+	w.update(allocator.FrameworkRemoved{ID: "f"})
+	w.tenant("g")
+	w.decline(w.one(), time.Hour)
+	w.none("the filter of the removed framework has made room")
+	w.update(allocator.FrameworkRemoved{ID: "g"})
+	if w.until(time.Hour); team.refused != others || len(w.a.efforts) != 0 {
+		t.Errorf("got %d bytes and %d principals, want none", team.refused-others, len(w.a.efforts))
+	}
+}
