@@ -24,7 +24,7 @@ type operation struct {
 	id, agent string
 	// stored is how the operation has ended on its agent, according to the agent's disk, or 0.
 	stored mesos.OperationState
-	// lost is set if the agent has given up its id, or its disk.
+	// lost is set if the agent has given up its id or its disk, or was told to forget the operation with its framework.
 	lost bool
 	// state is the latest that the framework has heard. ended is set once it's final.
 	state mesos.OperationState
@@ -245,16 +245,31 @@ func (c *masterCheck) acknowledgedOperation(a *linkv1.AcknowledgeOperation) {
 		}
 		stored, _ := record.ReadOperation(value)
 		f := w.ledger.byID[stored.Framework]
-		if f == nil || f.over() || w.lostID(f) || c.l.state.Framework(stored.Framework) == nil || c.l.deposed {
+		if f == nil {
 			continue
 		}
-		if !c.l.state.Framework(stored.Framework).Connected && c.l.m.Unfinished() { // its removal takes several steps
-			continue
-		}
-		if o := f.operation(decode[mesos.Offer_Operation](stored.Info).GetId().GetValue()); o != nil && !o.acknowledged {
+		o, known := f.operation(decode[mesos.Offer_Operation](stored.Info).GetId().GetValue()), c.l.state.Framework(f.id)
+		switch {
+		case o == nil || o.acknowledged:
+		case c.removes(f.id):
+			o.lost = true // the framework can return if the registry never learns of its removal
+		case !f.over() && !w.lostID(f) && known != nil && !c.l.deposed:
 			w.violate("%s acknowledges operation %s, but framework %s did not", c.l.name, o.id, f.name)
 		}
 	}
+}
+
+// removes reports whether the master has removed a framework, or may be in one of the steps that this takes.
+func (c *masterCheck) removes(id string) bool {
+	if f := c.l.state.Framework(id); f != nil {
+		return !f.Connected && c.l.m.Unfinished()
+	}
+	for f := range c.l.state.CompletedFrameworks() {
+		if f.ID == id {
+			return true
+		}
+	}
+	return false
 }
 
 // reserved returns what is dynamically reserved according to the disk.
