@@ -102,7 +102,7 @@ func (a *Agent) setState(t *task, s mesos.TaskState) {
 	a.touch(t.executor)
 }
 
-// unstarted reports whether no update has said yet that the task runs or has ended.
+// unstarted reports whether the task is still staging or starting.
 func (t *task) unstarted() bool {
 	return t.state == mesos.TaskState_TASK_STAGING || t.state == mesos.TaskState_TASK_STARTING
 }

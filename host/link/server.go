@@ -228,7 +228,7 @@ func (c *conn) push(s *Server, q *queue[*linkv1.ToAgent], msg *linkv1.ToAgent, s
 	}
 }
 
-// isLosable reports whether a message must give up its room for one that has to arrive.
+// isLosable reports whether a message can be dropped to make room for others.
 func isLosable(m *linkv1.ToAgent) bool { return m.GetMessage() != nil || m.GetAcknowledge() != nil }
 
 // Close ends a connection after a second, in which queued messages can still be sent.

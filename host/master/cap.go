@@ -25,7 +25,7 @@ const (
 // shareCap is a principal's limit for one resource on each agent.
 type shareCap struct {
 	name string
-	// fraction is of what other principals leave.
+	// fraction applies to what other principals leave.
 	fraction float64
 }
 
@@ -127,7 +127,7 @@ func (a *Agent) shareOf(r resource.Resources) (share float64) {
 	return share
 }
 
-// mayHoard reports whether hoards can ever be true for an offer.
+// mayHoard reports whether an offer could ever put its principal over a cap.
 func (m *Master) mayHoard(f *Framework, a *Agent, o *Offer) bool {
 	return f.Principal != "" && slices.ContainsFunc(m.caps, func(c shareCap) bool { return c.amount(o.Resources) > 0 }) && a.shareOf(o.Resources) < 1
 }

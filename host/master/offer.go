@@ -21,6 +21,6 @@ type Offer struct {
 	since time.Duration
 	// accepted is set if the offer holds what is left between the steps of an ACCEPT.
 	accepted bool
-	// watched is set if the offer may come to hoard a resource; see Master.hoards.
+	// watched is set if the offer could put its principal over a cap; see Master.hoards.
 	watched bool
 }

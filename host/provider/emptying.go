@@ -65,7 +65,7 @@ func (s *storage) startEmptying(ctx context.Context) {
 	}
 }
 
-// endEmptying saves that a disk is empty, and continues with what has waited for that. After an error, the next refresh tries again.
+// endEmptying records that a disk is empty, and resumes the work that waited for it. After an error, the next refresh tries again.
 func (s *storage) endEmptying(ctx context.Context, e emptied) error {
 	if delete(s.emptying.running, e.disk); e.err != nil {
 		s.m.Log.Error("disk of a destroyed volume not emptied; trying again", "name", s.Info.GetName(), "disk", e.disk, "error", e.err)

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// The master is asked about maxStrangers unknown credentials at once, of which maxPerSource can be from one source.
+// The master checks up to maxStrangers unknown credentials at once, and up to maxPerSource for each source.
 const maxStrangers, maxPerSource = 8, 2
 
 // gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead

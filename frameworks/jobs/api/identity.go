@@ -34,7 +34,7 @@ type identity struct {
 	asked, confirmed time.Time
 }
 
-// valid reports whether the master's word still holds if no master answers.
+// valid reports whether the identity can still be used while no master answers.
 func (i identity) valid() bool {
 	return time.Since(i.confirmed) < outageTime && (i.Expires.IsZero() || time.Now().Before(i.Expires))
 }

@@ -44,7 +44,7 @@ type stream struct {
 	end      context.CancelFunc
 	// deployments has those whose end the client hasn't been told.
 	deployments map[string]*deployment
-	// unsent has what the current turn has made.
+	// unsent has the events from the current turn.
 	unsent []event
 }
 

@@ -51,7 +51,7 @@ func (o *outbox) add(r record) {
 	}
 }
 
-// empty passes the records to write. After an error, it drops the rest.
+// empty calls write for each record. If a write fails, it drops the remaining records.
 func (o *outbox) empty(write func([]byte) error) (err error) {
 	o.mu.Lock()
 	records := o.records

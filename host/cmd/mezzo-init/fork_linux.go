@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
 )
 
-// fork starts the guest without starting another Go program, which takes longer than all the rest. It sets the container up on this
-// thread, and forks. Only the new process joins the container's cgroups, because isolators kill whatever is in those.
+// fork sets the container up on this thread and forks the guest. That avoids starting another Go program, which is the slowest part of a
+// launch. Only the new process joins the container's cgroups, because isolators kill everything in them.
 //
 // The thread then returns to the first thread's namespaces, which is faster than ending it. It stays locked, because it no longer shares
 // its working directory with the other threads.
@@ -110,7 +110,7 @@ func (s *script) open(path string, flags int) (uintptr, error) {
 
 func (s *script) close() { closeAll(s.opened...) }
 
-// write adds a step that writes b. If what is empty, it may fail.
+// write adds a step that writes b. what describes the step in an error; if it's "", errors are ignored.
 func (s *script) write(what string, fd int, b []byte) {
 	s.must(what, unix.SYS_WRITE, uintptr(fd), address(s, &b[0]), uintptr(len(b)))
 }

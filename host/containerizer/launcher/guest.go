@@ -90,7 +90,7 @@ func isSimple(p *initproto.Plan, m *merged) bool {
 	return m.sharedPID && p.Root == nil && len(p.Volumes) == 0 && len(p.Prestart) == 0 && !m.hasNamespace(isolator.CgroupNamespace)
 }
 
-// staysUndumpable reports whether a process is out of its new user's reach when it switches users. Otherwise, a task could write to the
+// staysUndumpable reports whether the kernel keeps users from tracing a process that has just switched to them. Otherwise, a task could write to the
 // memory that a guest shares with its host, which runs as root.
 func staysUndumpable() bool {
 	setting, err := os.ReadFile("/proc/sys/fs/suid_dumpable")

@@ -88,7 +88,7 @@ func (w *walk) step() (done bool, err error) {
 	return false, nil
 }
 
-// read gets the next names of the deepest folder, or leaves it if there are none.
+// read reads more names from the deepest folder. At the end, it closes the folder and goes up one level.
 func (w *walk) read(top *level) error {
 	n, err := unix.Getdents(int(top.folder.Fd()), w.buffer[:])
 	switch {
@@ -200,7 +200,7 @@ func (w worker) measure(ctx context.Context, path string, enough uint64) (uint64
 	return all.bytes, err
 }
 
-// measureSmall is like measure, but takes one turn and keeps nothing open. It reports false if that gave no answer.
+// measureSmall is like measure, but stops after one step and keeps nothing open. It reports false if that wasn't enough.
 func (w worker) measureSmall(path string, enough uint64) (bytes uint64, ok bool) {
 	answer := make(chan bool)
 	w <- func() {
