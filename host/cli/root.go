@@ -48,16 +48,34 @@ type Options struct {
 }
 
 // NewEveryday returns the command `mezzo` with the everyday commands. It leaves out help and completion, which take time to set
-// up: a request for help calls help instead.
-func NewEveryday(help func()) *cobra.Command {
-	root, _ := newRoot()
+// up: a request for help calls help instead. With onlyExec, it also leaves out all commands but `exec`.
+func NewEveryday(help func(), onlyExec bool) *cobra.Command {
+	commands := everyday()
+	if onlyExec {
+		commands = []func(*Options) *cobra.Command{newExec}
+	}
+	root, _ := newRoot(commands)
 	root.SetHelpFunc(func(*cobra.Command, []string) { help() })
 	return root
 }
 
+func everyday() []func(*Options) *cobra.Command {
+	return []func(*Options) *cobra.Command{
+		newRun, newMpirun, newKill, newExec, newAttach, newCp, newMaintenance, newMetrics, newPs, newLogs, newTail, newTop, newEvents,
+		newInspect, newAgents, newReserve, newUnreserve, newReservations, newVolumes, newProviders, newQuota, newWeights,
+		newFrameworks, newExplain, newTeardown, newWhoami, newVersion,
+		func(*Options) *cobra.Command {
+			return jobCommand("job", "Run services, batch jobs and cron jobs", "  mezzo job run web.hcl")
+		},
+		func(*Options) *cobra.Command {
+			return jobCommand("install", "Run a packaged job from a catalog", "  mezzo install hello")
+		},
+	}
+}
+
 // NewRoot returns the command `mezzo` with the everyday commands and those that more returns, with help and completion.
 func NewRoot(more ...func(*Options) *cobra.Command) *cobra.Command {
-	root, o := newRoot(more...)
+	root, o := newRoot(append(everyday(), more...))
 	root.SetVersionTemplate("mezzo {{.Version}} (API of Mesos " + version.Mesos + ")\n")
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", tableWidth)))
 	wrapHelp(root)
@@ -66,7 +84,7 @@ func NewRoot(more ...func(*Options) *cobra.Command) *cobra.Command {
 	return root
 }
 
-func newRoot(more ...func(*Options) *cobra.Command) (*cobra.Command, *Options) {
+func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options) {
 	o := &Options{Login: leader.FromEnvironment()}
 	root := &cobra.Command{
 		Use: "mezzo", Short: "A cluster manager that speaks Apache Mesos's API", Long: rootHelp,
@@ -78,15 +96,7 @@ func newRoot(more ...func(*Options) *cobra.Command) (*cobra.Command, *Options) {
 	o.Login.AddFlags(f)
 	f.StringVarP(&o.Output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide (more columns, full IDs) or json (env MEZZO_OUTPUT)")
 	root.AddGroup(&cobra.Group{ID: "work", Title: "Use a cluster:"}, &cobra.Group{ID: DaemonGroup, Title: "Run a cluster:"}, &cobra.Group{ID: "check", Title: "Prepare and check:"})
-	root.AddCommand(newRun(o), newMpirun(o), newKill(o), newExec(o), newAttach(o), newCp(o))
-	root.AddCommand(newMaintenance(o), newMetrics(o))
-	root.AddCommand(newPs(o), newLogs(o), newTail(o), newTop(o), newEvents(o), newInspect(o))
-	root.AddCommand(newAgents(o), newReserve(o), newUnreserve(o), newReservations(o), newVolumes(o), newProviders(o))
-	root.AddCommand(newQuota(o), newWeights(o))
-	root.AddCommand(newFrameworks(o), newExplain(o), newTeardown(o), newWhoami(o), newVersion(o))
-	root.AddCommand(jobCommand("job", "Run services, batch jobs and cron jobs", "  mezzo job run web.hcl"),
-		jobCommand("install", "Run a packaged job from a catalog", "  mezzo install hello"))
-	for _, command := range more {
+	for _, command := range commands {
 		root.AddCommand(command(o))
 	}
 	for _, c := range append(root.Commands(), root) {

@@ -11,10 +11,11 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 2 || os.Args[1] != "exec" { // exec doesn't need protobuf's codecs
+	exec := len(os.Args) > 1 && os.Args[1] == "exec"
+	if !exec { // it doesn't need protobuf's codecs
 		go client.Prepare()
 	}
-	root := cli.NewEveryday(passOn)
+	root := cli.NewEveryday(passOn, exec)
 	if cmd, _, err := root.Find(os.Args[1:]); err != nil || cmd == root {
 		passOn()
 	}
