@@ -8,8 +8,12 @@ import (
 	"sync/atomic"
 )
 
-// compressAbove is the length, in bytes, from which a body is compressed.
-const compressAbove = 1 << 10
+// A body is compressed from these lengths on, in bytes. The first is that of Mesos. Protobuf has little to gain, so it's only compressed if
+// that may save a round trip.
+const (
+	compressAbove         = 1 << 10
+	compressProtobufAbove = 12 << 10
+)
 
 // maxHeld is the length up to which a body is compressed before any of it is sent. A compressor takes about a megabyte, and
 // nothing limits how many short responses wait for their clients.
@@ -69,7 +73,7 @@ func (b *gzipBody) close() error {
 	if b.zip != nil {
 		return b.zip.Close()
 	}
-	if len(b.held) >= compressAbove {
+	if n := len(b.held); n >= compressProtobufAbove || n >= compressAbove && b.w.Header().Get("Content-Type") != TypeProtobuf {
 		var out bytes.Buffer
 		zip := b.begin(&out)
 		_, _ = zip.Write(b.held) // a buffer doesn't fail
