@@ -19,17 +19,17 @@ type server struct {
 	streams *streams
 	probes  *prober // nil if the plan has none
 	guests  *guests
+	agent   *os.File // a visitor's start socket, once the command runs
 }
 
 // serve answers one agent after the other, until mezzo-init ends.
 func (s *server) serve() {
 	const collectEvery = 32 // the collector is off
 	for n := 1; ; n++ {
-		fd, _, err := syscall.Accept(initproto.ControlFD)
+		fd, err := accept(initproto.ControlFD)
 		switch err {
 		case nil:
 			conn := &connection{fd: fd, file: os.NewFile(uintptr(fd), "control connection")}
-			syscall.CloseOnExec(fd) // no process is started while this runs
 			if limitWait(fd) == nil && isAgent(fd, s.plan) {
 				s.answer(conn)
 			}

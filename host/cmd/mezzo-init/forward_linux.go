@@ -19,10 +19,10 @@ func (p pump) forward(socket int) {
 	move := func(pipe int) (int, error) {
 		for {
 			n, err := unix.Splice(pipe, nil, socket, nil, drain.Capacity, unix.SPLICE_F_NONBLOCK)
-			if err != unix.EAGAIN || !await(pipe, unix.POLLIN, 0) {
+			if err != unix.EAGAIN || !readable(pipe) {
 				return int(n), err //nolint:unconvert // the type differs between architectures
 			}
-			await(socket, unix.POLLOUT, -1)
+			awaitRoom(socket)
 		}
 	}
 	for {
@@ -32,8 +32,8 @@ func (p pump) forward(socket int) {
 	}
 }
 
-// await reports whether a descriptor may be ready for an event. It waits for some milliseconds, or without a limit for -1.
-func await(fd int, event int16, milliseconds int) bool {
-	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: event}}, milliseconds) //nolint:gosec // a descriptor
+// readable reports whether a descriptor may have something to read.
+func readable(fd int) bool {
+	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0) //nolint:gosec // a descriptor
 	return n > 0 || err == unix.EINTR
 }

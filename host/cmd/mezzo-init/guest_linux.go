@@ -17,7 +17,7 @@ import (
 // guests are the nested containers whose commands are children of this process; see initproto.Host.
 type guests struct {
 	arrived chan struct{} // has an element if there may be a new child to wait for
-	first   sync.Once
+	busy    sync.Once
 
 	mu  sync.Mutex
 	all map[int]*guest // by process id
@@ -36,7 +36,6 @@ func newGuests() *guests { return &guests{arrived: make(chan struct{}, 1), all: 
 
 // host starts a guest.
 func (all *guests) host(conn *connection, body []byte) error {
-	all.first.Do(resetAllTimers) // so the runtime notices soon when a goroutine waits in a system call
 	request, err := initproto.ParseGuest(body)
 	if err != nil {
 		return err
@@ -57,7 +56,7 @@ func (all *guests) host(conn *connection, body []byte) error {
 	}
 	g := &guest{id: request.ID, note: string(note), sandbox: files[initproto.GuestSandbox], mounts: -1}
 	if request.Rotation.Size > 0 {
-		beResponsive()
+		all.busy.Do(func() { resetAllTimers(); beResponsive() })
 		err = g.streams.rotate(request.Rotation, g.sandbox, files[initproto.GuestStdout], files[initproto.GuestStderr])
 	}
 	if err == nil {
@@ -131,7 +130,7 @@ func (all *guests) note(id string) (string, error) {
 func (all *guests) reap() {
 	for {
 		var status syscall.WaitStatus
-		if pid, err := syscall.Wait4(-1, &status, 0, nil); errors.Is(err, syscall.ECHILD) {
+		if pid, err := awaitChild(&status); errors.Is(err, syscall.ECHILD) {
 			<-all.arrived
 		} else if err == nil && (status.Exited() || status.Signaled()) {
 			all.ended(pid, status)

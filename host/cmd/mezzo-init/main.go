@@ -34,6 +34,9 @@ func main() {
 		complain("make undumpable: " + err.Error())
 		os.Exit(failedStatus)
 	}
+	if awaitContainer() != nil { // the agent is gone, or notices that we are
+		os.Exit(failedStatus)
+	}
 	socket := os.NewFile(initproto.SocketFD, "start socket")
 	status := os.NewFile(initproto.StatusFD, "status file")
 	syscall.CloseOnExec(initproto.SocketFD)
@@ -52,6 +55,9 @@ func main() {
 	ended := s.run(socket, status)
 	s.streams.finish()
 	record(status, initproto.Exited, uint32(ended)) //nolint:gosec // a wait status has 16 bits
+	if s.agent != nil {
+		_, _ = s.agent.Write([]byte{initproto.ReplyEnded}) // a millisecond before the agent would notice
+	}
 	os.Exit(0)
 }
 
@@ -81,9 +87,9 @@ func prepare(socket *os.File) (s *server, err error) {
 	return s, err
 }
 
-// isBusy reports whether mezzo-init has more to do than to wait for its children.
+// isBusy reports whether mezzo-init copies data with calls that may wait.
 func isBusy(plan *initproto.Plan) bool {
-	return plan.Visit || plan.Stdin || plan.Terminal || plan.Rotation.Size > 0
+	return plan.Stdin || plan.Terminal || plan.Rotation.Size > 0
 }
 
 // beResponsive is for a busy mezzo-init. It costs memory, but a goroutine that waits in a system call otherwise stops the others

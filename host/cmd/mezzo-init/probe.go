@@ -37,7 +37,7 @@ func (p *prober) serve(command int, other func(pid int, status syscall.WaitStatu
 		ended <- reapAll(command, func(pid int, status syscall.WaitStatus) {
 			other(pid, status)
 			p.work <- func() { p.finish(pid, status) }
-		})
+		}, false)
 	}()
 	// The collector is off, and a container may run for years.
 	const collectEvery = 8

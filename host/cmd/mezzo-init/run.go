@@ -48,8 +48,9 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		return nil
 	}
 	if plan.Visit {
+		s.agent = pollable(initproto.SocketFD)
 		go func() {
-			_, _ = socket.Read(make([]byte, 1))
+			_, _ = s.agent.Read(make([]byte, 1))
 			_ = s.signal(syscall.SIGKILL)
 		}()
 	} else {
@@ -63,7 +64,7 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		complain("drop capabilities: " + err.Error())
 	}
 	go s.serve()
-	return reapAll(pid, s.guests.ended)
+	return reapAll(pid, s.guests.ended, plan.Visit)
 }
 
 // idle stands in for a command that any signal ends.
@@ -81,13 +82,18 @@ func (s *server) idle(socket *os.File) syscall.WaitStatus {
 }
 
 // reap waits for all children, including orphans of the container, until the command has ended.
-func reap(command int) syscall.WaitStatus { return reapAll(command, nil) }
+func reap(command int) syscall.WaitStatus { return reapAll(command, nil, false) }
 
-// reapAll is reap, and reports the other children to a function, unless that's nil.
-func reapAll(command int, other func(pid int, status syscall.WaitStatus)) syscall.WaitStatus {
-	for {
+// reapAll is reap, and reports the other children to a function, unless that's nil. Unless urgent is set, other goroutines may have to
+// wait for up to 20 ms at first. Short commands then end before mezzo-init has started any more threads.
+func reapAll(command int, other func(pid int, status syscall.WaitStatus), urgent bool) syscall.WaitStatus {
+	wait := awaitChild
+	if !urgent {
+		wait = func(status *syscall.WaitStatus) (int, error) { return syscall.Wait4(-1, status, 0, nil) }
+	}
+	for ; ; wait = awaitChild {
 		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, 0, nil)
+		pid, err := wait(&status)
 		switch {
 		case pid == command && (status.Exited() || status.Signaled()):
 			return status

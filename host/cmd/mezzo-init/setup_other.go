@@ -13,6 +13,8 @@ import (
 
 func hide() error { return nil }
 
+func awaitContainer() error { return nil }
+
 func dropRights(*initproto.Plan, bool) error { return nil }
 
 func signConnections(*initproto.Plan) (bool, error) { return false, nil }
@@ -48,6 +50,16 @@ func killRest(_ *initproto.Plan, command int) {
 }
 
 func resetAllTimers() {}
+
+func awaitChild(status *syscall.WaitStatus) (pid int, err error) {
+	return syscall.Wait4(-1, status, 0, nil)
+}
+
+func accept(listener int) (int, error) {
+	fd, _, err := syscall.Accept(listener)
+	syscall.CloseOnExec(fd) // no process is started while this runs
+	return fd, err
+}
 
 // enlarge does nothing: pipes have a fixed size here.
 func enlarge(_, _ int) {}

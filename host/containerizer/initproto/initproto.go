@@ -7,7 +7,8 @@
 //	agent: the plan, as AppendPlan writes it
 //	init:  ReplyReady, when everything is set up; or ReplyError and a message, and then it ends
 //	agent: Go; or it closes the socket, and mezzo-init ends without running the command
-//	init:  ReplySpawned, when it has started the command or couldn't; then it closes the socket
+//	init:  ReplySpawned, when it has started the command or couldn't; then it closes the socket, unless it's a visitor
+//	init:  ReplyEnded, if it's a visitor and has recorded the command's end
 package initproto
 
 import (
@@ -42,6 +43,8 @@ const (
 	Go = 'G'
 	// ReplySpawned says that the command was started or couldn't be. The status file says which.
 	ReplySpawned = 'S'
+	// ReplyEnded says that a visitor has nothing left to do but exit.
+	ReplyEnded = 'X'
 
 	// MaxPlan is the maximum size of a plan in bytes, without its header. Linux accepts about 2 MiB of arguments and
 	// environment, so a larger plan couldn't be executed.
@@ -49,6 +52,10 @@ const (
 	// HeaderLen is the length of a plan's header: magic, version and length.
 	HeaderLen = 12
 )
+
+// SpareArg, padded with spaces, is the argument of a mezzo-init that is started before its container is known. Before the plan, the agent
+// sends it the real argument, which has the same length, along with all its descriptors except for SocketFD.
+const SpareArg = "spare"
 
 // SecretFile is the Type of a volume that is a file in memory, for the command's user only. Data is its content.
 const SecretFile = "secret"

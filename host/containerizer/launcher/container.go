@@ -48,9 +48,9 @@ type container struct {
 	watchers     sync.WaitGroup
 	stopWatching context.CancelFunc
 	changing     sync.Mutex // keeps the isolators' Update and Cleanup from overlapping
-	// isolated is closed once the isolators have confined the first process. That never happens if the launch fails earlier, or if the
-	// container was recovered.
-	isolated chan struct{}
+	// isolating is closed when the isolators are asked for their plans, and isolated once they have confined the first process. That never
+	// happens if the launch fails earlier, or if the container was recovered.
+	isolating, isolated chan struct{}
 	// launched is closed when the container leaves the phase launching, gone when it reaches ended, and told once that's emitted.
 	launched, gone, told chan struct{}
 	parent               *container          // nil for a root
@@ -69,7 +69,8 @@ type container struct {
 
 func (l *Launcher) newContainer(id string, r record) *container {
 	c := &container{id: id, file: l.statusFile(id), plain: !l.config.Namespaces || r.SharedPID || r.Debug, record: r}
-	c.isolated, c.launched, c.gone, c.told = make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
+	c.isolating, c.isolated = make(chan struct{}), make(chan struct{})
+	c.launched, c.gone, c.told = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	c.ctx, c.cancel = context.WithCancelCause(l.ctx)
 	return c
 }

@@ -78,7 +78,22 @@ func (l *initRuntime) createGuest(ctx context.Context, c *container, plan *merge
 	if message != nil {
 		_, _ = ours.Write(message) // if this fails, ready returns the reason
 	}
-	return h, nil
+	return heldGuest{h}, nil
+}
+
+// heldGuest is a guest that waits for initproto.Go.
+type heldGuest struct{ *heldInit }
+
+// release doesn't wait for the guest, which is the command's process already, and may get little CPU time. The next agent must know that the
+// command was released, even if the guest hasn't recorded that yet.
+func (h heldGuest) release(ctx context.Context) error {
+	if err := h.letGo(); err != nil {
+		return err
+	}
+	if appendStatus(h.c.file, initproto.AppendRecord(nil, initproto.Released, 0)) != nil {
+		h.awaitSpawn(ctx)
+	}
+	return nil
 }
 
 // maxForked is the size of the largest plan that a host reads. It takes the memory of the root container, which may have little.

@@ -23,9 +23,8 @@ var initEnv = []string{"GOMAXPROCS=1", "GOGC=off"}
 
 // initProcess describes a mezzo-init to start.
 type initProcess struct {
-	path    string
 	name    string      // its argument, by which findNamed finds it
-	files   [7]*os.File // spawnInit sets the start socket
+	files   [7]*os.File // forkInit sets the start socket
 	flags   uintptr     // of new namespaces
 	cgroup  string
 	message []byte // its plan, unless the caller sends that later
@@ -38,8 +37,19 @@ type heldInit struct {
 	socket  *os.File
 }
 
-// spawnInit starts mezzo-init and sends it its plan.
-func spawnInit(i *initProcess) (*osProcess, *os.File, error) {
+// spawnInit sends a mezzo-init its plan. It returns the process and our end of the start socket.
+func (l *Launcher) spawnInit(i *initProcess) (p *osProcess, socket *os.File, err error) {
+	if p, socket = l.useSpare(i); p == nil {
+		if p, socket, err = l.forkInit(i); err != nil {
+			return nil, nil, err
+		}
+	}
+	_, _ = socket.Write(i.message) // if this fails, mezzo-init has ended, and ready returns the reason
+	return p, socket, nil
+}
+
+// forkInit starts a mezzo-init.
+func (l *Launcher) forkInit(i *initProcess) (*osProcess, *os.File, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return nil, nil, err
@@ -50,13 +60,13 @@ func spawnInit(i *initProcess) (*osProcess, *os.File, error) {
 		files[n] = f.Fd()
 	}
 	var p *osProcess
-	calmInit(func() { p, err = forkProcess(i.path, []string{initName, i.name}, initEnv, files, i.flags, i.cgroup) })
+	calmInit(func() {
+		p, err = forkProcess(l.config.InitPath, []string{initName, i.name}, initEnv, files, i.flags, i.cgroup)
+	})
 	_ = theirs.Close()
 	if err != nil {
 		return nil, nil, errors.Join(err, ours.Close())
 	}
-	// If this fails, mezzo-init has ended, and ready returns the reason.
-	_, _ = ours.Write(i.message)
 	return p, ours, nil
 }
 
@@ -101,14 +111,24 @@ func (h *heldInit) ready(ctx context.Context) error {
 // release lets mezzo-init start the command, and waits until it has. Once Go is written there is no error any more: even
 // if no reply comes, the command may be running.
 func (h *heldInit) release(ctx context.Context) error {
+	err := h.letGo()
+	if err == nil {
+		h.awaitSpawn(ctx)
+	}
+	return err
+}
+
+func (h *heldInit) letGo() error {
 	if _, err := h.socket.Write([]byte{initproto.Go}); err != nil {
 		return fmt.Errorf("release the command: %w", err)
 	}
-	stop := context.AfterFunc(ctx, func() { _ = h.socket.SetReadDeadline(time.Unix(1, 0)) })
-	defer stop()
+	return nil
+}
+
+func (h *heldInit) awaitSpawn(ctx context.Context) {
+	defer context.AfterFunc(ctx, func() { _ = h.socket.SetReadDeadline(time.Unix(1, 0)) })()
 	var b [1]byte
 	_, _ = h.socket.Read(b[:]) // ReplySpawned; if mezzo-init was killed, whoever waits for its end notices
-	return nil
 }
 
 // close closes the start socket. If mezzo-init wasn't released, it ends.

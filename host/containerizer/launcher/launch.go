@@ -13,8 +13,10 @@ import (
 // launch runs the stages, starts the container's first process and releases its command. After an error, cleanUp
 // removes what is left.
 func (l *Launcher) launch(c *container) error {
-	if err := c.admit(); err != nil {
-		return cause(c, err)
+	if c.parent != nil { // before that, the parent may be downloading for minutes
+		if err := c.awaitParent(c.parent.isolating); err != nil {
+			return cause(c, err)
+		}
 	}
 	leave, err := l.takeRoom(c)
 	if err != nil {
@@ -50,6 +52,7 @@ func (l *Launcher) launch(c *container) error {
 	}
 	ctx, stop := l.withTimeout(c.ctx)
 	defer stop()
+	defer l.spares.postpone()()
 	held, err := l.hold(ctx, c, plan)
 	if err != nil {
 		return cause(c, err)

@@ -34,6 +34,7 @@ type Launcher struct {
 	images    *image.Store // nil if containers can't have images
 	devices   []isolator.Device
 	own       *initRuntime
+	spares    spares
 	launching turns
 	holding   turns
 	probing   probe.Budget

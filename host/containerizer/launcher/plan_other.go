@@ -76,3 +76,8 @@ func (l *Launcher) newUserNamespace() (*os.File, error) { return nil, errors.Err
 func (m *merged) openNamespaces(*container, ...isolator.NamespaceType) ([]initproto.Namespace, error) {
 	return nil, errors.ErrUnsupported
 }
+
+// spares need Linux.
+type spares struct{}
+
+func (*spares) postpone() (done func()) { return func() {} }

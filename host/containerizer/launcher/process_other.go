@@ -54,6 +54,8 @@ func forkProcess(path string, args, env []string, files []uintptr, _ uintptr, _ 
 // calmInit only calls f here.
 func calmInit(f func()) { f() }
 
+func (*Launcher) useSpare(*initProcess) (*osProcess, *os.File) { return nil, nil }
+
 func closesRanges() bool { return false }
 
 func openProcess(int) (*osProcess, error) { return nil, errors.New("guests need Linux") }

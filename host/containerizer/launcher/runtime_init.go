@@ -64,8 +64,7 @@ func (l *initRuntime) startControlled(c *container, plan *merged, status *os.Fil
 		return nil, nil, err
 	}
 	defer control.Close() //nolint:errcheck // nothing is written through it here
-	p, socket, err := spawnInit(&initProcess{
-		path:    l.config.InitPath,
+	p, socket, err := l.spawnInit(&initProcess{
 		name:    l.config.Instance + "/" + c.id,
 		files:   [7]*os.File{l.null, plan.stdout, plan.stderr, nil, status, l.config.Ports, control},
 		flags:   flags,

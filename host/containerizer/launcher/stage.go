@@ -29,6 +29,7 @@ type stage struct {
 func (l *Launcher) stages() []stage {
 	return []stage{
 		{name: "prepare sandbox", prepare: l.prepareSandbox},
+		{name: "await parent", prepare: admit},
 		{name: "resolve secrets", prepare: l.resolveSecrets},
 		{name: "fetch", prepare: l.fetch},
 		{name: "decorate", prepare: l.decorate, cleanUp: l.announceEnd},
@@ -47,7 +48,9 @@ func (l *Launcher) stages() []stage {
 // stagesOf returns a container's stages. A debug container finds nearly everything in its parent.
 func (l *Launcher) stagesOf(c *container) []stage {
 	if c.record.Debug {
-		return []stage{{name: "resolve secrets", prepare: l.resolveSecrets}, {name: "prepare pipes", prepare: preparePipes}}
+		return []stage{
+			{name: "await parent", prepare: admit}, {name: "resolve secrets", prepare: l.resolveSecrets}, {name: "prepare pipes", prepare: preparePipes},
+		}
 	}
 	return l.stages()
 }

@@ -110,9 +110,9 @@ func (c *container) failureForChildren() error {
 	return fmt.Errorf("start the parent container: %w", c.failure)
 }
 
-// admit waits until the container's stages can run, and returns an error if its parent can't host it. The stages run while the parent's
-// first process is still setting itself up.
-func (c *container) admit() error {
+// admit waits until the container's parent is isolated, and returns an error if the parent can't host it. The later stages run while the
+// parent's first process is still setting itself up.
+func admit(_ context.Context, c *container, _ *merged) error {
 	if c.parent == nil {
 		return nil
 	}

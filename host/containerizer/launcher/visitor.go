@@ -24,7 +24,19 @@ import (
 // visitor is a mezzo-init that runs a command in another container; see initproto.Nesting.Visit.
 type visitor struct {
 	process
-	socket *os.File
+	socket  *os.File
+	leaving bool // it has reported the command's end, but may still run
+}
+
+// wait returns when the command has ended and its output has been passed on.
+func (v *visitor) wait(ctx context.Context) error {
+	defer context.AfterFunc(ctx, func() { _ = v.socket.SetReadDeadline(time.Unix(1, 0)) })()
+	var b [1]byte
+	_, _ = v.socket.Read(b[:])
+	if v.leaving = b[0] == initproto.ReplyEnded; v.leaving {
+		return nil
+	}
+	return v.process.wait(ctx)
 }
 
 // dismiss has mezzo-init kill the command, which would survive if mezzo-init were killed first.
@@ -35,7 +47,14 @@ func (v *visitor) dismiss() {
 
 func (v *visitor) close() {
 	_ = v.socket.Close()
-	v.process.close()
+	if !v.leaving {
+		v.process.close()
+		return
+	}
+	go func() {
+		_ = v.process.wait(context.Background())
+		v.process.close()
+	}()
 }
 
 // heldVisitor is a visitor that has no plan yet. It leaves the start socket to the visitor.
@@ -53,7 +72,7 @@ func (l *initRuntime) createVisitor(c *container, plan *merged, status *os.File)
 	if err != nil {
 		return nil, err
 	}
-	c.adopt(&visitor{p, socket}, p.pid, p.start)
+	c.adopt(&visitor{process: p, socket: socket}, p.pid, p.start)
 	return heldVisitor{&heldInit{runtime: l, c: c, socket: socket}, plan}, nil
 }
 
@@ -167,7 +186,7 @@ func (l *initRuntime) probeGuest(ctx context.Context, c *container, index int) (
 		output = f
 	}
 	return l.runVisitor(ctx, c, &initProcess{
-		path: l.config.InitPath, name: l.config.Instance + "/" + c.id, message: initproto.AppendPlan(nil, start),
+		name: l.config.Instance + "/" + c.id, message: initproto.AppendPlan(nil, start),
 		files: [7]*os.File{l.null, output, output, nil, nil, l.null, l.null},
 	})
 }
@@ -180,12 +199,12 @@ func (l *initRuntime) runVisitor(ctx context.Context, c *container, i *initProce
 	}
 	defer records.Close() //nolint:errcheck // only read
 	i.files[initproto.StatusFD] = status
-	p, socket, err := spawnInit(i)
+	p, socket, err := l.spawnInit(i)
 	_ = status.Close()
 	if err != nil {
 		return 0, fmt.Errorf("start mezzo-init: %w", err)
 	}
-	v, h := &visitor{p, socket}, &heldInit{socket: socket}
+	v, h := &visitor{process: p, socket: socket}, &heldInit{socket: socket}
 	defer v.close()
 	defer context.AfterFunc(ctx, v.dismiss)()
 	if err = errors.Join(l.inheritScore(c, p.pid), h.ready(ctx)); err == nil {

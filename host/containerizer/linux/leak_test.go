@@ -42,6 +42,7 @@ func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it counts descrip
 		}
 	}
 	round(0)
+	r.restart() // so that no spare is being started
 	before := counts(t)
 	for n := range 5 {
 		round(n + 1)
@@ -53,7 +54,7 @@ func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it counts descrip
 	})
 }
 
-// counts returns the numbers of this process's descriptors and children, and of mounts.
+// counts returns the numbers of this process's descriptors and children, and of mounts. It leaves out spares.
 func counts(t *testing.T) string {
 	t.Helper()
 	fds, err := os.ReadDir("/proc/self/fd")
@@ -64,6 +65,8 @@ func counts(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return itoa(len(fds)) + " descriptors, " + itoa(strings.Count(string(mounts), "\n")) + " mounts, " +
-		itoa(len(descendants(t, os.Getpid()))) + " processes"
+	const fdsPerSpare = 3
+	n := len(spares(t))
+	return itoa(len(fds)-n*fdsPerSpare) + " descriptors, " + itoa(strings.Count(string(mounts), "\n")) + " mounts, " +
+		itoa(len(descendants(t, os.Getpid()))-n) + " processes"
 }

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// block makes a system call that may wait, and lets other goroutines run at once. With an ordinary call they have to wait until the
+// runtime notices, which takes 10 to 20 ms, because mezzo-init runs one goroutine at a time.
+//
+//go:uintptrescapes
+//go:nosplit
+func block(call, a1, a2, a3, a4 uintptr) (int, error) {
+	enterBlockingCall()
+	result, _, errno := syscall.RawSyscall6(call, a1, a2, a3, a4, 0, 0)
+	leaveCall()
+	if errno != 0 {
+		return -1, errno
+	}
+	return int(result), nil
+}
+
+// The runtime promises to keep these two: https://go.dev/issue/67401.
+
+//go:linkname enterBlockingCall runtime.entersyscallblock
+func enterBlockingCall()
+
+//go:linkname leaveCall runtime.exitsyscall
+func leaveCall()
+
+// awaitChild waits until any child has ended.
+func awaitChild(status *syscall.WaitStatus) (pid int, err error) {
+	return block(unix.SYS_WAIT4, ^uintptr(0), uintptr(unsafe.Pointer(status)), 0, 0)
+}
+
+// accept waits for a connection.
+func accept(listener int) (int, error) {
+	return block(unix.SYS_ACCEPT4, uintptr(listener), 0, 0, unix.SOCK_CLOEXEC)
+}
+
+// awaitRoom waits until a descriptor may be ready for writing.
+func awaitRoom(fd int) {
+	_, _ = block(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT})), 1, 0, 0) //nolint:gosec // a descriptor
+}

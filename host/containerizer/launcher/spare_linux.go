@@ -1,0 +1,186 @@
+package launcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// Starting a Go program is the slowest part of a launch. So after a launch, the agent uses its next idle moment to start a mezzo-init for
+// the next one: a spare. See initproto.SpareArg.
+
+// spareLife is how long a spare waits for a container. If the machine's mounts have changed meanwhile, the spare is useless, and there is
+// no other of its kind for the rest of this time.
+const spareLife = time.Minute
+
+// sparePause is how long after a launch the agent starts a spare. By then the launch has been reported, and a short command has ended.
+const sparePause = 5 * time.Millisecond
+
+// spareKind is what can't be changed once a process has started.
+type spareKind struct {
+	flags   uintptr
+	nameLen int
+}
+
+// spares has at most one spare of each kind. The zero value is ready.
+type spares struct {
+	mu       sync.Mutex
+	starting int                       // launches between the start of their first process and the release of their command
+	started  time.Time                 // when the last of them was over
+	all      map[spareKind]chan *spare // nobody sends while the spare isn't ready
+}
+
+type spare struct {
+	process *osProcess
+	socket  *os.File
+	mounts  *os.File   // the agent's mount table, opened before the spare copied it
+	used    chan error // gets the result of the hand-over
+}
+
+var errStaleSpare = errors.New("the mounts have changed")
+
+// postpone keeps new spares from being started until done is called. They would slow down a launch.
+func (s *spares) postpone() (done func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.starting++
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.starting, s.started = s.starting-1, time.Now()
+	}
+}
+
+// remainingPause returns how long it takes at least until a spare can be started.
+func (s *spares) remainingPause() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.starting > 0 {
+		return sparePause
+	}
+	return sparePause - time.Since(s.started)
+}
+
+// useSpare gives a container to a spare, and returns its process and our end of its start socket. It returns nil if there is no spare.
+func (l *Launcher) useSpare(i *initProcess) (*osProcess, *os.File) {
+	if i.cgroup != "" { // moving a process into a cgroup of version 2 takes longer than starting one there
+		return nil, nil
+	}
+	kind := spareKind{i.flags, len(i.name)}
+	select {
+	case s := <-l.orderSpare(kind):
+		err := s.handOver(i)
+		if s.used <- err; err == nil {
+			return s.process, s.socket
+		}
+	default:
+	}
+	return nil, nil
+}
+
+// orderSpare returns the channel that offers spares of a kind.
+func (l *Launcher) orderSpare(kind spareKind) <-chan *spare {
+	l.spares.mu.Lock()
+	defer l.spares.mu.Unlock()
+	if offers := l.spares.all[kind]; offers != nil {
+		return offers
+	}
+	if l.spares.all == nil {
+		l.spares.all = map[spareKind]chan *spare{}
+	}
+	offers := make(chan *spare)
+	l.spares.all[kind] = offers
+	l.spawn(func() {
+		for l.offerSpare(kind, offers) {
+		}
+		l.spares.mu.Lock()
+		defer l.spares.mu.Unlock()
+		delete(l.spares.all, kind)
+	})
+	return offers
+}
+
+// offerSpare starts a spare when no launch is in the way, and reports whether a container has used it.
+func (l *Launcher) offerSpare(kind spareKind, offers chan<- *spare) bool {
+	ctx, stop := context.WithTimeout(l.ctx, spareLife)
+	defer stop()
+	for wait := sparePause; wait > 0; wait = l.spares.remainingPause() {
+		if backoff.Sleep(ctx, wait) != nil {
+			return false
+		}
+	}
+	s, err := l.startSpare(kind)
+	if err != nil { // the next launch will have the same problem, and report it
+		return false
+	}
+	defer s.mounts.Close() //nolint:errcheck // only polled
+	select {
+	case offers <- s:
+		if err = <-s.used; err == nil {
+			return true
+		}
+	case <-ctx.Done():
+	}
+	s.discard()
+	if errors.Is(err, errStaleSpare) {
+		<-ctx.Done()
+	}
+	return false
+}
+
+func (l *Launcher) startSpare(kind spareKind) (*spare, error) {
+	mounts, err := openUnpolled("/proc/self/mountinfo", os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	s := &spare{mounts: mounts, used: make(chan error, 1)}
+	s.process, s.socket, err = l.forkInit(&initProcess{
+		name: fmt.Sprintf("%-*s", kind.nameLen, initproto.SpareArg), flags: kind.flags,
+		files: [7]*os.File{l.null, l.null, l.null, nil, l.null, l.null, l.null},
+	})
+	if err != nil {
+		return nil, errors.Join(err, mounts.Close())
+	}
+	return s, nil
+}
+
+// handOver sends a container's name and descriptors.
+func (s *spare) handOver(i *initProcess) error {
+	if i.flags&unix.CLONE_NEWNS != 0 {
+		changes := []unix.PollFd{{Fd: int32(s.mounts.Fd()), Events: unix.POLLPRI}} //nolint:gosec // a descriptor
+		if n, err := unix.Poll(changes, 0); n != 0 || err != nil {
+			return errStaleSpare
+		}
+	}
+	var fds []int
+	for n, f := range i.files {
+		if n != initproto.SocketFD {
+			fds = append(fds, int(f.Fd()))
+		}
+	}
+	raw, err := s.socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var sent error
+	err = raw.Control(func(fd uintptr) {
+		sent = unix.Sendmsg(int(fd), []byte(i.name), unix.UnixRights(fds...), nil, unix.MSG_NOSIGNAL)
+	})
+	return errors.Join(err, sent)
+}
+
+func (s *spare) discard() {
+	_ = s.socket.Close()
+	_ = s.process.signal(syscall.SIGKILL)
+	_ = s.process.wait(context.Background())
+	s.process.close()
+}
