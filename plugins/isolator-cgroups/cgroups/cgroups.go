@@ -72,6 +72,8 @@ type Isolator struct {
 	free      int64    // see freeRemains
 	classes   *classes // nil without the controller net_cls
 
+	slab func() int64 // see reclaimableSlab
+
 	mu      sync.Mutex
 	records map[string]*record          // by group
 	members map[string]map[*member]bool // by parent cgroup
@@ -96,7 +98,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	i := &Isolator{
 		config: c, hierarchy: h, log: host.Logger, machine: machine, free: freeRemains, pids: usablePids(machinePids()),
 		records: map[string]*record{}, members: map[string]map[*member]bool{}, owners: map[string]string{},
-		accounts: accounts{byPath: map[string]*account{}, byContainer: map[string]*account{}},
+		accounts: accounts{byPath: map[string]*account{}, byContainer: map[string]*account{}}, slab: reclaimableSlab,
 	}
 	if v1, ok := h.(*separate); ok && v1.uses("net_cls") {
 		i.classes = &classes{folder: v1.at["net_cls"], taken: map[uint16]string{}}

@@ -8,6 +8,8 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -16,6 +18,10 @@ import (
 // A task can pass a pipe, a socket or a file in memory to another one, and end. That memory stays in use, while the master offers it to
 // others. The kernel goes on charging it to the tenant's cgroup, so the remains are what that has beyond its containers. They must fit
 // into what the tenant's containers have requested and don't use.
+//
+// The kernel charges a file's inode and name to the tenant that used it first, and any other tenant can keep the kernel from dropping them.
+// So they must not count. Version 2 says how much memory they take, but in version 1 they look like pipes and sockets. There, kernel memory
+// that can't be dropped is excused, up to the size of these caches on the whole machine. That shrinks when memory runs short.
 
 const (
 	// freeRemains is how much a tenant may have on top of its requests.
@@ -50,19 +56,20 @@ func (i *Isolator) audit(a *account) {
 	i.hierarchy.squeeze(a.group, unlimited) // the plugin may have died in reclaim
 	checks, least := 0, int64(math.MaxInt64)
 	var deadline time.Time // for dropping caches
+	var excused int64      // kernel memory that was left after that; trying again would only cost the tenant its cached files
 	for {
 		time.Sleep(auditInterval)
 		claims := i.claims(a)
 		if len(claims) == 0 {
 			return
 		}
-		b := i.balance(a.group, claims)
+		b := i.excuse(i.balance(a.group, claims), excused)
 		if checks == 0 {
 			deadline = time.Now().Add(reclaimTimeout)
 		}
 		if b.excess > 0 && time.Now().Before(deadline) { // at every check, because tasks that have ended since the last one leave caches, too
 			i.reclaim(a.group, b.held-b.excess, deadline)
-			b = i.balance(a.group, i.claims(a))
+			b = i.excuse(i.balance(a.group, i.claims(a)), excused)
 		}
 		switch {
 		case b.excess <= 0:
@@ -72,7 +79,10 @@ func (i *Isolator) audit(a *account) {
 		case b.excess < least-leastShrinking:
 			least = b.excess
 		default:
-			if checks++; checks >= graceChecks {
+			if checks++; checks < graceChecks {
+				break
+			}
+			if excused = b.kernel; i.excuse(b, excused).excess > 0 {
 				i.endAll(a, b.remains)
 			}
 		}
@@ -83,7 +93,9 @@ func (i *Isolator) audit(a *account) {
 type balance struct {
 	held    int64 // all of it
 	remains int64 // what belongs to no container
-	excess  int64 // how much of that doesn't fit; the other figures are only exact if this is positive
+	kernel  int64 // how much of that is the kernel's, with version 1
+	excused int64 // how much of that doesn't count
+	excess  int64 // how much of the remains doesn't fit; the other figures are only exact if this is positive
 }
 
 func (i *Isolator) balance(tenant group, claims []claim) balance {
@@ -104,7 +116,9 @@ func (i *Isolator) balance(tenant group, claims []claim) balance {
 		return balance{}
 	}
 	used, inside := map[string]int64{}, int64(0)
+	b.kernel = count(folder, kernelUsageV1)
 	for _, id := range ids {
+		b.kernel -= count(filepath.Join(folder, id), kernelUsageV1)
 		used[id] = held(filepath.Join(folder, id))
 		inside += used[id]
 	}
@@ -118,6 +132,25 @@ func (i *Isolator) balance(tenant group, claims []claim) balance {
 		b.excess -= min(max(c.memory-used[c.group.id], 0), b.held)
 	}
 	return b
+}
+
+const kernelUsageV1 = "memory.kmem.usage_in_bytes"
+
+// excuse lowers the excess by what may be inodes and names of files, but by no more than most. That replaces an earlier excuse.
+func (i *Isolator) excuse(b balance, most int64) balance {
+	if most = min(most, b.kernel); most > 0 {
+		most = min(most, i.slab())
+		b.excess, b.excused = b.excess+b.excused-most, most
+	}
+	return b
+}
+
+// reclaimableSlab returns the size of the machine's caches of inodes, names and the like, in bytes. It includes those that are in use.
+func reclaimableSlab() int64 {
+	_, rest, _ := strings.Cut(read("/proc", "meminfo"), "SReclaimable:")
+	size, _, _ := strings.Cut(rest, "kB")
+	n, _ := strconv.ParseInt(strings.TrimSpace(size), 10, 64) // if it's unknown, nothing is excused
+	return n << 10
 }
 
 // held returns how much memory a cgroup and its children have, apart from caches. It subtracts those from the total, because the kernel's

@@ -114,7 +114,7 @@ func TestRemains(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newFixture(t)
-			r.i.free = 8 << 20
+			r.i.free, r.i.slab = 8<<20, func() int64 { return 1 << 20 } // this machine's caches may be larger than the remains
 			spared := []<-chan isolator.Limitation{r.stay("shop", 4_000).watch(t.Context()), r.stay("db", 128_000).watch(t.Context())}
 			holder := r.stay("mallory", 4_000)
 			r.finish("db", fill, memoryFile(t))

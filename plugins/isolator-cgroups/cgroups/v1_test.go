@@ -10,8 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -217,6 +220,32 @@ func TestCachedNamesAreDroppedAgain(t *testing.T) {
 	close(h.resumed)
 	account := h.memory(group{root: r.config.Root, instance: r.instance, account: accountName("shop")})
 	until(t, "the names are dropped", func() bool { return len(watch) > 0 || held(account) < 9<<20 })
+	if len(watch) > 0 {
+		t.Errorf("got %+v", <-watch)
+	}
+}
+
+// Another tenant can keep the kernel from dropping the inodes of files that an ended task has used. That ends no task.
+func TestPinnedInodesAreExcused(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	dir, err := os.MkdirTemp("/var/tmp", "mezzo-test-") //nolint:usetesting // /tmp may be in memory, and then its files are real remains
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	var checks atomic.Int32
+	r.i.free, r.i.slab = 1<<20, func() int64 { checks.Add(1); return reclaimableSlab() }
+	watch := r.stay("shop", 2_000).watch(t.Context())
+	paid := r.prepareFor("shop", "pays", 256_000) // until all are open
+	const files = 6000
+	r.finish("shop", "cd "+dir+"; seq "+strconv.Itoa(files)+" | xargs touch")
+	for n := range files {
+		fd, err := unix.Open(filepath.Join(dir, strconv.Itoa(n+1)), unix.O_PATH|unix.O_CLOEXEC, 0)
+		keep(t, fd, err)
+	}
+	paid.clean()
+	until(t, "the remains are checked several times", func() bool { return len(watch) > 0 || checks.Load() > 2 })
 	if len(watch) > 0 {
 		t.Errorf("got %+v", <-watch)
 	}
