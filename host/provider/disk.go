@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/persistent"
 	"github.com/mezzo-cluster/mezzo/host/trash"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
@@ -28,7 +29,7 @@ type Disks interface {
 	Unmount(ctx context.Context, volume string) error
 }
 
-// patience is how long a launch or a refresh waits for the plugin. The provider does nothing else in that time.
+// patience is how long a launch or a refresh waits for the plugin.
 const patience = 30 * time.Second
 
 // raw returns new storage of the provider, in whole megabytes.
@@ -50,11 +51,26 @@ func diskOf(r resource.Resource) volume.Disk {
 	return d
 }
 
-// refresh asks the driver what it has, and reports changes. What frameworks have reserved or created stays, whatever it says.
-func (s *storage) refresh(ctx context.Context) error {
-	ctx, stop := context.WithTimeout(ctx, patience)
-	defer stop()
-	found, err := s.disks.ListStorage(ctx, volume.ListStorageRequest{Driver: driverOf(s.Info)})
+// refresh has a worker ask the driver what it has. An answer is useless if the driver creates or deletes disks meanwhile: it could
+// list one that is about to be somebody's.
+func (s *storage) refresh(ctx context.Context) {
+	if s.workers.listing || len(s.state.Running) > 0 {
+		return
+	}
+	s.workers.listing, s.workers.stale = true, false
+	s.background(ctx, "", func() func() error {
+		ctx, stop := context.WithTimeout(ctx, patience)
+		defer stop()
+		found, err := s.disks.ListStorage(ctx, volume.ListStorageRequest{Driver: driverOf(s.Info)})
+		return func() error { return s.listed(found, err) }
+	})
+}
+
+// listed reports changes in what the driver has. What frameworks have reserved or created stays, whatever it says.
+func (s *storage) listed(found volume.Storage, err error) error {
+	if s.workers.listing = false; s.workers.stale {
+		return nil
+	}
 	total := s.total
 	if err == nil {
 		total, err = s.merge(found)
@@ -101,22 +117,19 @@ func (s *storage) merge(found volume.Storage) (resource.Resources, error) {
 	return total, err
 }
 
-func (s *storage) createDisk(ctx context.Context, name string, r resource.Resource, op *mesos.Offer_Operation_CreateDisk) (resource.Resources, error) {
-	from, err := resource.New(r)
-	if err != nil || s.total.Size()+from.Size() > maxResources {
-		return from, cmp.Or(err, errors.New("the provider has too many disks: offers have no room for more"))
-	}
+func (s *storage) createDisk(ctx context.Context, name string, r resource.Resource, op *mesos.Offer_Operation_CreateDisk,
+) (made resource.Resources, _ volume.Disk, _ error) {
 	profile, block := cmp.Or(r.Disk.Source.Profile, op.GetTargetProfile()), op.GetTargetType() == mesos.Resource_DiskInfo_Source_BLOCK
 	d, err := s.disks.CreateDisk(ctx, volume.CreateDiskRequest{Driver: driverOf(s.Info), Name: name, Profile: profile, Block: block, Disk: diskOf(r)})
 	if err != nil {
-		return from, err
+		return made, d, err
 	}
-	s.state.Capabilities[d.ID] = d.Capability
 	r.Disk = s.raw(profile, d).Disk
 	if r.Disk.Source.Type = resource.DiskBlock; !block {
 		r.Disk.Source.Type, r.Disk.Source.Root = resource.DiskMount, "providers/mounts/"+s.id()
 	}
-	return resource.New(r)
+	made, err = resource.New(r)
+	return made, d, err
 }
 
 // destroyDisk deletes a disk. It returns the space that its pool gets back, if there still is one.
@@ -131,7 +144,6 @@ func (s *storage) destroyDisk(ctx context.Context, r resource.Resource) (none re
 	if err != nil {
 		return none, err
 	}
-	delete(s.state.Capabilities, r.Disk.Source.ID)
 	if !slices.ContainsFunc(found.Pools, func(p volume.Pool) bool { return p.Profile == r.Disk.Source.Profile }) {
 		return none, nil
 	}
@@ -139,17 +151,28 @@ func (s *storage) destroyDisk(ctx context.Context, r resource.Resource) (none re
 	return resource.New(r)
 }
 
-func (s *storage) publish(ctx context.Context, list []*mesos.Resource) error {
-	ctx, stop := context.WithTimeout(ctx, patience)
-	defer stop()
-	all, err := wire.FromMesos(list)
-	if !s.total.Covers(all) {
-		return errors.New("the provider has no such volume")
+// publish has a worker mount a disk that is free.
+func (s *storage) publish(ctx context.Context, disk string, p *resourceprovider.Event_PublishResources) {
+	all, err := wire.FromMesos(p.GetResources())
+	if err != nil || !s.total.Covers(all) {
+		s.published(p.GetUuid(), cmp.Or(err, errors.New("the provider has no such volume")))
+		return
 	}
-	for r := range all.All() {
-		err = errors.Join(err, s.mount(ctx, r, s.state.Capabilities[r.Disk.Source.ID]))
-	}
-	return err
+	capability := s.state.Capabilities[disk]
+	s.background(ctx, disk, func() func() error {
+		limited, stop := context.WithTimeout(ctx, patience)
+		defer stop()
+		for r := range all.All() {
+			err = errors.Join(err, s.mount(limited, r, capability))
+		}
+		return func() error {
+			s.published(p.GetUuid(), err)
+			if s.state.Emptying[disk] != nil { // the launch has given up, and the volume was destroyed
+				s.startEmptying(ctx)
+			}
+			return nil
+		}
+	})
 }
 
 // key names a disk in calls that mount and unmount it.
@@ -157,7 +180,7 @@ func (s *storage) key(r resource.Resource) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(s.id()+r.Disk.Source.ID)))
 }
 
-// mount mounts a disk, and puts a link to it where the agent expects it. Workers can call it, too.
+// mount mounts a disk, and puts a link to it where the agent expects it.
 func (s *storage) mount(ctx context.Context, r resource.Resource, how volume.Capability) error {
 	d, link := diskOf(r), persistent.FolderOf(s.m.WorkDir, r).Path
 	path, err := s.disks.Mount(ctx, volume.MountRequest{

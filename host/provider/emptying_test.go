@@ -27,11 +27,13 @@ type rig struct {
 	m        *Manager
 	dir      string
 	emptying chan error // each attempt to empty a disk waits for its result
+	held     sync.Map   // see hold
 
 	mu       sync.Mutex
 	provider agent.Provider
 	statuses map[string]agent.ProviderStatus
 	space    uint64
+	created  []volume.Disk
 }
 
 func (r *rig) State() *agent.State { return nil }
@@ -52,18 +54,28 @@ func (r *rig) Post(e agent.Event) {
 }
 
 // ListStorage has more space each time, so each refresh changes the version.
-func (r *rig) ListStorage(context.Context, volume.ListStorageRequest) (volume.Storage, error) {
-	r.space += 1 << 20
-	return volume.Storage{Pools: []volume.Pool{{Profile: "fast", SizeBytes: r.space}}}, nil
+func (r *rig) ListStorage(ctx context.Context, _ volume.ListStorageRequest) (volume.Storage, error) {
+	err := r.pass(ctx, "list")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.space += 2 << 20
+	return volume.Storage{Pools: []volume.Pool{{Profile: "fast", SizeBytes: r.space}}, Disks: r.created}, err
 }
 
-func (r *rig) CreateDisk(context.Context, volume.CreateDiskRequest) (volume.Disk, error) {
-	return volume.Disk{}, errors.ErrUnsupported
+func (r *rig) CreateDisk(ctx context.Context, c volume.CreateDiskRequest) (volume.Disk, error) {
+	c.Disk.ID = c.Name
+	r.mu.Lock()
+	r.created = append(r.created, c.Disk)
+	r.mu.Unlock()
+	return c.Disk, r.pass(ctx, "create")
 }
-func (r *rig) DeleteDisk(context.Context, volume.DeleteDiskRequest) error { return nil }
-func (r *rig) Unmount(context.Context, string) error                      { return nil }
-func (r *rig) Mount(_ context.Context, m volume.MountRequest) (string, error) {
-	return filepath.Join(r.dir, m.Name), nil
+
+func (r *rig) DeleteDisk(ctx context.Context, d volume.DeleteDiskRequest) error {
+	return r.pass(ctx, "delete "+d.ID)
+}
+func (r *rig) Unmount(context.Context, string) error { return nil }
+func (r *rig) Mount(ctx context.Context, m volume.MountRequest) (string, error) {
+	return filepath.Join(r.dir, m.Name), r.pass(ctx, "mount "+m.Name)
 }
 
 func newRig(t *testing.T) *rig {
@@ -137,6 +149,8 @@ func (r *rig) operate(kind mesos.Offer_Operation_Type, on resource.Resource) str
 		op.Create = &mesos.Offer_Operation_Create{Volumes: list}
 	case mesos.Offer_Operation_DESTROY:
 		op.Destroy = &mesos.Offer_Operation_Destroy{Volumes: list}
+	case mesos.Offer_Operation_CREATE_DISK:
+		op.CreateDisk = creation(list[0])
 	default:
 		op.DestroyDisk = &mesos.Offer_Operation_DestroyDisk{Source: list[0]}
 	}

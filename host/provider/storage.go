@@ -1,19 +1,17 @@
 package provider
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
-	"github.com/mezzo-cluster/mezzo/host/conversion"
-	"github.com/mezzo-cluster/mezzo/sdk"
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -24,18 +22,20 @@ import (
 // storage is a running storage provider. It handles one event at a time.
 type storage struct {
 	*Subscription
-	disks    Disks
-	state    storageState
-	total    resource.Resources
-	version  []byte
-	emptying emptying
+	disks   Disks
+	state   storageState
+	total   resource.Resources
+	version []byte
+	workers workers
 }
 
 // storageState is what a storage provider has on disk. Messages are encoded, and operations are found by their UUIDs in hex.
 type storageState struct {
 	// Total is a mesos.v1.Offer.Operation.Reserve.
 	Total []byte `json:"total"`
-	// Begun is the APPLY_OPERATION event of an operation that must be repeated after a crash.
+	// Running has the APPLY_OPERATION events of the operations that need the driver. They're repeated after a crash.
+	Running map[string][]byte `json:"running,omitempty"`
+	// Begun is such an event of an earlier release, for an operation of any type.
 	Begun []byte `json:"begun,omitempty"`
 	// Ended has the statuses that the agent hasn't acknowledged.
 	Ended map[string][]byte `json:"ended"`
@@ -46,13 +46,18 @@ type storageState struct {
 }
 
 func (m *Manager) loadStorage(sub *Subscription) (s *storage, err error) {
-	s = &storage{Subscription: sub, emptying: emptying{running: map[string]bool{}, results: make(chan emptied)}}
+	s = &storage{Subscription: sub, workers: workers{
+		results: make(chan func() error), busy: map[string]bool{}, publishes: map[string][]*resourceprovider.Event_PublishResources{},
+	}}
 	var found bool
 	if s.state, found, err = m.states.Load(stateFolder, s.id()); !found {
 		s.state = storageState{Ended: map[string][]byte{}, Capabilities: map[string]volume.Capability{}}
 	}
 	if s.state.Emptying == nil {
 		s.state.Emptying = map[string][]string{}
+	}
+	if s.state.Running == nil {
+		s.state.Running = map[string][]byte{}
 	}
 	var all mesos.Offer_Operation_Reserve
 	if err = cmp.Or(err, proto.Unmarshal(s.state.Total, &all)); err != nil {
@@ -87,16 +92,29 @@ func (m *Manager) runStorage(ctx context.Context, info *mesos.ResourceProviderIn
 		return err
 	}
 	s.disks = countedDisks{disks, m.countersOf(s.id())}
+	return s.serve(ctx)
+}
+
+// repeat continues the operations that had begun when the provider stopped.
+func (s *storage) repeat(ctx context.Context) error {
+	all := slices.Collect(maps.Values(s.state.Running))
 	if s.state.Begun != nil {
-		var begun resourceprovider.Event_ApplyOperation
-		if err := proto.Unmarshal(s.state.Begun, &begun); err != nil {
-			return err
+		all, s.state.Begun = append(all, s.state.Begun), nil
+	}
+	for _, encoded := range all {
+		op := &resourceprovider.Event_ApplyOperation{}
+		err := proto.Unmarshal(encoded, op)
+		if err == nil && needsDriver(op) {
+			err = s.run(ctx, op)
+		} else if err == nil {
+			c, refusal := s.check(op)
+			_, err = s.end(op, c, refusal)
 		}
-		if _, err := s.carryOut(ctx, &begun); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	return s.serve(ctx)
+	return nil
 }
 
 func (s *storage) serve(ctx context.Context) error {
@@ -108,20 +126,23 @@ func (s *storage) serve(ctx context.Context) error {
 	defer func() {
 		stop()
 		s.Close()
-		s.emptying.workers.Wait() // one that outlived the provider could delete the data of the next volume
+		s.workers.group.Wait() // one that outlived the provider could delete the data of the next volume
 	}()
 	look := time.NewTimer(0)
-	err := s.report()
+	err := s.repeat(ctx)
+	if err == nil {
+		err = s.report()
+	}
 	for err == nil {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-look.C:
 			s.startEmptying(ctx)
-			err = s.refresh(ctx)
+			s.refresh(ctx)
 			look.Reset(interval)
-		case e := <-s.emptying.results:
-			err = s.endEmptying(ctx, e)
+		case then := <-s.workers.results:
+			err = then()
 		case e, open := <-s.Events:
 			if !open {
 				return errors.New("too many events were waiting for it")
@@ -143,7 +164,11 @@ func (s *storage) report() error {
 		}
 		e.Operations = append(e.Operations, status)
 	}
-	for _, op := range s.emptying.destructions {
+	for key := range s.state.Running {
+		uuid, _ := hex.DecodeString(key) // see keyOf
+		e.Operations = append(e.Operations, s.pending(uuid))
+	}
+	for _, op := range s.workers.destructions {
 		e.Operations = append(e.Operations, s.pending(op.GetOperationUuid().GetValue()))
 	}
 	s.post(e)
@@ -180,7 +205,7 @@ func (s *storage) handle(ctx context.Context, e *resourceprovider.Event) error {
 	case resourceprovider.Event_APPLY_OPERATION:
 		return s.apply(ctx, e.GetApplyOperation())
 	case resourceprovider.Event_PUBLISH_RESOURCES:
-		s.publishWhenEmpty(ctx, e.GetPublishResources())
+		s.queuePublish(ctx, e.GetPublishResources())
 	case resourceprovider.Event_ACKNOWLEDGE_OPERATION_STATUS: // saved with the next change: a repeat does no harm
 		delete(s.state.Ended, hex.EncodeToString(e.GetAcknowledgeOperationStatus().GetOperationUuid().GetValue()))
 	case resourceprovider.Event_RECONCILE_OPERATIONS: // the agent has been told of all that have ended, and ignores later statuses
@@ -193,97 +218,4 @@ func (s *storage) handle(ctx context.Context, e *resourceprovider.Event) error {
 
 func (s *storage) drop(uuid *mesos.UUID, why string) {
 	s.post(agent.ProviderStatus{Provider: s.id(), Operation: uuid.GetValue(), State: mesos.OperationState_OPERATION_DROPPED, Message: why})
-}
-
-func (s *storage) apply(ctx context.Context, op *resourceprovider.Event_ApplyOperation) error {
-	if !bytes.Equal(op.GetResourceVersionUuid().GetValue(), s.version) {
-		s.count(op, mesos.OperationState_OPERATION_DROPPED)
-		s.drop(op.GetOperationUuid(), "The resource provider's resources have changed in the meantime")
-		return nil
-	}
-	return s.begin(ctx, op)
-}
-
-func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (err error) {
-	if d := op.GetInfo().GetDestroyDisk(); d != nil && s.needsEmptying(d.GetSource()) {
-		s.emptying.destructions = append(s.emptying.destructions, op)
-		return nil
-	}
-	if s.state.Begun, err = proto.Marshal(op); err != nil {
-		return err
-	}
-	if err := s.save(); err != nil {
-		return err
-	}
-	m, err := s.carryOut(ctx, op)
-	if err != nil {
-		return err
-	}
-	if m.GetState() != mesos.OperationState_OPERATION_FINISHED && op.GetInfo().GetCreateDisk() == nil && op.GetInfo().GetDestroyDisk() == nil {
-		return s.report() // the agent has counted on the result
-	}
-	if s.awaitsEmptying(keyOf(op)) {
-		s.startEmptying(ctx)
-		return nil
-	}
-	return s.postEnd(keyOf(op))
-}
-
-// carryOut ends an operation that has begun, and saves how. While it's unknown whether the driver has acted, it tries again.
-func (s *storage) carryOut(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (*mesos.OperationStatus, error) {
-	key := keyOf(op)
-	made, err := s.convert(ctx, key, op.GetInfo())
-	for pause := (backoff.Backoff{First: time.Second, Last: 30 * time.Second}); err != nil && !sdk.CodeOf(err).Final() && pause.Wait(ctx) == nil; {
-		s.m.Log.Warn("storage driver unavailable; trying again", "name", s.Info.GetName(), "error", err)
-		made, err = s.convert(ctx, key, op.GetInfo())
-	}
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	status := &mesos.OperationStatus{State: mesos.OperationState_OPERATION_FINISHED.Enum(), Uuid: newUUID(), ConvertedResources: wire.ToMesos(made, refined)}
-	if err != nil {
-		status.State, status.Message = mesos.OperationState_OPERATION_FAILED.Enum(), new(err.Error())
-	}
-	if s.state.Ended[key], err = proto.Marshal(status); err != nil {
-		return nil, err
-	}
-	s.state.Begun = nil
-	if !s.awaitsEmptying(key) {
-		s.count(op, status.GetState())
-	}
-	return status, s.save()
-}
-
-func (s *storage) count(op *resourceprovider.Event_ApplyOperation, end mesos.OperationState) {
-	s.m.countersOf(s.id()).add(operationMetric(op.GetInfo().GetType(), end), 1)
-}
-
-// convert changes the disks and the total, and returns what the operation has made. It can be repeated until that is saved.
-func (s *storage) convert(ctx context.Context, key string, op *mesos.Offer_Operation) (made resource.Resources, err error) {
-	c, err := conversion.Of(op)
-	if err == nil {
-		_, err = c.Unallocate().Apply(s.total)
-	}
-	for r := range c.From.All() {
-		switch {
-		case err != nil:
-		case op.GetType() == mesos.Offer_Operation_CREATE_DISK:
-			c.To, err = s.createDisk(ctx, "mezzo-"+key, r, op.GetCreateDisk())
-		case op.GetType() == mesos.Offer_Operation_DESTROY_DISK:
-			c.To, err = s.destroyDisk(ctx, r)
-		case op.GetType() == mesos.Offer_Operation_DESTROY && !s.emptying.running[r.Disk.Source.ID]: // refuse it if the disk can't be reached
-			err = s.mount(ctx, r, s.state.Capabilities[r.Disk.Source.ID])
-		}
-	}
-	total, overflow := c.Unallocate().Apply(s.total)
-	if err = cmp.Or(err, overflow); err != nil {
-		return made, err
-	}
-	s.total = total
-	if op.GetType() == mesos.Offer_Operation_DESTROY {
-		for r := range c.From.All() {
-			s.state.Emptying[r.Disk.Source.ID] = append(s.state.Emptying[r.Disk.Source.ID], key)
-		}
-	}
-	return c.To, nil
 }

@@ -1,0 +1,157 @@
+package provider
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/conversion"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+	"github.com/mezzo-cluster/mezzo/sdk/volume"
+)
+
+func (s *storage) apply(ctx context.Context, op *resourceprovider.Event_ApplyOperation) error {
+	if !bytes.Equal(op.GetResourceVersionUuid().GetValue(), s.version) {
+		s.count(op, mesos.OperationState_OPERATION_DROPPED)
+		s.drop(op.GetOperationUuid(), "The resource provider's resources have changed in the meantime")
+		return nil
+	}
+	return s.begin(ctx, op)
+}
+
+func needsDriver(op *resourceprovider.Event_ApplyOperation) bool {
+	return op.GetInfo().GetType() == mesos.Offer_Operation_CREATE_DISK || op.GetInfo().GetType() == mesos.Offer_Operation_DESTROY_DISK
+}
+
+// begin starts an operation. Those that need the driver can end in any order, because the agent has set their sources aside. It has
+// counted on the results of the others, so they change the total at once.
+func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOperation) error {
+	if disk := destroyed(op); disk != "" && s.mustWait(disk) {
+		s.workers.destructions = append(s.workers.destructions, op)
+		return nil
+	}
+	c, refusal := s.check(op)
+	if refusal == nil && op.GetInfo().GetType() == mesos.Offer_Operation_CREATE_DISK {
+		refusal = s.checkRoom(c.From)
+	}
+	if refusal == nil && needsDriver(op) {
+		return s.run(ctx, op)
+	}
+	finished, err := s.end(op, c, refusal)
+	switch {
+	case err != nil:
+		return err
+	case !finished && !needsDriver(op):
+		return s.report()
+	case s.awaitsEmptying(keyOf(op)):
+		s.startEmptying(ctx)
+		return nil
+	}
+	return s.postEnd(keyOf(op))
+}
+
+// check returns what an operation converts, or why it can't.
+func (s *storage) check(op *resourceprovider.Event_ApplyOperation) (conversion.Conversion, error) {
+	c, err := conversion.Of(op.GetInfo())
+	if err == nil {
+		_, err = c.Unallocate().Apply(s.total)
+	}
+	return c, err
+}
+
+// checkRoom returns an error if the total can't describe another disk, besides those that the driver may be creating.
+func (s *storage) checkRoom(source resource.Resources) error {
+	size := s.total.Size() + source.Size()
+	for _, encoded := range s.state.Running {
+		size += len(encoded) // it includes the source
+	}
+	if size > maxResources {
+		return errors.New("the provider has too many disks: offers have no room for more")
+	}
+	return nil
+}
+
+// run saves CREATE_DISK or DESTROY_DISK, and has a worker carry it out. While it's unknown whether the driver has acted, that tries again.
+func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (err error) {
+	if s.state.Running[keyOf(op)], err = proto.Marshal(op); err != nil {
+		return err
+	}
+	if err := s.save(); err != nil {
+		return err
+	}
+	s.workers.stale = true
+	c, refusal := s.check(op)
+	s.background(ctx, destroyed(op), func() func() error {
+		var made volume.Disk
+		for pause := (backoff.Backoff{First: time.Second, Last: 30 * time.Second}); refusal == nil; {
+			var err error
+			if c.To, made, err = s.callDriver(ctx, op, c.From); err == nil || sdk.CodeOf(err).Final() || pause.Wait(ctx) != nil {
+				refusal = err
+				break
+			}
+			s.m.Log.Warn("storage driver unavailable; trying again", "name", s.Info.GetName(), "error", err)
+		}
+		return func() error {
+			if refusal == nil && made.ID != "" {
+				s.state.Capabilities[made.ID] = made.Capability
+			} else if refusal == nil {
+				delete(s.state.Capabilities, destroyed(op))
+			}
+			if _, err := s.end(op, c, refusal); err != nil {
+				return err
+			}
+			return s.postEnd(keyOf(op))
+		}
+	})
+	return nil
+}
+
+// callDriver creates or deletes a disk, and returns what the source has become. It can be repeated.
+func (s *storage) callDriver(ctx context.Context, op *resourceprovider.Event_ApplyOperation, source resource.Resources,
+) (to resource.Resources, made volume.Disk, err error) {
+	for r := range source.All() { // there is one
+		if op.GetInfo().GetType() == mesos.Offer_Operation_CREATE_DISK {
+			to, made, err = s.createDisk(ctx, "mezzo-"+keyOf(op), r, op.GetInfo().GetCreateDisk())
+		} else {
+			to, err = s.destroyDisk(ctx, r)
+		}
+	}
+	return to, made, err
+}
+
+// end applies an operation's conversion to the total, unless it has failed, and saves how it has ended.
+func (s *storage) end(op *resourceprovider.Event_ApplyOperation, c conversion.Conversion, failure error) (finished bool, err error) {
+	key, status := keyOf(op), &mesos.OperationStatus{State: mesos.OperationState_OPERATION_FINISHED.Enum(), Uuid: newUUID()}
+	total, overflow := c.Unallocate().Apply(s.total)
+	if failure = cmp.Or(failure, overflow); failure != nil {
+		status.State, status.Message = mesos.OperationState_OPERATION_FAILED.Enum(), new(failure.Error())
+	} else {
+		s.total, status.ConvertedResources = total, wire.ToMesos(c.To, refined)
+	}
+	if failure == nil && op.GetInfo().GetType() == mesos.Offer_Operation_DESTROY {
+		for r := range c.From.All() {
+			s.state.Emptying[r.Disk.Source.ID] = append(s.state.Emptying[r.Disk.Source.ID], key)
+		}
+	}
+	if s.state.Ended[key], err = proto.Marshal(status); err != nil {
+		return false, err
+	}
+	delete(s.state.Running, key)
+	if !s.awaitsEmptying(key) {
+		s.count(op, status.GetState())
+	}
+	return failure == nil, s.save()
+}
+
+func (s *storage) count(op *resourceprovider.Event_ApplyOperation, end mesos.OperationState) {
+	s.m.countersOf(s.id()).add(operationMetric(op.GetInfo().GetType(), end), 1)
+}
