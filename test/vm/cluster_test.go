@@ -30,7 +30,7 @@ func cgroupFile(a *cluster.Agent, s *mesos.TaskStatus, name string) string {
 	return ""
 }
 
-// Each task has its own traffic class, and its status says which.
+// Each task has its own traffic class, and its status says which. Tasks can't register for the events of cgroups.
 func TestV1Cluster(t *testing.T) {
 	a, f := start(t, `controllers = ["net_cls"]`)
 	f.Run(cluster.Sleeper("first"), cluster.Sleeper("second"))
@@ -43,6 +43,8 @@ func TestV1Cluster(t *testing.T) {
 		}
 		taken[class] = true
 	}
+	f.Launch(cluster.Shell("events", "cd /sys/fs/cgroup/memory && cat memory.usage_in_bytes && ! (true >cgroup.event_control)", cluster.User("nobody")))
+	f.End("events", "STARTING RUNNING FINISHED")
 }
 
 // A task can't swap. The agent shows its performance events, and that it waits for CPUs.

@@ -103,6 +103,19 @@ func hideFolders(p *initproto.Plan, folders []string) {
 	p.Mounts = append(covers, p.Mounts...) // isolators may cover the folders' parents
 }
 
+// protectCgroups makes the memory hierarchy of cgroups version 1 read-only for a container that sees the machine's files, if every user may
+// register for its events, as on older kernels. They charge nobody for a registration, so a task could use up the machine's memory.
+func protectCgroups(p *initproto.Plan, hierarchy string) {
+	if !p.Namespaces || !p.SwitchUser || p.Root != nil {
+		return
+	}
+	var s unix.Stat_t
+	if unix.Stat(hierarchy+"/cgroup.event_control", &s) == nil && s.Mode&unix.S_IWOTH != 0 {
+		const flags = unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+		p.Mounts = slices.Insert(p.Mounts, 0, initproto.Mount{Source: hierarchy, Target: hierarchy, Flags: flags})
+	}
+}
+
 func initMounts(mounts []isolator.Mount) ([]initproto.Mount, error) {
 	out := make([]initproto.Mount, 0, len(mounts))
 	for _, m := range mounts {

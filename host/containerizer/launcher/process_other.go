@@ -32,6 +32,9 @@ func hideControl(*initproto.Plan, string) {}
 // hideFolders does nothing either.
 func hideFolders(*initproto.Plan, []string) {}
 
+// protectCgroups does nothing: there are none.
+func protectCgroups(*initproto.Plan, string) {}
+
 func forkProcess(path string, args, env []string, files []uintptr, _ uintptr, _ string) (*osProcess, error) {
 	pid, err := syscall.ForkExec(path, args, &syscall.ProcAttr{
 		Dir: "/", Env: env, Files: files, Sys: &syscall.SysProcAttr{Setsid: true},

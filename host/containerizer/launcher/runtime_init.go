@@ -32,6 +32,7 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 	}
 	hideControl(start, l.controlFolder())
 	hideFolders(start, plan.hiddenStarters(c.spec.Sandbox))
+	protectCgroups(start, "/sys/fs/cgroup/memory")
 	if err := l.addHooks(start, c, plan); err != nil {
 		return nil, err
 	}
