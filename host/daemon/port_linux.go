@@ -146,3 +146,20 @@ func withDescriptor(c syscall.RawConn, f func(fd int) error) error {
 func refuseFiles(_, _ string, socket syscall.RawConn) error {
 	return socket.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSRIGHTS, 0) })
 }
+
+// takesFiles reports whether clients of a Unix socket can send descriptors.
+func takesFiles(l net.Listener) bool {
+	socket, ok := l.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	var allowed int
+	raw, err := socket.SyscallConn()
+	if err == nil {
+		err = withDescriptor(raw, func(fd int) (err error) {
+			allowed, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PASSRIGHTS)
+			return err
+		})
+	}
+	return err != nil || allowed != 0
+}

@@ -17,3 +17,5 @@ func bindShared(*net.TCPAddr) (*os.File, error) { return nil, syscall.EAFNOSUPPO
 func keepPort(net.Listener) (*os.File, error) { return nil, nil } //nolint:nilnil // other systems don't keep ports
 
 func refuseFiles(_, _ string, _ syscall.RawConn) error { return nil }
+
+func takesFiles(net.Listener) bool { return false } // these systems don't isolate tenants anyway

@@ -142,6 +142,14 @@ func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	if _, err := syscall.GetsockoptInt(task, syscall.SOL_SOCKET, unix.SO_PASSRIGHTS); err != nil {
 		want = nil // older kernels can't refuse them, but the socket must work there
 	}
+	plain, err := net.Listen("unix", filepath.Join(t.TempDir(), "plain"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer plain.Close()
+	if !takesFiles(plain) || takesFiles(l) != (want == nil) {
+		t.Errorf("the agent would warn of a plain socket: %v, and of its own: %v", takesFiles(plain), takesFiles(l))
+	}
 	send := func(when string) {
 		if err := syscall.Sendmsg(task, []byte("x"), syscall.UnixRights(2), nil, 0); !errors.Is(err, want) {
 			t.Errorf("%s it's accepted: %v, want %v", when, err, want)
