@@ -3,7 +3,6 @@ package jsonwire
 import (
 	"encoding/base64"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -97,7 +96,7 @@ const hexDigits = "0123456789ABCDEF"
 // and replaces bytes that aren't UTF-8 with U+FFFD.
 func AppendString(b []byte, v string) []byte {
 	if len(v) > longString { // growing step by step would leave several times its length as garbage
-		b = slices.Grow(b, len(v)+strings.Count(v, `"`)+strings.Count(v, `\`)+strings.Count(v, "\n")+strings.Count(v, "\t")+longString)
+		b = grow(b, len(v)+strings.Count(v, `"`)+strings.Count(v, `\`)+strings.Count(v, "\n")+strings.Count(v, "\t")+longString)
 	}
 	b = append(b, '"')
 	start := 0
@@ -122,11 +121,12 @@ func AppendString(b []byte, v string) []byte {
 		}
 		i += size
 	}
+	if len(v) > longString {
+		return append(appendLong(b, v[start:]), '"')
+	}
 	b = append(b, v[start:]...)
 	return append(b, '"')
 }
-
-const longString = 64 << 10
 
 func appendEscape(b []byte, c byte) []byte {
 	switch c {

@@ -154,7 +154,7 @@ func (d *Decoder) StringMap(name string) map[string]string {
 	}
 	out := make(map[string]string)
 	for o := d.Object(); o.Next(); {
-		key := string(o.Name())
+		key := toString(o.Name())
 		if d.null() || !d.count() {
 			continue
 		}
@@ -224,8 +224,8 @@ func Map[T any, P Message[T]](d *Decoder, name string) map[string]*T {
 	}
 	out := make(map[string]*T)
 	for o := d.Object(); o.Next(); {
-		key := string(o.Name())
-		if !d.null() && d.EnterElement(name+"["+key+"]", -1) {
+		key := toString(o.Name())
+		if !d.null() && d.EnterElement(name+"["+key[:min(len(key), longString)]+"]", -1) {
 			out[key] = new(T)
 			P(out[key]).DecodeMesosJSON(d)
 			d.Leave()
@@ -251,7 +251,7 @@ func (d *Decoder) stringValue(name string) string {
 		d.unexpected(name)
 		return ""
 	}
-	return string(d.text())
+	return toString(d.text())
 }
 
 func enumValue[T ~int32](d *Decoder, name string, values map[string]int32) (T, bool) {

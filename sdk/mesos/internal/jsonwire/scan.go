@@ -81,7 +81,7 @@ func (d *Decoder) text() []byte {
 
 // escapedText continues text at i, the string's first escape or non-ASCII byte.
 func (d *Decoder) escapedText(start, i int) []byte {
-	out := append(d.scratch[:0], d.data[start:i]...)
+	out := appendLong(grow(d.scratch[:0], i-start), d.data[start:i])
 	for i < len(d.data) {
 		c := d.data[i]
 		switch {
