@@ -1,6 +1,8 @@
 package master
 
 import (
+	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
@@ -93,5 +95,47 @@ func TestProvenTasksStay(t *testing.T) {
 		if s := r.lastStatus(stream); s.GetMessage() != "Task has duplicate ID: t" {
 			t.Errorf("a second task with the same ID got %v", s)
 		}
+	}
+}
+
+// Tasks that are condensed first are protected like others.
+func TestProofsCoverWholeTasks(t *testing.T) {
+	t.Parallel()
+	m, other := newRig(t, withSecret).m, newRig(t, func(c *Config) { c.Secret = []byte("another secret") }).m
+	for _, size := range []int{100, hugeTask, hugeTask + 1} {
+		task := bytes.Repeat([]byte("x"), size)
+		proof := m.proofOf("f", task)
+		if !bytes.Equal(proof, m.proofOf("f", task)) || bytes.Equal(proof, m.proofOf("g", task)) || bytes.Equal(proof, other.proofOf("f", task)) {
+			t.Errorf("%d bytes: the proof doesn't depend on just the secret, the framework and the task", size)
+		}
+		for _, i := range []int{0, size / 2, size - 1} {
+			if task[i]++; bytes.Equal(proof, m.proofOf("f", task)) {
+				t.Errorf("%d bytes: the proof doesn't cover byte %d", size, i)
+			}
+			task[i]--
+		}
+	}
+}
+
+// Encoding and signing take time for each byte, however few objects they touch.
+func TestOneLargeTaskInEachStep(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withSecret)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	var tasks []*mesos.TaskInfo
+	for _, name := range []string{"a", "b", "c"} {
+		task := command(name, agent, "cpus:0.1;mem:1")
+		task.Name = new(strings.Repeat("x", largeTask))
+		tasks = append(tasks, task)
+	}
+	offer := r.mustOffer(id, "*", agent, "cpus:1;mem:64")
+	r.paced, r.links[conn] = true, nil
+	r.call(id, stream, accepting([]string{offer}, tasks...))
+	for want := 1; want <= len(tasks); want++ {
+		if got := len(r.links[conn]); got != want {
+			t.Fatalf("%d tasks were launched after step %d", got, want)
+		}
+		r.more()
 	}
 }
