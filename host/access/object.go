@@ -411,7 +411,10 @@ func (Cluster) Each(func(string, authorizer.Value) bool) {}
 // text returns a string value, or a missing value if s is empty. Texts from paths and agents may not be valid UTF-8,
 // which requests to the authorizer need, so invalid parts are replaced by U+FFFD.
 func text(s string) authorizer.Value {
-	return authorizer.OptionalString(strings.ToValidUTF8(s, "\uFFFD"))
+	if !utf8.ValidString(s) { // much faster than ToValidUTF8
+		s = strings.ToValidUTF8(s, "\uFFFD")
+	}
+	return authorizer.OptionalString(s)
 }
 
 // valid returns the texts with invalid UTF-8 replaced by U+FFFD.

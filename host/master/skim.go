@@ -43,6 +43,17 @@ func fieldsOf(data []byte) iter.Seq[wireField] {
 	}
 }
 
+// contentsOf yields the numbers and contents of a valid message's texts and messages.
+func contentsOf(data []byte) iter.Seq2[protowire.Number, []byte] {
+	return func(yield func(protowire.Number, []byte) bool) {
+		for f := range fieldsOf(data) {
+			if content, _ := protowire.ConsumeBytes(f.value); f.kind == protowire.BytesType && !yield(f.number, content) {
+				return
+			}
+		}
+	}
+}
+
 // id returns the text in a field with a TaskID or the like.
 func (f wireField) id() (text []byte) {
 	message, _ := protowire.ConsumeBytes(f.value)

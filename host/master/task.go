@@ -7,7 +7,6 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -89,20 +88,38 @@ func (t *Task) EncodedStatuses(yield func([]byte) bool) {
 	}
 }
 
-// InfoWithoutResources is like Info, and much faster. Task.Resources has what it leaves out.
-func (t *Task) InfoWithoutResources() *mesos.TaskInfo {
-	const resources = 4 // the field's number
-	kept := make([]byte, 0, len(t.Encoded))
-	for rest := t.Encoded; len(rest) > 0; {
-		number, _, size := protowire.ConsumeField(rest) // it has been decoded before
-		if number != resources {
-			kept = append(kept, rest[:size]...)
+// Caption returns the task's name, and the key and value of its first labels. They are parts of Encoded, so this is fast even for a huge task.
+func (t *Task) Caption(most int) (name []byte, labels [][2][]byte) {
+	const nameField, labelsField = 1, 10
+	for number, content := range contentsOf(t.Encoded) {
+		switch number {
+		case nameField:
+			name = content
+		case labelsField:
+			labels = appendLabels(labels, content, most)
 		}
-		rest = rest[size:]
 	}
-	info := &mesos.TaskInfo{}
-	mustDecode(kept, info)
-	return info
+	return name, labels
+}
+
+// appendLabels appends the keys and values in an encoded Labels message, until there are most.
+func appendLabels(labels [][2][]byte, encoded []byte, most int) [][2][]byte {
+	for number, label := range contentsOf(encoded) {
+		if len(labels) == most {
+			break
+		}
+		if number != 1 {
+			continue
+		}
+		var pair [2][]byte
+		for number, text := range contentsOf(label) {
+			if number <= 2 {
+				pair[number-1] = text
+			}
+		}
+		labels = append(labels, pair)
+	}
+	return labels
 }
 
 // LatestStatus decodes the last of Statuses, without the IDs. It returns nil if there is none.

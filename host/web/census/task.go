@@ -60,16 +60,16 @@ func newTask(from *master.Task, owner *master.Framework, host string, now int64,
 }
 
 func (t *Task) describe() {
-	info := t.InfoWithoutResources()
-	t.Name = Short(info.GetName())
+	short := func(text []byte) string { return Short(string(text[:min(len(text), maxName+1)])) }
+	name, labels := t.Caption(maxAttributes)
+	t.Name = short(name)
 	for r := range t.Resources.All() {
 		t.Role = r.Role
 		break
 	}
 	fields := []string{t.Name, t.ID, t.Owner.Name, t.Host, t.Role}
-	labels := info.GetLabels().GetLabels()
-	for _, l := range labels[:min(len(labels), maxAttributes)] {
-		fields = append(fields, Short(l.GetKey())+"="+Short(l.GetValue()))
+	for _, l := range labels {
+		fields = append(fields, short(l[0])+"="+short(l[1]))
 	}
 	t.Text = TextOf(fields...)
 }
