@@ -81,6 +81,8 @@ type MasterConfig struct {
 	StreamLimit stream.Limit
 	// Considered waits until the allocator has considered all changes so far; nil doesn't wait.
 	Considered func(context.Context)
+	// OnHeavy is called before a call that will keep a CPU busy for long. It may be nil.
+	OnHeavy func()
 	// Replies delivers the state machine's replies to the requests that wait for them.
 	Replies *change.Replies
 	// Audit records changes; nil records them in Log.
@@ -108,6 +110,7 @@ func NewMaster(c MasterConfig) *Master {
 		c.StreamLimit = stream.DefaultLimit()
 	}
 	reader, changes := endpoint.NewCalls(), change.NewSender(c.Master, cmp.Or(c.Audit, access.NewAuditor(c.Log)), c.Replies, c.Considered)
+	reader.OnHeavy = c.OnHeavy
 	calls := scheduler.New(scheduler.Config{
 		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Limit: c.StreamLimit, Log: c.Log,
 		Decorate: c.Decorate, Tracer: c.Tracer, Throttles: c.Throttles,

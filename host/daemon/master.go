@@ -43,6 +43,7 @@ type masterDaemon struct {
 	replies *change.Replies
 	feed    masterapi.Feed
 	proxy   *proxy.Proxy
+	spare   spareProcessors
 
 	listener   net.Listener
 	advertised string

@@ -117,6 +117,9 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 		}()
 	}
 	ev := master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg)
+	if ev.Size() >= heavyMessage { // more are likely to follow
+		h.epoch.daemon.spare.want()
+	}
 	h.enqueue(ev)
 	return ev.Size()
 }

@@ -134,3 +134,33 @@ func TestLongCallsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// Calls that are short but have many parts keep a CPU busy, too.
+func TestHeavyCallsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		calls, announced := NewCalls(), 0
+		calls.OnHeavy = func() { announced++ }
+		read := func(name string, messages int) (func(), error) {
+			body := `{"type":"ACCEPT","accept":{"operations":[` + strings.Repeat("{},", messages-1) + `{}]}}`
+			return calls.Decode(t.Context(), access.Principal{Name: name}, JSON, []byte(body), &scheduler.Call{})
+		}
+		done, _ := read("x", 2000)
+		for i, step := range []struct {
+			who      string
+			messages int
+			admitted bool
+		}{{"x", 2000, true}, {"x", 2000, false}, {"x", 10, true}, {"y", 2000, true}} {
+			if _, err := read(step.who, step.messages); (err == nil) != step.admitted {
+				t.Errorf("call %d: got %v, want admitted: %t", i, err, step.admitted)
+			}
+		}
+		done()
+		if _, err := read("x", 2000); err != nil {
+			t.Errorf("after an answer: %v", err)
+		}
+		if announced != 4 {
+			t.Errorf("%d heavy calls were announced, want 4", announced)
+		}
+	})
+}

@@ -71,18 +71,24 @@ const (
 	longBody = 256 << 10
 	// firstBytes is how much of a body without a length is read before it counts as the longest possible.
 	firstBytes = 8 << 10
+	// maxHeavy is how many calls that take longBody or more once decoded a principal may have in progress. Each keeps a CPU busy while
+	// it's checked and authorized, and others wait behind all of them at each step of their own calls.
+	maxHeavy = 2
 )
 
 // Calls reads the calls of clients and limits the memory that each principal's calls may take. It is safe for
 // concurrent use.
 type Calls struct {
-	short, long, decoded *Allowance
-	large                sync.Mutex // see turn
+	// OnHeavy is called before a heavy call is decoded; see maxHeavy. It may be nil. Set it before the first call.
+	OnHeavy func()
+
+	short, long, decoded, heavy *Allowance
+	large                       sync.Mutex // see turn
 }
 
 // NewCalls returns Calls with the default limits.
 func NewCalls() *Calls {
-	return &Calls{short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded)}
+	return &Calls{short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded), heavy: NewAllowance(maxHeavy)}
 }
 
 // Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. The caller
@@ -135,7 +141,7 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 	if err != nil {
 		return nil, err
 	}
-	if done, err = c.decoded.Take(ctx, who, size); err != nil {
+	if done, err = c.admit(ctx, who, size); err != nil {
 		return nil, err
 	}
 	defer c.turn(body)()
@@ -144,6 +150,23 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 		return nil, err
 	}
 	return done, nil
+}
+
+// admit waits until a principal may have another decoded call of that size.
+func (c *Calls) admit(ctx context.Context, who access.Principal, size int64) (done func(), err error) {
+	release, err := c.decoded.Take(ctx, who, size)
+	if err != nil || size < longBody {
+		return release, err
+	}
+	leave, err := c.heavy.Admit(ctx, who)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	if c.OnHeavy != nil {
+		c.OnHeavy()
+	}
+	return func() { leave(); release() }, nil
 }
 
 func decodeCall(media Media, body []byte, call proto.Message) error {

@@ -1,0 +1,50 @@
+package daemon
+
+import (
+	"os"
+	"runtime"
+	"sync"
+	"time"
+)
+
+const (
+	// leastProcessors is enough for two heavy calls, the state machine, a stream of events and the collector, with one to spare.
+	leastProcessors = 6
+	// spareTime is how long they stay after the last heavy call. Each change stops the world.
+	spareTime = 10 * time.Second
+	// heavyMessage is the size in memory, in bytes, from which a message from an agent is heavy.
+	heavyMessage = 256 << 10
+)
+
+// spareProcessors lets Go run more goroutines at once than a small machine has CPUs, while there is heavy work. Otherwise, two busy
+// goroutines make all others wait for 10 to 20 ms at each step, and a call has about ten steps. The kernel is much quicker to run a
+// thread that wakes up. GOMAXPROCS overrides this. The zero value is ready for use, and it is safe for concurrent use.
+type spareProcessors struct {
+	mu    sync.Mutex
+	until time.Time // zero unless there are spare ones
+}
+
+// want is called before heavy work.
+func (s *spareProcessors) want() {
+	if runtime.NumCPU() >= leastProcessors || os.Getenv("GOMAXPROCS") != "" {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.until.IsZero() {
+		runtime.GOMAXPROCS(leastProcessors)
+		time.AfterFunc(spareTime, s.expire)
+	}
+	s.until = time.Now().Add(spareTime)
+}
+
+func (s *spareProcessors) expire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if left := time.Until(s.until); left > 0 {
+		time.AfterFunc(left, s.expire)
+		return
+	}
+	s.until = time.Time{}
+	runtime.SetDefaultGOMAXPROCS()
+}
