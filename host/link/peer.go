@@ -31,6 +31,8 @@ type peer struct {
 	// arriving is for messages of more than linkv1.MaxPrompt bytes. The sender decides how long those take, so shorter ones don't
 	// wait for it. short and decoded are held only while the master works.
 	arriving, short, decoded *semaphore.Weighted
+	// handling has a value while the Handler reads a short message; see conn.queue.
+	handling chan struct{}
 	// queued is how many bytes wait to be sent to the peer.
 	queued atomic.Int64
 }
@@ -39,7 +41,7 @@ type peer struct {
 func newPeer(connections int) *peer {
 	return &peer{
 		arriving: semaphore.NewWeighted(linkv1.MaxMessage), decoded: semaphore.NewWeighted(maxDecoded),
-		short: semaphore.NewWeighted(max(4*shortMessage, int64(connections)*tinyMessage)),
+		short: semaphore.NewWeighted(max(4*shortMessage, int64(connections)*tinyMessage)), handling: make(chan struct{}, 1),
 	}
 }
 

@@ -129,6 +129,32 @@ func TestShortMessagesOfOnePeerTakeTurns(t *testing.T) {
 	})
 }
 
+// busySink is a sink that doesn't finish reading messages until it's settled.
+type busySink struct{ *sink }
+
+func (s busySink) Queue(conn string, m *linkv1.ToMaster) int {
+	defer s.Settle()
+	return s.sink.Queue(conn, m)
+}
+
+func TestShortMessagesOfOnePeerTakeOneCPU(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, m := newSink(t)
+		s.Lead(2, &linkv1.Welcome{}, busySink{m})
+		for _, host := range []byte{1, 1, 1, 2} {
+			sendFrom(s, host, frameOf(2*tinyMessage))
+		}
+		if n := m.received.Load(); n != 2 {
+			t.Errorf("the handler reads %d messages of two peers at once", n)
+		}
+		close(m.settled)
+		if synctest.Wait(); m.received.Load() != 4 {
+			t.Errorf("%d messages have arrived", m.received.Load())
+		}
+	})
+}
+
 func TestAgentCannotProvokeManyUnreadMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

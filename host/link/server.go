@@ -285,9 +285,19 @@ func (c *conn) receive(h Handler, r *receiver) bool {
 	if decodeChecked(data, msg) != nil {
 		return false
 	}
-	if c.unsettled += h.Queue(c.id, msg); length > shortMessage || c.unsettled > maxUnsettled {
+	if c.unsettled += c.queue(h, msg, length); length > shortMessage || c.unsettled > maxUnsettled {
 		h.Settle()
 		c.unsettled = 0
 	}
 	return true
+}
+
+// queue passes a message to the Handler. Even a short one can take milliseconds to read, so those of a peer take turns, or they would keep
+// all CPUs busy. Registrations don't: the Handler limits those itself, and may wait meanwhile.
+func (c *conn) queue(h Handler, msg *linkv1.ToMaster, length int) (bytes int) {
+	if tinyMessage < length && length <= shortMessage && msg.GetRegister() == nil {
+		c.peer.handling <- struct{}{}
+		defer func() { <-c.peer.handling }()
+	}
+	return h.Queue(c.id, msg)
 }
