@@ -11,7 +11,7 @@ import (
 // Limits of the history. In a busy cluster, it covers less than an hour.
 const (
 	maxAge       = time.Hour
-	maxHistory   = 32 << 20 // bytes
+	maxHistory   = 16 << 20 // bytes
 	shortestSpan = time.Second
 	// largestTask leaves out tasks with huge descriptions. A few of them would take the whole history, and push out all others.
 	largestTask = 64 << 10
