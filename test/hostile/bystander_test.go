@@ -94,7 +94,8 @@ func (b *bystander) subscribe() time.Duration {
 	return took
 }
 
-// endures runs an attack while the bystander keeps subscribing, and fails the test if the bystander suffers.
+// endures runs an attack while the bystander keeps subscribing, and fails the test if the bystander suffers. Build long bodies before
+// you call it: Go can't interrupt a large copy, so that would stall the bystander in this process, whatever the master does.
 func (b *bystander) endures(attack func()) {
 	b.t.Helper()
 	over := make(chan struct{})

@@ -19,7 +19,7 @@ import (
 
 // combinedAttack uses up the limits of one host together. It registers agents until the master refuses, leaves registrations
 // unfinished, and floods the master on the remaining connections.
-func combinedAttack(t *testing.T, address string) {
+func combinedAttack(t *testing.T, address string, plain, withLong []byte) {
 	t.Helper()
 	var resources []*mesos.Resource
 	for n := range 2000 {
@@ -37,7 +37,7 @@ func combinedAttack(t *testing.T, address string) {
 	for range 3 {
 		fill(t, address, large, &chunks, 20, false)
 	}
-	flood(t, address)
+	flood(t, address, plain, withLong)
 }
 
 // fill sends a registration with chunks of tasks, and reports whether the master has accepted it.
@@ -75,8 +75,8 @@ func fill(t *testing.T, address string, task *mesos.TaskInfo, sent *int, chunks 
 	return err == nil
 }
 
-// flood sends short messages with many parts, long ones, and some that never end.
-func flood(t *testing.T, address string) {
+// floods returns two things to send: short messages with many parts followed by one that never ends, and the same with a long one in between.
+func floods(t *testing.T) (plain, withLong []byte) {
 	t.Helper()
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_RUNNING.Enum()}
 	status.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: slices.Repeat([]*mesos.NetworkInfo{{}}, 4000)}
@@ -84,6 +84,15 @@ func flood(t *testing.T, address string) {
 	short := bytes.Repeat(frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: update}}), 10)
 	long := &linkv1.Register{Tasks: append(slices.Repeat([]*linkv1.Task{{}}, 50_000), &linkv1.Task{Proof: make([]byte, 7<<20)})}
 	endless := append(binary.BigEndian.AppendUint32(nil, linkv1.MaxPrompt), make([]byte, linkv1.MaxPrompt-1)...)
+	// The master refuses an empty registration, once it has handled everything before.
+	last := frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{Last: true}}})
+	first := frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: long}})
+	return slices.Concat(short, last, endless), slices.Concat(short, first, last, endless)
+}
+
+// flood sends the results of floods on many connections.
+func flood(t *testing.T, address string, plain, withLong []byte) {
+	t.Helper()
 	var all sync.WaitGroup
 	for n := range 30 {
 		a, err := dialMaster(t, address, fmt.Sprint("flood-", n))
@@ -91,15 +100,13 @@ func flood(t *testing.T, address string) {
 			t.Errorf("connection %d: %v", n, err)
 			break
 		}
-		var first []byte
+		data := plain
 		if n < 3 {
-			first = frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: long}})
+			data = withLong
 		}
 		all.Go(func() {
 			_ = a.conn.SetWriteDeadline(time.Now().Add(cluster.Timeout))
-			// The master refuses an empty registration, once it has handled everything before.
-			last := frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{Last: true}}})
-			if _, err := a.conn.Write(slices.Concat(short, first, last, endless)); err != nil {
+			if _, err := a.conn.Write(data); err != nil {
 				t.Errorf("flood: %v", err)
 			}
 			_ = a.answer()

@@ -30,6 +30,13 @@ func TestEverythingAtTheMaster(t *testing.T) {
 	c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000"})
 	b := newBystander(t, c)
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	own := strings.NewReplacer("$framework", f.ID.GetValue())
+	bodies := []string{
+		own.Replace(ofFramework(`"REVIVE","message":{"agent_id":{"value":"a"},"executor_id":{"value":"e"},"data":"` + megabytes(15) + `"}`)),
+		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(190_000, `{"value":"%d`+strings.Repeat("x", 65)+`"}`) + `]}`)),
+		own.Replace(accept(`{"value":"none"}`, list(4, strings.Replace(tinyTask, `""`, `"`+strings.Repeat("x", largeTask)+`"`, 1)))),
+		own.Replace(accept(`{"value":"none"}`, list(30_000, tinyTask))),
+	}
 	b.endures(func() {
 		for range 90 { // while the snapshot is short
 			stall(t, c.Address, "/api/v1", operatorsSubscribe)
@@ -45,16 +52,11 @@ func TestEverythingAtTheMaster(t *testing.T) {
 			ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
 		}
 		leaveEvents(t, c, leaveEvents(t, c, 100)-3) // the first stream shows how much fits
-		own := strings.NewReplacer("$framework", f.ID.GetValue())
 		sendAtOnce(2, func(body string) {
 			if answer := post(f, "", body); !strings.HasPrefix(answer, "202") && !strings.Contains(answer, "Too many other requests") {
 				t.Errorf("%.100s: %s", body, answer)
 			}
-		},
-			own.Replace(ofFramework(`"REVIVE","message":{"agent_id":{"value":"a"},"executor_id":{"value":"e"},"data":"`+megabytes(15)+`"}`)),
-			own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[`+list(190_000, `{"value":"%d`+strings.Repeat("x", 65)+`"}`)+`]}`)),
-			own.Replace(accept(`{"value":"none"}`, list(4, strings.Replace(tinyTask, `""`, `"`+strings.Repeat("x", largeTask)+`"`, 1)))),
-			own.Replace(accept(`{"value":"none"}`, list(30_000, tinyTask))))
+		}, bodies...)
 	})
 }
 
@@ -66,6 +68,14 @@ func TestEverythingAtTheAgent(t *testing.T) {
 	f.Run(cluster.Shell("loud", "seq -f %0250g 5000 | xargs touch; sleep 1000", cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", 256))))
 	p := f.Puppet(a, "deaf")
 	deaf := p.Run()
+	ofOperator := [][]byte{
+		[]byte(`{"type":"READ_FILE","read_file":{"offset":0,"path":"` + megabytes(15) + `"}}`),
+		[]byte(`{"launch_container":{"container_id":{"value":"c"},"command":{"uris":[` + list(190_000, `{"value":"`+strings.Repeat("x", 70)+`"}`) + `]}}}`),
+	}
+	ofExecutor := [][]byte{
+		[]byte(`{"type":"MESSAGE","message":{"data":"` + megabytes(15) + `"}}`),
+		[]byte(`{"subscribe":{"unacknowledged_tasks":[` + list(50_000, tinyTask) + `]}}`),
+	}
 	b.endures(func() {
 		for range 90 {
 			stall(t, a.Address, "/api/v1/events", operatorsSubscribe)
@@ -87,14 +97,8 @@ func TestEverythingAtTheAgent(t *testing.T) {
 			ask(t, a.Address, "/files/read?offset=0&length=4000000&path="+f.SandboxPath("loud", "stdout"), "")
 		}
 		var both sync.WaitGroup
-		both.Go(func() {
-			sendAtOnce(2, sender(a.Address, "/api/v1", mallory.Header()...),
-				`{"type":"READ_FILE","read_file":{"offset":0,"path":"`+megabytes(15)+`"}}`,
-				`{"launch_container":{"container_id":{"value":"c"},"command":{"uris":[`+list(190_000, `{"value":"`+strings.Repeat("x", 70)+`"}`)+`]}}}`)
-		})
-		sendAtOnce(2, sender(a.Address, cluster.ExecutorPath, "Authorization", "Bearer "+p.Token),
-			`{"type":"MESSAGE","message":{"data":"`+megabytes(15)+`"}}`,
-			`{"subscribe":{"unacknowledged_tasks":[`+list(50_000, tinyTask)+`]}}`)
+		both.Go(func() { sendAtOnce(2, sender(a.Address, "/api/v1", mallory.Header()...), ofOperator...) })
+		sendAtOnce(2, sender(a.Address, cluster.ExecutorPath, "Authorization", "Bearer "+p.Token), ofExecutor...)
 		both.Wait()
 	})
 }
@@ -132,9 +136,9 @@ func killAll(f *cluster.Framework, tasks []string) {
 }
 
 // sender returns a function that posts JSON, and ignores the response.
-func sender(address, path string, header ...string) func(body string) {
-	return func(body string) {
-		_, _ = cluster.Request(http.MethodPost, address, path, cluster.JSON.Media, []byte(body), header...)
+func sender(address, path string, header ...string) func(body []byte) {
+	return func(body []byte) {
+		_, _ = cluster.Request(http.MethodPost, address, path, cluster.JSON.Media, body, header...)
 	}
 }
 
@@ -169,7 +173,7 @@ func fillWithTasks(f *cluster.Framework, prefix, reason string) (running []strin
 }
 
 // sendAtOnce sends each body several times at once.
-func sendAtOnce(times int, send func(body string), bodies ...string) {
+func sendAtOnce[B any](times int, send func(body B), bodies ...B) {
 	var all sync.WaitGroup
 	for n := range times * len(bodies) {
 		all.Go(func() { send(bodies[n%len(bodies)]) })

@@ -28,10 +28,11 @@ const lateGarbage = 100
 
 // TestHostileAgent plays an agent that the master lets in, and that tries to fill the master's memory and to lock out others.
 func TestHostileAgent(t *testing.T) {
+	plain, withLong := floods(t)
 	for name, attack := range map[string]func(t *testing.T, address string){
 		"a registration that never ends": endlessRegistration,
 		"endless work directories":       newAgents,
-		"everything at once":             combinedAttack,
+		"everything at once":             func(t *testing.T, address string) { combinedAttack(t, address, plain, withLong) },
 		"endless connections":            manyConnections,
 	} {
 		t.Run(name, func(t *testing.T) {
