@@ -3,7 +3,8 @@ package stream
 import "sync"
 
 // Pool limits the events that wait for several clients together, such as those of one principal. When the pool is full,
-// a stream that has more than its share is dropped; the others continue. It is safe for concurrent use.
+// a stream that has more than its share is dropped; the others continue, until the pool has half as much again. It is
+// safe for concurrent use.
 type Pool struct {
 	limit int
 
@@ -34,7 +35,8 @@ func (p *Pool) Leave() (empty bool) {
 func (p *Pool) take(size, has int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes+size > p.limit && has+size > p.limit/max(1, p.streams) {
+	// Shares alone aren't a limit: streams keep what they took while there were fewer of them.
+	if all := p.bytes + size; all > p.limit+p.limit/2 || all > p.limit && has+size > p.limit/max(1, p.streams) {
 		return false
 	}
 	p.bytes += size

@@ -243,6 +243,19 @@ func TestPoolDropsTheLargestStreams(t *testing.T) {
 	}
 }
 
+// A client can't get around the limit of the pool by filling one stream after the other.
+func TestPoolLimitsLaterStreams(t *testing.T) {
+	t.Parallel()
+	pool := NewPool(16 << 20)
+	for n := range 1000 {
+		pool.Join()
+		pool.take(pool.limit/(n+1), 0)
+	}
+	if pool.bytes > 24<<20 {
+		t.Errorf("the pool has %d MiB", pool.bytes>>20)
+	}
+}
+
 // Short events for a client that is behind take little room, and arrive unchanged.
 func TestBacklogIsPacked(t *testing.T) {
 	t.Parallel()
