@@ -1,10 +1,13 @@
 package endpoint
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 )
 
 // A header with many short fields takes 15 times as much memory as its text.
@@ -22,4 +25,21 @@ func TestHeadersHaveFewFields(t *testing.T) {
 			t.Errorf("header with %d fields: got %d, want %d", n, w.Code, want)
 		}
 	}
+}
+
+// The proxy reads a body on one goroutine while it writes the response's header on another.
+func TestLongBodyLeavesTheHeaderAlone(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewServer(Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := io.ReadAll(r.Body); err == nil || len(w.Header()) > 0 {
+			t.Errorf("got %v, and the header %v; want an error, and an empty header", err, w.Header())
+		}
+	}), Limits{Body: 1, BodyTimeout: time.Minute}, false))
+	defer s.Close()
+	r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL, io.MultiReader(strings.NewReader("of unknown length")))
+	resp, err := s.Client().Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = resp.Body.Close()
 }
