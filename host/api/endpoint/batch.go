@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"maps"
@@ -48,10 +49,7 @@ type batch struct {
 // Serve answers a request with what read writes, which must have status 200 unless it returns an error. what says which
 // read it is, with all its parameters.
 func (bs *Batches) Serve(w http.ResponseWriter, r *http.Request, who access.Principal, what string, read func(http.ResponseWriter) error) error {
-	key := fmt.Sprintf("%q", []any{
-		what, who.Name, who.Groups, who.Claims, r.Method, r.URL.RequestURI(),
-		r.Header["Cookie"], r.Header["Accept"], r.Header["Accept-Encoding"], r.Header["Sec-Fetch-Site"],
-	})
+	key := batchKey(r, who, what)
 	b, first := bs.join(key)
 	leave := sync.OnceFunc(b.leave)
 	defer leave()
@@ -76,6 +74,21 @@ func (bs *Batches) Serve(w http.ResponseWriter, r *http.Request, who access.Prin
 		_, _ = w.Write(piece)
 	}
 	return nil
+}
+
+// batchKey returns the same text only for identical reads. It's a hash, because it stays in memory while a request waits.
+func batchKey(r *http.Request, who access.Principal, what string) string {
+	h := sha256.New()
+	_, _ = fmt.Fprintf(h, "%q", []any{who.Name, who.Groups, who.Claims})
+	for _, texts := range [][]string{
+		{what, r.Method, r.URL.RequestURI()}, r.Header["Cookie"], r.Header["Accept"], r.Header["Accept-Encoding"], r.Header["Sec-Fetch-Site"],
+	} {
+		for _, text := range texts {
+			_, _ = fmt.Fprintf(h, "%d:%s", len(text), text) // quoting would be slow
+		}
+		_, _ = io.WriteString(h, ";")
+	}
+	return string(h.Sum(nil))
 }
 
 // join adds a request to a batch. For the batch's first request, it returns when the batch has started.

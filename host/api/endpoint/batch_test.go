@@ -44,3 +44,17 @@ func TestBatches(t *testing.T) {
 		})
 	}
 }
+
+// Thousands of requests can wait, and a quoted parameter is many times as long as the request.
+func TestBatchesKeepNoParameters(t *testing.T) {
+	t.Parallel()
+	bs := &Batches{}
+	_ = bs.Serve(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil), access.Anonymous, string(make([]byte, 1000)), func(http.ResponseWriter) error {
+		for key := range bs.latest {
+			if len(key) > 100 {
+				t.Errorf("a request keeps a key of %d bytes", len(key))
+			}
+		}
+		return nil
+	})
+}

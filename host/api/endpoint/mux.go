@@ -51,7 +51,7 @@ func NewMux(auth access.Authenticator, aliases ...string) *Mux {
 
 // LimitOpen limits how many requests, including event streams, each principal may have open. Call it before the Mux
 // serves requests.
-func (m *Mux) LimitOpen(limit int) { m.quota.limit, m.quota.open = limit, map[string]int{} }
+func (m *Mux) LimitOpen(limit int) { m.quota.limit, m.quota.open = limit, map[string]opened{} }
 
 // Handle adds routes. It panics if a path is invalid or already has a route, since that is a bug.
 func (m *Mux) Handle(routes ...Route) {
@@ -110,7 +110,7 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 		}
 		w.Header().Del("Connection")
 	}
-	leave, err := m.quota.enter(who)
+	leave, err := m.quota.enter(r, who)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package endpoint
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -49,5 +50,27 @@ func TestOpenRequestsAreLimited(t *testing.T) {
 	}
 	if len(mux.quota.open) != 0 {
 		t.Errorf("finished requests are still counted: %v", mux.quota.open)
+	}
+}
+
+func TestLongRequestsAreLimited(t *testing.T) {
+	t.Parallel()
+	q, who := &quota{limit: 2500, open: map[string]opened{}}, access.Principal{Name: "a"}
+	admitted := func(r *http.Request) (n int) {
+		for ; ; n++ {
+			leave, err := q.enter(r, who)
+			if err != nil {
+				return n
+			}
+			defer leave() //nolint:gocritic,revive // all stay open until the end
+		}
+	}
+	if n := admitted(httptest.NewRequest(http.MethodGet, "/state?"+strings.Repeat("x", 16<<10), nil)); n > 512 {
+		t.Errorf("%d requests with a long URL can be open", n)
+	}
+	ordinary := httptest.NewRequest(http.MethodPost, "/api/v1/scheduler", nil)
+	ordinary.Header = http.Header{"Authorization": {strings.Repeat("x", 2<<10)}, "Content-Type": {TypeJSON}, "Accept": {TypeJSON}}
+	if n := admitted(ordinary); n != q.limit {
+		t.Errorf("%d ordinary requests can be open, want %d", n, q.limit)
 	}
 }
