@@ -12,13 +12,14 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/api/events"
 	"github.com/mezzo-cluster/mezzo/host/web/census"
 )
 
 const (
 	// heartbeat is the longest pause in a stream. Pages take a longer one for a lost connection.
 	heartbeat = 5 * time.Second
-	// writeTimeout is how long a page may take to read an event.
+	// writeTimeout is how long a page may take to read an update of its views.
 	writeTimeout = 20 * time.Second
 	// recheck is how often a viewer's permissions are checked if the policies don't change.
 	recheck = 2 * time.Second
@@ -98,7 +99,7 @@ func (s *stream) run(ctx context.Context) {
 		next, c := s.index.Next(), s.index.Latest()
 		if c == nil {
 			if leader := s.otherLeader(); leader != "" {
-				s.send(`"leader":`, appendText(nil, leader))
+				_ = s.send(ctx, event{`"leader":`, appendText(nil, leader)}) // the stream ends anyway
 			}
 			return
 		}
@@ -114,24 +115,24 @@ func (s *stream) run(ctx context.Context) {
 
 func (s *stream) update(ctx context.Context, c *census.Census) error {
 	s.checkPermissions(ctx)
-	before := s.written
+	var all []event
 	for i, one := range s.slots {
 		f := s.latest(ctx, one, c)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if field := f.since(one.sent); len(field) > 0 {
-			s.send(`"view":`+strconv.Itoa(i)+",", field)
+			all = append(all, event{`"view":` + strconv.Itoa(i) + ",", field})
 		}
 		one.sent = f
 	}
-	if time.Since(s.written) >= heartbeat {
-		s.send("", nil)
+	switch {
+	case len(all) > 0:
+		return s.send(ctx, all...)
+	case time.Since(s.written) >= heartbeat:
+		return s.send(ctx, event{})
 	}
-	if s.written.Equal(before) {
-		return nil
-	}
-	return http.NewResponseController(s.w).Flush()
+	return nil
 }
 
 func (s *stream) checkPermissions(ctx context.Context) {
@@ -166,11 +167,22 @@ func (s *stream) latest(ctx context.Context, one *slot, c *census.Census) *frame
 	return one.view.latest(s.who, c)
 }
 
-// send writes an event with the fields of a JSON object. If that fails, so does the next flush.
-func (s *stream) send(start string, rest []byte) {
+// event has the fields of a JSON object, in two parts.
+type event struct {
+	start string
+	rest  []byte
+}
+
+// send writes events. While it waits, the page's views keep old tasks in memory, so it gives up if too many of those change.
+func (s *stream) send(ctx context.Context, all ...event) error {
+	control := http.NewResponseController(s.w)
 	s.written = time.Now()
-	_ = http.NewResponseController(s.w).SetWriteDeadline(s.written.Add(writeTimeout))
-	_, _ = io.WriteString(s.w, "data: {"+start)
-	_, _ = s.w.Write(rest)
-	_, _ = io.WriteString(s.w, "}\n\n")
+	_ = control.SetWriteDeadline(s.written.Add(writeTimeout))
+	defer events.DropIfBehind(ctx, s.w, s.who, nil, s.Feed)()
+	for _, e := range all { // if a write fails, so does the flush
+		_, _ = io.WriteString(s.w, "data: {"+e.start)
+		_, _ = s.w.Write(e.rest)
+		_, _ = io.WriteString(s.w, "}\n\n")
+	}
+	return control.Flush()
 }

@@ -52,10 +52,26 @@ func openTopology(ctx context.Context, s *census.Sight, params url.Values) func(
 		found: census.Search(params.Get("q")), color: cmp.Or(params.Get("color"), "framework"),
 		resource: max(0, slices.Index(census.Resources(), params.Get("resource"))),
 	}
-	layout := &s.Layout
-	if at, err := strconv.ParseInt(params.Get("at"), 10, 64); err == nil {
-		layout, t.past = s.LayoutAt(ctx, time.UnixMilli(at)), true
+	at, err := strconv.ParseInt(params.Get("at"), 10, 64)
+	if t.past = err == nil; !t.past {
+		return t.renderer(s, &s.Layout, params)
 	}
+	// Render the past only once. Its layout would keep the tasks of that time in memory for as long as the page is open.
+	p := t.renderer(s, s.LayoutAt(ctx, time.UnixMilli(at)), params)()
+	for name, value := range p {
+		if shard, ok := value.(stamped); ok {
+			boxes := shard.render()
+			p[name] = stamped{shard.stamp, func() any { return boxes }}
+		}
+	}
+	return func() parts {
+		p["since"] = millis(s.Since)
+		return p
+	}
+}
+
+// renderer returns a function that renders a layout.
+func (t *topology) renderer(s *census.Sight, layout *census.Layout, params url.Values) func() parts {
 	shards := make([]string, len(layout))
 	for i := range shards {
 		shards[i] = "agents" + strconv.Itoa(i)

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/master"
@@ -56,7 +57,7 @@ type sharedView struct {
 	mu     sync.Mutex
 	render func() parts
 	frame  *frame
-	of     *census.Census
+	of     weak.Pointer[census.Census] // weak, because a view can rest for seconds
 	due    time.Time
 }
 
@@ -71,7 +72,7 @@ const (
 func (v *sharedView) latest(who access.Principal, c *census.Census) *frame {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.of == c || time.Now().Before(v.due) {
+	if v.of.Value() == c || time.Now().Before(v.due) {
 		return v.frame
 	}
 	var err error
@@ -93,7 +94,7 @@ func (v *sharedView) renderCluster() {
 	if first {
 		v.render = v.kind.open(v.ctx, v.key.sight, v.params)
 	}
-	v.frame, v.of = v.frame.next(v.render()), v.key.sight.Census
+	v.frame, v.of = v.frame.next(v.render()), weak.Make(v.key.sight.Census)
 	if !first {
 		v.due = time.Now().Add(min(restFactor*time.Since(began), maxRest))
 	}

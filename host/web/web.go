@@ -2,7 +2,7 @@
 // /ui/live for views, such as one page of a table, and is sent their parts whenever they change. For everything else, it
 // uses the same endpoints as the command line.
 //
-// It imports host/web/census for what viewers may see, and host/api/endpoint for its routes.
+// It imports host/web/census for what viewers may see, and host/api/endpoint and events for its routes.
 package web
 
 import (
