@@ -60,8 +60,9 @@ func (e *Endpoint) acknowledgeSeveral(w http.ResponseWriter, r *http.Request, wh
 	for _, call := range calls {
 		e.streams.counts.call(framework.ID, call)
 	}
-	err = e.sendSeveral(r, caller{who, state, framework}, stream, calls)
-	e.streams.counts.processed(framework.ID, len(calls))
+	c := callerOf(who, framework)
+	err = e.sendSeveral(r, c, stream, calls)
+	e.streams.counts.processed(c.framework.ID, len(calls))
 	return accepted(w, err)
 }
 

@@ -93,18 +93,23 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, call *scheduler.Call
 	if !e.Control.Enabled() && e.Decorate == nil {
 		return nil, "", nil
 	}
+	state, err := e.Changes.State()
+	if err != nil {
+		return nil, "", err
+	}
 	accept := call.GetAccept()
-	offer := heldOffer(c, accept)
+	offer := heldOffer(state, c, accept)
 	if offer == nil {
 		for op := range accept.GetOperations() {
 			denied = append(denied, master.Denial{Operation: op, Task: master.WholeCall, Reason: "The offers are not valid"})
 		}
 		return denied, "", nil
 	}
+	launch := view.LaunchObjects(state, c.framework, offer) // the last use of the state, because the rest waits for plugins
 	if denied, err = e.decorate(ctx, c, offer, call); err != nil || !e.Control.Enabled() {
 		return denied, "", err
 	}
-	for _, q := range questions(c, offer, accept) {
+	for _, q := range questions(c, offer, launch, accept) {
 		v, err := e.Control.Decide(ctx, c.who, q.Action, q.Objects...)
 		if err != nil {
 			return nil, "", err
@@ -133,8 +138,8 @@ type question struct {
 }
 
 // questions returns what the authorizer has to decide about an ACCEPT.
-func questions(c caller, offer *master.Offer, accept *scheduler.Call_Accept) []question {
-	tasks, places := launches(c, offer, accept)
+func questions(c caller, offer *master.Offer, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) []question {
+	tasks, places := launches(c, launch, accept)
 	all := []question{{view.Permission{Action: authorizer.RunTask, Objects: tasks}, places}}
 	framework := view.FrameworkObject(c.framework)
 	for i, op := range accept.GetOperations() {
@@ -157,9 +162,9 @@ func questions(c caller, offer *master.Offer, accept *scheduler.Call_Accept) []q
 }
 
 // heldOffer returns the first offer of an ACCEPT that the framework holds, or nil.
-func heldOffer(c caller, accept *scheduler.Call_Accept) *master.Offer {
+func heldOffer(state *master.State, c caller, accept *scheduler.Call_Accept) *master.Offer {
 	for _, id := range accept.GetOfferIds() {
-		if o := c.state.Offer(id.GetValue()); o != nil && o.Framework == c.framework.ID {
+		if o := state.Offer(id.GetValue()); o != nil && o.Framework == c.framework.ID {
 			return o
 		}
 	}
@@ -167,8 +172,7 @@ func heldOffer(c caller, accept *scheduler.Call_Accept) *master.Offer {
 }
 
 // launches returns an object for each task and executor that an ACCEPT launches, and a Denial to use if it is denied.
-func launches(c caller, offer *master.Offer, accept *scheduler.Call_Accept) (objects []access.Object, places []master.Denial) {
-	launch := view.LaunchObjects(c.state, c.framework, offer)
+func launches(c caller, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) (objects []access.Object, places []master.Denial) {
 	for op, operation := range accept.GetOperations() {
 		tasks := operation.GetLaunch().GetTaskInfos()
 		executor := (*mesos.ExecutorInfo)(nil)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/change"
 	"github.com/mezzo-cluster/mezzo/host/clock"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/registry"
@@ -26,12 +27,12 @@ func (mute) Authorize(context.Context, authorizer.Request) (authorizer.Answer, e
 // An offer that is made after the authorizer was asked may be for a role and an agent that it wasn't asked about.
 func TestNothingIsLaunchedOnLaterOffers(t *testing.T) {
 	t.Parallel()
-	e := &Endpoint{Config: Config{Control: access.NewControl(mute{})}}
-	state := master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{}).State()
+	m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{})}
+	e := &Endpoint{Config: Config{Control: access.NewControl(mute{}), Changes: change.NewSender(m, nil, nil, nil)}}
 	launch := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
 		TaskInfos: []*mesos.TaskInfo{{TaskId: &mesos.TaskID{Value: proto.String("t")}}},
 	}}
-	framework := caller{access.Principal{Name: "web"}, state, &master.Framework{ID: "f", Roles: []string{"a", "b"}}}
+	framework := caller{access.Principal{Name: "web"}, &master.Framework{ID: "f", Roles: []string{"a", "b"}}}
 	denied, _, err := e.mayAccept(t.Context(), framework, &scheduler.Call{Accept: &scheduler.Call_Accept{
 		OfferIds: []*mesos.OfferID{{Value: proto.String("m-O0")}}, Operations: []*mesos.Offer_Operation{launch, launch},
 	}})

@@ -28,11 +28,15 @@ type callType struct {
 	authorize func(*Endpoint, context.Context, caller, *scheduler.Call) (denied []master.Denial, revision string, err error)
 }
 
-// caller is a framework that makes a call.
+// caller is a framework that makes a call. It must not refer to a master.State: thousands of calls can wait, each with another old state.
 type caller struct {
 	who       access.Principal
-	state     *master.State
 	framework *master.Framework
+}
+
+// callerOf keeps only the framework's description. The rest, such as a thousand suppressed roles, can differ for each call that waits.
+func callerOf(who access.Principal, f *master.Framework) caller {
+	return caller{who, &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}}
 }
 
 // maxSubscription is the maximum size of a framework's description with its suppressed roles and constraints, in bytes.
@@ -64,7 +68,7 @@ var callTypes = [...]callType{
 	scheduler.Call_RECONCILE:                    {needs: "reconcile"},
 	scheduler.Call_RECONCILE_OPERATIONS:         {needs: "reconcile_operations"},
 	scheduler.Call_MESSAGE:                      {needs: "message", limit: linkv1.MaxPart},
-	scheduler.Call_REQUEST:                      {needs: "request", limit: linkv1.MaxOrder, offers: true},
+	scheduler.Call_REQUEST:                      {needs: "request", limit: linkv1.MaxOrder, check: checkRequests, offers: true},
 	scheduler.Call_UPDATE_FRAMEWORK: {
 		needs: "update_framework", limit: maxSubscription, check: checkUpdate, object: framework, authorize: (*Endpoint).mayUpdate, offers: true,
 	},

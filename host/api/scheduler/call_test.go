@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +81,20 @@ func TestTaskWithManyParts(t *testing.T) {
 		}}}})
 		if (err == nil) != valid {
 			t.Errorf("%d arguments: %v", arguments, err)
+		}
+	}
+}
+
+// A few calls with 32,000 empty requests each would overflow the allocator's queue.
+func TestRequestsAreLimited(t *testing.T) {
+	t.Parallel()
+	for n, valid := range map[int]bool{maxRequests: true, maxRequests + 1: false} {
+		call := &scheduler.Call{
+			Type: scheduler.Call_REQUEST.Enum(), FrameworkId: &mesos.FrameworkID{Value: proto.String("f")},
+			Request: &scheduler.Call_Request{Requests: slices.Repeat([]*mesos.Request{{}}, n)},
+		}
+		if err := validate(call); (err == nil) != valid {
+			t.Errorf("%d requests: got %v", n, err)
 		}
 	}
 }

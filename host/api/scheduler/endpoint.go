@@ -200,8 +200,9 @@ func (e *Endpoint) call(w http.ResponseWriter, r *http.Request, who access.Princ
 		return endpoint.Errorf(http.StatusNotImplemented, "Calls of type UNKNOWN are not implemented")
 	}
 	e.streams.counts.call(framework.ID, call)
-	err = e.sendTraced(r, caller{who, state, framework}, stream, call)
-	e.streams.counts.processed(framework.ID, 1)
+	c := callerOf(who, framework)
+	err = e.sendTraced(r, c, stream, call)
+	e.streams.counts.processed(c.framework.ID, 1)
 	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
 		if err == nil {
 			endpoint.Empty(w, http.StatusOK)

@@ -33,6 +33,16 @@ func checkFramework(call *scheduler.Call, name string, info *mesos.FrameworkInfo
 	return checkShared(call, name, info)
 }
 
+// maxRequests limits a REQUEST. Each is an update for the allocator, which has to start over if too many of those wait.
+const maxRequests = 1000
+
+func checkRequests(call *scheduler.Call) error {
+	if n := len(call.GetRequest().GetRequests()); n > maxRequests {
+		return endpoint.Invalid(call, "request has %d requests; the limit is %d, so use several calls", n, maxRequests)
+	}
+	return nil
+}
+
 // checkTasks limits the size of tasks. It also replaces Docker's parameters by ordinary fields, so that policies decide about them.
 func checkTasks(call *scheduler.Call) error {
 	copies := 0

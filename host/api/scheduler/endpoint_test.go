@@ -1,0 +1,66 @@
+package scheduler
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"testing"
+	"weak"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/change"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/clock"
+	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/registry"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// stepped is a master that only the test can change. It calls queued for each event.
+type stepped struct {
+	machine *master.Master
+	queued  func()
+}
+
+func (m *stepped) State() *master.State { return m.machine.State() }
+
+func (m *stepped) Enqueue(context.Context, master.Event) error {
+	m.queued()
+	return nil
+}
+
+func (m *stepped) subscribe(id string) {
+	info := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}}
+	for _, effect := range m.machine.Step(clock.Time{}, master.Subscribe{Stream: master.StreamID(id), Info: info}) {
+		if commit, ok := effect.(master.Commit); ok {
+			m.machine.Step(clock.Time{}, master.Committed{ID: commit.ID})
+		}
+	}
+}
+
+// A tenant can make thousands of calls wait, and replace all its tasks again and again in the meantime.
+func TestWaitingCallsKeepNoState(t *testing.T) {
+	t.Parallel()
+	m, replies := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{})}, change.NewReplies()
+	e := New(Config{
+		Master: m, Changes: change.NewSender(m, access.NewAuditor(slog.New(slog.DiscardHandler)), replies, nil),
+		Control: access.NewControl(nil), Calls: endpoint.NewCalls(),
+	})
+	m.subscribe("f")
+	old, kept := weak.Make(m.State()), true
+	m.queued = func() {
+		m.subscribe("other")
+		runtime.GC()
+		kept = old.Value() != nil
+		replies.Abandon()
+	}
+	r := httptest.NewRequest(http.MethodPost, Path, strings.NewReader(`{"type": "SUPPRESS", "framework_id": {"value": "f"}}`))
+	r.Header.Set("Content-Type", endpoint.TypeJSON)
+	r.Header.Set(streamHeader, "f")
+	if err := e.Handle(httptest.NewRecorder(), r, access.Anonymous); kept {
+		t.Errorf("a call kept an old state in memory while it waited; the response is %v", err)
+	}
+}
