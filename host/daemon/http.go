@@ -53,7 +53,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	s := &webServer{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, failed: make(chan error, 1)}
 	spare := newSpareConns(s.server, mostSpare)
 	showConn(s.server)
-	l = &limitedListener{Listener: l, most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
+	l = &limitedListener{Listener: unsentListener{l}, most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
 	if settings != nil {
 		l = pacedListener{strangers.Limit(l, strangers.Handshakes(32<<20)), newPacer()}
 	}
@@ -74,4 +74,17 @@ func (s *webServer) stop() {
 	if s.server.Shutdown(ctx) != nil {
 		_ = s.server.Close()
 	}
+}
+
+// unsentListener limits how much the kernel keeps for each client that doesn't read. By default, that's up to 4 MB, and a few hundred
+// of them use up the machine's memory for all connections. Data that is on its way doesn't count, so fast clients stay fast.
+type unsentListener struct{ net.Listener }
+
+// Accept implements net.Listener. Go listens with Multipath TCP, whose connections don't inherit the limit from their listener.
+func (l unsentListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		limitUnsent(tcp, 32<<10)
+	}
+	return conn, err
 }

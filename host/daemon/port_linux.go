@@ -163,3 +163,10 @@ func takesFiles(l net.Listener) bool {
 	}
 	return err != nil || allowed != 0
 }
+
+// limitUnsent makes writes wait while the kernel has that many bytes that it can't send yet. Without it, the connection still works.
+func limitUnsent(conn *net.TCPConn, most int) {
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = withDescriptor(raw, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most) })
+	}
+}

@@ -1,0 +1,41 @@
+package daemon
+
+import (
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/api/metrics"
+)
+
+// The kernel doesn't keep megabytes for each client that doesn't read.
+func TestUnreadResponsesTakeLittleKernelMemory(t *testing.T) {
+	t.Parallel()
+	l, err := listen("127.0.0.1:0", "a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	written := make(chan int)
+	s, err := serveHTTP(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
+		n, _ := w.Write(make([]byte, 8<<20))
+		written <- n
+	}), metrics.NewHTTP(), secured{}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.stop()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.(*net.TCPConn).SetReadBuffer(4096) //nolint:forcetypeassert // it's TCP
+	_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	if n := <-written; n > 512<<10 {
+		t.Errorf("the kernel has taken %d KiB", n>>10)
+	}
+}
