@@ -16,6 +16,9 @@ import (
 // tableWidth is how wide a table may be, in characters, without -o wide.
 const tableWidth = 100
 
+// maxColumn is how wide a column gets. Longer cells stick out: a name can have megabytes, and all rows would be padded to that.
+const maxColumn = 3 * tableWidth
+
 // Rows is the output of a command, as a table and as JSON.
 type Rows struct {
 	// facts are lines above the table, each with a name and a value.
@@ -104,7 +107,7 @@ func (r Rows) writeCells(b *strings.Builder, wide bool) {
 	widths := make([]int, shown)
 	for _, line := range lines {
 		for i, cell := range line {
-			widths[i] = max(widths[i], widthOf(cell))
+			widths[i] = max(widths[i], min(widthOf(cell), maxColumn))
 		}
 	}
 	if !wide {

@@ -122,3 +122,18 @@ func TestShortIDs(t *testing.T) {
 		}
 	}
 }
+
+// A tenant's long name doesn't make the other rows as long.
+func TestTableWithALongCell(t *testing.T) {
+	t.Parallel()
+	name := strings.Repeat("x", 1<<20)
+	r := Rows{Header: []string{"id", "name", "state"}, cut: []string{"name"}, Cells: [][]string{{strings.Repeat("i", tableWidth), name, "RUNNING"}}}
+	for range 100 {
+		r.Cells = append(r.Cells, []string{"id", "name", "RUNNING"})
+	}
+	for _, wide := range []bool{false, true} {
+		if table := r.table(wide); len(table) > 2*len(name) || !strings.Contains(table, name+"  RUNNING") {
+			t.Errorf("wide = %v: the table has %d bytes", wide, len(table))
+		}
+	}
+}
