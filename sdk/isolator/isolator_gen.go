@@ -178,6 +178,9 @@ type Plan struct {
 	// The plugin has nothing to confine in this container and no limits to report, so the agent may skip Isolate and
 	// Watch. That makes the launch faster.
 	Passive bool
+	// Nested containers that share this container's cgroups only need to join cgroup_paths. The agent may then make no calls
+	// about them, which makes their launch faster. They can still be the parents of other containers.
+	CoversNested bool
 }
 
 // Mount is a file system that appears in the container. Mounts are made in the order of the plan, in the container's

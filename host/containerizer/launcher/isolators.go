@@ -77,12 +77,16 @@ func (i *isolatorState) named(err error) error {
 	return fmt.Errorf("%s%w", prefix, err)
 }
 
-// isolatorsOf returns the isolators that know a container. To them, a debug container is a part of its parent.
+// knownTo reports whether an isolator gets calls about the container. To isolators, a debug container is a part of its parent.
+func (c *container) knownTo(i *isolatorState) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.record.Debug && (c.record.Parent == "" || c.record.Covers[i.Name] == nil)
+}
+
+// isolatorsOf returns the isolators that know a container.
 func (l *Launcher) isolatorsOf(c *container) []*isolatorState {
-	if c.record.Debug {
-		return nil
-	}
-	return l.isolators
+	return slices.DeleteFunc(slices.Clone(l.isolators), func(i *isolatorState) bool { return !c.knownTo(i) })
 }
 
 // prepareIsolators calls every isolator's Prepare in order, merges their plans, and keeps their handles in the record.
@@ -90,20 +94,21 @@ func (l *Launcher) prepareIsolators(ctx context.Context, c *container, plan *mer
 	close(c.isolating)
 	ctx, stop := l.withTimeout(ctx)
 	defer stop()
+	var covers map[string][]string
+	if c.parent != nil && c.spec.ShareCgroups {
+		covers = c.parent.recorded().Covers
+	}
+	c.mu.Lock()
+	c.record.Covers = covers
+	c.mu.Unlock()
 	for _, i := range l.isolators {
-		spec := plan.isolatorSpec(c, c.forIsolator(l.config.Instance, i))
-		var part isolator.Plan
-		c.wait("isolator " + i.Name)
-		err := i.call(ctx, func(ctx context.Context) (err error) {
-			part, err = i.Isolator.Prepare(ctx, spec)
-			return err
-		})
-		if err != nil {
-			return i.named(err)
+		part := isolator.Plan{CgroupPaths: covers[i.Name], Passive: true}
+		if part.CgroupPaths == nil {
+			var err error
+			if part, err = i.prepare(ctx, c, plan.isolatorSpec(c, c.forIsolator(l.config.Instance, i))); err != nil {
+				return i.named(err)
+			}
 		}
-		c.mu.Lock()
-		c.record.setHandle(i, part.Handle)
-		c.mu.Unlock()
 		if err := plan.add(i.Name, part); err != nil {
 			return err
 		}
@@ -112,6 +117,28 @@ func (l *Launcher) prepareIsolators(ctx context.Context, c *container, plan *mer
 		}
 	}
 	return plan.checkNetworks(c.spec.Networks)
+}
+
+// prepare calls Prepare, and notes in the container's record what later calls depend on.
+func (i *isolatorState) prepare(ctx context.Context, c *container, spec isolator.Spec) (part isolator.Plan, err error) {
+	c.wait("isolator " + i.Name)
+	err = i.call(ctx, func(ctx context.Context) (err error) {
+		part, err = i.Isolator.Prepare(ctx, spec)
+		return err
+	})
+	if err != nil {
+		return part, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.record.setHandle(i, part.Handle)
+	if part.CoversNested && len(part.CgroupPaths) > 0 && c.spec.Idle && c.parent == nil { // few others get nested containers
+		if c.record.Covers == nil {
+			c.record.Covers = map[string][]string{}
+		}
+		c.record.Covers[i.Name] = part.CgroupPaths
+	}
+	return part, nil
 }
 
 func (m *merged) isolatorSpec(c *container, as isolator.Container) isolator.Spec {
@@ -183,7 +210,7 @@ func (l *Launcher) cleanUpIsolators(c *container) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
 	var errs error
-	for _, i := range slices.Backward(l.isolators) {
+	for _, i := range slices.Backward(l.isolatorsOf(c)) {
 		if err := l.cleanUpOne(i, c.forIsolator(l.config.Instance, i)); err != nil {
 			errs = errors.Join(errs, err)
 		}
@@ -277,7 +304,7 @@ func (l *Launcher) known(i *isolatorState) []isolator.Container {
 	defer l.mu.Unlock()
 	known := make([]isolator.Container, 0, len(l.containers))
 	for _, c := range l.containers {
-		if !c.record.Debug {
+		if c.knownTo(i) {
 			known = append(known, c.forIsolator(l.config.Instance, i))
 		}
 	}

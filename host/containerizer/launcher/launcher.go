@@ -240,7 +240,7 @@ func (l *Launcher) Usage(ctx context.Context, ids []string) (map[string]containe
 	for _, i := range l.isolators {
 		list := make([]isolator.Container, 0, len(known))
 		for _, c := range known {
-			if !c.record.Debug {
+			if c.knownTo(i) {
 				list = append(list, c.forIsolator(l.config.Instance, i))
 			}
 		}

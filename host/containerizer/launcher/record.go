@@ -26,6 +26,9 @@ type record struct {
 	// on the signals that it gets itself.
 	Control bool              `json:"control,omitempty"`
 	Handles map[string]handle `json:"handles,omitempty"` // by the isolator's name
+	// Covers has the cgroups of isolators that needn't know the nested containers that share them, by the isolator's name. A nested
+	// container has them only if it is such a container. The map never changes once the container is isolated.
+	Covers map[string][]string `json:"covers,omitempty"`
 	// SharedPID says that the container has no pid namespace of its own, although others have.
 	SharedPID bool `json:"shared_pid,omitempty"`
 	// Launcher is the isolator that started the container. It's empty if mezzo-init did: then the status file says whether

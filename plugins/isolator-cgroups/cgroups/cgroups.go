@@ -243,7 +243,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	if err != nil {
 		return isolator.Plan{}, err
 	}
-	return isolator.Plan{Handle: h, CgroupPaths: paths, NetClsClassID: class}, nil
+	return isolator.Plan{Handle: h, CgroupPaths: paths, NetClsClassID: class, CoversNested: true}, nil
 }
 
 // settingsOf computes the settings for a container.

@@ -249,6 +249,7 @@ func PlanToProto(x isolator.Plan) *v1.Plan {
 		Claim:          x.Claim,
 		NetClsClassId:  x.NetClsClassID,
 		Passive:        x.Passive,
+		CoversNested:   x.CoversNested,
 	}
 }
 
@@ -271,6 +272,7 @@ func PlanFromProto(p *v1.Plan) isolator.Plan {
 		Claim:          p.GetClaim(),
 		NetClsClassID:  p.GetNetClsClassId(),
 		Passive:        p.GetPassive(),
+		CoversNested:   p.GetCoversNested(),
 	}
 }
 

@@ -868,7 +868,10 @@ type Plan struct {
 	NetClsClassId uint32 `protobuf:"varint,15,opt,name=net_cls_class_id,json=netClsClassId,proto3" json:"net_cls_class_id,omitempty"`
 	// The plugin has nothing to confine in this container and no limits to report, so the agent may skip Isolate and
 	// Watch. That makes the launch faster.
-	Passive       bool `protobuf:"varint,16,opt,name=passive,proto3" json:"passive,omitempty"`
+	Passive bool `protobuf:"varint,16,opt,name=passive,proto3" json:"passive,omitempty"`
+	// Nested containers that share this container's cgroups only need to join cgroup_paths. The agent may then make no calls
+	// about them, which makes their launch faster. They can still be the parents of other containers.
+	CoversNested  bool `protobuf:"varint,17,opt,name=covers_nested,json=coversNested,proto3" json:"covers_nested,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1011,6 +1014,13 @@ func (x *Plan) GetNetClsClassId() uint32 {
 func (x *Plan) GetPassive() bool {
 	if x != nil {
 		return x.Passive
+	}
+	return false
+}
+
+func (x *Plan) GetCoversNested() bool {
+	if x != nil {
+		return x.CoversNested
 	}
 	return false
 }
@@ -4566,7 +4576,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
 	"\bTerminal\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\rR\x04rows\x12\x18\n" +
-	"\acolumns\x18\x02 \x01(\rR\acolumns\"\xe3\x05\n" +
+	"\acolumns\x18\x02 \x01(\rR\acolumns\"\x88\x06\n" +
 	"\x04Plan\x121\n" +
 	"\x06handle\x18\x01 \x01(\v2\x19.mezzo.isolator.v1.HandleR\x06handle\x12\x10\n" +
 	"\x03env\x18\x02 \x03(\tR\x03env\x120\n" +
@@ -4586,7 +4596,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\bnetworks\x18\r \x03(\v2#.mezzo.isolator.v1.NetworkAddressesR\bnetworks\x12\x14\n" +
 	"\x05claim\x18\x0e \x01(\bR\x05claim\x12'\n" +
 	"\x10net_cls_class_id\x18\x0f \x01(\rR\rnetClsClassId\x12\x18\n" +
-	"\apassive\x18\x10 \x01(\bR\apassiveB\x0f\n" +
+	"\apassive\x18\x10 \x01(\bR\apassive\x12#\n" +
+	"\rcovers_nested\x18\x11 \x01(\bR\fcoversNestedB\x0f\n" +
 	"\r_capabilities\"o\n" +
 	"\x05Mount\x12 \n" +
 	"\vdestination\x18\x01 \x01(\tR\vdestination\x12\x12\n" +
