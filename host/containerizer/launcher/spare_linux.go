@@ -40,6 +40,7 @@ type spares struct {
 }
 
 type spare struct {
+	flags   uintptr
 	process *osProcess
 	socket  *os.File
 	mounts  *os.File   // the agent's mount table, opened before the spare copied it
@@ -123,12 +124,8 @@ func (l *Launcher) offerSpare(kind spareKind, offers chan<- *spare) bool {
 		return false
 	}
 	defer s.mounts.Close() //nolint:errcheck // only polled
-	select {
-	case offers <- s:
-		if err = <-s.used; err == nil {
-			return true
-		}
-	case <-ctx.Done():
+	if err = s.offer(ctx, offers); err == nil {
+		return true
 	}
 	s.discard()
 	if errors.Is(err, errStaleSpare) {
@@ -137,12 +134,44 @@ func (l *Launcher) offerSpare(kind spareKind, offers chan<- *spare) bool {
 	return false
 }
 
+// offer returns nil once a container has the spare. It gives up soon after the mounts have changed, because the spare could keep a
+// file system in use that the agent has unmounted.
+func (s *spare) offer(ctx context.Context, offers chan<- *spare) error {
+	look := time.NewTicker(200 * time.Millisecond)
+	defer look.Stop()
+	for {
+		select {
+		case offers <- s:
+			return <-s.used
+		case <-look.C:
+			if s.stale() {
+				return errStaleSpare
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// stale reports whether the spare has a copy of the mounts that is out of date. It does so only once.
+func (s *spare) stale() bool {
+	if s.flags&unix.CLONE_NEWNS == 0 {
+		return false
+	}
+	changes := []unix.PollFd{{Fd: int32(s.mounts.Fd()), Events: unix.POLLPRI}} //nolint:gosec // a descriptor
+	n, err := unix.Poll(changes, 0)
+	for errors.Is(err, unix.EINTR) {
+		n, err = unix.Poll(changes, 0)
+	}
+	return n != 0
+}
+
 func (l *Launcher) startSpare(kind spareKind) (*spare, error) {
 	mounts, err := openUnpolled("/proc/self/mountinfo", os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
-	s := &spare{mounts: mounts, used: make(chan error, 1)}
+	s := &spare{flags: kind.flags, mounts: mounts, used: make(chan error, 1)}
 	s.process, s.socket, err = l.forkInit(&initProcess{
 		name: fmt.Sprintf("%-*s", kind.nameLen, initproto.SpareArg), flags: kind.flags,
 		files: [7]*os.File{l.null, l.null, l.null, nil, l.null, l.null, l.null},
@@ -155,11 +184,8 @@ func (l *Launcher) startSpare(kind spareKind) (*spare, error) {
 
 // handOver sends a container's name and descriptors.
 func (s *spare) handOver(i *initProcess) error {
-	if i.flags&unix.CLONE_NEWNS != 0 {
-		changes := []unix.PollFd{{Fd: int32(s.mounts.Fd()), Events: unix.POLLPRI}} //nolint:gosec // a descriptor
-		if n, err := unix.Poll(changes, 0); n != 0 || err != nil {
-			return errStaleSpare
-		}
+	if s.stale() {
+		return errStaleSpare
 	}
 	var fds []int
 	for n, f := range i.files {

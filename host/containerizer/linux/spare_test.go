@@ -91,3 +91,16 @@ func TestUselessSpares(t *testing.T) { //nolint:paralleltest // see above
 		})
 	}
 }
+
+func TestSparesKeepNoMounts(t *testing.T) { //nolint:paralleltest // see above
+	r, folder := newRig(t), t.TempDir()
+	if err := syscall.Mount("none", folder, "tmpfs", 0, ""); err != nil {
+		t.Fatal(err)
+	}
+	r.runToEnd(r.shell("c", "true"))
+	spare := awaitSpare(t)
+	if err := syscall.Unmount(folder, 0); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the end of the spare", func() bool { return !alive(spare) })
+}
