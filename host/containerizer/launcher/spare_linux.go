@@ -25,6 +25,9 @@ const spareLife = time.Minute
 // sparePause is how long after a launch the agent starts a spare. By then the launch has been reported, and a short command has ended.
 const sparePause = 5 * time.Millisecond
 
+// maxSpares limits the kinds of spares. Tenants choose the length of a nested container's ID, and nobody is charged for a spare.
+const maxSpares = 16
+
 // spareKind is what can't be changed once a process has started.
 type spareKind struct {
 	flags   uintptr
@@ -88,11 +91,11 @@ func (l *Launcher) useSpare(i *initProcess) (*osProcess, *os.File) {
 	return nil, nil
 }
 
-// orderSpare returns the channel that offers spares of a kind.
+// orderSpare returns the channel that offers spares of a kind, or nil if there are too many kinds.
 func (l *Launcher) orderSpare(kind spareKind) <-chan *spare {
 	l.spares.mu.Lock()
 	defer l.spares.mu.Unlock()
-	if offers := l.spares.all[kind]; offers != nil {
+	if offers := l.spares.all[kind]; offers != nil || len(l.spares.all) == maxSpares {
 		return offers
 	}
 	if l.spares.all == nil {

@@ -104,3 +104,20 @@ func TestSparesKeepNoMounts(t *testing.T) { //nolint:paralleltest // see above
 	}
 	until(t, "the end of the spare", func() bool { return !alive(spare) })
 }
+
+// A tenant chooses the IDs of nested containers, and each length needs another kind of spare.
+func TestSparesAreFew(t *testing.T) { //nolint:paralleltest // see above
+	const most = 16
+	r := newRig(t)
+	r.launch(r.shell("task", "sleep 1000"))
+	for n := range 3 * most {
+		id := strings.Repeat("a", n+1)
+		r.launch(debug("task", id, "true"))
+		r.end(id)
+	}
+	until(t, "the spares", func() bool { return len(spares(t)) >= most })
+	r.runToEnd(r.shell("last", "sleep 0.2")) // time for more
+	if n := len(spares(t)); n > most {
+		t.Errorf("there are %d spares", n)
+	}
+}
