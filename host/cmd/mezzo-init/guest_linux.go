@@ -128,8 +128,8 @@ func (all *guests) note(id string) (string, error) {
 
 // reap waits for the children of a mezzo-init without a command. It doesn't return.
 func (all *guests) reap() {
+	var status syscall.WaitStatus // see reapAll
 	for {
-		var status syscall.WaitStatus
 		if pid, err := awaitChild(&status); errors.Is(err, syscall.ECHILD) {
 			<-all.arrived
 		} else if err == nil && (status.Exited() || status.Signaled()) {

@@ -91,8 +91,8 @@ func reapAll(command int, other func(pid int, status syscall.WaitStatus), urgent
 	if !urgent {
 		wait = func(status *syscall.WaitStatus) (int, error) { return syscall.Wait4(-1, status, 0, nil) }
 	}
+	var status syscall.WaitStatus // it's on the heap, and the collector is off
 	for ; ; wait = awaitChild {
-		var status syscall.WaitStatus
 		pid, err := wait(&status)
 		switch {
 		case pid == command && (status.Exited() || status.Signaled()):
