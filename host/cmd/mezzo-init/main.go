@@ -56,8 +56,11 @@ func main() {
 	s.streams.finish()
 	record(status, initproto.Exited, uint32(ended)) //nolint:gosec // a wait status has 16 bits
 	if s.agent != nil {
+		// Closing a pipe waits while the container keeps it locked. Until then, this process must count as a session.
+		s.streams.closeInput()
 		_, _ = s.agent.Write([]byte{initproto.ReplyEnded}) // a millisecond before the agent would notice
 	}
+	runtime.KeepAlive(socket) // or the collector would close the descriptor, which s.agent has too
 	os.Exit(0)
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -28,6 +29,8 @@ type streams struct {
 	feed    relay     // from the other end of input to that pipe
 	outputs []relay   // from pipes to the agent's sockets
 	pumps   []pump
+	// closeInput returns when the pipe that the input leads to is closed, if there is one.
+	closeInput func()
 }
 
 // relay is a pair of descriptors between which mezzo-init copies.
@@ -35,7 +38,7 @@ type relay struct{ from, to int }
 
 // openStreams opens what the plan asks for, in a container that is set up.
 func openStreams(plan *initproto.Plan) (*streams, error) {
-	s := &streams{files: []uintptr{0, 1, 2}, input: -1}
+	s := &streams{files: []uintptr{0, 1, 2}, input: -1, closeInput: func() {}}
 	if plan.Rotation.Size > 0 {
 		path := "."
 		if plan.Root != nil {
@@ -109,10 +112,11 @@ func (s *streams) started() {
 		go s.addPump(r.from).forward(r.to)
 	}
 	if s.piped {
+		pipe := pollable(s.feed.to)
+		s.closeInput = sync.OnceFunc(func() { _ = pipe.Close() })
 		go func() {
-			pipe := pollable(s.feed.to)
 			newPump(s.feed.from).runWhileRead(pipe)
-			_ = pipe.Close()
+			s.closeInput()
 		}()
 	}
 }
@@ -200,6 +204,6 @@ func (p pump) runWhileRead(to io.Writer) {
 }
 
 func (p pump) close() {
+	_ = p.from.Close() // first, because it can wait for the pipe's lock
 	close(p.done)
-	_ = p.from.Close()
 }

@@ -42,6 +42,7 @@ type Launcher struct {
 	pulling   turns
 	mounting  turns
 	looking   turns
+	visiting  turns
 	group     sync.WaitGroup
 	ctx       context.Context //nolint:containedctx // the life of the launcher, ended by Close
 	cancel    context.CancelCauseFunc

@@ -22,6 +22,9 @@ import (
 // errNoProbe marks errors that aren't the container's fault.
 var errNoProbe = errors.New("reach the container")
 
+// ending is why a probe of a container that ends has no result.
+const ending = "the container is ending"
+
 // Probe starts a probe; see containerizer.Containerizer.
 func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 	if c := l.find(id); c != nil {
@@ -29,7 +32,18 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 	}
 }
 
+// visitsAtOnce is how many command checks of one principal's guests run at a time. Each needs a visitor, which takes most of a megabyte
+// that no container is charged for.
+const visitsAtOnce = 64
+
 func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Probed {
+	if r := c.recorded(); r.Guest && runsCommand(p) { // before the timeout begins
+		done, err := l.visiting.lines.Take(c.ctx, cmp.Or(r.Principal, r.Framework), visitsAtOnce)
+		if err != nil {
+			return containerizer.Probed{ID: c.id, Index: p.Index, Outcome: containerizer.ProbeSkipped, Message: ending}
+		}
+		defer done()
+	}
 	// The context has no deadline, because a connection could reach that before the context says so.
 	ctx, stop := context.WithCancel(c.ctx)
 	defer stop()
@@ -44,7 +58,7 @@ func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Prob
 	result := containerizer.Probed{ID: c.id, Index: p.Index, Status: status}
 	switch {
 	case c.ctx.Err() != nil || c.reached(ended):
-		result.Outcome, result.Message = containerizer.ProbeSkipped, "the container is ending"
+		result.Outcome, result.Message = containerizer.ProbeSkipped, ending
 	case err == nil:
 	case sdk.CodeOf(err) == sdk.Unavailable: // the isolator that runs the command is down
 		result.Outcome, result.Message = containerizer.ProbeSkipped, err.Error()

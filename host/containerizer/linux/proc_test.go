@@ -3,6 +3,7 @@
 package linux_test
 
 import (
+	"errors"
 	"os"
 	"strconv"
 	"strings"
@@ -45,5 +46,5 @@ func alive(pid int) bool {
 	}
 	defer unix.Close(fd) //nolint:errcheck // only polled
 	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
-	return err == nil && n == 0
+	return n <= 0 && (err == nil || errors.Is(err, unix.EINTR))
 }

@@ -1,0 +1,117 @@
+//go:build linux && !cgroups2
+
+package linux_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+)
+
+// lockInput leaves a process behind that keeps the input locked. It ends when there is a file named end.
+const lockInput = `exec /usr/bin/python3 -Sc '
+import os, socket, time
+full, unread = socket.socketpair()
+try:
+	while True: full.send(bytes(4096), socket.MSG_DONTWAIT)
+except BlockingIOError: pass
+pipe = os.open("/dev/stdin", os.O_RDWR)
+os.write(pipe, b"x")
+if os.fork() == 0:
+	os.setsid(); os.close(1); os.close(2)
+	os.splice(pipe, full.fileno(), 1)
+while not os.path.exists("end"): time.sleep(0.01)'`
+
+// hasThread reports whether a process has a thread with a text in one of its files in /proc.
+func hasThread(pid int, file, text string) bool {
+	all, _ := filepath.Glob("/proc/" + itoa(pid) + "/task/*/" + file)
+	return slices.ContainsFunc(all, func(path string) bool {
+		b, _ := os.ReadFile(path)
+		return strings.Contains(string(b), text)
+	})
+}
+
+// A visitor that can't exit keeps its memory, so its session must keep counting toward the principal's limits.
+func TestSessionLastsAsLongAsItsVisitor(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.launch(r.shell("task", "sleep 1000"))
+	visitor, holder := r.launch(debug("task", "session", lockInput)), 0
+	until(t, "the lock", func() bool {
+		for _, pid := range descendants(t, visitor) {
+			if hasThread(pid, "syscall", itoa(syscall.SYS_SPLICE)+" 0x") {
+				holder = pid
+			}
+		}
+		return holder != 0
+	})
+	if err := os.WriteFile(r.sandbox("task")+"/end", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the visitor waits for the lock", func() bool { return hasThread(visitor, "status", "State:\tD") })
+	r.runToEnd(r.shell("other", "sleep 0.2")) // time for a wrong report
+	if status, _ := r.c.Status(t.Context(), []string{"session"}); status["session"].Pid != visitor {
+		t.Error("the session has ended, but its visitor hasn't")
+	}
+	if err := syscall.Kill(holder, syscall.SIGKILL); err != nil || r.end("session") != 0 {
+		t.Errorf("the session didn't end well: %v", err)
+	}
+}
+
+// mezzo-init collects its garbage after some requests. That must not close the visitor's connection to the agent.
+func TestBusySessionEndsWithTheAgent(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.launch(r.shell("task", "sleep 1000"))
+	visitor := r.launch(debug("task", "session", "sleep 1000"))
+	for range 100 {
+		r.input("session").Close()
+	}
+	if err := r.c.Close(); err != nil {
+		t.Fatal(err)
+	}
+	defer r.start()
+	until(t, "the end of the visitor", func() bool { return !alive(visitor) })
+}
+
+// Each check of a group's task needs a visitor, whose memory doesn't count toward the group's limit.
+func TestChecksOfGuestsTakeTurns(t *testing.T) {
+	t.Parallel()
+	const most = 64
+	r := newRig(t)
+	r.launch(r.group("group"))
+	check := containerizer.Probe{Kind: containerizer.ProbeCommand, Command: containerizer.Command{Shell: true, Value: "echo >>begun; exec flock -s gate true"}}
+	for _, id := range []string{"greedy", "other"} {
+		s := r.nested("group", id, "sleep 1000")
+		s.Principal, s.Probes = id, []containerizer.Probe{check}
+		r.launch(s)
+	}
+	gate, err := os.Create(r.sandbox("greedy") + "/gate")
+	if err != nil || syscall.Flock(int(gate.Fd()), syscall.LOCK_EX) != nil {
+		t.Fatal("no lock", err)
+	}
+	defer gate.Close()
+	begun := func() int { b, _ := os.ReadFile(r.sandbox("greedy") + "/begun"); return len(b) }
+	passes := func(id string) {
+		if e := want[containerizer.Probed](r, id); e.Outcome != containerizer.ProbeAnswered || e.Status != 0 {
+			t.Errorf("%+v", e)
+		}
+	}
+	for range most + 4 {
+		r.c.Probe(t.Context(), "greedy", check)
+	}
+	until(t, "the first checks", func() bool { return begun() >= most })
+	r.c.Probe(t.Context(), "other", check)
+	if passes("other"); begun() != most {
+		t.Errorf("%d checks run at once", begun())
+	}
+	gate.Close()
+	for range most + 4 {
+		passes("greedy")
+	}
+}
