@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -109,8 +110,7 @@ func protectCgroups(p *initproto.Plan, hierarchy string) {
 	if !p.Namespaces || !p.SwitchUser || p.Root != nil {
 		return
 	}
-	var s unix.Stat_t
-	if unix.Stat(hierarchy+"/cgroup.event_control", &s) == nil && s.Mode&unix.S_IWOTH != 0 {
+	if uncounted.HasOpenEvents(hierarchy) {
 		const flags = unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 		p.Mounts = slices.Insert(p.Mounts, 0, initproto.Mount{Source: hierarchy, Target: hierarchy, Flags: flags})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 )
 
 // create starts mezzo-init, which sets everything up and waits.
@@ -32,7 +33,7 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 	}
 	hideControl(start, l.controlFolder())
 	hideFolders(start, plan.hiddenStarters(c.spec.Sandbox))
-	protectCgroups(start, "/sys/fs/cgroup/memory")
+	protectCgroups(start, uncounted.Hierarchy)
 	if err := l.addHooks(start, c, plan); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 )
 
 // ownMounts replace file systems of the machine. What tasks left there would take memory after their end, and others could see it.
@@ -62,23 +64,15 @@ func SetUp(sandboxes, sandbox string, shm Memory) error {
 }
 
 // CoverTemporary mounts an empty tmpfs over each shared temporary folder that the machine keeps in memory. Otherwise, a task's files
-// would outlive it and take memory promised to others. It skips small folders, and the one that contains the sandbox. Call SetUp first.
+// would outlive it and take memory promised to others. Call SetUp first.
 func CoverTemporary(sandbox string) error {
-	const harmless = 16 << 20 // such as Debian's /run/lock
-	for _, folder := range [...]string{"/tmp", "/var/tmp", "/run/lock"} {
-		var fs unix.Statfs_t
-		if unix.Statfs(folder, &fs) != nil || fs.Type != unix.TMPFS_MAGIC || strings.HasPrefix(sandbox, folder+"/") {
-			continue
+	for _, folder := range uncounted.Temporary(sandbox) {
+		flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV)
+		if folder.NoExec {
+			flags |= unix.MS_NOEXEC
 		}
-		if size := fs.Blocks * uint64(fs.Bsize); size > 0 && size <= harmless { //nolint:gosec // never negative
-			continue
-		}
-		var s unix.Stat_t
-		if unix.Stat(folder, &s) != nil || s.Mode&unix.S_IWOTH == 0 {
-			continue
-		}
-		if err := unix.Mount("tmpfs", folder, "tmpfs", uintptr(fs.Flags)&unix.MS_NOEXEC|unix.MS_NOSUID|unix.MS_NODEV, "mode=1777"); err != nil {
-			return errors.New("mount " + folder + ": " + err.Error())
+		if err := unix.Mount("tmpfs", folder.Path, "tmpfs", flags, "mode=1777"); err != nil {
+			return errors.New("mount " + folder.Path + ": " + err.Error())
 		}
 	}
 	return nil

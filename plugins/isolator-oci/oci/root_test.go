@@ -3,12 +3,16 @@
 package oci
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	goruntime "runtime"
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -105,6 +109,39 @@ func TestLinkedWorkDir(t *testing.T) {
 		}
 		if err := os.Mkdir(at+dir+"/sandboxes/new", 0o755); err == nil { //nolint:gosec // it fails
 			t.Error("the container can write beside its sandbox")
+		}
+	})
+}
+
+// As in an ordinary container, a task can't leave files in the machine's memory, or register for the events of cgroups.
+func TestNoMemoryBeyondTheLimit(t *testing.T) {
+	t.Parallel()
+	const temporary, events = "/run/lock", uncounted.Hierarchy + "/cgroup.event_control"
+	sandbox, at := t.TempDir(), t.TempDir()
+	inHolder(func() {
+		for _, step := range []func() error{
+			func() error { return unix.Unshare(unix.CLONE_NEWNS) },
+			func() error { return unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "") },
+			func() error { return unix.Mount("none", filepath.Dir(temporary), "tmpfs", 0, "") },
+			func() error { return errors.Join(os.Mkdir(temporary, 0o700), unix.Chmod(temporary, 0o1777)) },
+			func() error { return unix.Mount("none", filepath.Dir(uncounted.Hierarchy), "tmpfs", 0, "") },
+			func() error { return os.Mkdir(uncounted.Hierarchy, 0o700) },
+			func() error { return errors.Join(os.WriteFile(events, nil, 0), unix.Chmod(events, 0o222)) },
+		} {
+			if err := step(); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+		c, err := newContainer(runtime{}, at, isolator.LaunchRequest{Spec: isolator.Spec{Sandbox: sandbox}, Confinement: isolator.Confinement{UID: 65534}})
+		if err == nil {
+			err = c.Root.mount(at)
+		}
+		if err = errors.Join(err, os.WriteFile(at+temporary+"/left", nil, 0o600)); err != nil || exists(temporary+"/left") {
+			t.Errorf("the container has no %s of its own: %v", temporary, err)
+		}
+		if err := os.WriteFile(at+events, nil, 0); !errors.Is(err, unix.EROFS) {
+			t.Errorf("write %s: %v", events, err)
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -50,9 +51,26 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 	if len(p.RootFS) > 0 {
 		c.addDevices(p.Devices)
 		c.Spec.Linux.MaskedPaths, c.Spec.Linux.ReadonlyPaths = maskedPaths, readonlyPaths
+	} else if limits.UID != 0 {
+		c.Root.Others = covers(s.Sandbox)
 	}
 	c.Spec.Mounts = systemMounts(len(p.RootFS) > 0, limits)
 	return c, c.addMounts(p.Mounts)
+}
+
+// covers returns the mounts that keep a container with the machine's files from taking memory beyond its limit.
+func covers(sandbox string) (all []isolator.Mount) {
+	for _, folder := range uncounted.Temporary(sandbox) {
+		options := []string{"nosuid", "nodev", "mode=1777"}
+		if folder.NoExec {
+			options = append(options, "noexec")
+		}
+		all = append(all, isolator.Mount{Source: "tmpfs", Destination: folder.Path, Type: "tmpfs", Options: options})
+	}
+	if path, err := filepath.EvalSymlinks(uncounted.Hierarchy); err == nil && uncounted.HasOpenEvents(path) {
+		all = append(all, isolator.Mount{Source: path, Destination: path, Type: "bind", Options: []string{"ro", "nosuid", "nodev", "noexec"}})
+	}
+	return all
 }
 
 // Paths that tell about the machine or change it, as in the agent's own containers.
