@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -76,33 +77,45 @@ func IsLoopback(address string) bool {
 
 func (s *Server) identify(ctx context.Context, remote, credentials string) (identity, error) {
 	key := sha256.Sum256([]byte(credentials))
-	known, _ := s.identities.Get(key)
-	valid := known.valid()
-	if valid && time.Since(known.asked) < identityTime {
-		return known, nil
-	}
-	patience := time.Second
-	if !valid {
-		leave, err := s.strangers.enter(ctx, remote)
-		if err != nil {
-			return identity{}, err
+	if known, _ := s.identities.Get(key); known.valid() {
+		if time.Since(known.asked) < identityTime {
+			return known, nil
 		}
-		defer leave()
-		if now, _ := s.identities.Get(key); now.valid() { // another request has asked meanwhile
-			return now, nil
+		if who, err := s.askMaster(ctx, credentials, time.Second); err == nil {
+			return s.remember(key, who)
 		}
-		patience = 8 * time.Second
+		if s.outage(ctx) {
+			return s.remember(key, known)
+		}
+		s.identities.Remove(key) // the master is up, and may just be slow to reject them
 	}
-	// The client must not be able to fake an outage by hanging up.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
-	defer cancel()
-	who, err := s.askMaster(ctx, credentials)
-	switch {
-	case err != nil && !valid:
+	leave, err := s.strangers.enter(ctx, remote)
+	if err != nil {
+		return identity{}, err
+	}
+	defer leave()
+	if now, _ := s.identities.Get(key); now.valid() { // another request has asked meanwhile
+		return now, nil
+	}
+	who, err := s.askMaster(ctx, credentials, 8*time.Second)
+	if err != nil {
 		return who, fmt.Errorf("%w: no master can check your credentials: %w", job.ErrUnavailable, err)
-	case err != nil:
-		who = known
-	case who.Principal == "" && (who.Required == nil || *who.Required):
+	}
+	return s.remember(key, who)
+}
+
+// outage reports whether no master answers. It asks without credentials, so nobody can delay the answer by keeping an authenticator busy.
+func (s *Server) outage(ctx context.Context) bool {
+	_, err := s.askMaster(ctx, "", time.Second)
+	if answer, ok := errors.AsType[*leader.StatusError](err); ok {
+		return answer.Status >= http.StatusInternalServerError
+	}
+	return err != nil
+}
+
+// remember keeps what the master has said about some credentials, or returns its refusal.
+func (s *Server) remember(key [sha256.Size]byte, who identity) (identity, error) {
+	if who.Principal == "" && (who.Required == nil || *who.Required) {
 		s.identities.Remove(key)
 		return who, refusal{http.StatusUnauthorized, who.Problem}
 	}
@@ -111,7 +124,10 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 	return who, nil
 }
 
-func (s *Server) askMaster(ctx context.Context, credentials string) (identity, error) {
+func (s *Server) askMaster(ctx context.Context, credentials string, patience time.Duration) (identity, error) {
+	// The client must not be able to fake an outage by hanging up.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
 	who, request := identity{confirmed: time.Now()}, leader.Request{Method: http.MethodGet, Path: "/auth/session"}
 	if credentials != "" {
 		request.Header = http.Header{"Authorization": {credentials}}

@@ -1,0 +1,50 @@
+package api
+
+import (
+	"crypto/sha256"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// Credentials that were accepted earlier only count while no master answers at all.
+func TestWhatCountsAsAnOutage(t *testing.T) {
+	t.Parallel()
+	var asked atomic.Int64
+	for name, c := range map[string]struct {
+		master http.HandlerFunc
+		want   string
+	}{
+		"frozen":            {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "alice"},
+		"gone behind proxy": {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }, "alice"},
+		"too many requests": {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) }, ""},
+		"slow to reject": {func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Authorization") != "" && asked.Add(1) == 1 {
+				<-r.Context().Done()
+			}
+			_, _ = io.WriteString(w, `{"required": true, "problem": "wrong"}`)
+		}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			master := httptest.NewServer(c.master)
+			defer master.Close()
+			masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s := &Server{Masters: masters}
+			s.Handler()
+			earlier := time.Now().Add(-outageTime / 2)
+			s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+			if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); who.Principal != c.want || (err == nil) != (c.want != "") {
+				t.Errorf("got %q, %v; want %q", who.Principal, err, c.want)
+			}
+		})
+	}
+}
