@@ -15,6 +15,8 @@ import (
 // Plugin is an authenticator plugin. An error means that it can't tell who sent a request.
 type Plugin interface {
 	Authenticate(r *http.Request) (authenticator.Result, error)
+	// Recheck is like Authenticate for credentials that were accepted. It doesn't give up if the plugin is busy.
+	Recheck(r *http.Request) (authenticator.Result, error)
 	Challenge(realm string) string
 }
 
@@ -50,7 +52,7 @@ func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 	}
 	again := &http.Request{Header: r.Header.Clone(), RemoteAddr: r.RemoteAddr}
 	return Principal{Name: result.Principal, Groups: result.Groups, Claims: result.Claims, Revoked: func(ctx context.Context) bool {
-		now, err := p.Plugin.Authenticate(again.WithContext(ctx))
+		now, err := p.Recheck(again.WithContext(ctx))
 		left := func(group string) bool { return !slices.Contains(now.Groups, group) }
 		return err == nil && (now.Principal != result.Principal || slices.ContainsFunc(result.Groups, left))
 	}}, nil

@@ -82,6 +82,15 @@ func (c *Client) Challenge(realm string) string {
 // Authenticate returns what the plugin says about a request's credentials. The result is empty if the request has none in the
 // plugin's scheme, and must not be changed. An error means that the plugin can't tell.
 func (c *Client) Authenticate(r *http.Request) (contract.Result, error) {
+	return c.authenticate(r, time.After(time.Second))
+}
+
+// Recheck is like Authenticate, but waits for its turn as long as it takes. Sessions and streams go on if the plugin can't tell, and
+// anybody can keep it busy.
+func (c *Client) Recheck(r *http.Request) (contract.Result, error) { return c.authenticate(r, nil) }
+
+// authenticate waits for its turn until late has a value.
+func (c *Client) authenticate(r *http.Request, late <-chan time.Time) (contract.Result, error) {
 	scheme, err := c.scheme.Get(r.Context(), c.plugin.Conn())
 	credentials := credentialsIn(r.Header, scheme)
 	if err != nil || credentials == "" || !utf8.ValidString(credentials) {
@@ -92,7 +101,7 @@ func (c *Client) Authenticate(r *http.Request) (contract.Result, error) {
 	if known, ok := c.accepted.Get(q); ok && time.Now().Before(known.until) {
 		return known.result, nil
 	}
-	result, err := c.ask(r.Context(), &authenticatorv1.AuthenticateRequest{Credentials: credentials, Address: address})
+	result, err := c.ask(r.Context(), &authenticatorv1.AuthenticateRequest{Credentials: credentials, Address: address}, late)
 	if err != nil {
 		return contract.Result{}, err
 	}
@@ -109,14 +118,15 @@ func credentialsIn(h http.Header, s contract.Scheme) string {
 	return h.Get(s.Header)
 }
 
-func (c *Client) ask(ctx context.Context, r *authenticatorv1.AuthenticateRequest) (contract.Result, error) {
-	late := time.After(time.Second)
+func (c *Client) ask(ctx context.Context, r *authenticatorv1.AuthenticateRequest, late <-chan time.Time) (contract.Result, error) {
 	for _, slots := range []chan struct{}{c.slotsOf(r.GetAddress()), c.calls} {
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		case <-late:
 			return contract.Result{}, fmt.Errorf("%s is busy", c.plugin)
+		case <-ctx.Done():
+			return contract.Result{}, ctx.Err()
 		}
 	}
 	response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(ctx, r)

@@ -1,14 +1,18 @@
 package authenticator
 
 import (
+	"crypto/sha256"
 	"log/slog"
 	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/internal/testbinary"
+	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
 
 var testPlugin string
@@ -81,4 +85,32 @@ func TestOneAddressGetsFewCalls(t *testing.T) {
 		}
 	}
 	t.Error("one address got all calls")
+}
+
+// Somebody whose credentials were revoked can't keep a session or a stream by keeping the plugin busy.
+func TestBusyPluginStillRevokes(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "good")
+	revoked := request("X-Test", "guess")
+	key := question{c.plugin.Description(), sha256.Sum256([]byte("guess")), "192.0.2.1"}
+	c.accepted.Add(key, accepted{contract.Result{Principal: "alice"}, time.Now().Add(time.Hour)})
+	who, err := access.FromPlugin(c, slog.New(slog.DiscardHandler)).Authenticate(revoked)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.accepted.Purge()
+	slots := c.slotsOf(key.address)
+	for range maxAddressCalls {
+		slots <- struct{}{}
+	}
+	result := make(chan bool, 1)
+	go func() { result <- who.Revoked(t.Context()) }()
+	for range 2 { // for longer than a stranger waits
+		if _, err := c.Authenticate(revoked); err == nil {
+			t.Fatal("the plugin isn't busy")
+		}
+	}
+	if <-slots; !<-result {
+		t.Error("the credentials are still valid")
+	}
 }
