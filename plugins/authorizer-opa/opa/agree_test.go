@@ -187,3 +187,36 @@ func (w *writer) field() string {
 	return "input.object" + w.one(".name", ".name", ".user", ".flag", ".roles", ".labels.a", ".labels", ".framework", ".framework.name",
 		".roles[0]", `.labels["0"]`, ".labels[0]", ".roles"+each, ".items"+each+".name", ".items"+each+".roles"+each, each)
 }
+
+// OPA's partial evaluation changes what these policies mean. Each denies the name "secret".
+func TestPoliciesThatPartialEvaluationGetsWrong(t *testing.T) {
+	t.Parallel()
+	for name, rego := range map[string]string{
+		"function with a default": `default level(_) := "public"
+			level(name) := "private" if name == "secret"
+			allow if level(input.object.name) == "public"`,
+		"negation with other input": `known if input.object.name == "secret"
+			unknown if not known with input.object.name as "other"
+			allow if not unknown
+			allow if input.object.name == "other"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, s := start(t, policyDir(t, rego)), authorizer.Subject{Principal: "a", Authenticated: true}
+			o := map[string]any{"name": "secret"}
+			f, err := a.Filter(t.Context(), authorizer.FilterRequest{Subject: s, Action: authorizer.ViewTask})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if ask(t, a, s, authorizer.ViewTask, o).Decisions[0].Allowed {
+				t.Fatal("the policy allows it")
+			}
+			if filters(t, a, s, f, o) {
+				t.Error("it's in the list")
+			}
+			if ask(t, a, s, authorizer.ViewTask, o, o, o, o).Decisions[0].Allowed {
+				t.Error("it's allowed among several")
+			}
+		})
+	}
+}

@@ -189,7 +189,7 @@ func (p *policy) residual(ctx context.Context, s authorizer.Subject, action auth
 	t.gather = true
 	predicate, err := t.queries(left.Queries)
 	var m *translationError
-	if errors.As(p.ambiguous, &m) {
+	if errors.As(p.inexact, &m) {
 		t.problems = append(t.problems, m)
 	}
 	if err == nil && len(t.problems) == 0 {

@@ -28,7 +28,7 @@ func (a *Authorizer) Filter(ctx context.Context, r authorizer.FilterRequest) (au
 		return answer, fmt.Errorf("filter %s: %w", r.Action, err)
 	}
 	if err == nil {
-		err = p.ambiguous
+		err = p.inexact
 	}
 	if err == nil {
 		answer.Predicate, err = newTranslation(left.Support).queries(left.Queries)

@@ -1,6 +1,7 @@
 package opa
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -26,9 +27,9 @@ type policy struct {
 	entry         string
 	// warnings are problems that don't keep the policy from compiling.
 	warnings []string
-	// ambiguous is set if `allow` can have two different values, which would be an error during evaluation.
-	ambiguous error
-	store     storage.Store
+	// inexact says why partial evaluation could allow what the policy doesn't, or is nil.
+	inexact error
+	store   storage.Store
 	// decide evaluates allow, deny and reason for one object.
 	decide rego.PreparedEvalQuery
 	// filter evaluates whether the action is allowed, with the object unknown.
@@ -64,8 +65,9 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	if err := checkEntry(modules, p.entry); err != nil {
 		return err
 	}
-	p.warnings, p.deterministic, p.ambiguous = unknownNames(modules), len(nondeterministic(modules)) == 0, ambiguous(modules, p.entry)
-	if p.deterministic && p.ambiguous == nil && len(rules(modules, p.entry, "reason")) == 0 {
+	p.warnings, p.deterministic = unknownNames(modules), len(nondeterministic(modules)) == 0
+	p.inexact = cmp.Or(ambiguous(modules, p.entry), usesWith(modules))
+	if p.deterministic && p.inexact == nil && len(rules(modules, p.entry, "reason")) == 0 {
 		p.shortcuts, _ = lru.New[[sha256.Size]byte, *authorizer.Predicate](maxShortcuts) // the size is valid
 	}
 	compiler, filtering := ast.NewCompiler(), filterCompiler()
@@ -199,6 +201,19 @@ func ambiguous(modules map[string]*ast.Module, entry string) error {
 		}
 	}
 	return nil
+}
+
+// usesWith returns an error for the first use of `with`. Partial evaluation can lose it in a negation.
+func usesWith(modules map[string]*ast.Module) (err error) {
+	for _, name := range slices.Sorted(maps.Keys(modules)) {
+		ast.WalkExprs(modules[name], func(e *ast.Expr) bool {
+			if err == nil && len(e.With) > 0 {
+				err = refuse(e, "`with` can't become a filter")
+			}
+			return false
+		})
+	}
+	return err
 }
 
 // nondeterministic returns the calls of functions whose results can change at any time, such as the current

@@ -38,7 +38,7 @@ func (p *policy) residualFor(ctx context.Context, s authorizer.Subject, action a
 	p.prepared.mu.Lock()
 	r, known := p.prepared.all[key]
 	p.prepared.mu.Unlock()
-	if known || !p.deterministic || p.ambiguous != nil {
+	if known || !p.deterministic || p.inexact != nil {
 		return r
 	}
 	left, err := p.partial(ctx, s, action.Action, action.Object)
@@ -56,6 +56,9 @@ func (p *policy) residualFor(ctx context.Context, s authorizer.Subject, action a
 }
 
 func newResidual(ctx context.Context, left *rego.PartialQueries) *residual {
+	if slices.ContainsFunc(left.Support, hasDefaultFunction) {
+		return nil
+	}
 	var rules, sets []string
 	for _, q := range left.Queries {
 		rules = append(rules, "permitted if {\ntrue\n"+q.String()+"\n}\n")
@@ -79,6 +82,12 @@ func newResidual(ctx context.Context, left *rego.PartialQueries) *residual {
 		return nil
 	}
 	return r
+}
+
+// hasDefaultFunction reports whether a module has a function with a default value. Partial evaluation turns `f(x) == "a"` into
+// `f(x, "a")`. If "a" is the default, OPA finds that true for every x.
+func hasDefaultFunction(m *ast.Module) bool {
+	return slices.ContainsFunc(m.Rules, func(r *ast.Rule) bool { return r.Default && len(r.Head.Args) > 0 })
 }
 
 // forEachInput returns a query that reads the variable mezzo_input instead of the input.
