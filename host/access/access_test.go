@@ -277,6 +277,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 		&Task{ID: "i", Role: "r", State: "TASK_RUNNING", Agent: "a", AgentAttributes: system, Framework: f, Info: func() *mesos.TaskInfo {
 			return &mesos.TaskInfo{Name: proto.String("n"), Labels: l, Container: volumes, Limits: map[string]*mesos.Value_Scalar{"mem": {Value: new(1.0)}}, Resources: []*mesos.Resource{{Name: proto.String("gpus")}, {Name: proto.String("mem")}}, Executor: &mesos.ExecutorInfo{
 				Resources: []*mesos.Resource{{Name: proto.String("mem")}}, ExecutorId: &mesos.ExecutorID{Value: proto.String("x")}, Command: &mesos.CommandInfo{User: proto.String("eu")},
+				Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: volumes.GetDocker()},
 			}}
 		}},
 		&Container{Name: "p.c", User: "u", Owner: "o", Executor: x},

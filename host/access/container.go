@@ -8,6 +8,22 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
+// image returns the image that a task runs in. A custom executor runs its tasks itself, so that's the executor's.
+func image(info *mesos.TaskInfo) authorizer.Value {
+	c := info.GetContainer()
+	if e := info.GetExecutor(); e != nil && e.GetType() != mesos.ExecutorInfo_DEFAULT {
+		c = e.GetContainer()
+	}
+	switch i := c.GetMesos().GetImage(); {
+	case c.GetType() == mesos.ContainerInfo_DOCKER:
+		return text(c.GetDocker().GetImage())
+	case i.GetType() == mesos.Image_APPC:
+		return text(i.GetAppc().GetName())
+	default:
+		return text(i.GetDocker().GetName())
+	}
+}
+
 // hostPaths returns the paths of the agent's machine that a task mounts. Agents refuse those that lead through symbolic links, so these
 // are the ones that the task sees.
 func hostPaths(info *mesos.TaskInfo) authorizer.Value {

@@ -146,6 +146,8 @@ func (t *Task) Field(name string) authorizer.Value {
 		return seccompProfile(t.info())
 	case "privileges":
 		return privileges(t.info())
+	case "image":
+		return image(t.info())
 	case "images":
 		return images(t.info())
 	case "networks":
@@ -244,8 +246,8 @@ func limits(info *mesos.TaskInfo) authorizer.Value {
 // Each implements authorizer.FieldSource.
 func (t *Task) Each(yield func(string, authorizer.Value) bool) {
 	each(t, []string{
-		"id", "name", "user", "role", "state", "agent_id", "executor_id", "labels", "images", "volumes", "volume_options", "host_paths", "networks",
-		"resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
+		"id", "name", "user", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "host_paths",
+		"networks", "resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
 	}, yield)
 }
 
