@@ -197,8 +197,10 @@ func (c *crew) round(first, second func(agent int) *fault.Fault) {
 				}
 				a.Start()
 			}
-			states := cluster.States(c.f.History(id))
-			if last := c.f.Latest(id); last != nil && cluster.Terminal(last.GetState()) {
+			history := c.f.History(id)
+			states := cluster.States(history)
+			// The end needn't be the last update: a KILL that crosses it is answered with TASK_UNKNOWN.
+			if slices.ContainsFunc(history, func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) }) {
 				continue
 			}
 			waiting = append(waiting, id+": "+states)
