@@ -32,9 +32,6 @@ type Config struct {
 	Interval      time.Duration `config:"interval" default:"30s" min:"100ms" doc:"How often to look for a new bundle."`
 }
 
-// maxSize limits a bundle, packed and unpacked, in bytes.
-const maxSize = 64 << 20
-
 // Source is where bundles come from.
 type Source struct {
 	path   string
@@ -124,8 +121,11 @@ func (s *Source) unpack(r io.Reader) (*Bundle, error) {
 		return nil, fmt.Errorf("unpack bundle: %w", err)
 	}
 	if _, err := io.CopyN(io.Discard, plain, maxSize); err == nil {
-		return nil, fmt.Errorf("unpack bundle: it's larger than %d MiB", maxSize>>20)
+		return nil, fmt.Errorf("unpack bundle: %w", errTooLarge)
 	} else if !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("unpack bundle: %w", err)
+	}
+	if err := checkFiles(archive.Bytes()); err != nil {
 		return nil, fmt.Errorf("unpack bundle: %w", err)
 	}
 	return s.verify(bundle.NewReader(bytes.NewReader(archive.Bytes())), archive.Bytes())
@@ -137,7 +137,7 @@ func (s *Source) verify(r *bundle.Reader, archive []byte) (*Bundle, error) {
 		return nil, fmt.Errorf("verify bundle: %w", err)
 	}
 	if b.Type() != bundle.SnapshotBundleType { // OPA doesn't verify the others
-		return nil, errors.New("verify bundle: delta bundles aren't supported; publish a complete one")
+		return nil, fmt.Errorf("verify bundle: %w", errDelta)
 	}
 	return &Bundle{Bundle: b, archive: archive}, nil
 }
