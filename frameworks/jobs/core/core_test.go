@@ -1,6 +1,7 @@
 package core
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -378,4 +379,45 @@ func TestMessagesAreCutInBytes(t *testing.T) {
 	w.Update(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_FAILED.Enum(), Message: &long})
 	w.step()
 	w.equal(w.state.Job("web").LastFailure.Message, long[:497])
+}
+
+// Every change stores the whole job, while other teams wait. So failures must leave little in it, whatever the team chooses.
+func TestFailuresLeaveLittleInJob(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.failOften()
+	if data, _ := json.Marshal(w.state.Job("cron")); len(data) > 40<<10 {
+		t.Errorf("the job has %d KiB", len(data)>>10)
+	}
+}
+
+// failOften fills the history of a job with long names of ports, and with messages that grow in JSON.
+func (w *world) failOften() {
+	var ports string
+	for n := range 32 {
+		ports += fmt.Sprintf(`port "%062d" {}`, n)
+	}
+	w.submit(`job "cron" { type = "batch"; cron { schedule = "@every 1s" } task { command = "x"; %s } }`, ports)
+	for range 3 * keptRuns {
+		w.pass(1)
+		for id := range w.tasks {
+			w.Update(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_ERROR.Enum(), Message: new(strings.Repeat("<", 1000))})
+		}
+		clear(w.tasks)
+	}
+	w.equal(len(w.state.Job("cron").Runs), fmt.Sprint(keptRuns))
+}
+
+func TestReasonsForWaitingAreShort(t *testing.T) {
+	t.Parallel()
+	w, rules := newWorld(t, "a", "a", "a", "a"), ""
+	for _, a := range w.machines {
+		rules += fmt.Sprintf(`constraint "hostname" { unlike = "%s|%s" }`, a.ID, strings.Repeat("<", 200))
+	}
+	w.web(1, "x", rules)
+	w.pass(1)
+	data, _ := json.Marshal(w.state.Job("web").Waiting)
+	if w.contains(string(data), "no agent fits"); len(data) > 1100 {
+		t.Errorf("the reason has %d bytes", len(data))
+	}
 }

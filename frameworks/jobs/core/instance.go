@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -15,7 +16,7 @@ const (
 	// proven is how long an instance must run for earlier failures to be forgotten.
 	proven    = time.Minute
 	keptEnded = 10
-	// maxMessage is in bytes. A job keeps the messages of its ended instances and runs.
+	// maxMessage is in bytes of JSON. A job keeps the messages of its ended instances and runs.
 	maxMessage = 500
 )
 
@@ -61,8 +62,25 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 }
 
 // shorten returns a copy of the beginning of a message, so that the rest doesn't stay in memory.
-func shorten(message string) string {
-	return strings.Clone(strings.ToValidUTF8(message[:min(len(message), maxMessage)], ""))
+func shorten(message string) string { return beginning(message, maxMessage) }
+
+// beginning returns a copy of as much of a text as takes size bytes in the store.
+func beginning(text string, size int) string {
+	text = strings.ToValidUTF8(text[:min(len(text), size)], "")
+	for at, r := range text {
+		switch {
+		case r == '"' || r == '\\' || r == '\n':
+			size -= len(`\n`)
+		case r < ' ' || strings.ContainsRune("<>&\u2028\u2029", r):
+			size -= len(`\u0000`)
+		default:
+			size -= utf8.RuneLen(r)
+		}
+		if size < 0 {
+			return strings.Clone(text[:at])
+		}
+	}
+	return strings.Clone(text)
 }
 
 func phaseOf(s *mesos.TaskStatus) job.Phase {
@@ -221,9 +239,12 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 	}
 	c.enter(i, phase)
 	delete(c.instances, i.ID)
-	e.Ended, e.revived = last(append(e.Ended, i), keptEnded), false
+	// Every change stores the whole job, so it keeps only the port that people see.
+	kept := new(*i)
+	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])
+	e.Ended, e.revived = last(append(e.Ended, kept), keptEnded), false
 	if phase == job.Failed || phase == job.Lost {
-		e.LastFailure, e.move = i, move{} // its replacement can go anywhere
+		e.LastFailure, e.move = kept, move{} // its replacement can go anywhere
 		if i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running {
 			c.backOff(e, i)
 		}

@@ -276,5 +276,5 @@ func (p *placer) explain() string {
 		parts = append(parts, fmt.Sprintf("%d %.200s", n, why))
 	}
 	slices.Sort(parts)
-	return "no agent fits: " + strings.Join(parts, ", ")
+	return beginning("no agent fits: "+strings.Join(parts, ", "), 2*maxMessage)
 }
