@@ -38,6 +38,7 @@ type membersAPI struct {
 const (
 	mastersPath  = "/masters"
 	registryPath = "/registrar(1)/registry"
+	backupPath   = "/registry/backup"
 	// maxMasterName is the maximum length of a master's name or address in a request.
 	maxMasterName = 300
 )
@@ -55,7 +56,7 @@ func (m *masterDaemon) memberRoutes() []endpoint.Route {
 			return m.store.Leave(ctx, name, dryRun)
 		}),
 		// A backup has the masters' secret. Policies usually let everybody GET, so this is a POST.
-		a.audited("/registry/backup", "BACK_UP_REGISTRY", func(context.Context, string, bool) (any, error) { return m.store.Backup() }),
+		a.audited(backupPath, "BACK_UP_REGISTRY", func(context.Context, string, bool) (any, error) { return m.store.Backup() }),
 	}
 }
 
@@ -110,7 +111,7 @@ func (a membersAPI) audited(path, action string, do func(ctx context.Context, na
 			a.audit.Record(r.Context(), entry)
 			return err
 		}
-		if !dryRun || name == "" {
+		if !dryRun || path == backupPath { // a backup has no dry run
 			a.audit.Record(r.Context(), entry)
 		}
 		return respondJSON(w, result)

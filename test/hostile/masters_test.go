@@ -24,3 +24,13 @@ func TestOnlyAdministratorsManageMasters(t *testing.T) {
 		t.Errorf("registry show: %s", r)
 	}
 }
+
+func TestEveryBackupIsAudited(t *testing.T) {
+	c := start(t, cluster.Site{})
+	if r := cluster.Ask(t, http.MethodPost, c.Address, "/registry/backup?dry_run=true&master=x", "", nil, c.Site.Operator.Header()...); r.Status != http.StatusOK {
+		t.Fatal(r)
+	}
+	if !strings.Contains(c.Master.Output(), "BACK_UP_REGISTRY") {
+		t.Error("the audit log lacks the backup")
+	}
+}
