@@ -18,7 +18,7 @@ func (s *Store) Watch(ctx context.Context) {
 	s.mu.Lock()
 	all := slices.Collect(maps.Values(s.images))
 	s.mu.Unlock()
-	s.settling.Go(func() { s.settle(all...) })
+	s.settleLater(all...)
 	for {
 		if err := errors.Join(s.removeLayers(), s.makeRoom()); err != nil {
 			s.config.Log.Warn("could not remove unused images", "error", err)

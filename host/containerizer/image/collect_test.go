@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -244,5 +245,33 @@ func TestManyImages(t *testing.T) {
 	}
 	if _, err := pullNow(t, s, image.Request{Name: "2001"}); err == nil {
 		t.Error("an image can have 2001 variables")
+	}
+}
+
+// Each wait for the disk takes a thread, so the pulls that end meanwhile share the next one.
+func TestPullsShareTheWaitForTheDisk(t *testing.T) {
+	t.Parallel()
+	const pulls = 10
+	h, folder := newHub(t), t.TempDir()
+	s := open(t, folder)
+	var waits atomic.Int32
+	slow, written := context.WithCancel(t.Context())
+	defer written()
+	s.SyncWith(func(string) error {
+		waits.Add(1)
+		<-slow.Done()
+		return nil
+	})
+	for i := range pulls {
+		mustPull(t, s, h.push("app"+strconv.Itoa(i), strconv.Itoa(i)))
+	}
+	s.Close()
+	written()
+	s.Settle()
+	if n := waits.Load(); n > 2 {
+		t.Errorf("%d pulls waited for the disk %d times", pulls, n)
+	}
+	if marks, err := filepath.Glob(filepath.Join(folder, "layers", "*", "synced")); len(marks) != pulls {
+		t.Errorf("marks: %v (%v)", marks, err)
 	}
 }

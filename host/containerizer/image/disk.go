@@ -12,21 +12,51 @@ import (
 // used before. If the machine dies first, the layer may be damaged and is pulled again.
 const syncedName = "synced"
 
-// settle marks the layers of images when their content has reached the disk, which can take minutes.
-func (s *Store) settle(images ...*Image) {
-	var fresh []string
+// settleLater has the layers of images marked in the background. One goroutine does that for all: it keeps a thread while it waits
+// for the disk, which can take minutes, and a Go program dies at 10,000 threads.
+func (s *Store) settleLater(images ...*Image) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.unsettled == nil {
+		s.unsettled = map[string]bool{}
+		s.settling.Go(func() {
+			for layers := s.takeUnsettled(); layers != nil; layers = s.takeUnsettled() {
+				s.settle(layers)
+			}
+		})
+	}
 	for _, i := range images {
 		for _, digest := range i.Layers {
-			mark := filepath.Join(LayerFolder(s.config.Folder, digest), syncedName)
-			if _, err := os.Stat(mark); errors.Is(err, fs.ErrNotExist) {
-				fresh = append(fresh, mark)
-			}
+			s.unsettled[digest] = true
+		}
+	}
+}
+
+// takeUnsettled returns the layers that wait for settle. If there are none, it returns nil, and its caller must end.
+func (s *Store) takeUnsettled() (layers map[string]bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.unsettled) == 0 {
+		s.unsettled = nil
+		return nil
+	}
+	layers, s.unsettled = s.unsettled, map[string]bool{}
+	return layers
+}
+
+// settle marks layers when their content has reached the disk.
+func (s *Store) settle(layers map[string]bool) {
+	var fresh []string
+	for digest := range layers {
+		mark := filepath.Join(LayerFolder(s.config.Folder, digest), syncedName)
+		if _, err := os.Stat(mark); errors.Is(err, fs.ErrNotExist) {
+			fresh = append(fresh, mark)
 		}
 	}
 	if len(fresh) == 0 {
 		return
 	}
-	err := syncDisk(s.config.Folder)
+	err := s.syncDisk(s.config.Folder)
 	for _, mark := range fresh {
 		if err == nil {
 			err = os.WriteFile(mark, nil, 0o600)

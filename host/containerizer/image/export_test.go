@@ -8,3 +8,6 @@ func (s *Store) MakeRoom() error { return s.makeRoom() }
 
 // Settle waits until all images have reached the disk.
 func (s *Store) Settle() { s.settling.Wait() }
+
+// SyncWith replaces the function that waits for the disk. Call it before the first pull.
+func (s *Store) SyncWith(f func(folder string) error) { s.syncDisk = f }

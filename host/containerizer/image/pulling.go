@@ -93,8 +93,7 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	} else {
 		s.config.Counts.Pulls.Add(time.Since(began))
 		log.Info("image pulled", "digest", p.image.Digest)
-		pulled := p.image.Brief()
-		s.settling.Go(func() { s.settle(pulled) })
+		s.settleLater(p.image)
 	}
 	if err := s.empty(); err != nil {
 		log.Warn("could not remove what a pull has left", "error", err)

@@ -74,14 +74,17 @@ func (r Request) key() string {
 // Store keeps images. Its methods are safe for concurrent use. Everything in its folder is complete, or removed when the next
 // agent starts.
 type Store struct {
-	config  Config
-	overlay bool
+	config   Config
+	overlay  bool
+	syncDisk func(folder string) error
 
 	mu      sync.Mutex
 	images  map[string]*Image   // by the request's key; their configurations stay on the disk
 	pulls   map[string]*pull    // by the request's key
 	users   map[string][]*Image // by container
 	removed int                 // counts the folders that were moved to be removed
+	// unsettled has the digests of the layers that wait for settle. It's nil unless a goroutine is going to take them.
+	unsettled map[string]bool
 
 	group, settling sync.WaitGroup
 }
@@ -91,7 +94,7 @@ func New(c Config) (*Store, error) {
 	if c.Counts == nil {
 		c.Counts = &Counts{}
 	}
-	s := &Store{config: c, images: map[string]*Image{}, pulls: map[string]*pull{}, users: map[string][]*Image{}}
+	s := &Store{config: c, syncDisk: syncDisk, images: map[string]*Image{}, pulls: map[string]*pull{}, users: map[string][]*Image{}}
 	for _, name := range []string{"", layersFolder, stagingFolder, imagesFolder, containersFolder, removedFolder} {
 		if err := os.MkdirAll(filepath.Join(c.Folder, name), 0o700); err != nil {
 			return nil, fmt.Errorf("make the folder for images: %w", err)
