@@ -40,7 +40,8 @@ func accept(listener int) (int, error) {
 	return block(unix.SYS_ACCEPT4, uintptr(listener), 0, 0, unix.SOCK_CLOEXEC)
 }
 
-// awaitRoom waits until a descriptor may be ready for writing.
-func awaitRoom(fd int) {
-	_, _ = block(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT})), 1, 0, 0) //nolint:gosec // a descriptor
+// roomWaiter returns a function that waits until a descriptor may be ready for writing. That function makes no garbage.
+func roomWaiter(fd int) func() {
+	room := &unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT} //nolint:gosec // a descriptor
+	return func() { _, _ = block(unix.SYS_PPOLL, uintptr(unsafe.Pointer(room)), 1, 0, 0) }
 }

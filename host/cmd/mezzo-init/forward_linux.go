@@ -16,13 +16,14 @@ func enlarge(pipe, socket int) {
 func (p pump) forward(socket int) {
 	defer p.close()
 	_ = unix.SetNonblock(socket, true) // or splice would wait for a slow client with the pipe's lock, and the command couldn't be killed
+	awaitRoom := roomWaiter(socket)
 	move := func(pipe int) (int, error) {
 		for {
 			n, err := unix.Splice(pipe, nil, socket, nil, drain.Capacity, unix.SPLICE_F_NONBLOCK)
 			if err != unix.EAGAIN || !readable(pipe) {
 				return int(n), err //nolint:unconvert // the type differs between architectures
 			}
-			awaitRoom(socket)
+			awaitRoom()
 		}
 	}
 	for {
