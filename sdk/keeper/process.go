@@ -5,10 +5,13 @@ package keeper
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/sdk/internal/procstat"
 )
@@ -37,16 +40,34 @@ func (p process) alive() bool {
 
 // ended waits until the process has ended.
 func (p process) ended(ctx context.Context) error {
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
+	pause, exited := 10*time.Millisecond, make(chan struct{}, 1)
+	if pidfd, err := unix.PidfdOpen(p.pid, 0); err == nil {
+		_ = unix.SetNonblock(pidfd, true) // so that waiting needs no thread
+		f := os.NewFile(uintptr(pidfd), "pidfd")
+		defer f.Close() //nolint:errcheck // only polled
+		if raw, err := f.SyscallConn(); err == nil {
+			pause = 5 * time.Second // the pidfd says nothing while one of the process's threads is stuck in the kernel
+			go func() {
+				_ = raw.Read(readable)
+				exited <- struct{}{}
+			}()
+		}
+	}
 	for p.alive() {
 		select {
-		case <-look.C:
+		case <-exited:
+			pause = 10 * time.Millisecond
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+func readable(fd uintptr) bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0) //nolint:gosec // a descriptor
+	return n > 0
 }
 
 // killSession kills all processes of the session that p leads, except for spared. It repeats this until none are left. The
