@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"sync"
 	"weak"
 )
 
@@ -19,18 +18,18 @@ type stamped struct {
 
 // frame is a view at one time, as JSON. It never changes.
 type frame struct {
-	parts map[string]encoded
+	parts map[string]*encoded
 	// failure is the field of an event that says why there are no parts.
 	failure []byte
-	// delta is what since returns for previous, which most viewers have. whole is what it returns for nil.
+	// delta is what since returns for previous, which most viewers have.
 	previous weak.Pointer[frame]
-	delta    []byte
-	whole    func() []byte
+	delta    [][]byte
 }
 
+// encoded is a part. Frames share those that haven't changed.
 type encoded struct {
 	stamp any
-	data  []byte
+	data  []byte // the name and the value
 }
 
 func failed(err error) *frame { return &frame{failure: appendText([]byte(`"error":`), err.Error())} }
@@ -42,66 +41,68 @@ func appendText(b []byte, text string) []byte {
 
 // next returns the frame that follows f, which may be nil.
 func (f *frame) next(p parts) *frame {
-	var old map[string]encoded
+	var old map[string]*encoded
 	if f != nil {
 		old = f.parts
 	}
-	n := &frame{parts: make(map[string]encoded, len(p))}
-	n.whole = sync.OnceValue(func() []byte { return n.difference(nil) })
+	n := &frame{parts: make(map[string]*encoded, len(p))}
 	for name, value := range p {
-		e, err := encode(value, old[name])
+		e, err := encode(name, value, old[name])
 		if err != nil {
 			return failed(fmt.Errorf("encode %s: %w", name, err))
 		}
 		n.parts[name] = e
 	}
 	if old != nil {
-		if n.previous, n.delta = weak.Make(f), n.difference(old); string(n.delta) == `"parts":{}` {
-			n.delta = nil
-		}
+		n.previous, n.delta = weak.Make(f), n.difference(old)
 	}
 	return n
 }
 
-func encode(value any, old encoded) (e encoded, err error) {
+// encode encodes a part. old may be nil.
+func encode(name string, value any, old *encoded) (*encoded, error) {
+	var stamp any
 	if s, ok := value.(stamped); ok {
-		if s.stamp == old.stamp {
+		if old != nil && s.stamp == old.stamp {
 			return old, nil
 		}
-		e.stamp, value = s.stamp, s.render()
+		stamp, value = s.stamp, s.render()
 	}
-	e.data, err = json.Marshal(value)
-	return e, err
+	data, err := json.Marshal(value)
+	return &encoded{stamp, append(append(appendText(nil, name), ':'), data...)}, err
 }
 
 // since returns the field of an event for a page that has the frame old, which may be nil. It is empty if there is nothing
-// to send.
-func (f *frame) since(old *frame) []byte {
+// to send. The field is in pieces, so that a slow page needs no copy of the parts.
+func (f *frame) since(old *frame) [][]byte {
 	switch {
 	case f == old:
 		return nil
 	case f.failure != nil:
-		return f.failure
+		return [][]byte{f.failure}
 	case old == nil || old.failure != nil:
-		return f.whole()
+		return f.difference(nil)
 	case old == f.previous.Value():
 		return f.delta
 	}
 	return f.difference(old.parts)
 }
 
-// difference encodes the parts that have changed. Those that are gone are null.
-func (f *frame) difference(old map[string]encoded) []byte {
-	b := []byte(`"parts":{`)
+// difference encodes the parts that have changed. Those that are gone are null. A page that has nothing yet always gets a field.
+func (f *frame) difference(old map[string]*encoded) [][]byte {
+	pieces, comma := [][]byte{[]byte(`"parts":{`)}, []byte(",")
 	for name, e := range f.parts {
-		if !bytes.Equal(e.data, old[name].data) {
-			b = append(append(append(appendText(b, name), ':'), e.data...), ',')
+		if old[name] == nil || !bytes.Equal(e.data, old[name].data) {
+			pieces = append(pieces, e.data, comma)
 		}
 	}
 	for name := range old {
-		if _, ok := f.parts[name]; !ok {
-			b = append(appendText(b, name), ":null,"...)
+		if f.parts[name] == nil {
+			pieces = append(pieces, append(appendText(nil, name), ":null"...), comma)
 		}
 	}
-	return append(bytes.TrimSuffix(b, []byte(",")), '}')
+	if len(pieces) == 1 && old != nil {
+		return nil
+	}
+	return append(pieces[:max(1, len(pieces)-1)], []byte("}"))
 }

@@ -46,7 +46,8 @@ type slot struct {
 	kind    kind
 	params  url.Values
 	view    *sharedView
-	sent    *frame
+	sent    kept
+	retry   time.Time // if there was no room for the last frame
 }
 
 // live answers /ui/live. Each parameter `view` is the address of a view, such as tasks?state=failed.
@@ -65,6 +66,7 @@ func (u *UI) live(w http.ResponseWriter, r *http.Request, who access.Principal) 
 		u.limits.leave(who, slots)
 		for _, s := range slots {
 			u.shared.leave(s.view)
+			u.shared.memory.drop(&s.sent)
 		}
 	}()
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -99,7 +101,7 @@ func (s *stream) run(ctx context.Context) {
 		next, c := s.index.Next(), s.index.Latest()
 		if c == nil {
 			if leader := s.otherLeader(); leader != "" {
-				_ = s.send(ctx, event{`"leader":`, appendText(nil, leader)}) // the stream ends anyway
+				_ = s.send(ctx, event{`"leader":`, [][]byte{appendText(nil, leader)}}) // the stream ends anyway
 			}
 			return
 		}
@@ -117,14 +119,21 @@ func (s *stream) update(ctx context.Context, c *census.Census) error {
 	s.checkPermissions(ctx)
 	var all []event
 	for i, one := range s.slots {
+		if time.Now().Before(one.retry) {
+			continue
+		}
 		f := s.latest(ctx, one, c)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if field := f.since(one.sent); len(field) > 0 {
+		old := one.sent.frame
+		if s.shared.memory.keep(&one.sent, s.who.Name, f); one.sent.frame == tooLarge {
+			s.shared.leave(one.view)
+			one.view, one.retry = nil, time.Now().Add(maxRest)
+		}
+		if field := one.sent.frame.since(old); len(field) > 0 {
 			all = append(all, event{`"view":` + strconv.Itoa(i) + ",", field})
 		}
-		one.sent = f
 	}
 	switch {
 	case len(all) > 0:
@@ -167,10 +176,10 @@ func (s *stream) latest(ctx context.Context, one *slot, c *census.Census) *frame
 	return one.view.latest(s.who, c)
 }
 
-// event has the fields of a JSON object, in two parts.
+// event has the fields of a JSON object, in pieces.
 type event struct {
 	start string
-	rest  []byte
+	rest  [][]byte
 }
 
 // send writes events. While it waits, the page's views keep old tasks in memory, so it gives up if too many of those change.
@@ -181,7 +190,9 @@ func (s *stream) send(ctx context.Context, all ...event) error {
 	defer events.DropIfBehind(ctx, s.w, s.who, nil, s.Feed)()
 	for _, e := range all { // if a write fails, so does the flush
 		_, _ = io.WriteString(s.w, "data: {"+e.start)
-		_, _ = s.w.Write(e.rest)
+		for _, piece := range e.rest {
+			_, _ = s.w.Write(piece)
+		}
 		_, _ = io.WriteString(s.w, "}\n\n")
 	}
 	return control.Flush()

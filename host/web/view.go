@@ -50,13 +50,14 @@ type sharedView struct {
 	key      viewKey
 	kind     kind
 	params   url.Values
+	memory   *memory
 	ctx      context.Context //nolint:containedctx // lasts as long as the view, not as long as a request
 	cancel   context.CancelFunc
 	watchers int // guarded by sharedViews
 
 	mu     sync.Mutex
 	render func() parts
-	frame  *frame
+	shown  kept
 	of     weak.Pointer[census.Census] // weak, because a view can rest for seconds
 	due    time.Time
 }
@@ -73,37 +74,44 @@ func (v *sharedView) latest(who access.Principal, c *census.Census) *frame {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.of.Value() == c || time.Now().Before(v.due) {
-		return v.frame
+		return v.shown.frame
 	}
+	var f *frame
 	var err error
 	if v.kind.ask == nil {
-		err = v.key.sight.Read(v.ctx, v.renderCluster)
+		err = v.key.sight.Read(v.ctx, func() { f = v.renderCluster() })
 	} else {
 		var p parts
 		p, err = v.kind.ask(v.ctx, who, c.State, v.params)
-		v.frame, v.due = v.frame.next(p), time.Now().Add(v.kind.interval)
+		f, v.due = v.shown.frame.next(p), time.Now().Add(v.kind.interval)
 	}
 	if err != nil {
-		v.frame, v.due = failed(err), time.Now().Add(time.Second)
+		f, v.due = failed(err), time.Now().Add(time.Second)
 	}
-	return v.frame
+	if v.memory.keep(&v.shown, who.Name, f); v.shown.frame != f { // the next viewer may have room
+		v.of, v.due = weak.Pointer[census.Census]{}, time.Time{}
+	}
+	return v.shown.frame
 }
 
-func (v *sharedView) renderCluster() {
+func (v *sharedView) renderCluster() *frame {
 	began, first := time.Now(), v.render == nil
 	if first {
 		v.render = v.kind.open(v.ctx, v.key.sight, v.params)
 	}
-	v.frame, v.of = v.frame.next(v.render()), weak.Make(v.key.sight.Census)
+	f := v.shown.frame.next(v.render())
+	v.of = weak.Make(v.key.sight.Census)
 	if !first {
 		v.due = time.Now().Add(min(restFactor*time.Since(began), maxRest))
 	}
+	return f
 }
 
 // sharedViews has the views that somebody watches.
 type sharedViews struct {
-	mu    sync.Mutex
-	views map[viewKey]*sharedView
+	mu     sync.Mutex
+	views  map[viewKey]*sharedView
+	memory memory
 }
 
 func (s *sharedViews) watch(key viewKey, k kind, params url.Values) *sharedView {
@@ -112,7 +120,7 @@ func (s *sharedViews) watch(key viewKey, k kind, params url.Values) *sharedView 
 	if s.views == nil {
 		s.views = map[viewKey]*sharedView{}
 	}
-	v := cmp.Or(s.views[key], &sharedView{key: key, kind: k, params: params})
+	v := cmp.Or(s.views[key], &sharedView{key: key, kind: k, params: params, memory: &s.memory})
 	if v.watchers++; v.watchers == 1 {
 		v.ctx, v.cancel = context.WithCancel(context.Background())
 		s.views[key] = v
@@ -129,6 +137,7 @@ func (s *sharedViews) leave(v *sharedView) {
 	defer s.mu.Unlock()
 	if v.watchers--; v.watchers == 0 {
 		v.cancel()
+		s.memory.drop(&v.shown)
 		delete(s.views, v.key)
 	}
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ func TestFrames(t *testing.T) {
 				Parts parts
 				Error string
 			}
-			if err := json.Unmarshal(fmt.Appendf(nil, "{%s}", latest.since(sent)), &event); err != nil {
+			if err := json.Unmarshal(fmt.Appendf(nil, "{%s}", bytes.Join(latest.since(sent), nil)), &event); err != nil {
 				t.Fatal(err)
 			}
 			maps.Copy(page, event.Parts)
@@ -50,7 +51,7 @@ func TestFrames(t *testing.T) {
 
 func TestOnlyChangesAreSent(t *testing.T) {
 	first := (*frame)(nil).next(parts{"a": 1, "b": stamped{1, func() any { return 1 }}})
-	if got := string(first.next(parts{"a": 2, "b": stamped{1, nil}}).since(first)); got != `"parts":{"a":2}` {
+	if got := string(bytes.Join(first.next(parts{"a": 2, "b": stamped{1, nil}}).since(first), nil)); got != `"parts":{"a":2}` {
 		t.Errorf("sent %s", got)
 	}
 }
@@ -94,5 +95,30 @@ func TestLimits(t *testing.T) {
 		if err := l.enter(who, view(-1)); n != want || err != nil {
 			t.Errorf("%d streams, want %d; after one has ended: %v", n, want, err)
 		}
+	}
+}
+
+func TestMemory(t *testing.T) {
+	var m memory
+	half := parts{"a": stamped{1, func() any { return strings.Repeat("x", maxMemory/2) }}}
+	first, other := (*frame)(nil).next(half), (*frame)(nil).next(half)
+	var all [5]kept
+	for i, step := range []struct {
+		principal string
+		frame     *frame
+		fits      bool
+	}{{"a", first, true}, {"a", first, true}, {"a", first.next(half), true}, {"a", other, false}, {"b", other, true}} {
+		if m.keep(&all[i], step.principal, step.frame); (all[i].frame == step.frame) != step.fits {
+			t.Errorf("step %d: want fits = %v", i, step.fits)
+		}
+	}
+	if m.keep(&all[4], "b", first); all[4].frame != first {
+		t.Error("a frame didn't fit into the place of another")
+	}
+	for i := range all {
+		m.drop(&all[i])
+	}
+	if len(m.of) > 0 {
+		t.Errorf("%d principals still have frames", len(m.of))
 	}
 }

@@ -3,14 +3,21 @@
 package hostile
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -85,4 +92,79 @@ func liveHeap(t *testing.T, c *cluster.Cluster) int {
 		t.Fatalf("read the heap profile: %v", err)
 	}
 	return n
+}
+
+// widePage subscribes frameworks whose page has almost 2 MB: in JSON, each < takes six bytes.
+func widePage(t *testing.T, c *cluster.Cluster) (all []*cluster.Framework) {
+	var roles []string
+	for i := range 50 {
+		roles = append(roles, fmt.Sprint("mallory/", i, strings.Repeat("<", 110)))
+	}
+	for range 50 {
+		f := cluster.Subscribe(t, c, as(mallory), cluster.Capable(mesos.FrameworkInfo_Capability_MULTI_ROLE), cluster.With(func(f *mesos.FrameworkInfo) {
+			f.Role, f.Roles = nil, roles //nolint:staticcheck // as has set it
+		}))
+		f.StepAside()
+		all = append(all, f)
+	}
+	return all
+}
+
+// watch opens a page with some views, and returns its stream.
+func watch(t *testing.T, c *cluster.Cluster, who cluster.Login, views ...string) *bufio.Reader {
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+c.Address+"/ui/live?"+url.Values{"view": views}.Encode(), nil)
+	req.SetBasicAuth(who.Principal, who.Secret)
+	resp, err := http.DefaultClient.Do(req) //nolint:bodyclose // it ends with the test
+	if err != nil {
+		t.Error(err)
+		return bufio.NewReader(http.NoBody)
+	}
+	return bufio.NewReader(resp.Body)
+}
+
+// A tenant can't fill the master's memory with versions of large pages, by reading only their beginning.
+func TestLargePages(t *testing.T) {
+	c := start(t, cluster.Site{})
+	b, frameworks := newBystander(t, c), widePage(t, c)
+	b.endures(func() {
+		for round := range 18 {
+			var views []string
+			for i := range 10 {
+				views = append(views, fmt.Sprint("frameworks?n=", round%6, i))
+			}
+			for page, i := watch(t, c, mallory, views...), 0; i < 10; i++ { // half of the events, each with an empty line
+				_, _ = page.ReadString('\n')
+			}
+			for _, f := range frameworks[:len(frameworks)*(round%6/5)] { // their rows are rendered again
+				f.Revive()
+				f.Suppress()
+			}
+		}
+		if got, err := watch(t, c, shop, "frameworks").ReadString('\n'); !strings.Contains(got, `"parts"`) {
+			t.Errorf("another tenant's page has %q, %v", got, err)
+		}
+	})
+}
+
+// A page that a tenant doesn't read can't keep the tenant's earlier frameworks and tasks in the master's memory.
+func TestPageOfAnOldState(t *testing.T) {
+	c := start(t, cluster.Site{})
+	widePage(t, c)
+	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	page := watch(t, c, mallory, slices.Repeat([]string{"frameworks"}, 10)...)
+	info := proto.CloneOf(f.Info)
+	info.Id = f.ID
+	for n := range 300 {
+		info.Labels = labels(30_000 + n%2)
+		err := f.Send(&scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: info}})
+		if refused, ok := errors.AsType[*cluster.RefusalError](err); !ok || refused.Status != http.StatusOK {
+			t.Fatal(err)
+		}
+	}
+	for range 2 * 10 { // each event has an empty line
+		if _, err := page.ReadString('\n'); err != nil {
+			return
+		}
+	}
+	t.Error("the page is still open")
 }
