@@ -43,6 +43,9 @@ func (p *Pool) take(size, has int) bool {
 	return true
 }
 
+// takeBuffer is like take, for the buffers of a stream that is writing. They don't count toward its share.
+func (p *Pool) takeBuffer(size int) bool { return p.take(size, -size) }
+
 // takeFromHalf is like take, for events that may only fill half of the pool.
 func (p *Pool) takeFromHalf(size int) bool {
 	p.mu.Lock()

@@ -36,6 +36,9 @@ const packAt, packedOverhead = 2 << 20, 80
 // maxBuffer is the maximum size of the buffers that a stream keeps between events, in bytes.
 const maxBuffer = 64 << 10
 
+// freeBuffers is how many bytes of its buffers don't count toward a stream's pool.
+const freeBuffers = 4 << 10
+
 func sizeOf(m proto.Message) int { return overhead + proto.Size(m) }
 
 // DefaultLimit returns a limit with room for a few minutes of a busy framework's events.
@@ -187,28 +190,15 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 	if err := control.Flush(); err != nil {
 		return fmt.Errorf("start event stream: %w", err)
 	}
-	var body, record []byte
 	conn := connOf(ctx)
 	defer func() { conn.more = false }()
 	for {
 		batch, more, err := s.take()
+		if err == nil {
+			err = s.writeAll(w, conn, media, batch)
+		}
 		if err != nil {
 			return err
-		}
-		for i, m := range batch {
-			if body, err = m.appendTo(body[:0], media); err != nil {
-				return err
-			}
-			record = recordio.Append(record[:0], body)
-			conn.more = i+1 < len(batch) && len(record) < maxBuffer
-			if err := s.write(w, control, record); err != nil {
-				return err
-			}
-			if cap(record) > maxBuffer {
-				body, record = nil, nil // streams can be idle for long, and there can be many
-			}
-			batch[i] = queued{}
-			s.written(m.size)
 		}
 		if len(batch) > 0 {
 			continue
@@ -223,6 +213,36 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// writeAll writes events. It keeps no buffers afterwards, because streams can be idle for long, and there can be many.
+func (s *Stream) writeAll(w http.ResponseWriter, conn *Conn, media endpoint.Media, batch []queued) (err error) {
+	var body, record []byte
+	control, counted := http.NewResponseController(w), freeBuffers
+	defer func() { s.pool.giveBack(counted - freeBuffers) }()
+	for i, m := range batch {
+		if body, err = m.appendTo(body[:0], media); err != nil {
+			return err
+		}
+		record = recordio.Append(record[:0], body)
+		// The client may never read this. A single long event must get through, so the count has a limit.
+		if size := min(cap(body)+2*cap(record)+cap(conn.held), 4*maxBuffer); size > counted {
+			if !s.pool.takeBuffer(size - counted) {
+				return ErrSlow
+			}
+			counted = size
+		}
+		conn.more = i+1 < len(batch) && len(record) < maxBuffer
+		if err := s.write(w, control, record); err != nil {
+			return err
+		}
+		if cap(record) > maxBuffer {
+			body, record = nil, nil
+		}
+		batch[i] = queued{}
+		s.written(m.size)
+	}
+	return nil
 }
 
 func (s *Stream) write(w http.ResponseWriter, control *http.ResponseController, record []byte) error {

@@ -277,3 +277,37 @@ func TestBacklogIsPacked(t *testing.T) {
 		}
 	}
 }
+
+// stalled is a response whose writes wait until a channel is closed.
+type stalled struct {
+	*httptest.ResponseRecorder
+
+	until <-chan struct{}
+}
+
+func (s stalled) Write(p []byte) (int, error) {
+	<-s.until
+	return len(p), nil
+}
+
+// In JSON, an event can be six times as long as in the queue, and thousands of streams can each wait with one.
+func TestBuffersOfStalledStreamsCount(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		pool, read, ended := NewPool(1<<20), make(chan struct{}), make(chan error, 50)
+		for range cap(ended) {
+			s := New(DefaultLimit(), pool)
+			s.Send(event(string(make([]byte, 8<<10))))
+			s.Close()
+			go func() { ended <- s.Serve(t.Context(), stalled{httptest.NewRecorder(), read}, endpoint.JSON) }()
+			synctest.Wait()
+		}
+		if waiting := cap(ended) - len(ended); waiting > 16 || waiting == 0 {
+			t.Errorf("%d streams wait with 96 KiB each, in a pool of 1 MiB", waiting)
+		}
+		close(read)
+		if synctest.Wait(); pool.bytes != 0 {
+			t.Errorf("%d bytes still count", pool.bytes)
+		}
+	})
+}
