@@ -30,8 +30,9 @@ type Agent struct {
 	syncs         syncs
 
 	frameworks map[string]*framework
-	memory     map[string]int        // by principal; see charge
-	large      int                   // how many principals make NearLimit true
+	memory     map[string]int // by principal; see charge
+	large      int            // how many principals make NearLimit true
+	loans      work.Loans
 	sandboxes  map[string][]*Sandbox // of ended tasks, by principal, oldest first
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
@@ -163,6 +164,8 @@ func (a *Agent) handle(ev Event) {
 		a.sandboxRemoved(e)
 	case DiskUsed:
 		a.diskUsed(e.Share)
+	case Borrowed:
+		a.chargePrincipal(e.Principal, a.loans.Set(e.Principal, e.Bytes))
 	case RoomChanged:
 		a.roomChanged(e.Lacking)
 	case ResourcesChanged:

@@ -70,6 +70,12 @@ type SandboxRemoved struct {
 // master, and exits.
 type Shutdown struct{ Reason string }
 
+// Borrowed says how much of a principal's memory its open requests take from now on, in bytes.
+type Borrowed struct {
+	Principal string
+	Bytes     int
+}
+
 // RoomChanged reports whether there's enough disk space for new tasks.
 type RoomChanged struct {
 	// Lacking says what space is missing, and where. It's empty if there's enough.
@@ -82,6 +88,7 @@ type ResourcesChanged struct {
 	Total resource.Resources
 }
 
+func (Borrowed) event()         {}
 func (RoomChanged) event()      {}
 func (ResourcesChanged) event() {}
 func (Started) event()          {}

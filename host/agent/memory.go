@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxPrincipalBytes limits the memory for the descriptions of one principal's frameworks and tasks. That's enough for
+	// MaxPrincipalBytes limits the memory for the descriptions of one principal's frameworks and tasks. That's enough for
 	// thousands of ordinary tasks.
-	maxPrincipalBytes = 48 << 20
+	MaxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20
 )
@@ -24,12 +24,15 @@ func sizeOf(info []byte) int {
 }
 
 // charge adds to the memory that a framework's principal uses, or subtracts from it.
-func (a *Agent) charge(f *framework, bytes int) {
-	before := a.memory[f.principal]
-	if a.memory[f.principal] += bytes; a.memory[f.principal] == 0 {
-		delete(a.memory, f.principal)
+func (a *Agent) charge(f *framework, bytes int) { a.chargePrincipal(f.principal, bytes) }
+
+func (a *Agent) chargePrincipal(principal string, bytes int) {
+	before := a.memory[principal]
+	if a.memory[principal] += bytes; a.memory[principal] == 0 {
+		delete(a.memory, principal)
 	}
-	switch was, is := before > maxPrincipalBytes/2, before+bytes > maxPrincipalBytes/2; {
+	a.loans.Note(principal, before, before+bytes)
+	switch was, is := before > MaxPrincipalBytes/2, before+bytes > MaxPrincipalBytes/2; {
 	case is && !was:
 		a.large++
 	case was && !is:
@@ -40,11 +43,15 @@ func (a *Agent) charge(f *framework, bytes int) {
 // NearLimit reports whether a principal uses more than half of its memory. Only the goroutine that calls Step may call it.
 func (a *Agent) NearLimit() bool { return a.large > 0 }
 
+// ReportMemory reports what the frameworks and tasks of principals take, if that has changed much since the last call. Only the
+// goroutine that calls Step may call it.
+func (a *Agent) ReportMemory(report func(principal string, bytes int)) { a.loans.Report(report) }
+
 // lacks returns why the agent has no room for what a framework has added and for more bytes, or "" if it has.
 func (a *Agent) lacks(f *framework, more int) string {
-	if a.lacking == "" && a.memory[f.principal]+more > maxPrincipalBytes {
-		return fmt.Sprintf("the descriptions of this principal's tasks would take more than %d MiB of its memory; "+
-			"pass large data by URI", maxPrincipalBytes>>20)
+	if a.lacking == "" && a.memory[f.principal]+more > MaxPrincipalBytes {
+		return fmt.Sprintf("the descriptions of this principal's tasks, and its open requests, would take more than %d MiB of its memory; "+
+			"pass large data by URI", MaxPrincipalBytes>>20)
 	}
 	return a.lacking
 }

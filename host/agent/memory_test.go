@@ -88,3 +88,24 @@ func TestLongMessages(t *testing.T) {
 	r.register()
 	refuses("after a restart")
 }
+
+// What a principal's open requests have borrowed isn't there for its tasks, and isn't reported back as theirs.
+func TestBorrowedMemory(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.start()
+	r.connect()
+	r.register()
+	r.step(Borrowed{Bytes: 36 << 20})
+	r.run("fits", large)
+	r.say(runMessage("f1", "refused", large))
+	if s := r.lastUpdate("refused"); s.GetState() != mesos.TaskState_TASK_FAILED {
+		t.Errorf("status %v", s)
+	}
+	reported := 0
+	if r.a.ReportMemory(func(_ string, bytes int) { reported = bytes }); reported != 7<<20 {
+		t.Errorf("%d bytes were reported, want 7 MiB", reported)
+	}
+	r.step(Borrowed{})
+	r.run("again", large)
+}

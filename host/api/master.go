@@ -32,6 +32,8 @@ type Common struct {
 	Authenticator access.Authenticator
 	// OpenRequests limits the open requests of each principal; 0 means no limit.
 	OpenRequests int
+	// Budget limits the memory for each principal's open requests; nil means no limit.
+	Budget *endpoint.Budget
 	// Control authorizes requests; nil allows everything.
 	Control *access.Control
 	// Problems returns the reasons why the daemon is unhealthy, or nothing if it is healthy. It may be nil, and must be
@@ -115,7 +117,7 @@ func NewMaster(c MasterConfig) *Master {
 		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Limit: c.StreamLimit, Log: c.Log,
 		Decorate: c.Decorate, Tracer: c.Tracer, Throttles: c.Throttles,
 	})
-	reading, batches := endpoint.NewAllowance(maxReading), &endpoint.Batches{}
+	reading, batches := endpoint.NewAllowance(maxReading), &endpoint.Batches{Budget: c.Budget}
 	subscribers := events.NewSubscribers(cmp.Or(c.MaxSubscribers, events.DefaultMost), reading, c.Log)
 	c.Metrics = append(c.Metrics, func(into map[string]float64) {
 		if c.Master.State() != nil {
@@ -126,7 +128,7 @@ func NewMaster(c MasterConfig) *Master {
 	daemon := c.about("master", masterapi.RealmRead, masterMetrics(c.Master, calls, c.Started))
 	daemon.AddMetrics, daemon.Reading = addFrameworkMetrics(c.Master, calls, c.Control), reading
 	mux := endpoint.NewMux(c.Authenticator, "master")
-	mux.LimitOpen(c.OpenRequests)
+	mux.LimitOpen(c.OpenRequests, c.Budget)
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(masterapi.New(masterapi.Config{
 		Leadership: c.Leadership, Control: c.Control, Calls: reader, Changes: changes,

@@ -22,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/agent/runstore"
 	"github.com/mezzo-cluster/mezzo/host/api/agentapi"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -79,6 +80,7 @@ type agentDaemon struct {
 	inbox      inbox
 	handler    http.Handler // the API
 	feed       agentapi.Feed
+	budget     *endpoint.Budget
 	measured   *metrics.HTTP
 	fetches    fetcher.Counts
 	imageStore image.Counts
@@ -101,7 +103,7 @@ const (
 func openAgent(o Options) (_ *agentDaemon, err error) {
 	a := &agentDaemon{
 		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(),
-		exited: make(chan agent.Exit, 1), failed: make(chan error, 1),
+		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), budget: endpoint.NewBudget(agent.MaxPrincipalBytes),
 	}
 	a.Log = o.Log.With("daemon", "agent")
 	a.tracer, a.measured.Answered = o.newTracer("mezzo-agent", a.conf.Hostname), a.logRequest

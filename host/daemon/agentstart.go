@@ -287,10 +287,12 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	var collector frugalCollector
 	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
 		collector.update(machine.NearLimit())
+		machine.ReportMemory(a.budget.SetStored)
 		a.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
 	}, agent.EventName)
 	a.loop.Post(agent.Started{})
+	a.budget.Connect(func(principal string, bytes int) { a.loop.Post(agent.Borrowed{Principal: principal, Bytes: bytes}) })
 	a.recovered.Store(a.loop)
 	a.providers.Start()
 	go func() {

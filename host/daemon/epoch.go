@@ -76,6 +76,7 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
 		e.collector.update(machine.NearLimit() && !hasManyAgents(e.loop.State()))
+		machine.ReportMemory(m.budget.SetStored)
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
 			return nil
@@ -110,6 +111,7 @@ func orNone[T int | time.Duration](n T) T {
 // start starts the state machine and everything that drives it. It queues Started before others can queue events.
 func (e *epoch) start() {
 	e.loop.Post(master.Started{})
+	e.daemon.budget.Connect(func(principal string, bytes int) { e.loop.Post(master.Borrowed{Principal: principal, Bytes: bytes}) })
 	e.done.Go(func() {
 		defer e.collector.stop()
 		if err := e.loop.Run(e.ctx); err != nil {

@@ -80,7 +80,7 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 			guarded = a.durable.Guarded()
 		}
 		return guarded && a.conf.AuthenticateHTTPExecutors
-	}, httpConnections()/4)
+	}, httpConnections()/4, a.budget)
 }
 
 // listenForExecutors serves the executor API on a Unix socket. Containers that can't reach the agent's port can connect to it, so
@@ -101,7 +101,8 @@ func (a *agentDaemon) listenForExecutors() error {
 			"set http_executor_domain_sockets = false")
 	}
 	a.executors.socket = path
-	a.executors.web, err = serveHTTP(l, a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4), a.measured, secured{}, a.Log)
+	handler := a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4, a.budget)
+	a.executors.web, err = serveHTTP(l, handler, a.measured, secured{}, a.Log)
 	return err
 }
 

@@ -43,6 +43,7 @@ type masterDaemon struct {
 	replies *change.Replies
 	feed    masterapi.Feed
 	proxy   *proxy.Proxy
+	budget  *endpoint.Budget
 	spare   spareProcessors
 
 	listener   net.Listener
@@ -73,7 +74,7 @@ func newMaster(o Options, h *pluginhost.Host) (_ *masterDaemon, err error) {
 	m := &masterDaemon{
 		Options: o, conf: o.Settings.Master, started: time.Now().UTC(), plugins: h,
 		replies: change.NewReplies(), linkErr: make(chan error, 1), measured: metrics.NewHTTP(),
-		explaining: endpoint.NewAllowance(1),
+		explaining: endpoint.NewAllowance(1), budget: endpoint.NewBudget(int(o.Settings.Master.MaxPrincipalMemory)),
 	}
 	m.Log = o.Log.With("daemon", "master")
 	m.control = control(h, m.Options)

@@ -127,6 +127,7 @@ func (m *Master) charge(a *account, present, past int) {
 		switch a.kind {
 		case aPrincipal:
 			m.countLarge(a.present, present, m.cfg.MaxPrincipalBytes/2)
+			m.loans.Note(a.name, a.present, a.present+present)
 		case aPeer:
 			m.countLargePeer(a.name, a.present, present)
 		case anAgent:
@@ -141,6 +142,21 @@ func (m *Master) charge(a *account, present, past int) {
 
 // NearLimit reports whether somebody uses a large part of their memory limit. Only the goroutine that calls Step may call it.
 func (m *Master) NearLimit() bool { return m.large > 0 }
+
+// Borrowed says how much of a principal's memory its open requests take from now on, in bytes.
+type Borrowed struct {
+	Principal string
+	Bytes     int
+}
+
+func (Borrowed) subject(*Master) subject { return subject{} }
+func (ev Borrowed) handle(m *Master) {
+	m.charge(m.accountOf(ev.Principal), m.loans.Set(ev.Principal, ev.Bytes), 0)
+}
+
+// ReportMemory reports what the frameworks and tasks of principals take, if that has changed much since the last call. Only the
+// goroutine that calls Step may call it.
+func (m *Master) ReportMemory(report func(principal string, bytes int)) { m.loans.Report(report) }
 
 // countLarge updates m.large if adding more to before crosses the threshold, in either direction.
 func (m *Master) countLarge(before, more, threshold int) {
@@ -173,7 +189,7 @@ func (m *Master) checkMemory(principal string, more int) error {
 	if more <= 0 || used+more <= m.cfg.MaxPrincipalBytes {
 		return nil
 	}
-	return mesosErrorf("The frameworks and tasks of principal '%s' take %d of the %d bytes of the master's memory that they may use, so there is no room for %d more (an operator can raise max_principal_memory)",
+	return mesosErrorf("The frameworks, tasks and open requests of principal '%s' take %d of the %d bytes of the master's memory that they may use, so there is no room for %d more (an operator can raise max_principal_memory)",
 		principal, used, m.cfg.MaxPrincipalBytes, more)
 }
 

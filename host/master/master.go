@@ -40,6 +40,7 @@ type Master struct {
 	sequence  uint64 // of the latest AllocatorUpdate
 	counted   *Counters
 	accounts  map[holder]*account
+	loans     work.Loans
 	launched  launchedBytes
 	caps      []shareCap
 	secret    []byte // for proofs; empty if the registry has none

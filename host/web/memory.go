@@ -3,16 +3,17 @@ package web
 import (
 	"errors"
 	"sync"
-)
 
-// maxMemory limits the parts that the pages of a principal keep in memory, in bytes.
-const maxMemory = 32 << 20
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+)
 
 // tooLarge replaces the frames for which there is no room.
 var tooLarge = failed(errors.New("your open pages show too much at once; close some of them, or search for less"))
 
-// memory counts the frames that are kept for each principal. Viewers without a name count as one.
+// memory charges the frames that are kept for each principal to its budget.
 type memory struct {
+	budget *endpoint.Budget
+
 	mu sync.Mutex
 	of map[string]*account
 }
@@ -21,7 +22,6 @@ type memory struct {
 type account struct {
 	frames map[*frame]int
 	parts  map[*encoded]int
-	bytes  int
 }
 
 // kept is a frame, and the principal that it counts for. The zero value has no frame.
@@ -39,10 +39,14 @@ func (m *memory) keep(k *kept, principal string, f *frame) {
 	defer m.mu.Unlock()
 	old := *k
 	*k = kept{f, principal}
-	grown := m.add(*k, 1)
-	m.add(old, -1)
-	if grown && m.of[principal].bytes > maxMemory {
-		m.add(*k, -1)
+	more, less := m.add(*k, 1), m.add(old, -1)
+	if old.principal == principal && m.budget.AddBuffer(principal, more-less) {
+		return
+	}
+	m.budget.AddBuffer(old.principal, -less)
+	if !m.budget.AddBuffer(principal, more) {
+		// Parts that both frames had are still paid for.
+		m.budget.AddBuffer(principal, more-m.add(*k, -1))
 		k.frame = tooLarge
 	}
 }
@@ -50,10 +54,10 @@ func (m *memory) keep(k *kept, principal string, f *frame) {
 // drop undoes keep.
 func (m *memory) drop(k *kept) { m.keep(k, "", nil) }
 
-// add adds a reference to a frame, or removes one if n is -1. It reports whether that takes more memory.
-func (m *memory) add(k kept, n int) (grown bool) {
+// add adds a reference to a frame, or removes one if n is -1. It returns the size of the parts that come or go.
+func (m *memory) add(k kept, n int) (bytes int) {
 	if k.frame == nil || k.frame.failure != nil {
-		return false
+		return 0
 	}
 	if m.of == nil {
 		m.of = map[string]*account{}
@@ -63,18 +67,17 @@ func (m *memory) add(k kept, n int) (grown bool) {
 		a = &account{frames: map[*frame]int{}, parts: map[*encoded]int{}}
 		m.of[k.principal] = a
 	}
-	before := a.bytes
 	if refer(a.frames, k.frame, n) {
 		for _, e := range k.frame.parts {
 			if refer(a.parts, e, n) {
-				a.bytes += n * len(e.data)
+				bytes += len(e.data)
 			}
 		}
 	}
 	if len(a.frames) == 0 {
 		delete(m.of, k.principal)
 	}
-	return a.bytes > before
+	return bytes
 }
 
 // refer changes a count by 1 or -1. It reports whether that was the first reference, or the last one.

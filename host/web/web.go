@@ -21,6 +21,8 @@ type Config struct {
 	Feed       *feed.Feed[master.State, master.Change]
 	Leadership endpoint.Leadership
 	Control    *access.Control
+	// Budget pays for the contents of open pages. It may be nil.
+	Budget *endpoint.Budget
 	// Audit has the recent denials.
 	Audit *access.Auditor
 	// Realm is the authentication realm of the data. The client's files are open to everybody.
@@ -49,7 +51,7 @@ type UI struct {
 // New returns a UI, which shows nothing until it runs.
 func New(c Config) *UI {
 	u := &UI{Config: c, index: census.NewIndex(c.Control), opening: access.NewShares(1)}
-	u.kinds = u.table()
+	u.kinds, u.shared.memory.budget = u.table(), c.Budget
 	return u
 }
 

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/master"
 )
 
@@ -99,8 +100,9 @@ func TestLimits(t *testing.T) {
 }
 
 func TestMemory(t *testing.T) {
-	var m memory
-	half := parts{"a": stamped{1, func() any { return strings.Repeat("x", maxMemory/2) }}}
+	const room = 6 << 20 // for the buffers of a principal without tasks
+	m := memory{budget: endpoint.NewBudget(0)}
+	half := parts{"a": stamped{1, func() any { return strings.Repeat("x", room/2) }}}
 	first, other := (*frame)(nil).next(half), (*frame)(nil).next(half)
 	var all [5]kept
 	for i, step := range []struct {
@@ -115,8 +117,17 @@ func TestMemory(t *testing.T) {
 	if m.keep(&all[4], "b", first); all[4].frame != first {
 		t.Error("a frame didn't fit into the place of another")
 	}
+	grown := first.next(parts{"a": half["a"], "b": strings.Repeat("x", room/2)})
+	if m.keep(&all[4], "b", grown); all[4].frame != tooLarge {
+		t.Error("a frame has grown beyond the budget")
+	}
 	for i := range all {
 		m.drop(&all[i])
+	}
+	for _, principal := range []string{"a", "b"} {
+		if !m.budget.AddBuffer(principal, room) || m.budget.AddBuffer(principal, 1) {
+			t.Errorf("%s didn't get back exactly what it paid", principal)
+		}
 	}
 	if len(m.of) > 0 {
 		t.Errorf("%d principals still have frames", len(m.of))

@@ -3,12 +3,12 @@
 package hostile
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -27,7 +27,7 @@ const masterFull, agentFull = "max_principal_memory", "pass large data by URI"
 
 // A tenant uses up all of the master's limits together, and still stays within the limit for its memory.
 func TestEverythingAtTheMaster(t *testing.T) {
-	c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000"})
+	c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000", Master: "max_http_connections = 10000\n"})
 	b := newBystander(t, c)
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 	own := strings.NewReplacer("$framework", f.ID.GetValue())
@@ -37,26 +37,47 @@ func TestEverythingAtTheMaster(t *testing.T) {
 		own.Replace(accept(`{"value":"none"}`, list(4, strings.Replace(tinyTask, `""`, `"`+strings.Repeat("x", largeTask)+`"`, 1)))),
 		own.Replace(accept(`{"value":"none"}`, list(30_000, tinyTask))),
 	}
+	var calls []func()
+	for n, body := range slices.Concat(bodies, bodies) {
+		from := f
+		if n%len(bodies) == len(bodies)-1 { // so many updates can end a stream, so they get one of their own
+			from = cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+			from.StepAside()
+			body = strings.Replace(body, f.ID.GetValue(), from.ID.GetValue(), 1)
+		}
+		calls = append(calls, func() {
+			answer := post(from, "", body)
+			for until := time.Now().Add(cluster.Timeout); strings.HasPrefix(answer, "429") && time.Now().Before(until); {
+				time.Sleep(100 * time.Millisecond) // downloads that were waiting have taken the room
+				answer = post(from, "", body)
+			}
+			if !strings.HasPrefix(answer, "202") && !strings.Contains(answer, "Too many other requests") {
+				t.Errorf("%.100s: %s", body, answer)
+			}
+		})
+	}
 	b.endures(func() {
 		for range 90 { // while the snapshot is short
 			stall(t, c.Address, "/api/v1", operatorsSubscribe)
 		}
-		tasks := fillWithTasks(f, "first", masterFull)
+		widePage(t, c, 10)
+		f.Run(cluster.Shell("file", "truncate -s 100M large; exec sleep 1000"))
+		tasks := fillWithTasks(f, "first", masterFull, 6)
 		for i := range 8 { // each keeps the state, with the tasks that end next
 			ask(t, c.Address, fmt.Sprint("/api/v1?", i/2), `{"type":"GET_STATE"}`)
 		}
-		killAll(f, tasks)
-		fillWithTasks(f, "second", masterFull)
+		killAll(f, tasks[2:])
+		leaveFrameworks(t, c, manyOpen)
+		probe, deaf := subscribeDeaf(t, c), subscribeDeaf(t, c)
+		leaveResponses(t, f, c.Address, f.Latest("file"))
+		fillWithTasks(f, "second", masterFull, 4)
 		f.StepAside()
 		for i := range 8 {
 			ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
 		}
-		leaveEvents(t, c, leaveEvents(t, c, 100)-3) // the first stream shows how much fits
-		sendAtOnce(2, func(body string) {
-			if answer := post(f, "", body); !strings.HasPrefix(answer, "202") && !strings.Contains(answer, "Too many other requests") {
-				t.Errorf("%.100s: %s", body, answer)
-			}
-		}, bodies...)
+		leaveEvents(deaf, leaveEvents(probe, 100)-3) // the first stream shows how much fits
+		leaveRequests(t, c.Address, 2500)
+		sendAtOnce(1, func(call func()) { call() }, calls...)
 	})
 }
 
@@ -80,7 +101,7 @@ func TestEverythingAtTheAgent(t *testing.T) {
 		for range 90 {
 			stall(t, a.Address, "/api/v1/events", operatorsSubscribe)
 		}
-		tasks := fillWithTasks(f, "first", agentFull)
+		tasks := fillWithTasks(f, "first", agentFull, 100)
 		ask(t, a.Address, "/api/v1", `{"type":"GET_STATE"}`)
 		killAll(f, tasks)
 		leaveOutput(t, a, f.ContainerOf("loud"))
@@ -90,12 +111,13 @@ func TestEverythingAtTheAgent(t *testing.T) {
 			}})
 		}
 		f.LaunchIn(p.Info, cluster.Shell("queued", "", large), cluster.Shell("queued-too", "", large))
-		fillWithTasks(f, "second", agentFull)
+		fillWithTasks(f, "second", agentFull, 100)
 		ask(t, a.Address, "/api/v1", `{"type":"GET_STATE"}`)
 		for range 3 {
 			ask(t, a.Address, "/files/browse?path="+f.SandboxPath("loud", ""), "")
 			ask(t, a.Address, "/files/read?offset=0&length=4000000&path="+f.SandboxPath("loud", "stdout"), "")
 		}
+		leaveRequests(t, a.Address, 2500)
 		var both sync.WaitGroup
 		both.Go(func() { sendAtOnce(2, sender(a.Address, "/api/v1", mallory.Header()...), ofOperator...) })
 		sendAtOnce(2, sender(a.Address, cluster.ExecutorPath, "Authorization", "Bearer "+p.Token), ofExecutor...)
@@ -112,10 +134,9 @@ func leaveOutput(t *testing.T, a *cluster.Agent, container string) {
 	api.Must(cluster.ContainerCall(launchSession, container+".x", cluster.Running("head -c 4000000 /dev/zero >>stdout")), 200, "")
 }
 
-// leaveEvents subscribes a framework and causes megabytes of events without reading them. If the master drops the stream first, it
+// leaveEvents causes megabytes of events for a framework that doesn't read them. If the master drops the stream first, it
 // returns how many it caused.
-func leaveEvents(t *testing.T, c *cluster.Cluster, megabytes int) int {
-	f := subscribeDeaf(t, c)
+func leaveEvents(f *cluster.Framework, megabytes int) int {
 	body := ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(250, `{"task_id":{"value":"%d`+strings.Repeat("x", 4000)+`"}}`) + `]}`)
 	body = strings.Replace(body, "$framework", f.ID.GetValue(), 1)
 	for n := range megabytes {
@@ -149,12 +170,12 @@ const largeTask = 3900 << 10
 func large(t *mesos.TaskInfo) { t.Name = new(strings.Repeat(`"`, largeTask)) }
 
 // fillWithTasks launches large tasks on each agent until one fails for the given reason. It returns those that are running.
-func fillWithTasks(f *cluster.Framework, prefix, reason string) (running []string) {
+func fillWithTasks(f *cluster.Framework, prefix, reason string, perAgent int) (running []string) {
 	on := map[string]int{}
 	for {
 		id := fmt.Sprint(prefix, "-", len(running))
 		o := f.Offer(func(o *mesos.Offer) bool {
-			return on[o.GetAgentId().GetValue()] < 6 || reason == agentFull
+			return on[o.GetAgentId().GetValue()] < perAgent
 		})
 		on[o.GetAgentId().GetValue()]++
 		if err := f.Accept(o, cluster.Shell(id, "exec sleep 1000", large)); err != nil {
@@ -181,14 +202,20 @@ func sendAtOnce[B any](times int, send func(body B), bodies ...B) {
 	all.Wait()
 }
 
-// ask sends a request as mallory, and doesn't read the response. An empty body makes it a GET.
-func ask(t *testing.T, address, path, body string) net.Conn {
+// dial opens a connection with a small buffer for responses.
+func dial(t *testing.T, address string) net.Conn {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.(*net.TCPConn).SetReadBuffer(4096) //nolint:forcetypeassert // it's TCP
+	return conn
+}
+
+// ask sends a request as mallory, and doesn't read the response. An empty body makes it a GET.
+func ask(t *testing.T, address, path, body string) net.Conn {
+	conn := dial(t, address)
 	method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[body == ""]
 	_, _ = fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
 		method, path, mallory.Header()[1], len(body), body)
@@ -197,11 +224,9 @@ func ask(t *testing.T, address, path, body string) net.Conn {
 
 // stall is like ask, but waits for the response to begin.
 func stall(t *testing.T, address, path, body string) *http.Response {
-	conn := ask(t, address, path, body)
-	_ = conn.SetReadDeadline(time.Now().Add(cluster.Timeout))
-	resp, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // the connection ends with the test
-	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %v, %v", path, resp, err)
+	resp := begin(t, ask(t, address, path, body)) //nolint:bodyclose // the connection ends with the test
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %v", path, resp)
 	}
 	return resp
 }

@@ -94,13 +94,13 @@ func liveHeap(t *testing.T, c *cluster.Cluster) int {
 	return n
 }
 
-// widePage subscribes frameworks whose page has almost 2 MB: in JSON, each < takes six bytes.
-func widePage(t *testing.T, c *cluster.Cluster) (all []*cluster.Framework) {
+// widePage subscribes frameworks that each add almost 40 KB to their page: in JSON, each < takes six bytes.
+func widePage(t *testing.T, c *cluster.Cluster, n int) (all []*cluster.Framework) {
 	var roles []string
 	for i := range 50 {
 		roles = append(roles, fmt.Sprint("mallory/", i, strings.Repeat("<", 110)))
 	}
-	for range 50 {
+	for range n {
 		f := cluster.Subscribe(t, c, as(mallory), cluster.Capable(mesos.FrameworkInfo_Capability_MULTI_ROLE), cluster.With(func(f *mesos.FrameworkInfo) {
 			f.Role, f.Roles = nil, roles //nolint:staticcheck // as has set it
 		}))
@@ -125,7 +125,7 @@ func watch(t *testing.T, c *cluster.Cluster, who cluster.Login, views ...string)
 // A tenant can't fill the master's memory with versions of large pages, by reading only their beginning.
 func TestLargePages(t *testing.T) {
 	c := start(t, cluster.Site{})
-	b, frameworks := newBystander(t, c), widePage(t, c)
+	b, frameworks := newBystander(t, c), widePage(t, c, 50)
 	b.endures(func() {
 		for round := range 18 {
 			var views []string
@@ -149,7 +149,7 @@ func TestLargePages(t *testing.T) {
 // A page that a tenant doesn't read can't keep the tenant's earlier frameworks and tasks in the master's memory.
 func TestPageOfAnOldState(t *testing.T) {
 	c := start(t, cluster.Site{})
-	widePage(t, c)
+	widePage(t, c, 50)
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 	page := watch(t, c, mallory, slices.Repeat([]string{"frameworks"}, 10)...)
 	info := proto.CloneOf(f.Info)

@@ -26,6 +26,8 @@ const (
 type Batches struct {
 	// Hits counts the responses that didn't have to be computed.
 	Hits atomic.Int64
+	// Budget pays for the shared responses. It may be nil.
+	Budget *Budget
 
 	used   atomic.Int64 // bytes
 	mu     sync.Mutex
@@ -34,11 +36,12 @@ type Batches struct {
 
 // batch is a group of identical requests, and the http.ResponseWriter for their response.
 type batch struct {
-	of       *Batches
-	started  bool // nobody can join any more
-	members  atomic.Int64
-	done     chan struct{}
-	complete bool
+	of        *Batches
+	principal string
+	started   bool // nobody can join any more
+	members   atomic.Int64
+	done      chan struct{}
+	complete  bool
 
 	header http.Header
 	body   [][]byte
@@ -50,7 +53,7 @@ type batch struct {
 // read it is, with all its parameters.
 func (bs *Batches) Serve(w http.ResponseWriter, r *http.Request, who access.Principal, what string, read func(http.ResponseWriter) error) error {
 	key := batchKey(r, who, what)
-	b, first := bs.join(key)
+	b, first := bs.join(key, who.Name)
 	leave := sync.OnceFunc(b.leave)
 	defer leave()
 	switch {
@@ -92,7 +95,7 @@ func batchKey(r *http.Request, who access.Principal, what string) string {
 }
 
 // join adds a request to a batch. For the batch's first request, it returns when the batch has started.
-func (bs *Batches) join(key string) (b *batch, first bool) {
+func (bs *Batches) join(key, principal string) (b *batch, first bool) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	before := bs.latest[key]
@@ -103,7 +106,7 @@ func (bs *Batches) join(key string) (b *batch, first bool) {
 	if bs.latest == nil {
 		bs.latest = map[string]*batch{}
 	}
-	b = &batch{of: bs, done: make(chan struct{}), header: http.Header{}}
+	b = &batch{of: bs, principal: principal, done: make(chan struct{}), header: http.Header{}}
 	b.members.Add(1)
 	bs.latest[key] = b
 	if before != nil {
@@ -141,6 +144,7 @@ func (b *batch) compute(key string, read func(http.ResponseWriter) error) {
 func (b *batch) leave() {
 	if b.members.Add(-1) == 0 {
 		b.of.used.Add(-b.size)
+		b.of.Budget.AddBuffer(b.principal, -int(b.size))
 		b.body = nil
 	}
 }
@@ -153,11 +157,12 @@ func (*batch) WriteHeader(int) {}
 
 // Write implements http.ResponseWriter.
 func (b *batch) Write(p []byte) (int, error) {
-	b.size += int64(len(p))
-	if b.of.used.Add(int64(len(p))) > maxShared {
+	if b.of.used.Add(int64(len(p))) > maxShared || !b.of.Budget.AddBuffer(b.principal, len(p)) {
+		b.of.used.Add(-int64(len(p)))
 		b.full = true
 		return 0, io.ErrShortBuffer
 	}
+	b.size += int64(len(p))
 	b.body = append(b.body, bytes.Clone(p))
 	return len(p), nil
 }

@@ -49,9 +49,14 @@ func NewMux(auth access.Authenticator, aliases ...string) *Mux {
 	return &Mux{aliases: aliases, auth: auth, routes: map[string]Route{}}
 }
 
-// LimitOpen limits how many requests, including event streams, each principal may have open. Call it before the Mux
-// serves requests.
-func (m *Mux) LimitOpen(limit int) { m.quota.limit, m.quota.open = limit, map[string]opened{} }
+// LimitOpen limits how many requests, including event streams, each principal may have open, and charges them to a budget. Call it
+// before the Mux serves requests.
+func (m *Mux) LimitOpen(limit int, budget *Budget) {
+	m.quota.limit, m.quota.budget, m.quota.open = limit, budget, map[string]int{}
+}
+
+// PayWithout charges the requests of callers whose names end with a suffix to the principal without it.
+func (m *Mux) PayWithout(suffix string) { m.quota.suffix = suffix }
 
 // Handle adds routes. It panics if a path is invalid or already has a route, since that is a bug.
 func (m *Mux) Handle(routes ...Route) {

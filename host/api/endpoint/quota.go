@@ -3,6 +3,7 @@ package endpoint
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -11,27 +12,37 @@ import (
 // quota limits how many requests, including event streams, each principal may have open. Callers without a name can't
 // be told apart, so they have no limit.
 type quota struct {
-	limit int // 0 means no limit
+	limit  int // 0 means no limit
+	budget *Budget
+	suffix string // see Mux.PayWithout
 
 	mu   sync.Mutex
-	open map[string]opened
+	open map[string]int
 }
 
-// opened counts a principal's open requests, and the memory for their headers.
-type opened struct{ requests, bytes int }
+// TunnelWindow is how many bytes of a body can wait for its reader in HTTP/2, which only the master's tunnels to agents speak.
+const TunnelWindow = 256 << 10
 
-// maxHeaders limits the memory for the headers of a principal's open requests, in bytes. That's enough for 2,500 ordinary ones with a
-// token of 2 KiB.
-const maxHeaders = 8 << 20
+// overhead returns what a principal pays for the connection and goroutines of a request, if it has that many others open. They take
+// about 40 KB. But at that price, 2,500 frameworks wouldn't fit into the default budget, so only the first thousand pay in full.
+func overhead(others int) int {
+	if others < 1000 {
+		return 40 << 10
+	}
+	return 8 << 10
+}
 
-// headerSize estimates the memory that a request's URL and header take.
-func headerSize(r *http.Request) int {
+// requestSize estimates the memory for what a client has sent.
+func requestSize(r *http.Request) int {
 	const fieldOverhead = 64
 	size := len(r.Method) + len(r.RequestURI) + len(r.Host)
 	for name, values := range r.Header {
 		for _, v := range values {
 			size += fieldOverhead + len(name) + len(v)
 		}
+	}
+	if r.ProtoMajor == 2 {
+		size += int(min(uint64(r.ContentLength), TunnelWindow)) //nolint:gosec // an unknown length, -1, counts as the longest
 	}
 	return size
 }
@@ -41,28 +52,24 @@ func (q *quota) enter(r *http.Request, who access.Principal) (leave func(), err 
 	if q.limit == 0 || who.Name == "" {
 		return func() {}, nil
 	}
-	size := headerSize(r)
+	name, payer, size := who.Name, strings.TrimSuffix(who.Name, q.suffix), requestSize(r)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	own := q.open[who.Name]
-	if own.requests >= q.limit {
-		return nil, Errorf(http.StatusTooManyRequests, "Principal '%s' already has %d open requests, which is the limit", who.Name, q.limit)
+	if q.open[name] >= q.limit {
+		return nil, Errorf(http.StatusTooManyRequests, "Principal '%s' already has %d open requests, which is the limit", name, q.limit)
 	}
-	if own.bytes+size > maxHeaders {
-		return nil, Errorf(http.StatusTooManyRequests, "The open requests of principal '%s' already have %d bytes of URLs and headers; the limit is %d",
-			who.Name, own.bytes, maxHeaders)
+	if !q.budget.addRequest(payer, size+overhead(q.open[name])) {
+		return nil, Errorf(http.StatusTooManyRequests, noMemory, payer)
 	}
-	q.open[who.Name] = opened{own.requests + 1, own.bytes + size}
-	return func() { q.leave(who.Name, size) }, nil
-}
-
-func (q *quota) leave(name string, size int) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	own := q.open[name]
-	if q.open[name] = (opened{own.requests - 1, own.bytes - size}); own.requests == 1 {
-		delete(q.open, name)
-	}
+	q.open[name]++
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.open[name]--
+		if q.budget.addRequest(payer, -size-overhead(q.open[name])); q.open[name] == 0 {
+			delete(q.open, name)
+		}
+	}, nil
 }
 
 // busyKey is the context key for the function that WithBusy adds.

@@ -19,7 +19,7 @@ func (named) Authenticate(r *http.Request) (access.Principal, error) {
 func TestOpenRequestsAreLimited(t *testing.T) {
 	t.Parallel()
 	mux := NewMux(named{})
-	mux.LimitOpen(2)
+	mux.LimitOpen(2, nil)
 	entered, release := make(chan struct{}), make(chan struct{})
 	mux.Handle(Route{Path: "/stream", Realm: "r", Handler: func(http.ResponseWriter, *http.Request, access.Principal) error {
 		entered <- struct{}{}
@@ -55,7 +55,7 @@ func TestOpenRequestsAreLimited(t *testing.T) {
 
 func TestLongRequestsAreLimited(t *testing.T) {
 	t.Parallel()
-	q, who := &quota{limit: 2500, open: map[string]opened{}}, access.Principal{Name: "a"}
+	q, who := &quota{limit: 2500, budget: NewBudget(64 << 20), open: map[string]int{}}, access.Principal{Name: "a"}
 	admitted := func(r *http.Request) (n int) {
 		for ; ; n++ {
 			leave, err := q.enter(r, who)
@@ -65,12 +65,16 @@ func TestLongRequestsAreLimited(t *testing.T) {
 			defer leave() //nolint:gocritic,revive // all stay open until the end
 		}
 	}
-	if n := admitted(httptest.NewRequest(http.MethodGet, "/state?"+strings.Repeat("x", 16<<10), nil)); n > 512 {
+	if n := admitted(httptest.NewRequest(http.MethodGet, "/state?"+strings.Repeat("x", 16<<10), nil)); n > 2000 {
 		t.Errorf("%d requests with a long URL can be open", n)
 	}
 	ordinary := httptest.NewRequest(http.MethodPost, "/api/v1/scheduler", nil)
 	ordinary.Header = http.Header{"Authorization": {strings.Repeat("x", 2<<10)}, "Content-Type": {TypeJSON}, "Accept": {TypeJSON}}
+	q.budget.SetStored(who.Name, q.limit*4200+forCalls) // each is the stream of a framework
 	if n := admitted(ordinary); n != q.limit {
 		t.Errorf("%d ordinary requests can be open, want %d", n, q.limit)
+	}
+	if q.budget.SetStored(who.Name, 0); len(q.budget.of) > 0 {
+		t.Errorf("finished requests still count: %+v", q.budget.of["a"])
 	}
 }

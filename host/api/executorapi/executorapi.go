@@ -58,16 +58,17 @@ func New(a Agent, calls *endpoint.Calls, heartbeatInterval time.Duration) *API {
 
 // Handler returns a handler with only this API. The executors of one principal can have openRequests together. A token is checked
 // even if none is required.
-func (x *API) Handler(requireToken func() bool, openRequests int) http.Handler {
+func (x *API) Handler(requireToken func() bool, openRequests int, budget *endpoint.Budget) http.Handler {
 	mux := endpoint.NewMux(tokens{x, requireToken}, "slave(1)")
-	mux.LimitOpen(openRequests)
+	mux.LimitOpen(openRequests, budget)
+	mux.PayWithout(ofExecutors)
 	mux.Handle(endpoint.Route{Path: path, Methods: []string{http.MethodPost}, Realm: realm, Handler: x.serve})
 	return mux
 }
 
 // Route returns Handler as a route of the agent's API. It has no realm there, because the credentials of users don't count.
-func (x *API) Route(requireToken func() bool, openRequests int) endpoint.Route {
-	h := x.Handler(requireToken, openRequests)
+func (x *API) Route(requireToken func() bool, openRequests int, budget *endpoint.Budget) endpoint.Route {
+	h := x.Handler(requireToken, openRequests, budget)
 	return endpoint.Route{Path: path, Handler: func(w http.ResponseWriter, r *http.Request, _ access.Principal) error {
 		h.ServeHTTP(w, r)
 		return nil

@@ -65,6 +65,8 @@ type Config struct {
 	// OpenTunnel returns a new tunnel to the agent with that connection. It must have a time limit.
 	OpenTunnel func(ctx context.Context, connection string) (net.Conn, error)
 	Control    *access.Control
+	// Budget pays for the responses that wait for clients. It may be nil.
+	Budget *endpoint.Budget
 }
 
 // Proxy is the master's end. It is safe for concurrent use.
@@ -97,7 +99,7 @@ func (p *Proxy) Do(who access.Principal, agent string, r *http.Request) (*http.R
 	if err != nil {
 		return nil, err
 	}
-	leave, err := p.open.Admit(r.Context(), who)
+	leave, err := p.admit(r.Context(), who)
 	if err != nil {
 		return nil, err
 	}
@@ -114,6 +116,22 @@ func (p *Proxy) Do(who access.Principal, agent string, r *http.Request) (*http.R
 		return nil, err
 	}
 	return resp, nil
+}
+
+// admit waits until a principal may have another request. Like an Allowance, it always admits callers without a name.
+func (p *Proxy) admit(ctx context.Context, who access.Principal) (leave func(), err error) {
+	release, err := p.open.Admit(ctx, who)
+	if err != nil || who.Name == "" {
+		return release, err
+	}
+	if err := p.config.Budget.AwaitBuffer(ctx, who.Name, requestMemory); err != nil {
+		release()
+		return nil, err
+	}
+	return func() {
+		p.config.Budget.AddBuffer(who.Name, -requestMemory)
+		release()
+	}, nil
 }
 
 // outgoing returns the request for the agent, which can ask about it until ctx ends.

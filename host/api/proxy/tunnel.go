@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 )
 
 const (
@@ -15,8 +17,8 @@ const (
 	maxIdle  = 256
 	// maxStreams is how many requests a tunnel carries at a time. Others wait.
 	maxStreams = 4 * maxOpen
-	// window is how many bytes of a body can wait for its reader.
-	window = 256 << 10
+	// requestMemory is what a request takes of the master if its client doesn't read: the window, and buffers for copying.
+	requestMemory = endpoint.TunnelWindow + 64<<10
 	// maxFrame is small enough that an HTTP/2 frame fits into one link frame.
 	maxFrame = 63 << 10
 	// A tunnel is pinged after quietTime without data, and closed if the reply takes that long, too.
@@ -32,7 +34,7 @@ func protocol() (*http.Protocols, *http.HTTP2Config) {
 	return p, &http.HTTP2Config{
 		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrame, WriteByteTimeout: time.Minute,
 		SendPingTimeout: quietTime, PingTimeout: quietTime,
-		MaxReceiveBufferPerStream: window, MaxReceiveBufferPerConnection: maxStreams * window,
+		MaxReceiveBufferPerStream: endpoint.TunnelWindow, MaxReceiveBufferPerConnection: maxStreams * endpoint.TunnelWindow,
 	}
 }
 

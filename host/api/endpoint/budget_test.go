@@ -1,0 +1,83 @@
+package endpoint
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+)
+
+const mib = 1 << 20
+
+// fill takes as many MiB as it can.
+func fill(add func(principal string, bytes int) bool, principal string) (n int) {
+	for add(principal, mib) {
+		n++
+	}
+	return n
+}
+
+func TestBudgetIsSharedWithTasks(t *testing.T) {
+	t.Parallel()
+	b, loans := NewBudget(64*mib), map[string]int{}
+	connect := func() { b.Connect(func(principal string, bytes int) { loans[principal] = bytes }) }
+	connect()
+	b.SetStored("a", 60*mib)
+	if buffers, requests := fill(b.AddBuffer, "a"), fill(b.addRequest, "a"); buffers != 9 || requests != 3 {
+		t.Errorf("got %d MiB of buffers and %d of requests, want 9 and 3", buffers, requests)
+	}
+	if want := 4*mib + forCalls; loans["a"] != want {
+		t.Errorf("the loan is %d, want %d", loans["a"], want)
+	}
+	b.SetStored("", 64*mib)
+	if other, nameless := fill(b.addRequest, "b"), fill(b.AddBuffer, ""); other != 72 || nameless != 54 || loans[""] != 0 {
+		t.Errorf("others got %d and %d MiB, with the loans %v", other, nameless, loans)
+	}
+	clear(loans)
+	if connect(); loans["a"] != 4*mib+forCalls {
+		t.Errorf("the next state machine got the loans %v", loans)
+	}
+	b.AddBuffer("a", -9*mib)
+	if b.addRequest("a", -3*mib); loans["a"] != 0 || b.of["a"] != nil {
+		t.Errorf("left: a loan of %d, and %+v", loans["a"], b.of["a"])
+	}
+}
+
+func TestBuffersWaitForRoom(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(0)
+		fill(b.AddBuffer, "a")
+		time.AfterFunc(time.Second, func() { b.AddBuffer("a", -mib) })
+		if first, second := b.AwaitBuffer(t.Context(), "a", mib), b.AwaitBuffer(t.Context(), "a", mib); first != nil || second == nil {
+			t.Errorf("got %v and %v, want room for only the first", first, second)
+		}
+	})
+}
+
+func TestBatchesAreCharged(t *testing.T) {
+	t.Parallel()
+	bs := &Batches{Budget: NewBudget(0)}
+	b, _ := bs.join("key", "a")
+	_, first := b.Write(make([]byte, 4*mib))
+	if _, second := b.Write(make([]byte, 4*mib)); first != nil || second == nil {
+		t.Errorf("got %v and %v, want room for only the first", first, second)
+	}
+	if b.leave(); len(bs.Budget.of) > 0 || bs.used.Load() != 0 {
+		t.Error("the response still counts")
+	}
+}
+
+// Through a tunnel, a body arrives before its handler reads it.
+func TestBodiesInTunnelsAreCharged(t *testing.T) {
+	t.Parallel()
+	q := &quota{limit: 10, budget: NewBudget(0), suffix: " (executors)", open: map[string]int{}}
+	r := httptest.NewRequest(http.MethodPost, "/", nil)
+	r.ProtoMajor, r.ContentLength = 2, -1
+	if _, err := q.enter(r, access.Principal{Name: "a (executors)"}); err != nil || q.budget.of["a"].requests < TunnelWindow {
+		t.Errorf("got %v and %+v", err, q.budget.of["a"])
+	}
+}
