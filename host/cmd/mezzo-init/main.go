@@ -55,7 +55,8 @@ func main() {
 	ended := s.run(socket, status)
 	s.streams.finish()
 	record(status, initproto.Exited, uint32(ended)) //nolint:gosec // a wait status has 16 bits
-	if s.agent != nil {
+	// A command that was killed may have ended with its container, whose end must not be reported while this process is in there.
+	if s.agent != nil && ended.Exited() {
 		// Closing a pipe waits while the container keeps it locked. Until then, this process must count as a session.
 		s.streams.closeInput()
 		_, _ = s.agent.Write([]byte{initproto.ReplyEnded}) // a millisecond before the agent would notice
