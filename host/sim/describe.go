@@ -77,6 +77,8 @@ func (w *world) traceMasterEvent(who string, event master.Event) {
 		t("AllocatorReady").num("generation", e.Generation).end()
 	case master.AllocatorDown:
 		t("AllocatorDown").end()
+	case master.Borrowed:
+		t("Borrowed").str("principal", e.Principal).end()
 	case master.AuthorizerDown:
 		t("AuthorizerDown").end()
 	case master.AuthorizerReady:
@@ -175,6 +177,8 @@ func (w *world) traceAgentEvent(who string, event agent.Event) {
 		t("Estimated").end()
 	case agent.DiskUsed:
 		t("DiskUsed").end()
+	case agent.Borrowed:
+		t("Borrowed").str("principal", e.Principal).end()
 	case agent.RoomChanged:
 		t("RoomChanged").str("lacking", e.Lacking).end()
 	case agent.ResourcesChanged:

@@ -197,6 +197,7 @@ func (w *world) lackRoom() bool {
 		m.setLacking("work_dir /work has less than 16 MiB free")
 		if m.process != nil {
 			m.process.post(agent.DiskUsed{Share: 1})
+			m.process.post(agent.Borrowed{Principal: w.schedulers[0].principal, Bytes: borrowed})
 			m.process.post(preemptAll(m.process.a.State()))
 		}
 		w.after(w.between(time.Second, 10*time.Second), func() { m.setLacking("") })
@@ -245,6 +246,9 @@ func (w *world) stallAllocator(from, to time.Duration) bool {
 	})
 }
 
+// borrowed is how much memory a principal's open requests take after some faults. It leaves room for all tasks.
+const borrowed = 1 << 20
+
 // loseAuthorizer stops the master's authorizer for a while.
 func (l *leader) loseAuthorizer() {
 	if l.unauthorized {
@@ -252,6 +256,7 @@ func (l *leader) loseAuthorizer() {
 	}
 	l.unauthorized = true
 	l.post(master.AuthorizerDown{})
+	l.post(master.Borrowed{Principal: l.w.schedulers[0].principal, Bytes: borrowed}) // requests pile up
 	l.w.after(l.w.between(100*time.Millisecond, 10*time.Second), func() {
 		l.unauthorized = false
 		l.post(master.AuthorizerReady{})
