@@ -12,7 +12,7 @@ const (
 	leastProcessors = 6
 	// spareTime is how long they stay after the last heavy call. Each change stops the world.
 	spareTime = 10 * time.Second
-	// heavyMessage is the size in memory, in bytes, from which a message from an agent is heavy.
+	// An agent's message is heavy if it takes at least heavyMessage bytes of memory.
 	heavyMessage = 256 << 10
 )
 

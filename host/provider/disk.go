@@ -66,7 +66,7 @@ func (s *storage) refresh(ctx context.Context) {
 	})
 }
 
-// listed reports changes in what the driver has. What frameworks have reserved or created stays, whatever it says.
+// listed reports changes in the driver's list of disks. Disks that frameworks have reserved or created are always kept.
 func (s *storage) listed(found volume.Storage, err error) error {
 	if s.workers.listing = false; s.workers.stale {
 		return nil

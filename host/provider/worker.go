@@ -17,7 +17,7 @@ type workers struct {
 	results chan func() error
 	// busy has the IDs of the disks that a worker has.
 	busy map[string]bool
-	// publishes, by disk, and destructions wait for their disks.
+	// These requests wait until their disk is free. publishes is keyed by disk.
 	publishes    map[string][]*resourceprovider.Event_PublishResources
 	destructions []*resourceprovider.Event_ApplyOperation
 	// listing says that a worker asks the driver what it has, and stale that an operation may have changed that since.

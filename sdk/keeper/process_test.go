@@ -18,7 +18,7 @@ func readCalls(t *testing.T) (n int) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/io")
 	if err != nil {
-		t.Skip("this kernel doesn't count calls:", err)
+		t.Fatal("this test needs a kernel that counts calls:", err)
 	}
 	_, rest, _ := strings.Cut(string(text), "syscr:")
 	if _, err := fmt.Sscan(rest, &n); err != nil {

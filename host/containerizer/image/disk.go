@@ -32,7 +32,7 @@ func (s *Store) settleLater(images ...*Image) {
 	}
 }
 
-// takeUnsettled returns the layers that wait for settle. If there are none, it returns nil, and its caller must end.
+// takeUnsettled returns the layers that wait for settle. If it returns nil, the calling goroutine must exit.
 func (s *Store) takeUnsettled() (layers map[string]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,7 +8,7 @@
 //	init:  ReplyReady, when everything is set up; or ReplyError and a message, and then it ends
 //	agent: Go; or it closes the socket, and mezzo-init ends without running the command
 //	init:  ReplySpawned, when it has started the command or couldn't; then it closes the socket, unless it's a visitor
-//	init:  ReplyEnded, if it's a visitor and has recorded that the command has exited
+//	init:  ReplyEnded, from a visitor, once it has recorded its command's exit
 package initproto
 
 import (

@@ -156,7 +156,7 @@ func (s *spare) offer(ctx context.Context, offers chan<- *spare) error {
 	}
 }
 
-// stale reports whether the spare has a copy of the mounts that is out of date. It does so only once.
+// stale reports whether the spare has a copy of the mounts that is out of date. The kernel reports each change only once.
 func (s *spare) stale() bool {
 	if s.flags&unix.CLONE_NEWNS == 0 {
 		return false
