@@ -228,7 +228,8 @@ func TestPluginWithoutInit(t *testing.T) {
 		"be privileged":                   {Linux: containerizer.Linux{Privileged: true}},
 		"share the agent's PID namespace": {Linux: containerizer.Linux{SharePID: true}},
 	} {
-		spec.ID, spec.Sandbox = "refused", filepath.Join(r.dir, "refused")
+		spec.ID = strings.Fields(says)[0] // an ID stays in use for a moment after Cleaned
+		spec.Sandbox = filepath.Join(r.dir, spec.ID)
 		if err := r.l.Launch(t.Context(), spec); err != nil {
 			t.Fatal(err)
 		}
