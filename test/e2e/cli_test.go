@@ -171,7 +171,9 @@ func TestOutputNotRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		write.Close()
-		if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != 141 || stderr.Len() > 0 {
+		_ = cmd.Wait()
+		complaint := strings.TrimPrefix(stderr.String(), "Evaluating policies...\n") // progress, on a busy machine
+		if cmd.ProcessState.ExitCode() != 141 || complaint != "" {
 			t.Errorf("%v: %s, %s", args, cmd.ProcessState, &stderr)
 		}
 	}
