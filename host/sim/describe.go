@@ -61,12 +61,7 @@ func (w *world) traceMasterEvent(who string, event master.Event) {
 	case master.KillTask:
 		t("KillTask").str("framework", e.Framework).str("task", e.Task).end()
 	case master.Allocations:
-		line := t("Allocations").num("generation", e.Generation)
-		for _, a := range e.Batch {
-			line.num("id", a.ID).str("framework", a.Framework).str("agent", a.Agent).str("role", a.Role).
-				str("resources", a.Resources.String())
-		}
-		line.end()
+		allocations(t("Allocations").num("generation", e.Generation), e).end()
 	case master.Rescissions:
 		line := t("Rescissions").num("generation", e.Generation)
 		for _, r := range e.Batch {
@@ -139,20 +134,7 @@ func (w *world) traceAgentEvent(who string, event agent.Event) {
 	case agent.MasterGone:
 		t("MasterGone").str("conn", string(e.Conn)).end()
 	case agent.ContainerEvent:
-		line := t("ContainerEvent").str("container", e.Event.Container())
-		switch e := e.Event.(type) {
-		case containerizer.Started:
-			line.str("what", "started").num("pid", uint64(e.Pid))
-		case containerizer.Failed:
-			line.str("what", "failed").str("message", e.Message)
-		case containerizer.Limited:
-			line.str("what", "limited").str("resource", e.Limitation.Resource)
-		case containerizer.Exited:
-			line.str("what", fmt.Sprintf("exited %d known %t", e.WaitStatus, e.Known))
-		case containerizer.Cleaned:
-			line.str("what", "cleaned")
-		}
-		line.end()
+		containerEvent(t("ContainerEvent").str("container", e.Event.Container()), e.Event).end()
 	case agent.TimerFired:
 		t("TimerFired").str("timer", agentTimer(e.ID.Kind)).str("key", e.ID.Key).end()
 	case agent.ExecutorCall:
@@ -243,6 +225,30 @@ func (w *world) traceAgentEffect(who string, effect agent.Effect) {
 	default:
 		w.violate("unknown effect %T", e)
 	}
+}
+
+func containerEvent(t *tracer, event containerizer.Event) *tracer {
+	switch e := event.(type) {
+	case containerizer.Started:
+		t.str("what", "started").num("pid", uint64(e.Pid))
+	case containerizer.Failed:
+		t.str("what", "failed").str("message", e.Message)
+	case containerizer.Limited:
+		t.str("what", "limited").str("resource", e.Limitation.Resource)
+	case containerizer.Exited:
+		t.str("what", fmt.Sprintf("exited %d known %t", e.WaitStatus, e.Known))
+	case containerizer.Cleaned:
+		t.str("what", "cleaned")
+	}
+	return t
+}
+
+func allocations(t *tracer, e master.Allocations) *tracer {
+	for _, a := range e.Batch {
+		t.num("id", a.ID).str("framework", a.Framework).str("agent", a.Agent).str("role", a.Role).
+			str("resources", a.Resources.String())
+	}
+	return t
 }
 
 func logLine(t *tracer, msg string, attrs []slog.Attr) {
