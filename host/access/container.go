@@ -8,7 +8,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// image returns the image that a task runs in. A custom executor runs its tasks itself, so that's the executor's.
+// image returns the image that a task runs in. A custom executor runs its tasks itself, so they run in the executor's image.
 func image(info *mesos.TaskInfo) authorizer.Value {
 	c := info.GetContainer()
 	if e := info.GetExecutor(); e != nil && e.GetType() != mesos.ExecutorInfo_DEFAULT {

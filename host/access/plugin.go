@@ -15,7 +15,7 @@ import (
 // Plugin is an authenticator plugin. An error means that it can't tell who sent a request.
 type Plugin interface {
 	Authenticate(r *http.Request) (authenticator.Result, error)
-	// Recheck is like Authenticate for credentials that were accepted. It doesn't give up if the plugin is busy.
+	// Recheck is like Authenticate, for credentials that were accepted before. It doesn't give up if the plugin is busy.
 	Recheck(r *http.Request) (authenticator.Result, error)
 	Challenge(realm string) string
 }

@@ -31,7 +31,7 @@ type Agent struct {
 
 	frameworks map[string]*framework
 	memory     map[string]int // by principal; see charge
-	large      int            // how many principals make NearLimit true
+	large      int            // how many principals are near their limit; see NearLimit
 	loans      work.Loans
 	sandboxes  map[string][]*Sandbox // of ended tasks, by principal, oldest first
 	containers map[string]*container

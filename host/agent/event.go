@@ -70,7 +70,7 @@ type SandboxRemoved struct {
 // master, and exits.
 type Shutdown struct{ Reason string }
 
-// Borrowed says how much of a principal's memory its open requests take from now on, in bytes.
+// Borrowed reports how many bytes of a principal's memory its open requests now use.
 type Borrowed struct {
 	Principal string
 	Bytes     int

@@ -43,14 +43,14 @@ func (a *Agent) chargePrincipal(principal string, bytes int) {
 // NearLimit reports whether a principal uses more than half of its memory. Only the goroutine that calls Step may call it.
 func (a *Agent) NearLimit() bool { return a.large > 0 }
 
-// ReportMemory reports what the frameworks and tasks of principals take, if that has changed much since the last call. Only the
-// goroutine that calls Step may call it.
+// ReportMemory calls report with the memory used by each principal's frameworks and tasks, if it has changed significantly since the last
+// call. Only the goroutine that calls Step may call it.
 func (a *Agent) ReportMemory(report func(principal string, bytes int)) { a.loans.Report(report) }
 
 // lacks returns why the agent has no room for what a framework has added and for more bytes, or "" if it has.
 func (a *Agent) lacks(f *framework, more int) string {
 	if a.lacking == "" && a.memory[f.principal]+more > MaxPrincipalBytes {
-		return fmt.Sprintf("the descriptions of this principal's tasks, and its open requests, would take more than %d MiB of its memory; "+
+		return fmt.Sprintf("this principal's task descriptions and open requests would take more than %d MiB of the agent's memory; "+
 			"pass large data by URI", MaxPrincipalBytes>>20)
 	}
 	return a.lacking

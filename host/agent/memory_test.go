@@ -89,7 +89,7 @@ func TestLongMessages(t *testing.T) {
 	refuses("after a restart")
 }
 
-// What a principal's open requests have borrowed isn't there for its tasks, and isn't reported back as theirs.
+// Memory that a principal's open requests have borrowed isn't available to its tasks, and isn't reported as used by them.
 func TestBorrowedMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

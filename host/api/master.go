@@ -83,7 +83,7 @@ type MasterConfig struct {
 	StreamLimit stream.Limit
 	// Considered waits until the allocator has considered all changes so far; nil doesn't wait.
 	Considered func(context.Context)
-	// OnHeavy is called before a call that will keep a CPU busy for long. It may be nil.
+	// OnHeavy is called before a CPU-intensive call is decoded. It may be nil.
 	OnHeavy func()
 	// Replies delivers the state machine's replies to the requests that wait for them.
 	Replies *change.Replies

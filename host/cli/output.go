@@ -16,7 +16,8 @@ import (
 // tableWidth is how wide a table may be, in characters, without -o wide.
 const tableWidth = 100
 
-// maxColumn is how wide a column gets. Longer cells stick out: a name can have megabytes, and all rows would be padded to that.
+// maxColumn is the maximum width of a column. Longer cells overflow it. Otherwise, a name that is megabytes long would pad every row to
+// that width.
 const maxColumn = 3 * tableWidth
 
 // Rows is the output of a command, as a table and as JSON.

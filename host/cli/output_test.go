@@ -123,7 +123,7 @@ func TestShortIDs(t *testing.T) {
 	}
 }
 
-// A tenant's long name doesn't make the other rows as long.
+// A tenant's long name doesn't make the other rows just as wide.
 func TestTableWithALongCell(t *testing.T) {
 	t.Parallel()
 	name := strings.Repeat("x", 1<<20)

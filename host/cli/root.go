@@ -48,7 +48,7 @@ type Options struct {
 }
 
 // NewEveryday returns the command `mezzo` with the everyday commands. It leaves out help and completion, which take time to set
-// up: a request for help calls help instead. With onlyExec, it also leaves out all commands but `exec`.
+// up: a request for help calls help instead. With onlyExec, it also leaves out all commands except `exec`.
 func NewEveryday(help func(), onlyExec bool) *cobra.Command {
 	commands := everyday()
 	if onlyExec {

@@ -96,7 +96,7 @@ func (a *agentDaemon) listenForExecutors() error {
 	if err != nil {
 		return fmt.Errorf("listen for executors: %w (use a shorter runtime_dir, or set http_executor_domain_sockets = false)", err)
 	}
-	if a.conf.Authentication != nil && takesFiles(l) { // otherwise, everybody is the same tenant
+	if a.conf.Authentication != nil && takesFiles(l) { // without authentication, there is only one tenant
 		a.Log.Warn("before Linux 6.16, any task can block the socket for executors: if tenants don't trust each other, " +
 			"set http_executor_domain_sockets = false")
 	}

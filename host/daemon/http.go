@@ -76,8 +76,8 @@ func (s *webServer) stop() {
 	}
 }
 
-// unsentListener limits how much the kernel keeps for each client that doesn't read. By default, that's up to 4 MB, and a few hundred
-// of them use up the machine's memory for all connections. Data that is on its way doesn't count, so fast clients stay fast.
+// unsentListener limits how much the kernel buffers for each client that doesn't read. The default is up to 4 MB, so a few hundred such
+// clients could use up the memory that the machine allows for all its connections. Data in flight doesn't count, so fast clients stay fast.
 type unsentListener struct{ net.Listener }
 
 // Accept implements net.Listener. Go listens with Multipath TCP, whose connections don't inherit the limit from their listener.

@@ -164,7 +164,8 @@ func takesFiles(l net.Listener) bool {
 	return err != nil || allowed != 0
 }
 
-// limitUnsent makes writes wait while the kernel has that many bytes that it can't send yet. Without it, the connection still works.
+// limitUnsent makes writes block once the kernel holds the given number of unsent bytes. It ignores errors, because the connection works
+// without the limit.
 func limitUnsent(conn *net.TCPConn, most int) {
 	if raw, err := conn.SyscallConn(); err == nil {
 		_ = withDescriptor(raw, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most) })

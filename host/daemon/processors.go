@@ -10,21 +10,21 @@ import (
 const (
 	// leastProcessors is enough for two heavy calls, the state machine, a stream of events and the collector, with one to spare.
 	leastProcessors = 6
-	// spareTime is how long they stay after the last heavy call. Each change stops the world.
+	// spareTime is how long the spare processors stay after the last heavy call. Each change to GOMAXPROCS stops the world.
 	spareTime = 10 * time.Second
 	// An agent's message is heavy if it takes at least heavyMessage bytes of memory.
 	heavyMessage = 256 << 10
 )
 
-// spareProcessors lets Go run more goroutines at once than a small machine has CPUs, while there is heavy work. Otherwise, two busy
-// goroutines make all others wait for 10 to 20 ms at each step, and a call has about ten steps. The kernel is much quicker to run a
-// thread that wakes up. GOMAXPROCS overrides this. The zero value is ready for use, and it is safe for concurrent use.
+// spareProcessors raises GOMAXPROCS above a small machine's number of CPUs during heavy work. Otherwise, two busy goroutines delay all
+// others by 10 to 20 ms at each step, and a call has about ten steps. The kernel schedules a waking thread much faster than that. Setting
+// GOMAXPROCS in the environment turns this off. The zero value is ready for use, and it is safe for concurrent use.
 type spareProcessors struct {
 	mu    sync.Mutex
-	until time.Time // zero unless there are spare ones
+	until time.Time // zero unless GOMAXPROCS is raised
 }
 
-// want is called before heavy work.
+// want adds the spare processors, or keeps them for longer. Call it before heavy work.
 func (s *spareProcessors) want() {
 	if runtime.NumCPU() >= leastProcessors || os.Getenv("GOMAXPROCS") != "" {
 		return

@@ -148,7 +148,7 @@ func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	}
 	defer plain.Close()
 	if !takesFiles(plain) || takesFiles(l) != (want == nil) {
-		t.Errorf("the agent would warn of a plain socket: %v, and of its own: %v", takesFiles(plain), takesFiles(l))
+		t.Errorf("takesFiles is %v for a plain socket and %v for the agent's", takesFiles(plain), takesFiles(l))
 	}
 	send := func(when string) {
 		if err := syscall.Sendmsg(task, []byte("x"), syscall.UnixRights(2), nil, 0); !errors.Is(err, want) {

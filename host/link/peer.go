@@ -31,7 +31,7 @@ type peer struct {
 	// arriving is for messages of more than linkv1.MaxPrompt bytes. The sender decides how long those take, so shorter ones don't
 	// wait for it. short and decoded are held only while the master works.
 	arriving, short, decoded *semaphore.Weighted
-	// handling has a value while the Handler reads a short message; see conn.queue.
+	// handling is full while the Handler reads a short message; see conn.queue.
 	handling chan struct{}
 	// queued is how many bytes wait to be sent to the peer.
 	queued atomic.Int64

@@ -292,8 +292,8 @@ func (c *conn) receive(h Handler, r *receiver) bool {
 	return true
 }
 
-// queue passes a message to the Handler. Even a short one can take milliseconds to read, so those of a peer take turns, or they would keep
-// all CPUs busy. Registrations don't: the Handler limits those itself, and may wait meanwhile.
+// queue passes a message to the Handler. Even a short message can take milliseconds to read, so a peer's messages take turns. Otherwise,
+// they could keep all CPUs busy. Registrations are exempt: the Handler limits them itself, and may block while it does.
 func (c *conn) queue(h Handler, msg *linkv1.ToMaster, length int) (bytes int) {
 	if tinyMessage < length && length <= shortMessage && msg.GetRegister() == nil {
 		c.peer.handling <- struct{}{}

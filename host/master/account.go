@@ -143,7 +143,7 @@ func (m *Master) charge(a *account, present, past int) {
 // NearLimit reports whether somebody uses a large part of their memory limit. Only the goroutine that calls Step may call it.
 func (m *Master) NearLimit() bool { return m.large > 0 }
 
-// Borrowed says how much of a principal's memory its open requests take from now on, in bytes.
+// Borrowed reports how many bytes of a principal's memory its open requests now use.
 type Borrowed struct {
 	Principal string
 	Bytes     int
@@ -154,8 +154,8 @@ func (ev Borrowed) handle(m *Master) {
 	m.charge(m.accountOf(ev.Principal), m.loans.Set(ev.Principal, ev.Bytes), 0)
 }
 
-// ReportMemory reports what the frameworks and tasks of principals take, if that has changed much since the last call. Only the
-// goroutine that calls Step may call it.
+// ReportMemory calls report with the memory used by each principal's frameworks and tasks, if it has changed significantly since the last
+// call. Only the goroutine that calls Step may call it.
 func (m *Master) ReportMemory(report func(principal string, bytes int)) { m.loans.Report(report) }
 
 // countLarge updates m.large if adding more to before crosses the threshold, in either direction.

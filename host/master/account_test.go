@@ -273,7 +273,7 @@ func TestSmallTasksCountWhatTheyTake(t *testing.T) {
 	}
 }
 
-// What a principal's open requests have borrowed isn't there for its frameworks, and isn't reported back as theirs.
+// Memory that a principal's open requests have borrowed isn't available to its frameworks, and isn't reported as used by them.
 func TestBorrowedMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = 4 << 20 })

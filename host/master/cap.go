@@ -25,7 +25,7 @@ const (
 // shareCap is a principal's limit for one resource on each agent.
 type shareCap struct {
 	name string
-	// fraction applies to what other principals leave.
+	// fraction is how much a principal may take of the amount that other principals haven't taken.
 	fraction float64
 }
 

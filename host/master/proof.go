@@ -20,7 +20,7 @@ import (
 // proofSize is the length of a proof in bytes.
 const proofSize = 16
 
-// Sizes of a task's description, in bytes. A step handles only one large task. A huge one is condensed before it is signed.
+// Size thresholds for a task's description, in bytes. A step handles only one large task. A huge one is condensed before it is signed.
 const (
 	largeTask = 16 << 10
 	hugeTask  = 256 << 10
@@ -56,7 +56,7 @@ func (m *Master) sign(prefix string, data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// condense returns a keyed hash (GMAC) of data. SHA-256 would hold the loop for 25 ms for the largest task, and this is about twenty times
+// condense returns a keyed hash (GMAC) of data. SHA-256 would block the loop for 25 ms on the largest task, and GMAC is about twenty times
 // as fast. The nonce is always the same, which is only safe because the result is signed and never revealed.
 func (m *Master) condense(data []byte) []byte {
 	block, _ := aes.NewCipher(m.sign("condense", nil)) // the key has a valid length

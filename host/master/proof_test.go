@@ -117,7 +117,7 @@ func TestProofsCoverWholeTasks(t *testing.T) {
 	}
 }
 
-// Encoding and signing take time for each byte, however few objects they touch.
+// Encoding and signing a large task is slow, even though it touches few objects.
 func TestOneLargeTaskInEachStep(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withSecret)

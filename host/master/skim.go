@@ -43,7 +43,7 @@ func fieldsOf(data []byte) iter.Seq[wireField] {
 	}
 }
 
-// contentsOf yields the numbers and contents of a valid message's texts and messages.
+// contentsOf yields the number and content of each string, bytes or message field in a valid encoded message.
 func contentsOf(data []byte) iter.Seq2[protowire.Number, []byte] {
 	return func(yield func(protowire.Number, []byte) bool) {
 		for f := range fieldsOf(data) {

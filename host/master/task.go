@@ -88,7 +88,8 @@ func (t *Task) EncodedStatuses(yield func([]byte) bool) {
 	}
 }
 
-// Caption returns the task's name, and the key and value of its first labels. They are parts of Encoded, so this is fast even for a huge task.
+// Caption returns the task's name and its first labels as key-value pairs, up to the given number. The results are slices of Encoded, so
+// this is fast even for a huge task.
 func (t *Task) Caption(most int) (name []byte, labels [][2][]byte) {
 	const nameField, labelsField = 1, 10
 	for number, content := range contentsOf(t.Encoded) {
@@ -102,7 +103,7 @@ func (t *Task) Caption(most int) (name []byte, labels [][2][]byte) {
 	return name, labels
 }
 
-// appendLabels appends the keys and values in an encoded Labels message, until there are most.
+// appendLabels appends the keys and values in an encoded Labels message, until labels has the given length.
 func appendLabels(labels [][2][]byte, encoded []byte, most int) [][2][]byte {
 	for number, label := range contentsOf(encoded) {
 		if len(labels) == most {

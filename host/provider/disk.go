@@ -51,8 +51,8 @@ func diskOf(r resource.Resource) volume.Disk {
 	return d
 }
 
-// refresh has a worker ask the driver what it has. An answer is useless if the driver creates or deletes disks meanwhile: it could
-// list one that is about to be somebody's.
+// refresh starts a worker that asks the driver for its disks. The answer is useless if the driver creates or deletes disks in the meantime,
+// because it could list a disk that is being created for somebody.
 func (s *storage) refresh(ctx context.Context) {
 	if s.workers.listing || len(s.state.Running) > 0 {
 		return
@@ -151,7 +151,7 @@ func (s *storage) destroyDisk(ctx context.Context, r resource.Resource) (none re
 	return resource.New(r)
 }
 
-// publish has a worker mount a disk that is free.
+// publish starts a worker that mounts a disk. The disk must not be busy.
 func (s *storage) publish(ctx context.Context, disk string, p *resourceprovider.Event_PublishResources) {
 	all, err := wire.FromMesos(p.GetResources())
 	if err != nil || !s.total.Covers(all) {

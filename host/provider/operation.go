@@ -32,8 +32,8 @@ func needsDriver(op *resourceprovider.Event_ApplyOperation) bool {
 	return op.GetInfo().GetType() == mesos.Offer_Operation_CREATE_DISK || op.GetInfo().GetType() == mesos.Offer_Operation_DESTROY_DISK
 }
 
-// begin starts an operation. Those that need the driver can end in any order, because the agent has set their sources aside. It has
-// counted on the results of the others, so they change the total at once.
+// begin starts an operation. Operations that need the driver can finish in any order, because the agent has set their sources aside. All
+// others change the total immediately, because the agent already relies on their results.
 func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOperation) error {
 	if disk := destroyed(op); disk != "" && s.mustWait(disk) {
 		s.workers.destructions = append(s.workers.destructions, op)
@@ -59,7 +59,7 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 	return s.postEnd(keyOf(op))
 }
 
-// check returns what an operation converts, or why it can't.
+// check returns an operation's conversion, or an error if it can't be applied to the total.
 func (s *storage) check(op *resourceprovider.Event_ApplyOperation) (conversion.Conversion, error) {
 	c, err := conversion.Of(op.GetInfo())
 	if err == nil {
@@ -68,7 +68,7 @@ func (s *storage) check(op *resourceprovider.Event_ApplyOperation) (conversion.C
 	return c, err
 }
 
-// checkRoom returns an error if the total can't describe another disk, besides those that the driver may be creating.
+// checkRoom returns an error if another disk would make the total too large. It counts the disks that the driver may still be creating.
 func (s *storage) checkRoom(source resource.Resources) error {
 	size := s.total.Size() + source.Size()
 	for _, encoded := range s.state.Running {
@@ -80,7 +80,8 @@ func (s *storage) checkRoom(source resource.Resources) error {
 	return nil
 }
 
-// run saves CREATE_DISK or DESTROY_DISK, and has a worker carry it out. While it's unknown whether the driver has acted, that tries again.
+// run saves a CREATE_DISK or DESTROY_DISK operation, and starts a worker to carry it out. The worker retries until the driver gives a
+// definite answer.
 func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (err error) {
 	if s.state.Running[keyOf(op)], err = proto.Marshal(op); err != nil {
 		return err
@@ -115,7 +116,7 @@ func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOpera
 	return nil
 }
 
-// callDriver creates or deletes a disk, and returns what the source has become. It can be repeated.
+// callDriver creates or deletes a disk, and returns what the source has become. It is idempotent.
 func (s *storage) callDriver(ctx context.Context, op *resourceprovider.Event_ApplyOperation, source resource.Resources,
 ) (to resource.Resources, made volume.Disk, err error) {
 	for r := range source.All() { // there is one
@@ -128,7 +129,7 @@ func (s *storage) callDriver(ctx context.Context, op *resourceprovider.Event_App
 	return to, made, err
 }
 
-// end applies an operation's conversion to the total, unless it has failed, and saves how it has ended.
+// end applies an operation's conversion to the total, unless the operation failed, and saves its final status.
 func (s *storage) end(op *resourceprovider.Event_ApplyOperation, c conversion.Conversion, failure error) (finished bool, err error) {
 	key, status := keyOf(op), &mesos.OperationStatus{State: mesos.OperationState_OPERATION_FINISHED.Enum(), Uuid: newUUID()}
 	total, overflow := c.Unallocate().Apply(s.total)

@@ -82,7 +82,7 @@ func TestSlowDriverDelaysOnlyItsOwnDisk(t *testing.T) {
 	}
 }
 
-// The driver lists a disk before it has finished creating it. Nobody else may get that.
+// The driver lists a disk before it has finished creating it. That disk must not be offered to anybody else.
 func TestDisksInTheMakingSurviveRestarts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -35,7 +35,7 @@ type storageState struct {
 	Total []byte `json:"total"`
 	// Running has the APPLY_OPERATION events of the operations that need the driver. They're repeated after a crash.
 	Running map[string][]byte `json:"running,omitempty"`
-	// Begun is such an event of an earlier release, for an operation of any type.
+	// Begun is an APPLY_OPERATION event that an earlier release saved. Its operation can be of any type.
 	Begun []byte `json:"begun,omitempty"`
 	// Ended has the statuses that the agent hasn't acknowledged.
 	Ended map[string][]byte `json:"ended"`
@@ -95,7 +95,7 @@ func (m *Manager) runStorage(ctx context.Context, info *mesos.ResourceProviderIn
 	return s.serve(ctx)
 }
 
-// repeat continues the operations that had begun when the provider stopped.
+// repeat resumes the operations that were in progress when the provider stopped.
 func (s *storage) repeat(ctx context.Context) error {
 	all := slices.Collect(maps.Values(s.state.Running))
 	if s.state.Begun != nil {
@@ -126,7 +126,7 @@ func (s *storage) serve(ctx context.Context) error {
 	defer func() {
 		stop()
 		s.Close()
-		s.workers.group.Wait() // one that outlived the provider could delete the data of the next volume
+		s.workers.group.Wait() // a worker that outlived the provider could delete the data of the next volume
 	}()
 	look := time.NewTimer(0)
 	err := s.repeat(ctx)

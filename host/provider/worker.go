@@ -11,21 +11,21 @@ import (
 // Tenants share a provider, and a driver can take minutes. So the provider's loop never calls the driver: workers do, one at a time for
 // each disk. Only the loop touches the state and the total.
 
-// workers is the part of their bookkeeping that isn't saved. It belongs to the provider's loop.
+// workers tracks the running workers and the requests that wait for them. It isn't saved, and it belongs to the provider's loop.
 type workers struct {
 	group   sync.WaitGroup
 	results chan func() error
-	// busy has the IDs of the disks that a worker has.
+	// busy holds the IDs of the disks that workers are using.
 	busy map[string]bool
 	// These requests wait until their disk is free. publishes is keyed by disk.
 	publishes    map[string][]*resourceprovider.Event_PublishResources
 	destructions []*resourceprovider.Event_ApplyOperation
-	// listing says that a worker asks the driver what it has, and stale that an operation may have changed that since.
+	// listing is set while a worker asks the driver for its disks. stale is set if an operation may have changed them since then.
 	listing, stale bool
 }
 
-// background starts a worker, which has a disk to itself unless that's "". The loop calls the function that work returns, and then
-// resumes what has waited for the disk.
+// background runs work in a new worker, which has exclusive use of disk, if one is given. Afterwards, the loop calls the function that work
+// returns, and then resumes the requests that were waiting for the disk.
 func (s *storage) background(ctx context.Context, disk string, work func() (then func() error)) {
 	if disk != "" {
 		s.workers.busy[disk] = true
@@ -48,12 +48,12 @@ func (s *storage) background(ctx context.Context, disk string, work func() (then
 	})
 }
 
-// mustWait reports whether a disk has a worker, or may still have the data of a destroyed volume.
+// mustWait reports whether a disk is in use by a worker or may still hold a destroyed volume's data.
 func (s *storage) mustWait(disk string) bool {
 	return s.workers.busy[disk] || s.state.Emptying[disk] != nil
 }
 
-// resume starts what waits for a disk, until it's taken again.
+// resume starts the requests that are waiting for a disk, until the disk is busy again.
 func (s *storage) resume(ctx context.Context, disk string) error {
 	w := &s.workers
 	for len(w.publishes[disk]) > 0 && !s.mustWait(disk) {

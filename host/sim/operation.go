@@ -24,7 +24,7 @@ type operation struct {
 	id, agent string
 	// stored is how the operation has ended on its agent, according to the agent's disk, or 0.
 	stored mesos.OperationState
-	// lost is set if the agent has given up its id or its disk, or was told to forget the operation with its framework.
+	// lost is set if the agent has given up its id or its disk, or was told to forget the operation along with its framework.
 	lost bool
 	// state is the latest that the framework has heard. ended is set once it's final.
 	state mesos.OperationState
@@ -259,7 +259,7 @@ func (c *masterCheck) acknowledgedOperation(a *linkv1.AcknowledgeOperation) {
 	}
 }
 
-// removes reports whether the master has removed a framework, or may be in one of the steps that this takes.
+// removes reports whether the master has removed a framework, or may be partway through removing it.
 func (c *masterCheck) removes(id string) bool {
 	if f := c.l.state.Framework(id); f != nil {
 		return !f.Connected && c.l.m.Unfinished()

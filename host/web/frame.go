@@ -21,12 +21,12 @@ type frame struct {
 	parts map[string]*encoded
 	// failure is the field of an event that says why there are no parts.
 	failure []byte
-	// delta is what since returns for previous, which most viewers have.
+	// delta caches the result of since(previous), because most viewers have the previous frame.
 	previous weak.Pointer[frame]
 	delta    [][]byte
 }
 
-// encoded is a part. Frames share those that haven't changed.
+// encoded is one part of a frame, as JSON. Frames share the parts that haven't changed.
 type encoded struct {
 	stamp any
 	data  []byte // the name and the value
@@ -73,7 +73,7 @@ func encode(name string, value any, old *encoded) (*encoded, error) {
 }
 
 // since returns the field of an event for a page that has the frame old, which may be nil. It is empty if there is nothing
-// to send. The field is in pieces, so that a slow page needs no copy of the parts.
+// to send. The field is in pieces, so the parts don't have to be copied for a slow page.
 func (f *frame) since(old *frame) [][]byte {
 	switch {
 	case f == old:
@@ -88,7 +88,7 @@ func (f *frame) since(old *frame) [][]byte {
 	return f.difference(old.parts)
 }
 
-// difference encodes the parts that have changed. Those that are gone are null. A page that has nothing yet always gets a field.
+// difference encodes the parts that have changed. Removed parts are null. A page that has nothing yet always gets a field.
 func (f *frame) difference(old map[string]*encoded) [][]byte {
 	pieces, comma := [][]byte{[]byte(`"parts":{`)}, []byte(",")
 	for name, e := range f.parts {

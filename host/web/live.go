@@ -47,7 +47,7 @@ type slot struct {
 	params  url.Values
 	view    *sharedView
 	sent    kept
-	retry   time.Time // if there was no room for the last frame
+	retry   time.Time // when to try again, if there was no room for the last frame
 }
 
 // live answers /ui/live. Each parameter `view` is the address of a view, such as tasks?state=failed.
@@ -182,7 +182,7 @@ type event struct {
 	rest  [][]byte
 }
 
-// send writes events. While it waits, the page's views keep old tasks in memory, so it gives up if too many of those change.
+// send writes events. While a write is blocked, the page's views keep old tasks in memory, so send gives up if too many tasks change.
 func (s *stream) send(ctx context.Context, all ...event) error {
 	control := http.NewResponseController(s.w)
 	s.written = time.Now()

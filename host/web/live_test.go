@@ -29,7 +29,7 @@ func (u unread) FlushError() error {
 	return os.ErrDeadlineExceeded
 }
 
-// A page that doesn't read can't keep tasks in memory that its principal has replaced.
+// A page that doesn't read can't keep its principal's replaced tasks in memory.
 func TestUnreadPageEndsWhenTasksChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 )
 
-// tooLarge replaces the frames for which there is no room.
-var tooLarge = failed(errors.New("your open pages show too much at once; close some of them, or search for less"))
+// tooLarge replaces a frame that doesn't fit in the principal's budget.
+var tooLarge = failed(errors.New("your open pages use too much of the master's memory; close some of them, or narrow your search"))
 
-// memory charges the frames that are kept for each principal to its budget.
+// memory charges each principal's budget for the frames that are kept for it.
 type memory struct {
 	budget *endpoint.Budget
 
@@ -18,19 +18,19 @@ type memory struct {
 	of map[string]*account
 }
 
-// account has the number of references to each frame and part. Each part counts once, however many frames have it.
+// account counts a principal's references to each frame and part. A part is charged only once, even if several frames share it.
 type account struct {
 	frames map[*frame]int
 	parts  map[*encoded]int
 }
 
-// kept is a frame, and the principal that it counts for. The zero value has no frame.
+// kept is a frame and the principal that is charged for it. The zero value has no frame.
 type kept struct {
 	frame     *frame
 	principal string
 }
 
-// keep replaces a frame by another one, or by a failure if the principal has no room for that.
+// keep replaces the frame in k with f, or with tooLarge if the principal has no room for f.
 func (m *memory) keep(k *kept, principal string, f *frame) {
 	if f == k.frame {
 		return
@@ -45,7 +45,7 @@ func (m *memory) keep(k *kept, principal string, f *frame) {
 	}
 	m.budget.AddBuffer(old.principal, -less)
 	if !m.budget.AddBuffer(principal, more) {
-		// Parts that both frames had are still paid for.
+		// The parts that both frames shared are still charged, so refund them.
 		m.budget.AddBuffer(principal, more-m.add(*k, -1))
 		k.frame = tooLarge
 	}
@@ -54,7 +54,8 @@ func (m *memory) keep(k *kept, principal string, f *frame) {
 // drop undoes keep.
 func (m *memory) drop(k *kept) { m.keep(k, "", nil) }
 
-// add adds a reference to a frame, or removes one if n is -1. It returns the size of the parts that come or go.
+// add adds a reference to a frame, or removes one if n is -1. It returns the size of the parts that gained their first reference or lost
+// their last one.
 func (m *memory) add(k kept, n int) (bytes int) {
 	if k.frame == nil || k.frame.failure != nil {
 		return 0

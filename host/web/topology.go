@@ -56,7 +56,7 @@ func openTopology(ctx context.Context, s *census.Sight, params url.Values) func(
 	if t.past = err == nil; !t.past {
 		return t.renderer(s, &s.Layout, params)
 	}
-	// Render the past only once. Its layout would keep the tasks of that time in memory for as long as the page is open.
+	// Render the past only once. Keeping its layout would hold the tasks of that time in memory for as long as the page is open.
 	p := t.renderer(s, s.LayoutAt(ctx, time.UnixMilli(at)), params)()
 	for name, value := range p {
 		if shard, ok := value.(stamped); ok {

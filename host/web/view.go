@@ -58,7 +58,7 @@ type sharedView struct {
 	mu     sync.Mutex
 	render func() parts
 	shown  kept
-	of     weak.Pointer[census.Census] // weak, because a view can rest for seconds
+	of     weak.Pointer[census.Census] // weak, because a view can go seconds without an update
 	due    time.Time
 }
 

@@ -21,7 +21,7 @@ type Config struct {
 	Feed       *feed.Feed[master.State, master.Change]
 	Leadership endpoint.Leadership
 	Control    *access.Control
-	// Budget pays for the contents of open pages. It may be nil.
+	// Budget is charged for the contents of open pages. It may be nil.
 	Budget *endpoint.Budget
 	// Audit has the recent denials.
 	Audit *access.Auditor

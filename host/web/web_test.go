@@ -115,7 +115,7 @@ func TestMemory(t *testing.T) {
 		}
 	}
 	if m.keep(&all[4], "b", first); all[4].frame != first {
-		t.Error("a frame didn't fit into the place of another")
+		t.Error("a frame didn't fit in place of another")
 	}
 	grown := first.next(parts{"a": half["a"], "b": strings.Repeat("x", room/2)})
 	if m.keep(&all[4], "b", grown); all[4].frame != tooLarge {

@@ -1,13 +1,13 @@
 package work
 
-// Loans has how much of each principal's memory a state machine has lent to its daemon, for the principal's open requests. In return,
-// it tells the daemon how much the machine itself uses. Amounts are in bytes. The zero value is ready for use.
+// Loans tracks how much of each principal's memory a state machine has lent to its daemon for the principal's open requests. It also tells
+// the daemon how much the state machine itself uses. Amounts are in bytes. The zero value is ready for use.
 type Loans struct {
 	lent       map[string]int
-	unreported map[string]int // with the loan
+	unreported map[string]int // includes the loan
 }
 
-// reportStep is the precision of reports. Most changes then need none.
+// reportStep is the granularity of reports. It's coarse so that most changes don't need one.
 const reportStep = 1 << 20
 
 // Set changes a principal's loan. It returns the difference, which the machine must charge to the principal.
@@ -33,7 +33,7 @@ func (l *Loans) Note(principal string, before, after int) {
 	l.unreported[principal] = after / reportStep * reportStep
 }
 
-// Report reports what principals use without their loans, if that has changed since the last call.
+// Report calls report with each principal's memory use, minus its loan, if it has changed since the last call.
 func (l *Loans) Report(report func(principal string, bytes int)) {
 	for principal, bytes := range l.unreported {
 		report(principal, max(0, bytes-l.lent[principal]))

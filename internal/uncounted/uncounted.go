@@ -1,5 +1,6 @@
-// Package uncounted finds the places among the machine's files where a task could take memory beyond its limit. Whoever starts a container
-// without an image closes them, unless the task runs as root. The package imports almost nothing, because mezzo-init links it.
+// Package uncounted finds the places in the machine's file system where a task could use memory beyond its limit. Code that starts a
+// container without an image must block them, unless the task runs as root. The package imports almost nothing, because mezzo-init links
+// it.
 package uncounted
 
 // Hierarchy is the memory hierarchy of cgroups version 1.

@@ -31,7 +31,8 @@ func Temporary(sandbox string) (found []Folder) {
 	return found
 }
 
-// HasOpenEvents reports whether every user may register for a hierarchy's events, as on older kernels. They charge nobody for that.
+// HasOpenEvents reports whether every user may register for a hierarchy's events, as on older kernels. Those kernels don't charge anyone
+// for the memory that this uses.
 func HasOpenEvents(hierarchy string) bool { return isOpen(hierarchy + "/cgroup.event_control") }
 
 func isOpen(path string) bool {

@@ -86,7 +86,7 @@ var kinds = []KindInfo{
 		text("executor_id", "the executor it runs in; not set for command tasks"),
 		labels("labels", "its labels by key; if a key appears twice, the last one counts"),
 		text("image", "the image that it runs in; not set if it sees the machine's files instead"),
-		texts("images", "the images that it runs in, mounts or only names, by the names that it gives; not set if there are none"),
+		texts("images", "all images that it runs in, mounts or just mentions, named as in the task; not set if there are none"),
 		texts("volumes", "the external volumes it uses, each as DRIVER/NAME"),
 		texts("volume_options", "the options that it passes to volume drivers, each as KEY=VALUE; mount_flags and fs_type are those of CSI volumes"),
 		texts("host_paths", "the paths of the agent's machine that it mounts"),

@@ -46,7 +46,7 @@ func (p process) ended(ctx context.Context) error {
 		f := os.NewFile(uintptr(pidfd), "pidfd")
 		defer f.Close() //nolint:errcheck // only polled
 		if raw, err := f.SyscallConn(); err == nil {
-			pause = 5 * time.Second // the pidfd says nothing while one of the process's threads is stuck in the kernel
+			pause = 5 * time.Second // the pidfd doesn't become readable while one of the process's threads is stuck in the kernel
 			go func() {
 				_ = raw.Read(readable)
 				exited <- struct{}{}

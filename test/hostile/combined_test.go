@@ -75,7 +75,8 @@ func fill(t *testing.T, address string, task *mesos.TaskInfo, sent *int, chunks 
 	return err == nil
 }
 
-// floods returns two things to send: short messages with many parts followed by one that never ends, and the same with a long one in between.
+// floods returns two payloads. plain has short messages with many parts, followed by a message that never ends. withLong also has a long
+// message in between.
 func floods(t *testing.T) (plain, withLong []byte) {
 	t.Helper()
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_RUNNING.Enum()}
@@ -84,7 +85,7 @@ func floods(t *testing.T) (plain, withLong []byte) {
 	short := bytes.Repeat(frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: update}}), 10)
 	long := &linkv1.Register{Tasks: append(slices.Repeat([]*linkv1.Task{{}}, 50_000), &linkv1.Task{Proof: make([]byte, 7<<20)})}
 	endless := append(binary.BigEndian.AppendUint32(nil, linkv1.MaxPrompt), make([]byte, linkv1.MaxPrompt-1)...)
-	// The master refuses an empty registration, once it has handled everything before.
+	// The master refuses an empty registration, once it has handled all earlier messages.
 	last := frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{Last: true}}})
 	first := frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: long}})
 	return slices.Concat(short, last, endless), slices.Concat(short, first, last, endless)

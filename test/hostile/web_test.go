@@ -102,7 +102,7 @@ func widePage(t *testing.T, c *cluster.Cluster, n int) (all []*cluster.Framework
 	}
 	for range n {
 		f := cluster.Subscribe(t, c, as(mallory), cluster.Capable(mesos.FrameworkInfo_Capability_MULTI_ROLE), cluster.With(func(f *mesos.FrameworkInfo) {
-			f.Role, f.Roles = nil, roles //nolint:staticcheck // as has set it
+			f.Role, f.Roles = nil, roles //nolint:staticcheck // as() sets the deprecated field
 		}))
 		f.StepAside()
 		all = append(all, f)

@@ -199,7 +199,7 @@ func (c *crew) round(first, second func(agent int) *fault.Fault) {
 			}
 			history := c.f.History(id)
 			states := cluster.States(history)
-			// The end needn't be the last update: a KILL that crosses it is answered with TASK_UNKNOWN.
+			// The terminal update may not be the last one: a KILL that races with it is answered with TASK_UNKNOWN.
 			if slices.ContainsFunc(history, func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) }) {
 				continue
 			}

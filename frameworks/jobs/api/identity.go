@@ -87,7 +87,7 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 		if s.outage(ctx) {
 			return s.remember(key, known)
 		}
-		s.identities.Remove(key) // the master is up, and may just be slow to reject them
+		s.identities.Remove(key) // the master is up, and may just be slow to reject the credentials
 	}
 	leave, err := s.strangers.enter(ctx, remote)
 	if err != nil {
@@ -104,7 +104,8 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 	return s.remember(key, who)
 }
 
-// outage reports whether no master answers. It asks without credentials, so nobody can delay the answer by keeping an authenticator busy.
+// outage reports whether all masters are unavailable. It asks without credentials, so nobody can delay the answer by keeping an
+// authenticator busy.
 func (s *Server) outage(ctx context.Context) bool {
 	_, err := s.askMaster(ctx, "", time.Second)
 	if answer, ok := errors.AsType[*leader.StatusError](err); ok {
@@ -113,7 +114,7 @@ func (s *Server) outage(ctx context.Context) bool {
 	return err != nil
 }
 
-// remember keeps what the master has said about some credentials, or returns its refusal.
+// remember caches the master's answer about some credentials. It returns an error if the master rejected them.
 func (s *Server) remember(key [sha256.Size]byte, who identity) (identity, error) {
 	if who.Principal == "" && (who.Required == nil || *who.Required) {
 		s.identities.Remove(key)

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Credentials that were accepted earlier only count while no master answers at all.
+// Previously accepted credentials are reused only if no master answers at all.
 func TestWhatCountsAsAnOutage(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64

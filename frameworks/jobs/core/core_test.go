@@ -381,7 +381,7 @@ func TestMessagesAreCutInBytes(t *testing.T) {
 	w.equal(w.state.Job("web").LastFailure.Message, long[:497])
 }
 
-// Every change stores the whole job, while other teams wait. So failures must leave little in it, whatever the team chooses.
+// Every change stores the whole job, while other teams wait. So failures must not make the job much larger, whatever the team does.
 func TestFailuresLeaveLittleInJob(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
@@ -391,7 +391,7 @@ func TestFailuresLeaveLittleInJob(t *testing.T) {
 	}
 }
 
-// failOften fills the history of a job with long names of ports, and with messages that grow in JSON.
+// failOften fills the history of a job with long port names, and with messages that get longer when they're escaped for JSON.
 func (w *world) failOften() {
 	var ports string
 	for n := range 32 {

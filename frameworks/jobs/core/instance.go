@@ -16,7 +16,7 @@ const (
 	// proven is how long an instance must run for earlier failures to be forgotten.
 	proven    = time.Minute
 	keptEnded = 10
-	// maxMessage is in bytes of JSON. A job keeps the messages of its ended instances and runs.
+	// maxMessage limits a message, in bytes of JSON, because a job stores the messages of its ended instances and runs.
 	maxMessage = 500
 )
 
@@ -64,7 +64,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 // shorten returns a copy of the beginning of a message, so that the rest doesn't stay in memory.
 func shorten(message string) string { return beginning(message, maxMessage) }
 
-// beginning returns a copy of as much of a text as takes size bytes in the store.
+// beginning returns a copy of the longest prefix of text that fits in size bytes when it's stored as JSON.
 func beginning(text string, size int) string {
 	text = strings.ToValidUTF8(text[:min(len(text), size)], "")
 	for at, r := range text {
@@ -239,7 +239,7 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 	}
 	c.enter(i, phase)
 	delete(c.instances, i.ID)
-	// Every change stores the whole job, so it keeps only the port that people see.
+	// Every change stores the whole job, so keep it small: users only see the first port.
 	kept := new(*i)
 	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])
 	e.Ended, e.revived = last(append(e.Ended, kept), keptEnded), false

@@ -38,7 +38,7 @@ type Job struct {
 	Failures    int       `json:"failures,omitempty"`
 	NotBefore   time.Time `json:"not_before,omitzero"`
 	LastFailure *Instance `json:"last_failure,omitempty"`
-	// Ended has the latest instances that have ended. Like LastFailure, they have only their first port.
+	// Ended holds the most recently ended instances. Like LastFailure, they keep only their first port.
 	Ended []*Instance `json:"ended,omitempty"`
 }
 

@@ -26,7 +26,7 @@ const (
 type Batches struct {
 	// Hits counts the responses that didn't have to be computed.
 	Hits atomic.Int64
-	// Budget pays for the shared responses. It may be nil.
+	// Budget is charged for the shared responses. It may be nil.
 	Budget *Budget
 
 	used   atomic.Int64 // bytes
@@ -79,7 +79,7 @@ func (bs *Batches) Serve(w http.ResponseWriter, r *http.Request, who access.Prin
 	return nil
 }
 
-// batchKey returns the same text only for identical reads. It's a hash, because it stays in memory while a request waits.
+// batchKey returns a key that only identical reads share. It's hashed to keep it small, because it stays in memory while a request waits.
 func batchKey(r *http.Request, who access.Principal, what string) string {
 	h := sha256.New()
 	_, _ = fmt.Fprintf(h, "%q", []any{who.Name, who.Groups, who.Claims})

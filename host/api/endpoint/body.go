@@ -71,8 +71,8 @@ const (
 	longBody = 256 << 10
 	// firstBytes is how much of a body without a length is read before it counts as the longest possible.
 	firstBytes = 8 << 10
-	// maxHeavy is how many calls that take longBody or more once decoded a principal may have in progress. Each keeps a CPU busy while
-	// it's checked and authorized, and others wait behind all of them at each step of their own calls.
+	// maxHeavy is how many heavy calls a principal may have in progress. A call is heavy if its decoded size is at least longBody. Each one
+	// keeps a CPU busy while it's checked and authorized, which delays every step of other calls.
 	maxHeavy = 2
 )
 
@@ -152,7 +152,7 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 	return done, nil
 }
 
-// admit waits until a principal may have another decoded call of that size.
+// admit waits until a principal has room for another call with the given decoded size.
 func (c *Calls) admit(ctx context.Context, who access.Principal, size int64) (done func(), err error) {
 	release, err := c.decoded.Take(ctx, who, size)
 	if err != nil || size < longBody {

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 )
 
-// A body is compressed from these lengths on, in bytes. The first is that of Mesos. Protobuf has little to gain, so it's only compressed if
-// that may save a round trip.
+// The minimum lengths for compressing a body, in bytes. The first is the same as in Mesos. Protobuf doesn't shrink much, so it's only
+// compressed if that may save a round trip.
 const (
 	compressAbove         = 1 << 10
 	compressProtobufAbove = 12 << 10

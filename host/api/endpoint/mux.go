@@ -55,7 +55,7 @@ func (m *Mux) LimitOpen(limit int, budget *Budget) {
 	m.quota.limit, m.quota.budget, m.quota.open = limit, budget, map[string]int{}
 }
 
-// PayWithout charges the requests of callers whose names end with a suffix to the principal without it.
+// PayWithout strips suffix from a caller's name to find the principal that is charged for its requests.
 func (m *Mux) PayWithout(suffix string) { m.quota.suffix = suffix }
 
 // Handle adds routes. It panics if a path is invalid or already has a route, since that is a bug.

@@ -85,7 +85,7 @@ func limitBody(next http.Handler, limits Limits) http.Handler {
 			return
 		}
 		unlimited := r.Body
-		// Given w, the reader would write to the response's header. The proxy reads on another goroutine, so that could crash the process.
+		// Don't pass w: the reader would write to the response's header. The proxy reads on another goroutine, so that could crash the process.
 		r.Body = http.MaxBytesReader(nil, r.Body, limits.Body)
 		if r.ContentLength != 0 {
 			control := http.NewResponseController(w)

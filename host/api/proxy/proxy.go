@@ -65,7 +65,7 @@ type Config struct {
 	// OpenTunnel returns a new tunnel to the agent with that connection. It must have a time limit.
 	OpenTunnel func(ctx context.Context, connection string) (net.Conn, error)
 	Control    *access.Control
-	// Budget pays for the responses that wait for clients. It may be nil.
+	// Budget is charged for responses that clients haven't read yet. It may be nil.
 	Budget *endpoint.Budget
 }
 

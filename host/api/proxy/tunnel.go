@@ -17,7 +17,7 @@ const (
 	maxIdle  = 256
 	// maxStreams is how many requests a tunnel carries at a time. Others wait.
 	maxStreams = 4 * maxOpen
-	// requestMemory is what a request takes of the master if its client doesn't read: the window, and buffers for copying.
+	// requestMemory is the memory that a request uses on the master if its client doesn't read: the HTTP/2 window plus copy buffers.
 	requestMemory = endpoint.TunnelWindow + 64<<10
 	// maxFrame is small enough that an HTTP/2 frame fits into one link frame.
 	maxFrame = 63 << 10

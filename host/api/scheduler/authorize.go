@@ -105,7 +105,7 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, call *scheduler.Call
 		}
 		return denied, "", nil
 	}
-	launch := view.LaunchObjects(state, c.framework, offer) // the last use of the state, because the rest waits for plugins
+	launch := view.LaunchObjects(state, c.framework, offer) // don't use state after this: the rest waits for plugins
 	if denied, err = e.decorate(ctx, c, offer, call); err != nil || !e.Control.Enabled() {
 		return denied, "", err
 	}

@@ -28,13 +28,15 @@ type callType struct {
 	authorize func(*Endpoint, context.Context, caller, *scheduler.Call) (denied []master.Denial, revision string, err error)
 }
 
-// caller is a framework that makes a call. It must not refer to a master.State: thousands of calls can wait, each with another old state.
+// caller is a framework that makes a call. It must not refer to a master.State: thousands of calls can be waiting, and each would keep a
+// different old state in memory.
 type caller struct {
 	who       access.Principal
 	framework *master.Framework
 }
 
-// callerOf keeps only the framework's description. The rest, such as a thousand suppressed roles, can differ for each call that waits.
+// callerOf returns a caller with only the framework's description. The rest, such as a thousand suppressed roles, could be different for
+// each waiting call and would add up.
 func callerOf(who access.Principal, f *master.Framework) caller {
 	return caller{who, &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}}
 }

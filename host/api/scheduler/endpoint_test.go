@@ -41,7 +41,8 @@ func (m *stepped) subscribe(id string) {
 	}
 }
 
-// A tenant can make thousands of calls wait, and replace all its tasks again and again in the meantime.
+// Waiting calls must not hold on to old state: a tenant can make thousands of calls wait, and replace all its tasks again and again in the
+// meantime.
 func TestWaitingCallsKeepNoState(t *testing.T) {
 	t.Parallel()
 	m, replies := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{})}, change.NewReplies()

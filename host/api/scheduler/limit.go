@@ -33,7 +33,8 @@ func checkFramework(call *scheduler.Call, name string, info *mesos.FrameworkInfo
 	return checkShared(call, name, info)
 }
 
-// maxRequests limits a REQUEST. Each is an update for the allocator, which has to start over if too many of those wait.
+// maxRequests limits the entries in a REQUEST call. Each becomes an update for the allocator, which has to start over if too many updates
+// are queued.
 const maxRequests = 1000
 
 func checkRequests(call *scheduler.Call) error {

@@ -48,7 +48,7 @@ func (a *API) Routes() []endpoint.Route {
 func (a *API) Authenticate(r *http.Request) (access.Principal, error) {
 	if r.Header.Get("Authorization") == "" {
 		if who, ok := a.sessions.Find(sessionCookie.get(r)); ok && (who.Revoked == nil || !who.Revoked(r.Context())) {
-			if r.Context().Err() != nil { // a client must not be able to end the check by hanging up
+			if r.Context().Err() != nil { // a client must not be able to skip the check by hanging up
 				return access.Anonymous, access.ErrCantAuthenticate
 			}
 			return who, nil

@@ -3,7 +3,7 @@ package stream
 import "sync"
 
 // Pool limits the events that wait for several clients together, such as those of one principal. When the pool is full,
-// a stream that has more than its share is dropped; the others continue, until the pool has half as much again. It is
+// a stream that has more than its share is dropped; the others continue until the pool is 50% over its limit. It is
 // safe for concurrent use.
 type Pool struct {
 	limit int

@@ -36,7 +36,7 @@ const packAt, packedOverhead = 2 << 20, 80
 // maxBuffer is the maximum size of the buffers that a stream keeps between events, in bytes.
 const maxBuffer = 64 << 10
 
-// freeBuffers is how many bytes of its buffers don't count toward a stream's pool.
+// freeBuffers is how many bytes of buffers a stream can use without counting them toward its pool.
 const freeBuffers = 4 << 10
 
 func sizeOf(m proto.Message) int { return overhead + proto.Size(m) }
@@ -215,7 +215,7 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 	}
 }
 
-// writeAll writes events. It keeps no buffers afterwards, because streams can be idle for long, and there can be many.
+// writeAll writes events. It keeps no buffers afterwards, because there can be many streams that stay idle for a long time.
 func (s *Stream) writeAll(w http.ResponseWriter, conn *Conn, media endpoint.Media, batch []queued) (err error) {
 	var body, record []byte
 	control, counted := http.NewResponseController(w), freeBuffers
@@ -225,7 +225,7 @@ func (s *Stream) writeAll(w http.ResponseWriter, conn *Conn, media endpoint.Medi
 			return err
 		}
 		record = recordio.Append(record[:0], body)
-		// The client may never read this. A single long event must get through, so the count has a limit.
+		// Charge the buffers to the pool, because the client may never read them. Cap the charge so that a single long event still gets through.
 		if size := min(cap(body)+2*cap(record)+cap(conn.held), 4*maxBuffer); size > counted {
 			if !s.pool.takeBuffer(size - counted) {
 				return ErrSlow

@@ -290,7 +290,7 @@ func (s stalled) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// In JSON, an event can be six times as long as in the queue, and thousands of streams can each wait with one.
+// In JSON, an event can be six times as long as in the queue, and thousands of streams can each be stuck writing one.
 func TestBuffersOfStalledStreamsCount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// block makes a system call that may wait, and lets other goroutines run at once. With an ordinary call they have to wait until the
-// runtime notices, which takes 10 to 20 ms, because mezzo-init runs one goroutine at a time.
+// block makes a system call that may block, and lets other goroutines run immediately. mezzo-init runs one goroutine at a time, so with an
+// ordinary call they would have to wait 10 to 20 ms for the runtime to notice.
 //
 //go:uintptrescapes
 //go:nosplit
@@ -40,7 +40,7 @@ func accept(listener int) (int, error) {
 	return block(unix.SYS_ACCEPT4, uintptr(listener), 0, 0, unix.SOCK_CLOEXEC)
 }
 
-// roomWaiter returns a function that waits until a descriptor may be ready for writing. That function makes no garbage.
+// roomWaiter returns a function that waits until a descriptor may be ready for writing. The returned function doesn't allocate.
 func roomWaiter(fd int) func() {
 	room := &unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT} //nolint:gosec // a descriptor
 	return func() { _, _ = block(unix.SYS_PPOLL, uintptr(unsafe.Pointer(room)), 1, 0, 0) }

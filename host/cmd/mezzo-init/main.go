@@ -34,7 +34,7 @@ func main() {
 		complain("make undumpable: " + err.Error())
 		os.Exit(failedStatus)
 	}
-	if awaitContainer() != nil { // the agent is gone, or notices that we are
+	if awaitContainer() != nil { // either the agent is gone, or it will notice that we exited
 		os.Exit(failedStatus)
 	}
 	socket := os.NewFile(initproto.SocketFD, "start socket")
@@ -55,13 +55,14 @@ func main() {
 	ended := s.run(socket, status)
 	s.streams.finish()
 	record(status, initproto.Exited, uint32(ended)) //nolint:gosec // a wait status has 16 bits
-	// A command that was killed may have ended with its container, whose end must not be reported while this process is in there.
+	// If the command was killed, its container may be ending, too. The container's end must not be reported while this process is still
+	// inside, so in that case let the agent wait for our exit.
 	if s.agent != nil && ended.Exited() {
-		// Closing a pipe waits while the container keeps it locked. Until then, this process must count as a session.
+		// Closing a pipe blocks while the container keeps it locked. This process must count as a session until the pipe is closed.
 		s.streams.closeInput()
-		_, _ = s.agent.Write([]byte{initproto.ReplyEnded}) // a millisecond before the agent would notice
+		_, _ = s.agent.Write([]byte{initproto.ReplyEnded}) // a millisecond sooner than the agent would notice our exit
 	}
-	runtime.KeepAlive(socket) // or the collector would close the descriptor, which s.agent has too
+	runtime.KeepAlive(socket) // or the collector would close the descriptor, which s.agent also uses
 	os.Exit(0)
 }
 
@@ -91,7 +92,7 @@ func prepare(socket *os.File) (s *server, err error) {
 	return s, err
 }
 
-// isBusy reports whether mezzo-init copies data with calls that may wait.
+// isBusy reports whether mezzo-init copies data with calls that may block.
 func isBusy(plan *initproto.Plan) bool {
 	return plan.Stdin || plan.Terminal || plan.Rotation.Size > 0
 }

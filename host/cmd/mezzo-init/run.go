@@ -84,14 +84,14 @@ func (s *server) idle(socket *os.File) syscall.WaitStatus {
 // reap waits for all children, including orphans of the container, until the command has ended.
 func reap(command int) syscall.WaitStatus { return reapAll(command, nil, false) }
 
-// reapAll is reap, and reports the other children to a function, unless that's nil. Unless urgent is set, other goroutines may have to
-// wait for up to 20 ms at first. Short commands then end before mezzo-init has started any more threads.
+// reapAll is like reap, but also passes the other children to other, if it isn't nil. If urgent is false, the first wait may hold up other
+// goroutines for up to 20 ms. That lets short commands finish before mezzo-init starts more threads.
 func reapAll(command int, other func(pid int, status syscall.WaitStatus), urgent bool) syscall.WaitStatus {
 	wait := awaitChild
 	if !urgent {
 		wait = func(status *syscall.WaitStatus) (int, error) { return syscall.Wait4(-1, status, 0, nil) }
 	}
-	var status syscall.WaitStatus // it's on the heap, and the collector is off
+	var status syscall.WaitStatus // allocated only once: it escapes to the heap, and the collector is off
 	for ; ; wait = awaitChild {
 		pid, err := wait(&status)
 		switch {

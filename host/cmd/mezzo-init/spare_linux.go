@@ -12,7 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// awaitContainer returns when a spare has got the argument and the descriptors that any other mezzo-init is started with.
+// awaitContainer makes a spare wait for the argument and the descriptors that mezzo-init normally gets at startup. If this process isn't a
+// spare, it returns immediately.
 func awaitContainer() error {
 	if len(os.Args) != 2 || strings.TrimRight(os.Args[1], " ") != initproto.SpareArg {
 		return nil

@@ -29,7 +29,7 @@ type streams struct {
 	feed    relay     // from the other end of input to that pipe
 	outputs []relay   // from pipes to the agent's sockets
 	pumps   []pump
-	// closeInput returns when the pipe that the input leads to is closed, if there is one.
+	// closeInput closes the command's input pipe, if there is one, and waits until it's closed.
 	closeInput func()
 }
 
@@ -204,6 +204,6 @@ func (p pump) runWhileRead(to io.Writer) {
 }
 
 func (p pump) close() {
-	_ = p.from.Close() // first, because it can wait for the pipe's lock
+	_ = p.from.Close() // before closing done, because this can block on the pipe's lock
 	close(p.done)
 }

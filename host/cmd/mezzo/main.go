@@ -12,7 +12,7 @@ import (
 
 func main() {
 	exec := len(os.Args) > 1 && os.Args[1] == "exec"
-	if !exec { // it doesn't need protobuf's codecs
+	if !exec { // exec doesn't need the protobuf codecs
 		go client.Prepare()
 	}
 	root := cli.NewEveryday(passOn, exec)

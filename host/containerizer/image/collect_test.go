@@ -248,7 +248,7 @@ func TestManyImages(t *testing.T) {
 	}
 }
 
-// Each wait for the disk takes a thread, so the pulls that end meanwhile share the next one.
+// Each disk sync ties up a thread, so pulls that finish during one share the next sync.
 func TestPullsShareTheWaitForTheDisk(t *testing.T) {
 	t.Parallel()
 	const pulls = 10

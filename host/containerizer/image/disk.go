@@ -12,8 +12,8 @@ import (
 // used before. If the machine dies first, the layer may be damaged and is pulled again.
 const syncedName = "synced"
 
-// settleLater has the layers of images marked in the background. One goroutine does that for all: it keeps a thread while it waits
-// for the disk, which can take minutes, and a Go program dies at 10,000 threads.
+// settleLater marks the images' layers as synced in the background. A single goroutine handles all images, because waiting for the disk
+// ties up a thread, possibly for minutes, and a Go program crashes at 10,000 threads.
 func (s *Store) settleLater(images ...*Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,7 +32,7 @@ func (s *Store) settleLater(images ...*Image) {
 	}
 }
 
-// takeUnsettled returns the layers that wait for settle. If it returns nil, the calling goroutine must exit.
+// takeUnsettled removes and returns the layers that are queued for settle. If it returns nil, the calling goroutine must exit.
 func (s *Store) takeUnsettled() (layers map[string]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,7 +44,7 @@ func (s *Store) takeUnsettled() (layers map[string]bool) {
 	return layers
 }
 
-// settle marks layers when their content has reached the disk.
+// settle waits until the layers' content is on disk, and then marks them as synced.
 func (s *Store) settle(layers map[string]bool) {
 	var fresh []string
 	for digest := range layers {

@@ -83,7 +83,7 @@ type Store struct {
 	pulls   map[string]*pull    // by the request's key
 	users   map[string][]*Image // by container
 	removed int                 // counts the folders that were moved to be removed
-	// unsettled has the digests of the layers that wait for settle. It's nil unless a goroutine is going to take them.
+	// unsettled holds the digests of the layers that are queued for settle. It's nil unless settleLater's goroutine is running.
 	unsettled map[string]bool
 
 	group, settling sync.WaitGroup

@@ -53,8 +53,8 @@ const (
 	HeaderLen = 12
 )
 
-// SpareArg, padded with spaces, is the argument of a mezzo-init that is started before its container is known. Before the plan, the agent
-// sends it the real argument, which has the same length, along with all its descriptors except for SocketFD.
+// SpareArg, padded with spaces, is the argument of a mezzo-init that is started before its container is known. Before sending the plan, the
+// agent sends the real argument, which has the same length, and all descriptors except SocketFD.
 const SpareArg = "spare"
 
 // SecretFile is the Type of a volume that is a file in memory, for the command's user only. Data is its content.

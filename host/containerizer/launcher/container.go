@@ -48,8 +48,8 @@ type container struct {
 	watchers     sync.WaitGroup
 	stopWatching context.CancelFunc
 	changing     sync.Mutex // keeps the isolators' Update and Cleanup from overlapping
-	// isolating is closed when the isolators are asked for their plans, and isolated once they have confined the first process. That never
-	// happens if the launch fails earlier, or if the container was recovered.
+	// isolating is closed when the isolators are asked for their plans, and isolated is closed once they have confined the first process. The
+	// channels stay open if the launch fails earlier, or if the container was recovered.
 	isolating, isolated chan struct{}
 	// launched is closed when the container leaves the phase launching, gone when it reaches ended, and told once that's emitted.
 	launched, gone, told chan struct{}

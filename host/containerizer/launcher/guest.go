@@ -84,8 +84,8 @@ func (l *initRuntime) createGuest(ctx context.Context, c *container, plan *merge
 // heldGuest is a guest that waits for initproto.Go.
 type heldGuest struct{ *heldInit }
 
-// release doesn't wait for the guest, which is the command's process already, and may get little CPU time. The next agent must know that the
-// command was released, even if the guest hasn't recorded that yet.
+// release doesn't wait for the guest, because it's already the command's process and may get little CPU time. Instead, it records the
+// release itself: the next agent must know about it even if the guest hasn't recorded it yet.
 func (h heldGuest) release(ctx context.Context) error {
 	if err := h.letGo(); err != nil {
 		return err

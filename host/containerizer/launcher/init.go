@@ -37,7 +37,7 @@ type heldInit struct {
 	socket  *os.File
 }
 
-// spawnInit sends a mezzo-init its plan. It returns the process and our end of the start socket.
+// spawnInit takes a spare mezzo-init or starts a new one, and sends it its plan. It returns the process and our end of the start socket.
 func (l *Launcher) spawnInit(i *initProcess) (p *osProcess, socket *os.File, err error) {
 	if p, socket = l.useSpare(i); p == nil {
 		if p, socket, err = l.forkInit(i); err != nil {

@@ -77,14 +77,14 @@ func (i *isolatorState) named(err error) error {
 	return fmt.Errorf("%s%w", prefix, err)
 }
 
-// knownTo reports whether an isolator gets calls about the container. To isolators, a debug container is a part of its parent.
+// knownTo reports whether an isolator gets calls about the container. To isolators, a debug container is part of its parent.
 func (c *container) knownTo(i *isolatorState) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.record.Debug && (c.record.Parent == "" || c.record.Covers[i.Name] == nil)
 }
 
-// isolatorsOf returns the isolators that know a container.
+// isolatorsOf returns the isolators that get calls about a container.
 func (l *Launcher) isolatorsOf(c *container) []*isolatorState {
 	return slices.DeleteFunc(slices.Clone(l.isolators), func(i *isolatorState) bool { return !c.knownTo(i) })
 }
@@ -119,7 +119,7 @@ func (l *Launcher) prepareIsolators(ctx context.Context, c *container, plan *mer
 	return plan.checkNetworks(c.spec.Networks)
 }
 
-// prepare calls Prepare, and notes in the container's record what later calls depend on.
+// prepare calls Prepare, and saves the results that later calls need in the container's record.
 func (i *isolatorState) prepare(ctx context.Context, c *container, spec isolator.Spec) (part isolator.Plan, err error) {
 	c.wait("isolator " + i.Name)
 	err = i.call(ctx, func(ctx context.Context) (err error) {
@@ -132,7 +132,7 @@ func (i *isolatorState) prepare(ctx context.Context, c *container, spec isolator
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.record.setHandle(i, part.Handle)
-	if part.CoversNested && len(part.CgroupPaths) > 0 && c.spec.Idle && c.parent == nil { // few others get nested containers
+	if part.CoversNested && len(part.CgroupPaths) > 0 && c.spec.Idle && c.parent == nil { // other containers rarely have nested ones
 		if c.record.Covers == nil {
 			c.record.Covers = map[string][]string{}
 		}

@@ -13,7 +13,7 @@ import (
 // launch runs the stages, starts the container's first process and releases its command. After an error, cleanUp
 // removes what is left.
 func (l *Launcher) launch(c *container) error {
-	if c.parent != nil { // before that, the parent may be downloading for minutes
+	if c.parent != nil { // wait before taking room: the parent may be downloading for minutes
 		if err := c.awaitParent(c.parent.isolating); err != nil {
 			return cause(c, err)
 		}

@@ -104,8 +104,9 @@ func hideFolders(p *initproto.Plan, folders []string) {
 	p.Mounts = append(covers, p.Mounts...) // isolators may cover the folders' parents
 }
 
-// protectCgroups makes the memory hierarchy of cgroups version 1 read-only for a container that sees the machine's files, if every user may
-// register for its events, as on older kernels. They charge nobody for a registration, so a task could use up the machine's memory.
+// protectCgroups makes the cgroups v1 memory hierarchy read-only for a container that sees the machine's files. It only does so if any user
+// can register for the hierarchy's events, as on older kernels. Those kernels don't charge anyone for a registration, so a task could use
+// up the machine's memory.
 func protectCgroups(p *initproto.Plan, hierarchy string) {
 	if !p.Namespaces || !p.SwitchUser || p.Root != nil {
 		return

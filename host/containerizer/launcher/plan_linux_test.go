@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// TestV1Cluster in test/vm tries it on a kernel that has such a file.
+// TestV1Cluster in test/vm checks this on a kernel where any user can write to cgroup.event_control.
 func TestOpenCgroupEventsAreProtected(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[os.FileMode]bool{0o222: true, 0o200: false} {

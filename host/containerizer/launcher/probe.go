@@ -22,7 +22,7 @@ import (
 // errNoProbe marks errors that aren't the container's fault.
 var errNoProbe = errors.New("reach the container")
 
-// ending is why a probe of a container that ends has no result.
+// ending is the message for a probe that is skipped because its container is ending.
 const ending = "the container is ending"
 
 // Probe starts a probe; see containerizer.Containerizer.
@@ -32,12 +32,12 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 	}
 }
 
-// visitsAtOnce is how many command checks of one principal's guests run at a time. Each needs a visitor, which takes most of a megabyte
-// that no container is charged for.
+// visitsAtOnce limits the concurrent command checks for one principal's guests. Each needs a visitor, which uses almost a megabyte that
+// isn't charged to any container.
 const visitsAtOnce = 64
 
 func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Probed {
-	if r := c.recorded(); r.Guest && runsCommand(p) { // before the timeout begins
+	if r := c.recorded(); r.Guest && runsCommand(p) { // wait for a turn before the timeout starts
 		done, err := l.visiting.lines.Take(c.ctx, cmp.Or(r.Principal, r.Framework), visitsAtOnce)
 		if err != nil {
 			return containerizer.Probed{ID: c.id, Index: p.Index, Outcome: containerizer.ProbeSkipped, Message: ending}

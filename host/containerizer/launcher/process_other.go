@@ -32,7 +32,7 @@ func hideControl(*initproto.Plan, string) {}
 // hideFolders does nothing either.
 func hideFolders(*initproto.Plan, []string) {}
 
-// protectCgroups does nothing: there are none.
+// protectCgroups does nothing: these systems have no cgroups.
 func protectCgroups(*initproto.Plan, string) {}
 
 func forkProcess(path string, args, env []string, files []uintptr, _ uintptr, _ string) (*osProcess, error) {

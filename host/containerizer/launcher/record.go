@@ -26,8 +26,9 @@ type record struct {
 	// on the signals that it gets itself.
 	Control bool              `json:"control,omitempty"`
 	Handles map[string]handle `json:"handles,omitempty"` // by the isolator's name
-	// Covers has the cgroups of isolators that needn't know the nested containers that share them, by the isolator's name. A nested
-	// container has them only if it is such a container. The map never changes once the container is isolated.
+	// Covers holds the cgroup paths of each isolator that set CoversNested, by the isolator's name. These isolators get no calls about nested
+	// containers that share the cgroups. A nested container has this map only if it shares them. The map never changes once the container is
+	// isolated.
 	Covers map[string][]string `json:"covers,omitempty"`
 	// SharedPID says that the container has no pid namespace of its own, although others have.
 	SharedPID bool `json:"shared_pid,omitempty"`

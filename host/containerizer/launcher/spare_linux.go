@@ -18,17 +18,19 @@ import (
 // Starting a Go program is the slowest part of a launch. So after a launch, the agent uses its next idle moment to start a mezzo-init for
 // the next one: a spare. See initproto.SpareArg.
 
-// spareLife is how long a spare waits for a container. If the machine's mounts have changed meanwhile, the spare is useless, and there is
-// no other of its kind for the rest of this time.
+// spareLife is how long a spare waits for a container. If the machine's mounts change in the meantime, the spare is useless, and it isn't
+// replaced until this time is up.
 const spareLife = time.Minute
 
-// sparePause is how long after a launch the agent starts a spare. By then the launch has been reported, and a short command has ended.
+// sparePause is how long the agent waits after a launch before it starts a spare. By then the launch has been reported, and a short command
+// has ended.
 const sparePause = 5 * time.Millisecond
 
-// maxSpares limits the kinds of spares. Tenants choose the length of a nested container's ID, and nobody is charged for a spare.
+// maxSpares limits the number of kinds of spares. The kind depends on the length of the container's ID, which tenants choose for nested
+// containers, and nobody is charged for a spare.
 const maxSpares = 16
 
-// spareKind is what can't be changed once a process has started.
+// spareKind holds the properties that can't be changed once a process has started.
 type spareKind struct {
 	flags   uintptr
 	nameLen int
@@ -37,9 +39,9 @@ type spareKind struct {
 // spares has at most one spare of each kind. The zero value is ready.
 type spares struct {
 	mu       sync.Mutex
-	starting int                       // launches between the start of their first process and the release of their command
-	started  time.Time                 // when the last of them was over
-	all      map[spareKind]chan *spare // nobody sends while the spare isn't ready
+	starting int                       // launches that are starting their first process and haven't released their command
+	started  time.Time                 // when the last such launch finished
+	all      map[spareKind]chan *spare // each channel offers its spare once it's ready
 }
 
 type spare struct {
@@ -64,7 +66,7 @@ func (s *spares) postpone() (done func()) {
 	}
 }
 
-// remainingPause returns how long it takes at least until a spare can be started.
+// remainingPause returns the minimum time until a spare can be started.
 func (s *spares) remainingPause() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +78,7 @@ func (s *spares) remainingPause() time.Duration {
 
 // useSpare gives a container to a spare, and returns its process and our end of its start socket. It returns nil if there is no spare.
 func (l *Launcher) useSpare(i *initProcess) (*osProcess, *os.File) {
-	if i.cgroup != "" { // moving a process into a cgroup of version 2 takes longer than starting one there
+	if i.cgroup != "" { // moving a process into a v2 cgroup takes longer than starting one there
 		return nil, nil
 	}
 	kind := spareKind{i.flags, len(i.name)}
@@ -113,7 +115,7 @@ func (l *Launcher) orderSpare(kind spareKind) <-chan *spare {
 	return offers
 }
 
-// offerSpare starts a spare when no launch is in the way, and reports whether a container has used it.
+// offerSpare starts a spare once no launch is in progress, and reports whether a container used it.
 func (l *Launcher) offerSpare(kind spareKind, offers chan<- *spare) bool {
 	ctx, stop := context.WithTimeout(l.ctx, spareLife)
 	defer stop()
@@ -137,8 +139,8 @@ func (l *Launcher) offerSpare(kind spareKind, offers chan<- *spare) bool {
 	return false
 }
 
-// offer returns nil once a container has the spare. It gives up soon after the mounts have changed, because the spare could keep a
-// file system in use that the agent has unmounted.
+// offer waits for a container to take the spare, and returns nil if one does. It gives up soon after the mounts change, because the spare
+// could keep a file system busy after the agent has unmounted it.
 func (s *spare) offer(ctx context.Context, offers chan<- *spare) error {
 	look := time.NewTicker(200 * time.Millisecond)
 	defer look.Stop()
@@ -156,7 +158,7 @@ func (s *spare) offer(ctx context.Context, offers chan<- *spare) error {
 	}
 }
 
-// stale reports whether the spare has a copy of the mounts that is out of date. The kernel reports each change only once.
+// stale reports whether the spare's copy of the mounts is out of date. The kernel reports each change only once.
 func (s *spare) stale() bool {
 	if s.flags&unix.CLONE_NEWNS == 0 {
 		return false

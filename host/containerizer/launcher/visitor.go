@@ -25,7 +25,7 @@ import (
 type visitor struct {
 	process
 	socket  *os.File
-	leaving bool // it has reported the command's end, but may still run
+	leaving bool // it has reported the command's end, but may still be running
 }
 
 // wait returns when the command has ended and its output has been passed on.

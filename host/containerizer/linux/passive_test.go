@@ -36,7 +36,7 @@ func (r *recorder) watches(id string) bool {
 	return r.emit[id] != nil
 }
 
-// noting is an isolator that notes the containers that it hears about.
+// noting is an isolator that records the calls it gets for each container.
 type noting struct {
 	containerizer.Isolator
 	journal *journal

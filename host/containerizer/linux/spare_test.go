@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 )
 
-// These tests aren't parallel: the spares and mounts of others would get in their way.
+// These tests aren't parallel: other tests' spares and mounts would interfere with them.
 
 // spares returns the mezzo-inits that wait for a container.
 func spares(t *testing.T) (pids []int) {
@@ -105,7 +105,7 @@ func TestSparesKeepNoMounts(t *testing.T) { //nolint:paralleltest // see above
 	until(t, "the end of the spare", func() bool { return !alive(spare) })
 }
 
-// A tenant chooses the IDs of nested containers, and each length needs another kind of spare.
+// A tenant chooses the IDs of nested containers, and each length needs a different kind of spare.
 func TestSparesAreFew(t *testing.T) { //nolint:paralleltest // see above
 	const most = 16
 	r := newRig(t)
@@ -116,7 +116,7 @@ func TestSparesAreFew(t *testing.T) { //nolint:paralleltest // see above
 		r.end(id)
 	}
 	until(t, "the spares", func() bool { return len(spares(t)) >= most })
-	r.runToEnd(r.shell("last", "sleep 0.2")) // time for more
+	r.runToEnd(r.shell("last", "sleep 0.2")) // give more spares time to start
 	if n := len(spares(t)); n > most {
 		t.Errorf("there are %d spares", n)
 	}

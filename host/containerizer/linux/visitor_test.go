@@ -27,7 +27,7 @@ if os.fork() == 0:
 	os.splice(pipe, full.fileno(), 1)
 while not os.path.exists("end"): time.sleep(0.01)'`
 
-// hasThread reports whether a process has a thread with a text in one of its files in /proc.
+// hasThread reports whether a process has a thread whose given file in /proc contains text.
 func hasThread(pid int, file, text string) bool {
 	all, _ := filepath.Glob("/proc/" + itoa(pid) + "/task/*/" + file)
 	return slices.ContainsFunc(all, func(path string) bool {
@@ -54,12 +54,12 @@ func TestSessionLastsAsLongAsItsVisitor(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the visitor waits for the lock", func() bool { return hasThread(visitor, "status", "State:\tD") })
-	r.runToEnd(r.shell("other", "sleep 0.2")) // time for a wrong report
+	r.runToEnd(r.shell("other", "sleep 0.2")) // give a wrong report time to arrive
 	if status, _ := r.c.Status(t.Context(), []string{"session"}); status["session"].Pid != visitor {
 		t.Error("the session has ended, but its visitor hasn't")
 	}
 	if err := syscall.Kill(holder, syscall.SIGKILL); err != nil || r.end("session") != 0 {
-		t.Errorf("the session didn't end well: %v", err)
+		t.Errorf("the session didn't end cleanly: %v", err)
 	}
 }
 

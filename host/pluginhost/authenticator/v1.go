@@ -85,11 +85,11 @@ func (c *Client) Authenticate(r *http.Request) (contract.Result, error) {
 	return c.authenticate(r, time.After(time.Second))
 }
 
-// Recheck is like Authenticate, but waits for its turn as long as it takes. Sessions and streams go on if the plugin can't tell, and
-// anybody can keep it busy.
+// Recheck is like Authenticate, but waits for its turn as long as necessary. Sessions and streams stay open if the plugin doesn't answer,
+// so giving up would let anybody avoid revocation by keeping the plugin busy.
 func (c *Client) Recheck(r *http.Request) (contract.Result, error) { return c.authenticate(r, nil) }
 
-// authenticate waits for its turn until late has a value.
+// authenticate gives up waiting for its turn when late fires. If late is nil, it keeps waiting.
 func (c *Client) authenticate(r *http.Request, late <-chan time.Time) (contract.Result, error) {
 	scheme, err := c.scheme.Get(r.Context(), c.plugin.Conn())
 	credentials := credentialsIn(r.Header, scheme)

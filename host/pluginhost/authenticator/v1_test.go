@@ -105,7 +105,7 @@ func TestBusyPluginStillRevokes(t *testing.T) {
 	}
 	result := make(chan bool, 1)
 	go func() { result <- who.Revoked(t.Context()) }()
-	for range 2 { // for longer than a stranger waits
+	for range 2 { // stay busy for longer than Authenticate waits
 		if _, err := c.Authenticate(revoked); err == nil {
 			t.Fatal("the plugin isn't busy")
 		}

@@ -16,7 +16,7 @@ import (
 const (
 	// maxSize limits a bundle, packed and unpacked, in bytes.
 	maxSize = 16 << 20
-	// maxSignatures is in bytes. It's enough for thousands of files.
+	// maxSignatures limits the signatures file, in bytes. It's enough for thousands of files.
 	maxSignatures = 1 << 20
 	// maxValues limits the commas, objects and lists in a bundle's JSON. Each can take hundreds of bytes in memory.
 	maxValues = 500_000
@@ -27,7 +27,7 @@ var (
 	errDelta    = errors.New("delta bundles aren't supported; publish a complete one")
 )
 
-// checkFiles refuses an archive that would take much memory. OPA unpacks all files, and parses some, before it knows whether the
+// checkFiles rejects an archive that would use too much memory. OPA unpacks all files, and parses some, before it knows whether the
 // signature covers them.
 func checkFiles(archive []byte) error {
 	plain, err := gzip.NewReader(bytes.NewReader(archive))
@@ -45,7 +45,7 @@ func checkFiles(archive []byte) error {
 		if h.Typeflag != tar.TypeReg { // OPA skips it
 			continue
 		}
-		if h.Size > maxSize-size { // a sparse file is larger than it is in the archive
+		if h.Size > maxSize-size { // a sparse file grows when it's unpacked
 			return errTooLarge
 		}
 		n, err := checkFile(h, files)
@@ -58,7 +58,7 @@ func checkFiles(archive []byte) error {
 	}
 }
 
-// checkFile returns about how many values OPA would parse in a file.
+// checkFile estimates how many values OPA would parse in a file.
 func checkFile(h *tar.Header, content io.Reader) (values int, _ error) {
 	switch name := filepath.Base(filepath.Clean(h.Name)); {
 	case name == "patch.json":

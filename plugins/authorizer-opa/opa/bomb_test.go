@@ -23,7 +23,7 @@ func entry(name, content string) []byte {
 	return out.Bytes()
 }
 
-// sparseEntry returns a file of 60 MB that is one hole. Package tar can't write those, so this changes the type of a header.
+// sparseEntry returns a 60 MB sparse file without any data. Package tar can't write those, so this changes the type of a header.
 func sparseEntry() []byte {
 	var records string
 	for _, r := range []string{"major=0", "minor=1", "size=60000000", "numblocks=0", "map="} {

@@ -27,7 +27,7 @@ type policy struct {
 	entry         string
 	// warnings are problems that don't keep the policy from compiling.
 	warnings []string
-	// inexact says why partial evaluation could allow what the policy doesn't, or is nil.
+	// inexact explains why partial evaluation could allow something that the policy denies. It's nil if that can't happen.
 	inexact error
 	store   storage.Store
 	// decide evaluates allow, deny and reason for one object.
@@ -203,7 +203,7 @@ func ambiguous(modules map[string]*ast.Module, entry string) error {
 	return nil
 }
 
-// usesWith returns an error for the first use of `with`. Partial evaluation can lose it in a negation.
+// usesWith returns an error for the first use of `with`. Partial evaluation can drop it from a negation.
 func usesWith(modules map[string]*ast.Module) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(modules)) {
 		ast.WalkExprs(modules[name], func(e *ast.Expr) bool {

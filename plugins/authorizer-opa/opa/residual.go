@@ -85,7 +85,7 @@ func newResidual(ctx context.Context, left *rego.PartialQueries) *residual {
 }
 
 // hasDefaultFunction reports whether a module has a function with a default value. Partial evaluation turns `f(x) == "a"` into
-// `f(x, "a")`. If "a" is the default, OPA finds that true for every x.
+// `f(x, "a")`. If "a" is the default, OPA evaluates that as true for every x.
 func hasDefaultFunction(m *ast.Module) bool {
 	return slices.ContainsFunc(m.Rules, func(r *ast.Rule) bool { return r.Default && len(r.Head.Args) > 0 })
 }

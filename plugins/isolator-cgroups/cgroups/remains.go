@@ -20,8 +20,9 @@ import (
 // into what the tenant's containers have requested and don't use.
 //
 // The kernel charges a file's inode and name to the tenant that used it first, and any other tenant can keep the kernel from dropping them.
-// So they must not count. Version 2 says how much memory they take, but in version 1 they look like pipes and sockets. There, kernel memory
-// that can't be dropped is excused, up to the size of these caches on the whole machine. That shrinks when memory runs short.
+// So they must not count. Version 2 reports how much memory they use, but version 1 lumps them together with pipes and sockets. With
+// version 1, we therefore excuse kernel memory that can't be dropped, up to the size of the whole machine's inode and name caches. Those
+// caches shrink when memory runs short.
 
 const (
 	// freeRemains is how much a tenant may have on top of its requests.
@@ -56,7 +57,7 @@ func (i *Isolator) audit(a *account) {
 	i.hierarchy.squeeze(a.group, unlimited) // the plugin may have died in reclaim
 	checks, least := 0, int64(math.MaxInt64)
 	var deadline time.Time // for dropping caches
-	var excused int64      // kernel memory that was left after that; trying again would only cost the tenant its cached files
+	var excused int64      // kernel memory left after dropping caches; trying again would only cost the tenant its cached files
 	for {
 		time.Sleep(auditInterval)
 		claims := i.claims(a)
@@ -136,7 +137,8 @@ func (i *Isolator) balance(tenant group, claims []claim) balance {
 
 const kernelUsageV1 = "memory.kmem.usage_in_bytes"
 
-// excuse lowers the excess by what may be inodes and names of files, but by no more than most. That replaces an earlier excuse.
+// excuse subtracts the kernel memory that may be inodes and file names from the excess, up to the given number of bytes. This replaces any
+// amount that was excused before.
 func (i *Isolator) excuse(b balance, most int64) balance {
 	if most = min(most, b.kernel); most > 0 {
 		most = min(most, i.slab())

@@ -225,7 +225,7 @@ func TestCachedNamesAreDroppedAgain(t *testing.T) {
 	}
 }
 
-// Another tenant can keep the kernel from dropping the inodes of files that an ended task has used. That ends no task.
+// Another tenant can keep the kernel from dropping the inodes of files that an ended task has used. That must not get any task killed.
 func TestPinnedInodesAreExcused(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

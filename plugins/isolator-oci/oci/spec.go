@@ -58,7 +58,7 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 	return c, c.addMounts(p.Mounts)
 }
 
-// covers returns the mounts that keep a container with the machine's files from taking memory beyond its limit.
+// covers returns the mounts that keep a container without an image from using memory beyond its limit.
 func covers(sandbox string) (all []isolator.Mount) {
 	for _, folder := range uncounted.Temporary(sandbox) {
 		options := []string{"nosuid", "nodev", "mode=1777"}

@@ -33,7 +33,7 @@ func appendLong[T string | []byte](b []byte, v T) []byte {
 	return append(b, v...)
 }
 
-// grow is like slices.Grow, which clears all new memory at once.
+// grow is like slices.Grow, but doesn't copy and clear all the memory in one uninterruptible step.
 func grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
