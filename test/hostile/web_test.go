@@ -85,7 +85,7 @@ func TestPagesAboutThePast(t *testing.T) {
 func liveHeap(t *testing.T, c *cluster.Cluster) int {
 	t.Helper()
 	reply := cluster.Ask(t, http.MethodGet, c.Address, "/debug/pprof/heap?gc=1&debug=1", "", nil, c.Site.Operator.Header()...)
-	_, rest, _ := strings.Cut(string(reply.Body), "# HeapAlloc = ")
+	_, rest, _ := strings.Cut(reply.Body, "# HeapAlloc = ")
 	number, _, _ := strings.Cut(rest, "\n")
 	n, err := strconv.Atoi(number)
 	if err != nil {

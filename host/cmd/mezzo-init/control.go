@@ -27,16 +27,16 @@ func (s *server) serve() {
 	const collectEvery = 32 // the collector is off
 	for n := 1; ; n++ {
 		fd, err := accept(initproto.ControlFD)
-		switch err {
-		case nil:
+		switch {
+		case err == nil:
 			conn := &connection{fd: fd, file: os.NewFile(uintptr(fd), "control connection")}
 			if limitWait(fd) == nil && isAgent(fd, s.plan) {
 				s.answer(conn)
 			}
 			closeAll(conn.received...)
 			_ = conn.file.Close()
-		case syscall.EINTR, syscall.ECONNABORTED:
-		case syscall.ENOTSOCK: // the agent will have no requests
+		case errors.Is(err, syscall.EINTR), errors.Is(err, syscall.ECONNABORTED):
+		case errors.Is(err, syscall.ENOTSOCK): // the agent will have no requests
 			return
 		default:
 			complain("the control socket: " + err.Error())

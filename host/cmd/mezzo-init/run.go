@@ -99,7 +99,7 @@ func reapAll(command int, other func(pid int, status syscall.WaitStatus), urgent
 			return status
 		case err == nil && other != nil && (status.Exited() || status.Signaled()):
 			other(pid, status)
-		case err != nil && err != syscall.EINTR:
+		case err != nil && !errors.Is(err, syscall.EINTR):
 			complain("wait for the command: " + err.Error())
 			return failedStatus << 8
 		}

@@ -53,8 +53,8 @@ const (
 	HeaderLen = 12
 )
 
-// SpareArg, padded with spaces, is the argument of a mezzo-init that is started before its container is known. Before sending the plan, the
-// agent sends the real argument, which has the same length, and all descriptors except SocketFD.
+// SpareArg is the argument of a mezzo-init that is started before its container is known. It's padded with spaces to the length of the
+// real argument. Before sending the plan, the agent sends the real argument and all descriptors except SocketFD.
 const SpareArg = "spare"
 
 // SecretFile is the Type of a volume that is a file in memory, for the command's user only. Data is its content.
