@@ -71,6 +71,8 @@ func TestInvalidSpecs(t *testing.T) {
 		{`"type": "batch", "rebalance": true`, "only services can rebalance"},
 		{`"type": "batch", "update": {"strategy": "canary"}`, "only services have canary"},
 		{`"type": "batch", "cron": {"schedule": "@daily", "time_zone": "Mars/Base"}`, "Mars/Base"},
+		{`"type": "batch", "cron": {"schedule": ", * * * *"}`, "no minute"},
+		{`"type": "batch", "cron": {"schedule": "* ,, * * *"}`, "no hour"},
 		{`"cron": {"schedule": "@daily"}`, `cron needs type = "batch"`},
 		{`"after": [` + strings.Repeat(`"a",`, maxBlocks) + `"a"]`, "at most 32"},
 		{`"constraint": [{"attribute": "a", "is": "b", "same": true}]`, "needs one of"},

@@ -225,6 +225,10 @@ func (c *Cron) Next(after time.Time) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
+	// A field of only commas matches nothing. The library would try every minute of five years.
+	if s, ok := schedule.(*cron.SpecSchedule); ok && min(s.Minute, s.Hour) == 0 {
+		return time.Time{}, errors.New("it has no minute or no hour")
+	}
 	next := schedule.Next(after)
 	if next.IsZero() {
 		return next, errors.New("there is no such day")
