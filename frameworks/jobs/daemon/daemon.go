@@ -15,7 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 
@@ -177,7 +176,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Ser
 		return err
 	}
 	context.AfterFunc(ctx, func() { packets.Close() })
-	group.Go(func() error { return dns.ActivateAndServe(streams, nil, handler) })
-	group.Go(func() error { return dns.ActivateAndServe(nil, packets, handler) })
+	group.Go(func() error { return handler.Serve(streams, nil) })
+	group.Go(func() error { return handler.Serve(nil, packets) })
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +24,8 @@ const (
 	// maxRecords is how many endpoints an answer has, and maxDatagram its size over UDP.
 	maxRecords  = 500
 	maxDatagram = 8192
+	// maxQuery is in bytes. Two of them can stand for a name that takes a thousand in memory.
+	maxQuery = 512
 	// literal begins a name that contains its own address, which SRV records point to.
 	literal = "ip-"
 )
@@ -39,6 +42,32 @@ type DNS struct {
 type resolved struct {
 	address netip.Addr
 	until   time.Time
+}
+
+// Serve answers queries on either a listener or a socket for datagrams, until that is closed.
+func (d *DNS) Serve(streams net.Listener, packets net.PacketConn) error {
+	server := &dns.Server{Listener: streams, PacketConn: packets, Handler: d, UDPSize: maxQuery}
+	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{r} }
+	return server.ActivateAndServe()
+}
+
+// queryReader limits the work that strangers can cause.
+type queryReader struct{ dns.Reader }
+
+// ReadTCP implements dns.Reader. An error ends the connection.
+func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, error) {
+	query, err := r.Reader.ReadTCP(conn, timeout)
+	if len(query) > maxQuery {
+		return nil, errors.New("the query is too long")
+	}
+	return query, err
+}
+
+// ReadUDP implements dns.Reader. The server starts a goroutine for each datagram. Letting those run first leaves a flood in the
+// kernel, which drops it. Otherwise, thousands would get ahead of Raft and the API.
+func (r queryReader) ReadUDP(conn *net.UDPConn, timeout time.Duration) ([]byte, *dns.SessionUDP, error) {
+	runtime.Gosched()
+	return r.Reader.ReadUDP(conn, timeout)
 }
 
 // ServeDNS implements dns.Handler.

@@ -1,0 +1,31 @@
+package discovery
+
+import (
+	"net"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// flood is a reader that always has another query.
+type flood struct{ dns.Reader }
+
+func (flood) ReadUDP(*net.UDPConn, time.Duration) ([]byte, *dns.SessionUDP, error) {
+	return nil, nil, nil
+}
+
+// On one CPU, the handlers of a flood must not pile up behind the reader.
+func TestFloodsDoNotPileUp(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	before, most := runtime.NumGoroutine(), 0
+	for range 1000 {
+		_, _, _ = queryReader{flood{}}.ReadUDP(nil, 0)
+		go func() {}()
+		most = max(most, runtime.NumGoroutine()-before)
+	}
+	if most > 100 {
+		t.Errorf("%d handlers waited at once", most)
+	}
+}
