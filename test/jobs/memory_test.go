@@ -3,6 +3,8 @@
 package jobs
 
 import (
+	"bufio"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -104,6 +106,19 @@ func TestMemoryOfTeams(t *testing.T) {
 			}
 			v.send("GET", "/v2/apps", "")
 		},
+		"text that grows in JSON": func(v victim) {
+			for _, text := range []string{"<", "\xff"} {
+				if status := v.send("POST", "/v1/jobs", `{"secrets":{"`+strings.Repeat(text, 1<<20)+`":""}}`); status != http.StatusRequestEntityTooLarge {
+					v.Errorf("%q: status %d", text, status)
+				}
+			}
+		},
+		"many header fields": func(v victim) {
+			conn := v.hold(1, v.Address, "GET /v2/events HTTP/1.1\r\nHost: localhost\r\n"+strings.Repeat("a:\r\n", 101)+"\r\n")
+			if line, _ := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, "431") {
+				v.Errorf("got %q", line)
+			}
+		},
 		"listings of large apps": listLargeApps,
 		"event streams": func(v victim) {
 			for range 490 {
@@ -158,5 +173,23 @@ func TestMemoryOfStrangers(t *testing.T) {
 		},
 		"handshakes with Raft": func(v victim) { v.hold(4000, v.raft, cluster.EndlessHello()) },
 		"queries over TCP":     func(v victim) { v.hold(4000, v.dns, "\xff\xff"+strings.Repeat("x", 65_000)) },
+		"compressed names":     sendCompressedNames,
 	})
+}
+
+// sendCompressedNames sends queries with a HIP record, whose list of servers points to the longest name 32,000 times.
+func sendCompressedNames(v victim) {
+	counted := func(s string) string { return string(binary.BigEndian.AppendUint16(nil, uint16(len(s)))) + s }
+	const header, typeA, typeHIP = "\x00\x01\x00\x00\x00\x01\x00\x00\x00\x00\x00\x01", "\x00\x01\x00\x01", "\x00\x37\x00\x01"
+	name := strings.Repeat("\x3e"+strings.Repeat("\x01", 62), 4) + "\x00"
+	query := counted(header + name + typeA + "\x00" + typeHIP + "\x00\x00\x00\x00" + counted("\x00\x00\x00\x00"+strings.Repeat("\xc0\x0c", 32_000)))
+	var conns []net.Conn
+	for range 20 {
+		conns = append(conns, v.hold(1, v.dns, query))
+	}
+	for _, conn := range conns {
+		if _, err := conn.Read(make([]byte, 1)); err == nil {
+			v.Error("a long query was answered")
+		}
+	}
 }

@@ -166,10 +166,15 @@ func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	s, err := t.Directory.Watch(ctx, r.PathValue("name"), r.URL.Query().Get("tag"))
-	if err == nil {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10 * time.Second))
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(s.JSON) // fails only if the client is gone
+	if err != nil {
+		return err
 	}
-	return err
+	if !t.unread.add(s) {
+		return fmt.Errorf("%w: the team's clients haven't read %d MiB of endpoints yet; try again", job.ErrUnavailable, maxUnread>>20)
+	}
+	defer t.unread.remove(s)
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10 * time.Second))
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(s.JSON) // fails only if the client is gone
+	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -35,6 +36,8 @@ const (
 	maxBody         = 4 << 20
 	// maxValues limits a body's commas, and also its objects and lists. Three bytes of JSON can become hundreds in memory.
 	maxValues = 30_000
+	// maxFields limits a header. While a request is open, each field takes over a hundred bytes.
+	maxFields = 100
 	// A team can have maxOpen requests. Of those that don't wait for changes, maxBusy are served at once, each for requestTime.
 	maxOpen     = 500
 	maxBusy     = 4
@@ -52,6 +55,7 @@ type Team struct {
 	Routes http.ServeMux
 
 	open, busy chan struct{}
+	unread     unread
 }
 
 // admits reports whether somebody is a member. Anonymous clients never get the rights of a principal.
@@ -88,12 +92,23 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
 	mux.Handle("/", handler(s.serveTeam))
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if fieldsIn(r.Header) > maxFields {
+			http.Error(w, fmt.Sprintf("a request's header can have %d fields", maxFields), http.StatusRequestHeaderFieldsTooLarge)
+			return
+		}
 		// Scripts for Marathon put IDs with a leading slash behind /v2/apps/, and don't follow the redirect that mux would send.
 		if strings.HasPrefix(r.URL.Path, "/v2/") {
 			r.URL.Path = strings.ReplaceAll(r.URL.Path, "//", "/")
 		}
 		mux.ServeHTTP(w, r)
 	}))
+}
+
+func fieldsIn(h http.Header) (n int) {
+	for _, values := range h {
+		n += len(values)
+	}
+	return n
 }
 
 func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
@@ -193,13 +208,25 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTime))
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 		count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
-		if err != nil || max(count(','), count('{')+count('[')) > maxValues {
-			return refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values", maxBody>>20, maxValues)}
+		if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
+			return refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, > and & count as six bytes", maxBody>>20, maxValues)}
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
 	t.Routes.ServeHTTP(w, r)
 	return nil
+}
+
+// escapedSize returns how long some JSON can be when the scheduler encodes it again.
+func escapedSize(body []byte) int {
+	size := len(body)
+	for _, r := range string(body) {
+		switch r {
+		case '<', '>', '&', '\u2028', '\u2029', utf8.RuneError:
+			size += len(`\u0000`) - 1
+		}
+	}
+	return size
 }
 
 var errNoLeader = fmt.Errorf("%w: there is no leader; if this lasts, see `mezzo job scheduler members`", job.ErrUnavailable)

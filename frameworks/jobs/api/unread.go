@@ -1,0 +1,43 @@
+package api
+
+import (
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
+)
+
+// maxUnread limits a team's lists of endpoints that are being sent, in bytes. After each change, a slow client can keep another one.
+const maxUnread = 32 << 20
+
+// unread has the services that are being sent. One that several clients share counts once.
+type unread struct {
+	mu      sync.Mutex
+	readers map[*discovery.Service]int
+	size    int
+}
+
+// add reports whether there is room for another reader of a service. If so, call remove afterwards.
+func (u *unread) add(s *discovery.Service) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.readers == nil {
+		u.readers = map[*discovery.Service]int{}
+	}
+	if u.readers[s] == 0 {
+		if u.size >= maxUnread {
+			return false
+		}
+		u.size += len(s.JSON)
+	}
+	u.readers[s]++
+	return true
+}
+
+func (u *unread) remove(s *discovery.Service) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.readers[s]--; u.readers[s] == 0 {
+		delete(u.readers, s)
+		u.size -= len(s.JSON)
+	}
+}
