@@ -13,6 +13,9 @@ const (
 	maxJobs      = 2000
 	maxInstances = 50_000
 	maxHistory   = 32 << 20
+	// maxChange limits the new versions of one submission. They're stored together, which takes ten times as much memory, while other
+	// teams wait.
+	maxChange = 8 << 20
 	// maxStored and maxEntries are for secrets, and also for notes.
 	maxStored  = 4 << 20
 	maxEntries = 2000
@@ -48,6 +51,10 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 		return nil
 	}
 	specs, size, instances := map[string]*job.Spec{}, sizeOf(versions), 0
+	if size > maxChange {
+		return fmt.Errorf("%w: the new versions of %d jobs would have more than %d MiB; submit fewer at once, or let fewer use the same secret",
+			job.ErrConflict, len(versions), maxChange>>20)
+	}
 	for _, v := range versions {
 		name := v.Spec.Name
 		if specs[name] != nil || slices.Contains(s.Stop, name) {
@@ -126,12 +133,15 @@ func findCircle(specs map[string]*job.Spec, cleared map[string]bool, path []stri
 	return nil
 }
 
-func checkStored[T string | []byte](what string, all map[string]T) error {
-	size := 0
+func storedSize[T string | []byte](all map[string]T) (size int) {
 	for name, value := range all {
 		size += len(name) + len(value)
 	}
-	if len(all) > maxEntries || size > maxStored {
+	return size
+}
+
+func checkStored[T string | []byte](what string, all map[string]T) error {
+	if len(all) > maxEntries || storedSize(all) > maxStored {
 		return fmt.Errorf("%w: a team can have %d %s, with %d MiB in total", job.ErrConflict, maxEntries, what, maxStored>>20)
 	}
 	return nil

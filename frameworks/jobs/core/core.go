@@ -19,6 +19,8 @@ const (
 	stepBudget = 1000
 	// looksPerChange is how many agents or instances can be looked at in the time that it takes to change one.
 	looksPerChange = 100
+	// fullStep is how many bytes of new versions and secrets are enough for one step.
+	fullStep = 1 << 20
 	// patience is how long to wait for the master to repeat something.
 	patience = 30 * time.Second
 )
@@ -75,7 +77,9 @@ type Core struct {
 	// changed and edited have what this step has to store.
 	changed map[string]*entry
 	edited  map[string]job.Event
-	out     Output
+	// added is the size of its new versions and secrets.
+	added int
+	out   Output
 }
 
 // entry is a job with its instances.
@@ -123,12 +127,15 @@ func clone(j job.Job) job.Job {
 // Advance sets the time for the following calls.
 func (c *Core) Advance(now time.Time) { c.now = now }
 
+// Full reports whether the next step has a lot to store. Make it before any more calls.
+func (c *Core) Full() bool { return c.added >= fullStep }
+
 // Step acts on what has happened.
 func (c *Core) Step() Output {
 	c.budget, c.matched = stepBudget, 0
 	c.watchNotices()
 	c.touchAll(func(e *entry) bool { return !e.wake.IsZero() && !e.wake.After(c.now) })
-	for n := len(c.queue); n > 0 && c.budget > stepBudget/2; n-- {
+	for n := len(c.queue); n > 0 && c.budget > stepBudget/2 && !c.Full(); n-- {
 		e := c.queue[0]
 		c.queue, e.queued = c.queue[1:], false
 		c.review(e)
@@ -144,7 +151,7 @@ func (c *Core) Step() Output {
 	c.collect()
 	c.out.Slow = c.wasSlow()
 	out := c.out
-	c.out = Output{}
+	c.out, c.added = Output{}, 0
 	return out
 }
 

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -103,10 +104,15 @@ func phaseOf(s *mesos.TaskStatus) job.Phase {
 	return job.Lost
 }
 
+// likeAddress matches what can be an IP address. An executor can report any text, of any length.
+var likeAddress = regexp.MustCompile(`^([0-9.]{7,15}|[[:xdigit:]]{0,4}:[[:xdigit:]:.]{1,40})$`)
+
 // observe reads the address and the results of checks. What a status leaves out stays as it was.
 func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 	if networks := s.GetContainerStatus().GetNetworkInfos(); len(networks) > 0 && len(networks[0].GetIpAddresses()) > 0 {
-		i.IP = networks[0].GetIpAddresses()[0].GetIpAddress()
+		if ip := networks[0].GetIpAddresses()[0].GetIpAddress(); likeAddress.MatchString(ip) {
+			i.IP = ip
+		}
 	}
 	if s.Healthy != nil {
 		c.meet(i, job.Healthy, s.GetHealthy())

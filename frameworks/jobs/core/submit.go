@@ -22,6 +22,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	}
 	c.secrets, c.notes = job.Merge(c.secrets, s.Secrets), job.Merge(c.notes, s.Notes)
 	c.out.Change.Secrets, c.out.Change.Notes = union(c.out.Change.Secrets, s.Secrets), union(c.out.Change.Notes, s.Notes)
+	c.added += storedSize(s.Secrets) + storedSize(s.Notes)
 	r := job.Receipt{Deployment: c.newID(), Time: c.now, Versions: map[string]int{}}
 	for _, id := range s.Kill {
 		if i := c.instances[id]; i != nil && live(i) {
@@ -147,6 +148,7 @@ func (c *Core) deploy(e *entry, v *job.Version, id string) {
 	}
 	v.Revision = cmp.Or(v.Revision, v.Number)
 	e.remember(v)
+	c.added += sizeOf([]*job.Version{v})
 	c.jobs[e.Name], e.Stopped, e.Purge = e, false, false
 	if v.Spec.Type == job.Batch {
 		c.begin(e, job.Deployment{}, "")

@@ -102,9 +102,7 @@ func (s *session) loop(ctx context.Context) error {
 		began := time.Now()
 		s.core.Advance(began.UTC())
 		first()
-		for range len(s.inbox) {
-			(<-s.inbox)()
-		}
+		s.takeWaiting()
 		out, flooded := s.core.Step(), len(s.updates) > 4
 		took := time.Since(began)
 		if err := s.carryOut(ctx, out); err != nil {
@@ -118,6 +116,13 @@ func (s *session) loop(ctx context.Context) error {
 		} else if flooded { // fewer, larger steps need less CPU
 			time.Sleep(min(restFactor*time.Since(began), maxRest))
 		}
+	}
+}
+
+// takeWaiting handles what is in the inbox, as far as it fits into one step.
+func (s *session) takeWaiting() {
+	for n := len(s.inbox); n > 0 && !s.core.Full(); n-- {
+		(<-s.inbox)()
 	}
 }
 

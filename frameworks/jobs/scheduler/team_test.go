@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 func TestClientThatHangsUpLeavesNoWorkBehind(t *testing.T) {
@@ -30,4 +31,15 @@ func TestClientThatHangsUpLeavesNoWorkBehind(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestLargeSubmissionsAreStoredOneByOne(t *testing.T) {
+	t.Parallel()
+	s := &session{inbox: make(chan func(), inboxSize), core: core.New(job.NewState(), "")}
+	for range 4 {
+		s.post(func() { _, _ = s.core.Submit(job.Submission{Secrets: map[string][]byte{"a": make([]byte, 2<<20)}}) })
+	}
+	if s.takeWaiting(); len(s.inbox) != 3 {
+		t.Errorf("one step takes %d submissions", 4-len(s.inbox))
+	}
 }
