@@ -9,7 +9,7 @@ import (
 // maxUnread limits a team's lists of endpoints that are being sent, in bytes. After each change, a slow client can keep another one.
 const maxUnread = 32 << 20
 
-// unread has the services that are being sent. One that several clients share counts once.
+// unread tracks the lists of endpoints that are being sent. A list that several clients share counts once.
 type unread struct {
 	mu      sync.Mutex
 	readers map[*discovery.Service]int

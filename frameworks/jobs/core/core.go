@@ -127,7 +127,7 @@ func clone(j job.Job) job.Job {
 // Advance sets the time for the following calls.
 func (c *Core) Advance(now time.Time) { c.now = now }
 
-// Full reports whether the next step has a lot to store. Make it before any more calls.
+// Full reports whether the next step has a lot to store. If so, call Step before anything else.
 func (c *Core) Full() bool { return c.added >= fullStep }
 
 // Step acts on what has happened.

@@ -24,7 +24,7 @@ const (
 	// maxRecords is how many endpoints an answer has, and maxDatagram its size over UDP.
 	maxRecords  = 500
 	maxDatagram = 8192
-	// maxQuery is in bytes. Two of them can stand for a name that takes a thousand in memory.
+	// maxQuery limits a query, in bytes. With DNS compression, two bytes can stand for a name that takes a kilobyte of memory.
 	maxQuery = 512
 	// literal begins a name that contains its own address, which SRV records point to.
 	literal = "ip-"
