@@ -235,6 +235,7 @@ func (l *Launcher) fail(c *container, err error) {
 	c.failure = err
 	c.mu.Unlock()
 	c.end()
+	l.backings.note(c, backedByItself)
 	l.endChildren(c)
 	c.report()
 	patience := isolatorPatience
@@ -274,6 +275,7 @@ func (l *Launcher) follow(c *container) {
 func (l *Launcher) ended(c *container) {
 	exited := c.runtime.exit(c)
 	c.end()
+	l.backings.note(c, backedByItself)
 	l.endChildren(c)
 	// Cleaning up makes isolators report the limits that were reached, so the agent learns what ended the container
 	// before it learns that it ended. An isolator that is down doesn't delay that for long.

@@ -35,6 +35,7 @@ type Launcher struct {
 	devices   []isolator.Device
 	own       *initRuntime
 	spares    spares
+	backings  backings
 	launching turns
 	holding   turns
 	probing   probe.Budget
@@ -222,7 +223,7 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 			return fmt.Errorf("update container %q: %w", id, i.named(err))
 		}
 	}
-	return nil
+	return l.backAgain(c, r)
 }
 
 // Usage asks every isolator about all containers at once and merges the answers. If an isolator can't answer, Usage

@@ -85,6 +85,11 @@ func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err e
 			return err
 		}
 	}
+	if !guest {
+		if err := l.back(c); err != nil {
+			return err
+		}
+	}
 	c.mu.Lock()
 	c.record.Heritage, c.record.Guest = h, guest
 	c.mu.Unlock()

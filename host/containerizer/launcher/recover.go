@@ -42,6 +42,9 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 	}
 	l.rebuildTrees(found)
 	l.mu.Unlock()
+	for _, c := range found {
+		l.backings.note(c, c.record.Backing)
+	}
 	if err := l.destroyOrphans(ctx); err != nil {
 		return nil, err
 	}

@@ -80,6 +80,7 @@ type Isolator struct {
 	owners  map[string]string           // of the cgroups of nested containers that have none of their own, by ID
 
 	accounts accounts
+	overhead overhead
 }
 
 // New returns an isolator, or an error that says what is wrong with the machine or the configuration.
@@ -225,6 +226,9 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	paths, err := i.hierarchy.create(g, set)
 	if err == nil {
 		err = i.settle(requested)
+	}
+	if err == nil {
+		err = i.coverOverhead(g.instance)
 	}
 	var class uint32
 	if err == nil && i.classes != nil {
@@ -390,7 +394,9 @@ func (i *Isolator) remove(ctx context.Context, g group) error {
 		err := i.hierarchy.remove(g)
 		switch {
 		case err == nil:
-			if !i.retire(g) {
+			more := i.retire(g)
+			_ = i.coverOverhead(g.instance) // the next launch tries again
+			if !more {
 				i.closeAccounts(g)
 				i.hierarchy.removeParents(g)
 			}

@@ -1,0 +1,57 @@
+package launcher
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+func requesting(t *testing.T, principal, mem string) *container {
+	t.Helper()
+	r, err := resource.Parse("cpus:1;mem:"+mem, "*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &container{spec: containerizer.Spec{Resources: r}, record: record{Principal: principal}}
+}
+
+// An executor can't get in with a task and stay without one. Those of earlier releases can.
+func TestShrinkingNeedsBacking(t *testing.T) {
+	t.Parallel()
+	l := &Launcher{config: Config{Namespaces: true}}
+	executor, tiny := requesting(t, "a", "32"), requesting(t, "a", "31.9").spec.Resources
+	err := l.back(executor)
+	for range maxUnbacked {
+		err = errors.Join(err, l.back(requesting(t, "a", "31.9")))
+	}
+	if err = errors.Join(err, l.backAgain(requesting(t, "a", "32"), tiny)); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // the agent shuts it down after the second time
+		if err := l.backAgain(executor, tiny); sdk.CodeOf(err) != sdk.ResourceExhausted {
+			t.Errorf("shrinking: %v", err)
+		}
+	}
+}
+
+// Sessions in large tasks can't take all memory that is left for the agent, nor the allowance of other principals.
+func TestSessionsTogether(t *testing.T) {
+	t.Parallel()
+	l := &Launcher{config: Config{Namespaces: true}}
+	for _, want := range []struct {
+		principal string
+		sessions  int
+	}{{"a", maxBackedByRoot + maxUnbacked}, {"b", maxUnbacked}} {
+		root := requesting(t, want.principal, "1000000")
+		err, n := l.back(root), -1
+		for ; err == nil && n < 1000; n++ {
+			err = l.back(&container{parent: root, spec: containerizer.Spec{Debug: true}, record: record{Principal: want.principal}})
+		}
+		if n != want.sessions {
+			t.Errorf("principal %s got %d sessions, want %d", want.principal, n, want.sessions)
+		}
+	}
+}

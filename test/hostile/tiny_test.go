@@ -1,0 +1,61 @@
+//go:build linux
+
+package hostile
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+func checkpointing(f *cluster.Framework) { f.Info.Checkpoint = new(true) }
+
+// A tenant can have only a few containers and sessions that it hasn't requested memory for, even after the agent restarts.
+func TestTinyTasks(t *testing.T) {
+	const advice = "request at least 32 MB"
+	c := start(t, cluster.Site{})
+	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory), checkpointing)
+	tiny := func(id any) *mesos.TaskInfo {
+		return cluster.Shell(fmt.Sprint(id), "exec sleep 1000", cluster.Resources(cluster.Scalar("mem", 0.001)))
+	}
+	refused := func(id string) {
+		t.Helper()
+		if s := f.AwaitStatus(id, "an outcome", func(s *mesos.TaskStatus) bool {
+			return s.GetState() != mesos.TaskState_TASK_STARTING
+		}); s.GetState() != mesos.TaskState_TASK_FAILED || !strings.Contains(s.GetMessage(), advice) {
+			t.Fatalf("task %s: %v", id, s)
+		}
+	}
+	var tasks []*mesos.TaskInfo
+	for i := range 32 {
+		tasks = append(tasks, tiny(i))
+	}
+	f.Run(tasks...)
+	f.Launch(tiny("more"))
+	refused("more")
+	a.Kill()
+	a.Start()
+	f.Run(cluster.Shell("honest", "exec sleep 1000"))
+	f.Launch(tiny("again"))
+	refused("again")
+
+	api, own := cluster.AgentAPI{T: t, Address: a.Address, Header: mallory.Header()}, f.ContainerOf("honest")
+	api.Open(cluster.ContainerCall(launchSession, own+".backed", cluster.Running("exec sleep 1000")))
+	api.Must(cluster.ContainerCall(launchSession, own+".unbacked", cluster.Running("true")), 400, advice)
+
+	f.LaunchGroup(cluster.DefaultExecutor("pod"), tiny("guest")) // it counts toward its executor's limit
+	f.Await("guest", mesos.TaskState_TASK_RUNNING)
+	f.LaunchGroup(cluster.DefaultExecutor("pod"), cluster.Shell("terminal", "exec sleep 1000", func(t *mesos.TaskInfo) {
+		t.Resources, t.Container = tiny("").GetResources(), &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: &mesos.TTYInfo{}}
+	}))
+	f.Await("terminal", mesos.TaskState_TASK_RUNNING) // the executor's request backs one
+
+	f.Kill("0", 0)
+	f.Await("0", mesos.TaskState_TASK_KILLED)
+	f.Run(tiny("replacement"))
+	f.StepAside()
+	cluster.Subscribe(t, c, as(shop)).Run(tiny("shops"))
+}
