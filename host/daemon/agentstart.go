@@ -280,8 +280,9 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	a.client = link.NewClient(a.masters(), dial, agentLink{a}, a.Log)
 	a.timers = newTimers(func(id agent.TimerID) { a.loop.Post(agent.TimerFired{ID: id}) })
 	executor := effect.NewAgentExecutor(effect.AgentPorts{
-		Master: masterPort{a}, Runs: runsPort{a, ctx}, Durable: durablePort{a, ctx}, Containers: tracedContainers{a.containers, a.tracer}, Sandboxes: newSandboxPort(a),
-		Timers: a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
+		Master: masterPort{a}, Runs: runsPort{a, ctx}, Durable: durablePort{a, ctx}, Sandboxes: newSandboxPort(a),
+		Containers: relayedContainers{tracedContainers{a.containers, a.tracer}, a},
+		Timers:     a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
 		Executors: a.executors.api, Resizer: resizePort{a, ctx}, Post: a.Post, Providers: a.providers.Send,
 	})
 	var collector frugalCollector

@@ -7,13 +7,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/executorapi"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/relay"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
@@ -22,6 +22,7 @@ type executorService struct {
 	api      *executorapi.API
 	socket   string // empty without one
 	web      *webServer
+	relays   *relay.Set // nil if executors connect to the agent itself
 	messages waitingMessages
 	calls    *endpoint.Calls // shared with the operator API
 }
@@ -92,13 +93,12 @@ func (a *agentDaemon) listenForExecutors() error {
 		return nil
 	}
 	path := filepath.Join(a.runtimeDir(), a.durable.Instance()+".executors", "agent.sock")
-	l, err := listenForAll(path)
+	l, err := a.listenBehindRelays(filepath.Dir(path))
+	if l == nil && err == nil {
+		l, err = listenForAll(path)
+	}
 	if err != nil {
 		return fmt.Errorf("listen for executors: %w (use a shorter runtime_dir, or set http_executor_domain_sockets = false)", err)
-	}
-	if a.conf.Authentication != nil && takesFiles(l) { // without authentication, there is only one tenant
-		a.Log.Warn("before Linux 6.16, any task can block the socket for executors: if tenants don't trust each other, " +
-			"set http_executor_domain_sockets = false")
 	}
 	a.executors.socket = path
 	handler := a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4, a.budget)
@@ -128,12 +128,14 @@ func (a *agentDaemon) closeExecutorSocket() {
 		return
 	}
 	a.executors.web.stop()
+	if a.executors.relays != nil {
+		a.closeRelays()
+		return
+	}
 	_ = os.Remove(a.executors.socket) // a server that had no time to start leaves it
 	mounted := len(a.contents.Checkpoints) > 0
 	if s := a.State(); s != nil {
-		mounted = slices.ContainsFunc(slices.Collect(s.Executors()), func(e *agent.Executor) bool {
-			return !e.CommandTask && e.State != agent.ExecutorTerminated
-		})
+		mounted = len(executorPrincipals(s)) > 0
 	}
 	if !mounted {
 		_ = os.Remove(filepath.Dir(a.executors.socket))

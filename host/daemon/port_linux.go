@@ -147,21 +147,14 @@ func refuseFiles(_, _ string, socket syscall.RawConn) error {
 	return socket.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSRIGHTS, 0) })
 }
 
-// takesFiles reports whether clients of a Unix socket can send descriptors.
-func takesFiles(l net.Listener) bool {
-	socket, ok := l.(syscall.Conn)
-	if !ok {
+// canRefuseFiles reports whether refuseFiles works on this kernel.
+func canRefuseFiles() bool {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
 		return false
 	}
-	var allowed int
-	raw, err := socket.SyscallConn()
-	if err == nil {
-		err = withDescriptor(raw, func(fd int) (err error) {
-			allowed, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PASSRIGHTS)
-			return err
-		})
-	}
-	return err != nil || allowed != 0
+	defer unix.Close(fd) //nolint:errcheck // it was never used
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PASSRIGHTS, 0) == nil
 }
 
 // limitUnsent makes writes block once the kernel holds the given number of unsent bytes. It ignores errors, because the connection works

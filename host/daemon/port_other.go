@@ -18,6 +18,6 @@ func keepPort(net.Listener) (*os.File, error) { return nil, nil } //nolint:nilni
 
 func refuseFiles(_, _ string, _ syscall.RawConn) error { return nil }
 
-func takesFiles(net.Listener) bool { return false } // these systems don't isolate tenants anyway
+func canRefuseFiles() bool { return true } // these systems don't isolate tenants anyway
 
 func limitUnsent(*net.TCPConn, int) {}

@@ -142,13 +142,8 @@ func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	if _, err := syscall.GetsockoptInt(task, syscall.SOL_SOCKET, unix.SO_PASSRIGHTS); err != nil {
 		want = nil // older kernels can't refuse them, but the socket must work there
 	}
-	plain, err := net.Listen("unix", filepath.Join(t.TempDir(), "plain"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer plain.Close()
-	if !takesFiles(plain) || takesFiles(l) != (want == nil) {
-		t.Errorf("takesFiles is %v for a plain socket and %v for the agent's", takesFiles(plain), takesFiles(l))
+	if canRefuseFiles() != (want != nil) {
+		t.Errorf("canRefuseFiles() = %v, but sending must return %v", canRefuseFiles(), want)
 	}
 	send := func(when string) {
 		if err := syscall.Sendmsg(task, []byte("x"), syscall.UnixRights(2), nil, 0); !errors.Is(err, want) {

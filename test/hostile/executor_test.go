@@ -125,8 +125,10 @@ func hoardMemory(f *cluster.Framework) {
 // fillSocket begins more requests on the executors' socket than the agent can open files, half of them with a valid token.
 func fillSocket(t *testing.T, a *cluster.Agent, token string) {
 	t.Helper()
+	sockets, _ := filepath.Glob("/run/mezzo/" + a.Instance() + ".relays/*-*/agent.sock") // only before Linux 6.16
+	sockets = append(sockets, "/run/mezzo/"+a.Instance()+".executors/agent.sock")
 	for i := range agentFiles + 100 {
-		conn, err := net.Dial("unix", "/run/mezzo/"+a.Instance()+".executors/agent.sock")
+		conn, err := net.Dial("unix", sockets[0])
 		if err != nil {
 			t.Fatal(err)
 		}

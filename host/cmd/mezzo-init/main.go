@@ -34,6 +34,9 @@ func main() {
 		complain("make undumpable: " + err.Error())
 		os.Exit(failedStatus)
 	}
+	if len(os.Args) == 3 && os.Args[1] == initproto.RelayArg {
+		beRelay(os.Args[2])
+	}
 	if awaitContainer() != nil { // either the agent is gone, or it will notice that we exited
 		os.Exit(failedStatus)
 	}

@@ -27,6 +27,8 @@ func (*guests) ended(int, syscall.WaitStatus) {}
 
 func beGuest(_, _ *os.File) {}
 
+func beRelay(string) { os.Exit(failedStatus) }
+
 func visit(*initproto.Plan) error { return errNeedsLinux }
 
 func openTerminal(*initproto.Plan) (master, slave int, err error) { return -1, -1, errNeedsLinux }
