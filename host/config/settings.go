@@ -188,6 +188,9 @@ type Agent struct {
 	GCDelay         time.Duration
 	MaxSandboxes    int // of ended tasks, for each principal
 
+	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them.
+	MaxSmallContainers int
+
 	// GCDiskHeadroom is the share of the disk that should stay free. The agent looks every DiskWatchInterval.
 	GCDiskHeadroom    float64
 	DiskWatchInterval time.Duration
@@ -285,6 +288,7 @@ func newAgent() *Agent {
 		FetcherCacheSize:              2 << 30,
 		Images:                        newImages(),
 		MaxSandboxes:                  10_000,
+		MaxSmallContainers:            32,
 		GCDiskHeadroom:                0.1,
 		DiskWatchInterval:             time.Minute,
 		MaxOutputFiles:                5,

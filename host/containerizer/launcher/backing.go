@@ -13,8 +13,6 @@ import (
 const (
 	// backingMB is how much requested memory backs one container. It's Mesos's minimum for an executor.
 	backingMB = 32
-	// maxUnbacked is how many other containers a principal can have.
-	maxUnbacked = 32
 	// maxBackedByRoot is how many containers of all principals can be backed by their roots. Isolators don't know sessions, so these
 	// take the memory that is off limits to tasks.
 	maxBackedByRoot = 256
@@ -65,16 +63,16 @@ func (b *backings) add(c *container, as backing, n int) {
 	}
 }
 
-// note sets how a container counts, whatever the limits are.
+// note sets how a container counts, without checking the limits.
 func (b *backings) note(c *container, as backing) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.set(c, as)
 }
 
-// admit counts a container that has requested that many MB, and notes that in its record. If its principal has too many
-// unbacked containers, admit changes nothing and returns an error.
-func (b *backings) admit(c *container, mb int64) error {
+// admit counts a container that has requested mb megabytes, and notes that in its record. If its principal would have more than
+// maxUnbacked unbacked containers, admit changes nothing and returns an error.
+func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	as, principal := b.of[c], c.record.Principal
@@ -86,11 +84,12 @@ func (b *backings) admit(c *container, mb int64) error {
 	case as != backedByItself:
 	case c.sharesLimits() && b.inRoots < maxBackedByRoot && int64(b.byRoot[c.root()]) < c.root().recorded().MemoryMB/backingMB:
 		as = backedByRoot
-	case b.unbacked[principal] < maxUnbacked:
+	case maxUnbacked == 0 || b.unbacked[principal] < maxUnbacked:
 		as = unbacked
 	default:
-		return sdk.Errorf(sdk.ResourceExhausted, "principal %q already has %d containers and sessions on this agent that its requests for memory "+
-			"don't cover: request at least %d MB of mem for each task, executor and session, or wait until some end", principal, maxUnbacked, backingMB)
+		return sdk.Errorf(sdk.ResourceExhausted, "principal %q already has %d small containers and sessions on this agent: "+
+			"request at least %d MB of mem for each task, executor and session, or ask an operator to raise max_small_containers_per_principal",
+			principal, maxUnbacked, backingMB)
 	}
 	b.set(c, as)
 	c.mu.Lock()
@@ -111,17 +110,17 @@ func (l *Launcher) back(c *container) error {
 	if !l.config.Namespaces || c.record.Principal == "" {
 		return nil
 	}
-	return l.backings.admit(c, megabytes(c.spec.Resources))
+	return l.backings.admit(c, megabytes(c.spec.Resources), l.config.MaxSmallContainers)
 }
 
-// backAgain counts a container whose request has changed. Otherwise, executors could get in with a task and stay without one. The
-// caller holds c.changing.
+// backAgain recounts a container whose request has changed. Otherwise, a tiny executor could be admitted with a large task, and stay
+// after the task has ended. The caller holds c.changing.
 func (l *Launcher) backAgain(c *container, r resource.Resources) error {
 	was, mb := c.recorded(), megabytes(r)
-	if !l.config.Namespaces || was.Principal == "" || max(was.MemoryMB, mb) < backingMB { // that spares those of earlier releases
+	if !l.config.Namespaces || was.Principal == "" || max(was.MemoryMB, mb) < backingMB { // this exempts containers from earlier releases
 		return nil
 	}
-	if err := l.backings.admit(c, mb); err != nil || c.recorded().Backing == was.Backing {
+	if err := l.backings.admit(c, mb, l.config.MaxSmallContainers); err != nil || c.recorded().Backing == was.Backing {
 		return err
 	}
 	return l.save(c)

@@ -9,6 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
+const maxUnbacked = 5
+
 func requesting(t *testing.T, principal, mem string) *container {
 	t.Helper()
 	r, err := resource.Parse("cpus:1;mem:"+mem, "*")
@@ -21,7 +23,7 @@ func requesting(t *testing.T, principal, mem string) *container {
 // An executor can't get in with a task and stay without one. Those of earlier releases can.
 func TestShrinkingNeedsBacking(t *testing.T) {
 	t.Parallel()
-	l := &Launcher{config: Config{Namespaces: true}}
+	l := &Launcher{config: Config{Namespaces: true, MaxSmallContainers: maxUnbacked}}
 	executor, tiny := requesting(t, "a", "32"), requesting(t, "a", "31.9").spec.Resources
 	err := l.back(executor)
 	for range maxUnbacked {
@@ -40,7 +42,7 @@ func TestShrinkingNeedsBacking(t *testing.T) {
 // Sessions in large tasks can't take all memory that is left for the agent, nor the allowance of other principals.
 func TestSessionsTogether(t *testing.T) {
 	t.Parallel()
-	l := &Launcher{config: Config{Namespaces: true}}
+	l := &Launcher{config: Config{Namespaces: true, MaxSmallContainers: maxUnbacked}}
 	for _, want := range []struct {
 		principal string
 		sessions  int

@@ -41,6 +41,9 @@ type Config struct {
 	Reserved func(uid int) bool
 	// Privileges are those of commands. They need Namespaces.
 	Privileges Privileges
+	// MaxSmallContainers is how many containers and sessions a principal can have without requesting memory for them. It needs
+	// Namespaces. 0 means that there is no limit.
+	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance
 	// Volumes are the plugins that mount volumes for tasks.
