@@ -11,8 +11,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/ulikunitz/xz"
 )
 
 // unpack unpacks an archive in the sandbox. It returns false if the file's name isn't that of an archive.
@@ -92,7 +90,7 @@ func (u *unpacker) compressedTar(file io.Reader, kind string) error {
 	case "tbz2":
 		file = bzip2.NewReader(file)
 	case "txz":
-		file, err = xz.NewReader(file)
+		file, err = u.box.room.config.Memory.XZ(file)
 	}
 	if err != nil {
 		return err
@@ -149,6 +147,9 @@ func (u *unpacker) tarEntry(r io.Reader, h *tar.Header) error {
 func (u *unpacker) zip(file *os.File) error {
 	info, err := file.Stat()
 	if err != nil {
+		return err
+	}
+	if err := u.box.room.config.Memory.CheckZip(file, info.Size()); err != nil {
 		return err
 	}
 	r, err := zip.NewReader(file, info.Size())

@@ -1,7 +1,7 @@
 // Package fetcher copies a task's URIs into its sandbox, makes them executable or unpacks them. Since whoever launches the task
 // chooses the URIs, the agent doesn't fetch them itself: it sends a Job to the program mezzo-fetch, which is confined much as
 // the task is. Nothing is written outside the sandbox, whatever a URI or an archive contains. Of the host, the package imports
-// only plainfile.
+// only plainfile and memory.
 package fetcher
 
 import (
@@ -18,6 +18,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
 // Config configures a Fetcher. The zero value means the defaults.
@@ -28,6 +30,8 @@ type Config struct {
 	// 16 GiB and a million by default.
 	MaxBytes int64
 	MaxFiles int
+	// Memory is how much memory fetching may use. The agent sets it for each job.
+	Memory memory.Limit
 	// FrameworksHome is the folder that relative paths start from. If it's empty, relative paths are errors.
 	FrameworksHome string
 	// Programs fetch URIs with other schemes, by scheme.

@@ -2,9 +2,6 @@ package fetcher
 
 import "sync/atomic"
 
-// MaxMemory is how much memory mezzo-fetch may use, in bytes. It's enough for archives made by xz -9.
-const MaxMemory = 256 << 20
-
 // URI is something to fetch into the sandbox.
 type URI struct {
 	Value      string

@@ -14,7 +14,7 @@ func confine(job *fetcher.Job) error {
 	if err := isolate(job); err != nil {
 		return err
 	}
-	if err := limitMemory(len(job.Config.Programs) > 0); err != nil {
+	if err := limitMemory(job.Config.Memory.Backstop(), len(job.Config.Programs) > 0); err != nil {
 		return err
 	}
 	if job.Owner == nil {

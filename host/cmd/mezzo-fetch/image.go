@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/pull"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
 // serveImage does one job about an image, and reports to the agent. A process that has pulled an image runs until the agent ends it.
@@ -26,29 +27,39 @@ func serveImage(kind string) {
 			os.Exit(1) // the agent is gone
 		}
 	}
-	err := workOnImage(kind, func(line string) { send(image.Update{Progress: line}) }, func(i *image.Image) error {
+	end := func(err error) {
+		last := image.Update{}
+		if err != nil {
+			last.Error = shortened(err.Error())
+		}
+		send(last)
+		os.Exit(0)
+	}
+	end(workOnImage(kind, end, func(line string) { send(image.Update{Progress: line}) }, func(i *image.Image) error {
 		send(image.Update{Image: i})
 		select {} // the agent ends this process, which keeps the image's layers, when it has noted that it needs them
-	})
-	last := image.Update{}
-	if err != nil {
-		last.Error = shortened(err.Error())
-	}
-	send(last)
+	}))
 }
 
-func workOnImage(kind string, report func(string), deliver func(*image.Image) error) error {
+func workOnImage(kind string, end func(error), report func(string), deliver func(*image.Image) error) error {
 	in := json.NewDecoder(os.Stdin)
-	if err := confine(&fetcher.Job{Private: true}); err != nil {
-		return fmt.Errorf("confine mezzo-fetch: %w", err)
+	begin := func(job any, limit *memory.Limit) error {
+		if err := in.Decode(job); err != nil {
+			return err
+		}
+		go endWithAgent()
+		limit.Watch(end)
+		if err := confine(&fetcher.Job{Private: true, Config: fetcher.Config{Memory: *limit}}); err != nil {
+			return fmt.Errorf("confine mezzo-fetch: %w", err)
+		}
+		return nil
 	}
 	switch kind {
 	case "pull":
 		var job image.Job
-		if err := in.Decode(&job); err != nil {
+		if err := begin(&job, &job.Memory); err != nil {
 			return err
 		}
-		go endWithAgent()
 		for name, value := range job.Environment {
 			if err := os.Setenv(name, value); err != nil {
 				return err
@@ -57,10 +68,9 @@ func workOnImage(kind string, report func(string), deliver func(*image.Image) er
 		return pull.Pull(context.Background(), job, report, deliver)
 	case "copy":
 		var job image.CopyJob
-		if err := in.Decode(&job); err != nil {
+		if err := begin(&job, &job.Memory); err != nil {
 			return err
 		}
-		go endWithAgent()
 		return unpack.Copy(job.From, job.To)
 	default:
 		return fmt.Errorf("this mezzo-fetch can't %q an image: it belongs to another release than the agent", kind)

@@ -22,14 +22,14 @@ func isolate(job *fetcher.Job) error {
 }
 
 // limitMemory limits the memory of this process. The site's programs may need more, and raise the limit for themselves.
-func limitMemory(programs bool) error {
-	limit := unix.Rlimit{Max: fetcher.MaxMemory}
+func limitMemory(most uint64, programs bool) error {
+	limit := unix.Rlimit{Max: most}
 	if programs {
 		if err := unix.Getrlimit(unix.RLIMIT_DATA, &limit); err != nil {
 			return fmt.Errorf("read the limit on memory: %w", err)
 		}
 	}
-	limit.Cur = min(fetcher.MaxMemory, limit.Max)
+	limit.Cur = min(most, limit.Max)
 	if err := unix.Setrlimit(unix.RLIMIT_DATA, &limit); err != nil {
 		return fmt.Errorf("limit memory: %w", err)
 	}

@@ -8,4 +8,4 @@ import "github.com/mezzo-cluster/mezzo/host/fetcher"
 func isolate(*fetcher.Job) error { return nil }
 
 // limitMemory does nothing: macOS doesn't enforce such limits.
-func limitMemory(bool) error { return nil }
+func limitMemory(uint64, bool) error { return nil }

@@ -10,14 +10,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
+	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 )
 
 func main() {
-	debug.SetMemoryLimit(fetcher.MaxMemory / 4 * 3)
 	if len(os.Args) > 2 {
 		serveImage(os.Args[2])
 		return
@@ -28,13 +27,20 @@ func main() {
 		os.Exit(1)
 	}
 	go endWithAgent()
-	var answer fetcher.Answer
-	if err := run(&job); err != nil {
-		answer.Error = shortened(err.Error())
+	var last sync.Mutex // never unlocked: there is only one answer
+	end := func(err error) {
+		last.Lock()
+		var answer fetcher.Answer
+		if err != nil {
+			answer.Error = shortened(err.Error())
+		}
+		if json.NewEncoder(os.Stdout).Encode(answer) != nil {
+			os.Exit(1)
+		}
+		os.Exit(0)
 	}
-	if err := json.NewEncoder(os.Stdout).Encode(answer); err != nil {
-		os.Exit(1)
-	}
+	job.Config.Memory.Watch(end)
+	end(run(&job))
 }
 
 // endWithAgent ends this process when the agent has given up, or is gone.

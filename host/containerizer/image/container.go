@@ -1,7 +1,6 @@
 package image
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,19 +10,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/host/trash"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // CopyJob is what the agent sends to mezzo-fetch to have the layers of an image copied into one folder.
 type CopyJob struct {
-	From []string // the layers' folders, lowest first
-	To   string   // an existing folder
+	From   []string // the layers' folders, lowest first
+	To     string   // an existing folder
+	Memory memory.Limit
 }
 
 // Mount makes a container's own view of an image, which it sees at destination, and returns the mount that it needs. Nothing is
-// mounted yet. A container can mount several images, at different destinations.
-func (s *Store) Mount(ctx context.Context, container, destination string, i *Image) (isolator.Mount, error) {
+// mounted yet. A container can mount several images, at different destinations. If overlayfs can't show the image, copyLayers
+// must do the job, in a process of its own.
+func (s *Store) Mount(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
 	if runtime.GOOS == "windows" {
 		return s.archives(destination, i), nil
 	}
@@ -46,7 +48,7 @@ func (s *Store) Mount(ctx context.Context, container, destination string, i *Ima
 	root := filepath.Join(own, "root")
 	err := os.Mkdir(root, 0o755)
 	if err == nil {
-		err = s.config.Copy(ctx, CopyJob{From: from, To: root})
+		err = copyLayers(CopyJob{From: from, To: root})
 	}
 	if err != nil {
 		return isolator.Mount{}, fmt.Errorf("copy the image for the container: %w", err)

@@ -1,6 +1,6 @@
 // Package image keeps the images of containers on disk, and makes root filesystems from them. Layers are stored unpacked, by
 // the digest of their content, and shared between images and containers. Package pull fetches them, in a process of its own.
-// This package may import the SDK's plain types, x/sys, host/timing and host/trash.
+// This package may import the SDK's plain types, x/sys, host/fetcher/memory, host/timing and host/trash.
 package image
 
 import (
@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
 // Image is an image in the store.
@@ -53,6 +55,7 @@ type Job struct {
 	Boot    string // the machine's boot ID
 	Name    string
 	Sources Sources
+	Memory  memory.Limit
 	// Appc describes an appc image further; nil for others.
 	Appc *Appc
 	// DockerConfig are the task's own credentials, in the format of Docker's config.json. If it's empty, those in Sources are used.

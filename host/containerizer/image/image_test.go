@@ -145,7 +145,6 @@ func open(t *testing.T, folder string, changes ...func(*image.Config)) *image.St
 	t.Helper()
 	c := image.Config{
 		Folder: folder, Boot: "boot", Log: slog.New(slog.DiscardHandler), Pull: pull.Pull,
-		Copy:    func(_ context.Context, job image.CopyJob) error { return unpack.Copy(job.From, job.To) },
 		Sources: image.Sources{StallTimeout: time.Minute, MaxBytes: 1 << 30, MaxFiles: 1 << 20},
 	}
 	for _, change := range changes {
@@ -198,7 +197,7 @@ func mustFail(t *testing.T, what string, err error, says ...string) {
 func content(t *testing.T, s *image.Store, i *image.Image) string {
 	t.Helper()
 	container := strings.ReplaceAll(t.Name(), "/", "-")
-	mount, err := s.Mount(t.Context(), container, "/", i)
+	mount, err := s.Mount(container, "/", i, func(job image.CopyJob) error { return unpack.Copy(job.From, job.To) })
 	if err != nil {
 		t.Fatal(err)
 	}

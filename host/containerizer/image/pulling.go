@@ -6,11 +6,19 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
+
+// pullKey is the same for the requests that can share a pull.
+type pullKey struct {
+	image  string // the request's key
+	memory memory.Limit
+}
 
 // pull is a pull that is going on. Everybody who needs the image waits for it. It's interrupted when nobody waits any more.
 type pull struct {
-	key    string
+	key    pullKey
 	cancel context.CancelFunc
 	done   chan struct{} // closed when image and err are set
 	image  *Image
@@ -45,7 +53,7 @@ func (s *Store) Pull(ctx context.Context, container string, r Request, progress 
 func (s *Store) join(container string, r Request) *pull {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := r.key()
+	key := pullKey{r.key(), r.Memory}
 	p := s.pulls[key]
 	if p == nil {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -80,6 +88,7 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	log, began := s.config.Log.With("image", fmt.Sprintf("%.256s", r.Name)), time.Now()
 	p.err = s.config.Pull(ctx, Job{
 		Folder: s.config.Folder, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc, DockerConfig: r.DockerConfig,
+		Memory: r.Memory,
 	}, func(line string) {
 		log.Debug("pulling image", "progress", line)
 		p.report(line)
@@ -105,7 +114,7 @@ func (s *Store) deliver(p *pull, i *Image) error {
 	if err := i.CheckSize(); err != nil {
 		return err
 	}
-	if err := s.makePlace(p.key); err != nil {
+	if err := s.makePlace(p.key.image); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -113,12 +122,12 @@ func (s *Store) deliver(p *pull, i *Image) error {
 	if !s.complete(i) {
 		return errors.New("its layers have vanished from the agent's disk")
 	}
-	if err := s.save(p.key, i); err != nil {
+	if err := s.save(p.key.image, i); err != nil {
 		return err
 	}
-	p.image, s.images[p.key] = i, i.Brief()
+	p.image, s.images[p.key.image] = i, i.Brief()
 	for container := range p.waiting {
-		s.use(container, p.key)
+		s.use(container, p.key.image)
 	}
 	s.forget(p) // whoever comes now isn't among those containers
 	return nil

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/host/timing"
 	"github.com/mezzo-cluster/mezzo/host/trash"
 )
@@ -36,9 +37,8 @@ type Config struct {
 	Headroom float64
 	// Keep names images that are never removed.
 	Keep []string
-	// Pull and Copy do the work in a process of their own. Pull keeps the image's layers in the store until deliver has returned.
+	// Pull does the work in a process of its own. It keeps the image's layers in the store until deliver has returned.
 	Pull func(ctx context.Context, job Job, progress func(string), deliver func(*Image) error) error
-	Copy func(context.Context, CopyJob) error
 	Log  *slog.Logger
 	// Counts is what the store counts; nil if nobody wants to know.
 	Counts *Counts
@@ -56,6 +56,8 @@ type Request struct {
 	Appc         *Appc  // see Job
 	DockerConfig string // the task's own credentials; see Job
 	Refresh      bool   // ask the registry whether there is a newer one
+	// Memory is how much a pull may use. Only requests with the same limit share a pull, because it goes on as long as any of them waits.
+	Memory memory.Limit
 }
 
 // key identifies the images that a request may use. An image that was pulled with a task's credentials is only for tasks that
@@ -79,8 +81,8 @@ type Store struct {
 	syncDisk func(folder string) error
 
 	mu      sync.Mutex
-	images  map[string]*Image   // by the request's key; their configurations stay on the disk
-	pulls   map[string]*pull    // by the request's key
+	images  map[string]*Image // by the request's key; their configurations stay on the disk
+	pulls   map[pullKey]*pull
 	users   map[string][]*Image // by container
 	removed int                 // counts the folders that were moved to be removed
 	// unsettled holds the digests of the layers that are queued for settle. It's nil unless settleLater's goroutine is running.
@@ -94,7 +96,7 @@ func New(c Config) (*Store, error) {
 	if c.Counts == nil {
 		c.Counts = &Counts{}
 	}
-	s := &Store{config: c, syncDisk: syncDisk, images: map[string]*Image{}, pulls: map[string]*pull{}, users: map[string][]*Image{}}
+	s := &Store{config: c, syncDisk: syncDisk, images: map[string]*Image{}, pulls: map[pullKey]*pull{}, users: map[string][]*Image{}}
 	for _, name := range []string{"", layersFolder, stagingFolder, imagesFolder, containersFolder, removedFolder} {
 		if err := os.MkdirAll(filepath.Join(c.Folder, name), 0o700); err != nil {
 			return nil, fmt.Errorf("make the folder for images: %w", err)

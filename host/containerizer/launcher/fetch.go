@@ -12,6 +12,7 @@ import (
 	goruntime "runtime"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
 // fetchEnv is mezzo-fetch's environment.
@@ -22,8 +23,7 @@ var passedOn = []string{
 	"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR",
 }
 
-// fetchesAtOnce is how many tasks of one principal may have URIs fetched at a time. What that takes of the machine counts against
-// no task's limits.
+// fetchesAtOnce is how many tasks of one principal may have URIs fetched at a time.
 const fetchesAtOnce = 4
 
 // fetchError marks a launch that failed while fetching.
@@ -50,6 +50,11 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 	if err := checkURIText(c.spec.URIs); err != nil {
 		return err
 	}
+	_, giveBack, err := l.takeMemory(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer giveBack()
 	done, err := l.fetching.take(ctx, &c.spec, fetchesAtOnce)
 	if err != nil {
 		return err
@@ -98,16 +103,17 @@ func (l *Launcher) fetchShared(ctx context.Context, c *container, plan *merged, 
 // sendJob runs mezzo-fetch until it has finished or ctx ends.
 func (l *Launcher) sendJob(ctx context.Context, c *container, plan *merged, job fetcher.Job, open []*os.File) error {
 	job.Config, job.Owner, job.Private, job.Environment = l.config.Fetcher, plan.owner, l.config.Namespaces, environmentOf(passedOn)
+	job.Config.Memory, _ = fetchMemory(c)
 	job.Sandboxes, job.LogFD = l.config.Sandboxes, inherited(plan.stderr, 0)
 	args, files := []string{"mezzo-fetch", l.config.Instance + "/" + c.id}, append([]*os.File{plan.stderr}, open...)
-	return l.talkInTime(ctx, args, fetchEnv, files, func(socket io.ReadWriter) error { return runJob(socket, job) })
+	return l.talkInTime(ctx, args, fetchEnv, job.Config.Memory, files, func(socket io.ReadWriter) error { return runJob(socket, job) })
 }
 
 // talkInTime is talkToFetch with a deadline. A server could otherwise keep mezzo-fetch busy forever, with a byte now and then.
-func (l *Launcher) talkInTime(ctx context.Context, args, env []string, more []*os.File, talk func(io.ReadWriter) error) error {
+func (l *Launcher) talkInTime(ctx context.Context, args, env []string, limit memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(l.config.FetchTimeout, math.MaxInt64))
 	defer cancel()
-	err := l.talkToFetch(limited, args, env, more, talk)
+	err := l.talkToFetch(limited, args, env, limit, more, talk)
 	if err != nil && ctx.Err() == nil && limited.Err() != nil {
 		return fmt.Errorf("it took longer than %v (an operator can raise fetcher_timeout)", l.config.FetchTimeout)
 	}
@@ -122,12 +128,17 @@ func runJob(socket io.ReadWriter, job fetcher.Job) error {
 	const longest = 64 << 10
 	var answer fetcher.Answer
 	if err := json.NewDecoder(io.LimitReader(socket, longest)).Decode(&answer); err != nil {
-		return fmt.Errorf("mezzo-fetch ended too soon, which happens when an archive needs more than %d MiB of memory to unpack", fetcher.MaxMemory>>20)
+		return endedTooSoon(job.Config.Memory)
 	}
 	if answer.Error != "" {
 		return errors.New(answer.Error)
 	}
 	return nil
+}
+
+// endedTooSoon is the error for a mezzo-fetch that didn't answer.
+func endedTooSoon(limit memory.Limit) error {
+	return fmt.Errorf("mezzo-fetch ended too soon, probably because %w", limit.Exceeded())
 }
 
 // environmentOf returns the agent's own variables with these names.

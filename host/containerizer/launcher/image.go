@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	goruntime "runtime"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -23,7 +25,7 @@ func (l *Launcher) openImages() error {
 		return nil
 	}
 	c := *l.config.Images
-	c.Boot, c.Pull, c.Copy, c.Log = l.boot, l.pullImage, l.copyImage, l.config.Logger
+	c.Boot, c.Pull, c.Log = l.boot, l.pullImage, l.config.Logger
 	store, err := image.New(c)
 	l.images = store
 	return err
@@ -72,7 +74,7 @@ func (l *Launcher) mountImage(ctx context.Context, c *container, destination str
 		return isolator.Mount{}, err
 	}
 	defer done()
-	return l.images.Mount(ctx, c.id, destination, i)
+	return l.images.Mount(c.id, destination, i, func(job image.CopyJob) error { return l.copyImage(ctx, c, job) })
 }
 
 // findImage returns an image for the container, which is pulled if necessary.
@@ -85,6 +87,12 @@ func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer
 		return found, nil
 	}
 	c.wait("image " + want.Name + ", to be pulled")
+	limit, giveBack, err := l.takeMemory(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	defer giveBack()
+	want.Memory = limit
 	done, err := l.pulling.take(ctx, &c.spec, pullsAtOnce)
 	if err != nil {
 		return nil, err
@@ -175,7 +183,7 @@ func (l *Launcher) recoverImages() {
 // pullImage runs mezzo-fetch to pull an image. mezzo-fetch keeps the image's layers until it ends, which is after deliver.
 func (l *Launcher) pullImage(ctx context.Context, job image.Job, progress func(string), deliver func(*image.Image) error) error {
 	job.Environment = environmentOf(passedOn)
-	return l.runImageJob(ctx, "pull", job, progress, func(last image.Update) error {
+	return l.runImageJob(ctx, "pull", job, job.Memory, progress, func(last image.Update) error {
 		if last.Image == nil {
 			return errors.New("mezzo-fetch returned no image")
 		}
@@ -184,17 +192,23 @@ func (l *Launcher) pullImage(ctx context.Context, job image.Job, progress func(s
 }
 
 // copyImage runs mezzo-fetch to copy the layers of an image into one folder.
-func (l *Launcher) copyImage(ctx context.Context, job image.CopyJob) error {
-	return l.runImageJob(ctx, "copy", job, func(string) {}, func(image.Update) error { return nil })
+func (l *Launcher) copyImage(ctx context.Context, c *container, job image.CopyJob) error {
+	limit, giveBack, err := l.takeMemory(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer giveBack()
+	job.Memory = limit
+	return l.runImageJob(ctx, "copy", job, limit, func(string) {}, func(image.Update) error { return nil })
 }
 
 // runImageJob runs mezzo-fetch until it has finished or ctx ends. It passes the last update to finish, and then ends mezzo-fetch.
-func (l *Launcher) runImageJob(ctx context.Context, kind string, job any, progress func(string), finish func(image.Update) error) error {
-	return l.talkInTime(ctx, []string{"mezzo-fetch", l.config.Instance + "/image", kind}, nil, nil, func(socket io.ReadWriter) error {
+func (l *Launcher) runImageJob(ctx context.Context, kind string, job any, limit memory.Limit, progress func(string), finish func(image.Update) error) error {
+	return l.talkInTime(ctx, []string{"mezzo-fetch", l.config.Instance + "/image", kind}, imageEnv(), limit, nil, func(socket io.ReadWriter) error {
 		if err := json.NewEncoder(socket).Encode(job); err != nil {
 			return fmt.Errorf("send the job to mezzo-fetch: %w", err)
 		}
-		last, err := lastUpdate(socket, progress)
+		last, err := lastUpdate(socket, limit, progress)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -205,8 +219,11 @@ func (l *Launcher) runImageJob(ctx context.Context, kind string, job any, progre
 	})
 }
 
+// imageEnv returns mezzo-fetch's environment for images. A Go program needs memory for each CPU that it may use.
+func imageEnv() []string { return []string{fmt.Sprint("GOMAXPROCS=", min(goruntime.GOMAXPROCS(0), 4))} }
+
 // lastUpdate reads what mezzo-fetch reports until it has finished.
-func lastUpdate(socket io.Reader, progress func(string)) (image.Update, error) {
+func lastUpdate(socket io.Reader, limit memory.Limit, progress func(string)) (image.Update, error) {
 	const longest = 16 << 20
 	limited := &io.LimitedReader{R: socket}
 	for decoder := json.NewDecoder(limited); ; {
@@ -214,7 +231,7 @@ func lastUpdate(socket io.Reader, progress func(string)) (image.Update, error) {
 		var u image.Update
 		switch err := decoder.Decode(&u); {
 		case err != nil:
-			return u, errors.New("mezzo-fetch ended too soon: the image may need more memory to unpack than it gets")
+			return u, endedTooSoon(limit)
 		case u.Error != "":
 			return u, errors.New(u.Error)
 		case u.Progress == "":

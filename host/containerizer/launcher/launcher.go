@@ -42,6 +42,7 @@ type Launcher struct {
 	fetching  turns
 	pulling   turns
 	mounting  turns
+	borrowing turns
 	looking   turns
 	visiting  turns
 	group     sync.WaitGroup

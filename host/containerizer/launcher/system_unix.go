@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 )
 
@@ -59,8 +60,9 @@ func belongsTo(info os.FileInfo, uid uint32) bool {
 // inherited returns the descriptor that mezzo-fetch has for the nth of the files that it's started with.
 func inherited(_ *os.File, n int) int { return 3 + n }
 
-// talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends.
-func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, more []*os.File, talk func(io.ReadWriter) error) error {
+// talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends. It limits
+// its memory itself.
+func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, _ memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return err

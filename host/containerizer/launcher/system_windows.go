@@ -17,7 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/winjob"
-	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -123,7 +123,7 @@ func (l *Launcher) ownProgram(path string, args ...string) winjob.Command {
 }
 
 // talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends.
-func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, more []*os.File, talk func(io.ReadWriter) error) error {
+func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limit memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
 	job, err := winjob.New("")
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, more []*
 	end := sync.OnceFunc(func() { job.End(); job.Close() })
 	defer end()
 	if len(l.config.Fetcher.Programs) == 0 { // those may need more
-		err = job.LimitMemory(fetcher.MaxMemory)
+		err = job.LimitMemory(limit.Backstop())
 	}
 	stdin, to, inErr := os.Pipe()
 	from, stdout, outErr := os.Pipe()

@@ -22,6 +22,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // writeFor writes a file into the rig's folder.
@@ -195,9 +196,14 @@ func TestFetchesAtOnce(t *testing.T) {
 		<-q.Context().Done()
 	}))
 	t.Cleanup(server.Close)
+	mem, err := resource.Parse("mem:32", "*")
+	if err != nil {
+		t.Fatal(err)
+	}
 	launch := func(principal, id string) {
 		spec := r.shell(id, "true")
 		spec.Principal, spec.Framework, spec.URIs = principal, id, []containerizer.URI{{Value: server.URL + "/" + principal}}
+		spec.Resources = mem
 		r.c.Launch(context.Background(), spec)
 	}
 	const most = 4

@@ -128,7 +128,7 @@ func (p *puller) unpack(found *source, digest, folder string) error {
 	if err != nil {
 		return err
 	}
-	content, err := found.open(layer)
+	content, err := found.open(layer, p.job.Memory)
 	if err != nil {
 		return err
 	}

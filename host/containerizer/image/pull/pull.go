@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,10 +21,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
-
-// layersAtOnce is how many layers are fetched at a time.
-const layersAtOnce = 3
 
 // Pull makes sure that all layers of an image are in the store, and passes the image to deliver. The layers may be removed as soon
 // as deliver has returned, unless the store needs them. report gets lines for people.
@@ -172,10 +172,20 @@ func describe(name string, found *source) (*image.Image, error) {
 	return out, nil
 }
 
+// layersAtOnce returns how many layers are fetched at a time. With zstd, each needs a window.
+func (p *puller) layersAtOnce(found *source) int {
+	m, err := found.Manifest()
+	zstd := err != nil || slices.ContainsFunc(m.Layers, func(l v1.Descriptor) bool { return strings.HasSuffix(string(l.MediaType), "zstd") })
+	if zstd && p.job.Memory.Bytes() < memory.Max.Bytes() {
+		return 1
+	}
+	return 3
+}
+
 // layers fetches layers, several at a time.
 func (p *puller) layers(ctx context.Context, found *source, missing []string) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(layersAtOnce)
+	group.SetLimit(p.layersAtOnce(found))
 	for _, digest := range missing {
 		group.Go(func() error {
 			if ctx.Err() != nil {

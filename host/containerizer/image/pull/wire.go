@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote"
@@ -21,6 +22,15 @@ type wire struct{ *puller }
 
 func newWire(p *puller) http.RoundTripper { return &wire{p} }
 
+// http1 returns a transport without HTTP/2, which would keep up to 4 MiB of each layer in memory.
+var http1 = sync.OnceValue(func() http.RoundTripper {
+	t := remote.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // the library's own
+	t.Protocols = &http.Protocols{}
+	t.Protocols.SetHTTP1(true)
+	t.TLSClientConfig = nil // Clone has made one that offers HTTP/2
+	return t
+})
+
 // RoundTrip implements http.RoundTripper.
 func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "https" && !w.mayBeOpen(r.URL) {
@@ -29,7 +39,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	stall := w.job.Sources.StallTimeout
 	watch := time.AfterFunc(stall, func() { cancel(fmt.Errorf("it has sent nothing for %v", stall)) })
-	response, err := remote.DefaultTransport.RoundTrip(r.WithContext(ctx))
+	response, err := http1().RoundTrip(r.WithContext(ctx))
 	if err != nil {
 		watch.Stop()
 		defer cancel(nil)

@@ -1,0 +1,84 @@
+// Package memory keeps mezzo-fetch within the memory that the agent has given it. Where an archive says what it needs, that's
+// checked before the memory is allocated. Watch catches the rest. The package imports nothing of the host.
+package memory
+
+import (
+	"cmp"
+	"fmt"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// Limit is how much memory mezzo-fetch may use, in bytes. 0 means Max.
+type Limit int64
+
+const (
+	mib = 1 << 20
+
+	// Min is enough for gzip, bzip2, and the windows of 8 MiB that xz and zstd use by default.
+	Min Limit = 24 * mib
+	// Max is enough for xz -9 and zstd --long.
+	Max Limit = 256 * mib
+
+	// overhead is what mezzo-fetch needs besides a window or a zip file's directory: the runtime, TLS, buffers and garbage.
+	overhead = 15 * mib
+)
+
+// For returns the limit for a task that requests this much of the resource mem.
+func For(mem float64) Limit { return max(Min, Limit(min(mem, float64(Max/mib)))*mib) }
+
+// Bytes returns the limit in bytes.
+func (l Limit) Bytes() int64 { return int64(cmp.Or(l, Max)) }
+
+// Backstop is the limit for the operating system to enforce, in case Watch comes too late. It's higher because the system also
+// counts what a Go program has reserved and never touched, or has given back.
+func (l Limit) Backstop() uint64 {
+	return uint64(min(2*l.Bytes(), int64(Max))) + 64*mib //nolint:gosec // never negative
+}
+
+// Room returns the size of the largest window or directory that fits. The garbage collector needs a margin that grows with it.
+func (l Limit) Room() int64 { return (l.Bytes() - overhead) / 16 * 15 }
+
+// Check returns an error if a window or directory of this size doesn't fit. what names it, and instead says how to make it smaller.
+func (l Limit) Check(size int64, what, instead string) error {
+	need := (size-1)/(mib/16*15) + 1 + overhead/mib
+	switch {
+	case size <= l.Room():
+		return nil
+	case size > Max.Room():
+		return fmt.Errorf("unpacking needs more than %d MiB of memory, the most that any task gets: %d MiB, because of %s; %s", Max/mib, need, what, instead)
+	}
+	return fmt.Errorf("unpacking needs %d MiB of memory because of %s, and has %d MiB: raise the mem of the task or its executor to %d, or %s",
+		need, what, l.Bytes()/mib, need, instead)
+}
+
+// Exceeded returns the error for a need of unknown size.
+func (l Limit) Exceeded() error {
+	const instead = "use fewer files and a smaller compression window"
+	if l.Bytes() >= int64(Max) {
+		return fmt.Errorf("fetching needs more than %d MiB of memory, the most that any task gets; %s", Max/mib, instead)
+	}
+	return fmt.Errorf("fetching needs more than %d MiB of memory: raise the mem of the task or its executor (up to %d helps), or %s",
+		l.Bytes()/mib, Max/mib, instead)
+}
+
+// Watch makes the garbage collector keep this process within the limit, and calls exceeded once it can't. It doesn't wait.
+func (l Limit) Watch(exceeded func(error)) {
+	const slack, interval = 4 * mib, 2 * time.Millisecond
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	used := func() int64 {
+		metrics.Read(samples)
+		return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64()) //nolint:gosec // far below the maximum
+	}
+	debug.SetMemoryLimit(l.Bytes() - slack)
+	if used() > overhead {
+		debug.FreeOSMemory() // reading a long job leaves garbage
+	}
+	go func() {
+		for used() <= l.Bytes() {
+			time.Sleep(interval)
+		}
+		exceeded(l.Exceeded())
+	}()
+}
