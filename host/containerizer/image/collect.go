@@ -100,21 +100,23 @@ func (s *Store) removeOldest(keep []string) (string, error) {
 }
 
 // removeLayers removes the layers that nobody needs, and everything else that was discarded.
-func (s *Store) removeLayers() error {
-	s.mu.Lock()
-	err := s.discardLayers()
-	s.mu.Unlock()
-	return errors.Join(err, s.empty())
-}
+func (s *Store) removeLayers() error { return errors.Join(s.discardLayers(), s.empty()) }
 
-// discardLayers discards the layers that no image, container or pull needs. The caller holds mu.
+// discardLayers discards the layers that no image, container or pull needs. There can be many, so it doesn't hold mu while it uses the disk.
 func (s *Store) discardLayers() error {
+	s.collecting.Lock()
+	defer s.collecting.Unlock()
+	s.mu.Lock()
+	images := slices.Concat(slices.Collect(maps.Values(s.images)), slices.Concat(slices.Collect(maps.Values(s.users))...))
+	s.delivered = []*Image{}
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.delivered = nil
+	}()
 	needed := map[string]bool{}
-	for _, i := range slices.Concat(slices.Collect(maps.Values(s.images)), slices.Concat(slices.Collect(maps.Values(s.users))...)) {
-		for _, digest := range i.Layers {
-			needed[LayerFolder(s.config.Folder, digest)] = true
-		}
-	}
+	s.addLayers(needed, images)
 	root := filepath.Join(s.config.Folder, layersFolder)
 	entries, err := os.ReadDir(root)
 	if err != nil {
@@ -125,17 +127,32 @@ func (s *Store) discardLayers() error {
 		if needed[folder] {
 			continue
 		}
-		unlock, idle := tryLock(folder)
+		unlock, idle := s.lockLayer(folder)
 		if !idle {
 			continue // a pull needs it
 		}
-		err := s.discard(folder)
+		// A pull may have ended since. It delivers its image before it unlocks the layers.
+		s.mu.Lock()
+		images, s.delivered = s.delivered, []*Image{}
+		s.mu.Unlock()
+		if s.addLayers(needed, images); !needed[folder] {
+			err = s.discard(folder)
+		}
 		unlock()
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// addLayers adds the folders of the images' layers to a set.
+func (s *Store) addLayers(set map[string]bool, images []*Image) {
+	for _, i := range images {
+		for _, digest := range i.Layers {
+			set[LayerFolder(s.config.Folder, digest)] = true
+		}
+	}
 }
 
 // oldest returns the key of the image that was used least recently and may be removed, or "".

@@ -275,3 +275,21 @@ func TestPullsShareTheWaitForTheDisk(t *testing.T) {
 		t.Errorf("marks: %v (%v)", marks, err)
 	}
 }
+
+// Pulls don't wait while layers are being removed, and keep those that they find.
+func TestPullDuringPrune(t *testing.T) {
+	t.Parallel()
+	name, folder := newHub(t).push("app", "base", "app"), t.TempDir()
+	s := open(t, folder)
+	mustPull(t, s, name)
+	if err := s.Remove(t.Name()); err != nil {
+		t.Fatal(err)
+	}
+	s.BeforeDiscarding(func() { mustPull(t, s, name) })
+	if err := s.Prune(nil); err != nil {
+		t.Fatal(err)
+	}
+	if got, n := cached(s, name), countLayers(t, folder); got != "a" || n != 2 {
+		t.Errorf("the store has the images %q and %d layers", got, n)
+	}
+}

@@ -11,3 +11,8 @@ func (s *Store) Settle() { s.settling.Wait() }
 
 // SyncWith replaces the function that waits for the disk. Call it before the first pull.
 func (s *Store) SyncWith(f func(folder string) error) { s.syncDisk = f }
+
+// BeforeDiscarding calls f whenever the store is about to discard a layer.
+func (s *Store) BeforeDiscarding(f func()) {
+	s.lockLayer = func(folder string) (func(), bool) { f(); return tryLock(folder) }
+}

@@ -126,6 +126,9 @@ func (s *Store) deliver(p *pull, i *Image) error {
 		return err
 	}
 	p.image, s.images[p.key.image] = i, i.Brief()
+	if s.delivered != nil {
+		s.delivered = append(s.delivered, s.images[p.key.image])
+	}
 	for container := range p.waiting {
 		s.use(container, p.key.image)
 	}

@@ -76,15 +76,19 @@ func (r Request) key() string {
 // Store keeps images. Its methods are safe for concurrent use. Everything in its folder is complete, or removed when the next
 // agent starts.
 type Store struct {
-	config   Config
-	overlay  bool
-	syncDisk func(folder string) error
+	config     Config
+	overlay    bool
+	syncDisk   func(folder string) error
+	lockLayer  func(folder string) (unlock func(), idle bool)
+	removed    atomic.Int64 // counts the folders that were moved to be removed
+	collecting sync.Mutex   // held by discardLayers
 
-	mu      sync.Mutex
-	images  map[string]*Image // by the request's key; their configurations stay on the disk
-	pulls   map[pullKey]*pull
-	users   map[string][]*Image // by container
-	removed int                 // counts the folders that were moved to be removed
+	mu     sync.Mutex
+	images map[string]*Image // by the request's key; their configurations stay on the disk
+	pulls  map[pullKey]*pull
+	users  map[string][]*Image // by container
+	// delivered has the images that were added since discardLayers last looked. It's nil unless that is running.
+	delivered []*Image
 	// unsettled holds the digests of the layers that are queued for settle. It's nil unless settleLater's goroutine is running.
 	unsettled map[string]bool
 
@@ -96,7 +100,7 @@ func New(c Config) (*Store, error) {
 	if c.Counts == nil {
 		c.Counts = &Counts{}
 	}
-	s := &Store{config: c, syncDisk: syncDisk, images: map[string]*Image{}, pulls: map[pullKey]*pull{}, users: map[string][]*Image{}}
+	s := &Store{config: c, syncDisk: syncDisk, lockLayer: tryLock, images: map[string]*Image{}, pulls: map[pullKey]*pull{}, users: map[string][]*Image{}}
 	for _, name := range []string{"", layersFolder, stagingFolder, imagesFolder, containersFolder, removedFolder} {
 		if err := os.MkdirAll(filepath.Join(c.Folder, name), 0o700); err != nil {
 			return nil, fmt.Errorf("make the folder for images: %w", err)
@@ -240,10 +244,9 @@ func (s *Store) Recover(known func(container string) bool) error {
 // Close waits until pulls have ended. Nobody may wait for one any more.
 func (s *Store) Close() { s.group.Wait() }
 
-// discard moves a folder to those that are being removed. The caller holds mu. Removing them can take long; see empty.
+// discard moves a folder to those that are being removed. Removing them can take long; see empty.
 func (s *Store) discard(folder string) error {
-	s.removed++
-	name := fmt.Sprintf("%d-%d", time.Now().UnixNano(), s.removed)
+	name := fmt.Sprintf("%d-%d", time.Now().UnixNano(), s.removed.Add(1))
 	return os.Rename(folder, filepath.Join(s.config.Folder, removedFolder, name))
 }
 
