@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/spawn"
 )
 
 // keptPorts keeps the ports of an agent and of the masters on its machine, so that no task takes them while these are down.
@@ -28,7 +30,7 @@ type keptPorts struct {
 func newKeptPorts(log *slog.Logger) (*keptPorts, error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|spawn.CloseOnExec, 0)
 	if err != nil {
 		return nil, fmt.Errorf("keep ports: %w", err)
 	}

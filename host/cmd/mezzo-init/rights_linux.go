@@ -5,8 +5,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzo-init/filelimit"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/filelimit"
 )
 
 // applyRights sets limits, capabilities and user, in an order in which each step is still permitted.

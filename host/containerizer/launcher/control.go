@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/spawn"
 )
 
 // controlled is a mezzo-init with a control socket. All signals but SIGKILL go through the socket: the kernel alone ends a
@@ -101,7 +102,7 @@ func (l *initRuntime) exchange(ctx context.Context, c *container, m initproto.Me
 // removed it.
 func (l *initRuntime) listenControl(c *container) (socket *os.File, err error) {
 	syscall.ForkLock.RLock()
-	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|spawn.CloseOnExec, 0)
 	if err == nil {
 		syscall.CloseOnExec(fd)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/spawn"
 )
 
 // initName is the first of mezzo-init's arguments.
@@ -73,7 +74,7 @@ func (l *Launcher) forkInit(i *initProcess) (*osProcess, *os.File, error) {
 // socketPair returns two connected sockets. Reading from ours doesn't block a thread.
 func socketPair() (ours, theirs *os.File, err error) {
 	syscall.ForkLock.RLock()
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|spawn.CloseOnExec, 0)
 	if err == nil {
 		syscall.CloseOnExec(pair[0])
 		syscall.CloseOnExec(pair[1])

@@ -17,6 +17,8 @@ import (
 
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/spawn"
 )
 
 // osProcess is a mezzo-init. A signal sent through its pidfd reaches that process or none.
@@ -31,17 +33,7 @@ type osProcess struct {
 
 // forkProcess starts a program with these descriptors and namespace flags, in a cgroup of version 2 if there is one.
 func forkProcess(path string, args, env []string, files []uintptr, flags uintptr, cgroup string) (*osProcess, error) {
-	pidfd := -1
-	sys := &syscall.SysProcAttr{Setsid: true, Cloneflags: flags, PidFD: &pidfd}
-	if cgroup != "" {
-		folder, err := os.Open(cgroup)
-		if err != nil {
-			return nil, err
-		}
-		defer folder.Close() //nolint:errcheck // nothing is written through it
-		sys.UseCgroupFD, sys.CgroupFD = true, int(folder.Fd())
-	}
-	pid, err := syscall.ForkExec(path, args, &syscall.ProcAttr{Dir: "/", Env: env, Files: files, Sys: sys})
+	pid, pidfd, err := spawn.Command{Path: path, Args: args, Env: env, Files: files, Flags: flags}.Start(cgroup)
 	if err != nil {
 		return nil, err
 	}

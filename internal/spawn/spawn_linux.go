@@ -1,0 +1,138 @@
+package spawn
+
+import (
+	"cmp"
+	"os"
+	"runtime"
+	"slices"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/filelimit"
+)
+
+// CloseOnExec is the flag that all sockets must be created with. Start can't hold syscall.ForkLock while it waits, so it would pass on a
+// descriptor that is only marked later.
+const CloseOnExec = syscall.SOCK_CLOEXEC
+
+// Command is a program to start in a new session, in the root folder.
+type Command struct {
+	Path      string
+	Args, Env []string
+	// Files become its descriptors, from 0 on.
+	Files []uintptr
+	// Flags are those of clone(2) for new namespaces, except for a user namespace.
+	Flags uintptr
+}
+
+// Start starts the command in this process's cgroups, or in a cgroup of version 2 if its folder isn't empty. It returns when the program
+// has been executed. The caller closes pidfd, which is -1 if the kernel has none.
+func (c Command) Start(cgroup string) (pid, pidfd int, err error) {
+	pidfd = -1
+	sys := &syscall.SysProcAttr{Setsid: true, Cloneflags: c.Flags, PidFD: &pidfd}
+	if cgroup != "" {
+		folder, err := os.Open(cgroup)
+		if err != nil {
+			return 0, -1, err
+		}
+		defer folder.Close() //nolint:errcheck // nothing is written through it
+		if hasClone {
+			return c.startIn(folder.Fd())
+		}
+		sys.UseCgroupFD, sys.CgroupFD = true, int(folder.Fd())
+	}
+	pid, err = syscall.ForkExec(c.Path, c.Args, &syscall.ProcAttr{Dir: "/", Env: c.Env, Files: c.Files, Sys: sys})
+	return pid, pidfd, err
+}
+
+// step is a system call: its number and four arguments.
+type step [5]uintptr
+
+// child has everything that the kernel and the new process use. The process runs no Go code.
+type child struct {
+	args   struct{ flags, pidfd, _, _, signal, _, _, _, _, _, cgroup uint64 } // the kernel's struct clone_args
+	pidfd  int32
+	failed int // the negated error number of the step that has failed
+	steps  []step
+	pinned runtime.Pinner
+}
+
+func address[T any](c *child, p *T) uintptr {
+	c.pinned.Pin(p)
+	return uintptr(unsafe.Pointer(p))
+}
+
+func (c Command) startIn(cgroup uintptr) (pid, pidfd int, err error) {
+	files := slices.Clone(c.Files)
+	for n, fd := range files {
+		if fd >= uintptr(len(files)) {
+			continue
+		}
+		moved, err := unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, len(files)) // or another file could replace it before its turn
+		if err != nil {
+			return 0, -1, err
+		}
+		defer unix.Close(moved)   //nolint:errcheck // nothing is written through it
+		files[n] = uintptr(moved) //nolint:gosec // a descriptor
+	}
+	p := &child{}
+	defer p.pinned.Unpin()
+	if err := p.plan(c, files); err != nil {
+		return 0, -1, err
+	}
+	// CLONE_VFORK keeps the kernel from killing the process, and all that share its memory, if the cgroup runs out of memory. With CLONE_FILES,
+	// the process keeps none of our files open while it waits for a CPU.
+	const shared = unix.CLONE_VM | unix.CLONE_VFORK | unix.CLONE_FILES
+	p.args.flags = uint64(c.Flags) | shared | unix.CLONE_CLEAR_SIGHAND | unix.CLONE_PIDFD | unix.CLONE_INTO_CGROUP
+	p.args.pidfd, p.args.signal, p.args.cgroup = uint64(address(p, &p.pidfd)), uint64(unix.SIGCHLD), uint64(cgroup)
+	switch pid = await(unix.SYS_CLONE3, address(p, &p.args), unsafe.Sizeof(p.args), &p.steps[0], &p.failed); {
+	case pid < 0:
+		return 0, -1, syscall.Errno(-pid)
+	case p.failed < 0:
+		_, _ = unix.Wait4(pid, nil, 0, nil) // it's exiting
+		_ = unix.Close(int(p.pidfd))
+		return 0, -1, syscall.Errno(-p.failed)
+	}
+	return pid, int(p.pidfd), nil
+}
+
+// plan lists what the new process does. The last step returns only if it fails.
+func (p *child) plan(c Command, files []uintptr) error {
+	paths, pathErr := syscall.SlicePtrFromStrings([]string{"/", c.Path})
+	args, argErr := syscall.SlicePtrFromStrings(c.Args)
+	env, envErr := syscall.SlicePtrFromStrings(c.Env)
+	if err := cmp.Or(pathErr, argErr, envErr); err != nil {
+		return err
+	}
+	p.steps = []step{{unix.SYS_UNSHARE, unix.CLONE_FILES}, {unix.SYS_SETSID}, {unix.SYS_CHDIR, address(p, paths[0])}}
+	for n, fd := range files {
+		p.steps = append(p.steps, step{unix.SYS_DUP3, fd, uintptr(n)}) //nolint:gosec // an index
+	}
+	var now unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &now); err == nil && now.Cur == filelimit.Inherited.Hard-1 { // package syscall has raised it
+		p.steps = append(p.steps, step{unix.SYS_PRLIMIT64, 0, unix.RLIMIT_NOFILE, address(p, &unix.Rlimit{Cur: filelimit.Inherited.Soft, Max: now.Max})})
+	}
+	p.steps = append(p.steps, step{unix.SYS_EXECVE, address(p, paths[1]), address(p, &args[0]), address(p, &env[0])})
+	return nil
+}
+
+// await calls clone, and lets other goroutines and the collector run meanwhile.
+//
+//go:nosplit
+//go:norace
+func await(call, first, second uintptr, steps *step, failed *int) int {
+	enterBlockingCall()
+	pid := clone(call, first, second, steps, failed)
+	leaveCall()
+	return pid
+}
+
+// The runtime promises to keep these two: https://go.dev/issue/67401.
+
+//go:linkname enterBlockingCall runtime.entersyscallblock
+func enterBlockingCall()
+
+//go:linkname leaveCall runtime.exitsyscall
+func leaveCall()
