@@ -36,9 +36,6 @@ func Remove(root, dir string) error {
 }
 
 func remove(dir string) error {
-	if runtime.GOOS == "windows" { // it has no owners to change or mounts to avoid, and junctions count as links
-		return os.RemoveAll(dir)
-	}
 	parent, err := os.OpenRoot(filepath.Dir(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -81,17 +78,10 @@ func emptyOnWindows(dir string) error {
 		return err
 	}
 	defer top.Close() //nolint:errcheck // nothing is written through it
-	r := &remover{}
-	for found := true; found && r.err == nil; { // a listing can skip files while others are removed
-		found = false
-		r.note(each(top, func(e fs.DirEntry) {
-			if e.Name() != "System Volume Information" || filepath.Dir(dir) != dir {
-				found = true
-				r.note(top.RemoveAll(e.Name()))
-			}
-		}))
+	if filepath.Dir(dir) == dir {
+		return sweep(top, "System Volume Information")
 	}
-	return r.err
+	return sweep(top, "")
 }
 
 func empty(parent *os.Root, name string) error {
@@ -104,17 +94,23 @@ func empty(parent *os.Root, name string) error {
 		return err
 	}
 	defer top.Close() //nolint:errcheck // nothing is written through it
-	r := &remover{top: top, mark: "removing-" + strconv.FormatInt(time.Now().UnixNano(), 36) + "-"}
+	return sweep(top, "")
+}
+
+// sweep removes everything in a folder, except for an entry with the name keep.
+func sweep(top *os.Root, keep string) error {
+	r := &remover{top: top, keep: keep, mark: "removing-" + strconv.FormatInt(time.Now().UnixNano(), 36) + "-"}
 	r.run()
 	if r.err != nil {
-		return fmt.Errorf("%d files or folders could not be removed from %s, the first because: %w", r.failed, filepath.Join(parent.Name(), name), r.err)
+		return fmt.Errorf("%d files or folders could not be removed from %s, the first because: %w", r.failed, top.Name(), r.err)
 	}
 	return nil
 }
 
 // remover empties a folder. It moves all folders below to the top before it empties them, so the depth doesn't matter.
 type remover struct {
-	top *os.Root
+	top  *os.Root
+	keep string
 	// Moved folders are named mark and a number.
 	mark   string
 	moved  int
@@ -167,7 +163,7 @@ func (r *remover) empty(name string) (found bool) {
 	}
 	defer folder.Close() //nolint:errcheck // nothing is written through it
 	r.note(each(folder, func(e fs.DirEntry) {
-		if name == "." && strings.HasPrefix(e.Name(), r.mark) {
+		if name == "." && (e.Name() == r.keep || strings.HasPrefix(e.Name(), r.mark)) {
 			return
 		}
 		found = true
@@ -185,6 +181,9 @@ func (r *remover) empty(name string) (found bool) {
 // seize takes ownership of a folder. Otherwise another task that still has it open could fill it faster than it's
 // emptied.
 func seize(root *os.Root, name string) error {
+	if runtime.GOOS == "windows" { // it has no such owners
+		return nil
+	}
 	if err := root.Lchown(name, os.Geteuid(), os.Getegid()); err != nil {
 		return err
 	}

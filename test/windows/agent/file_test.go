@@ -5,6 +5,7 @@ package agent
 import (
 	"archive/zip"
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/trash"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -112,6 +114,20 @@ func TestHostPaths(t *testing.T) {
 		{strings.ToUpper(r.a.WorkDir()), "data", "RW", "belongs to the agent"},
 	} {
 		r.refuse(cluster.Shell(fmt.Sprint("bad-", i), "rem", volume(t, c.from, c.to, c.mode)), c.want)
+	}
+}
+
+// A sandbox is removed however deep it is. This one has longer paths than Windows allows.
+func TestDeepSandbox(t *testing.T) {
+	t.Parallel()
+	root, name := cluster.Folder(t), strings.Repeat("x", 200)
+	box, next := filepath.Join(root, "box"), filepath.Join(root, "next")
+	err := os.Mkdir(box, 0o755)
+	for range 170 {
+		err = errors.Join(err, os.Mkdir(next, 0o755), os.Rename(box, filepath.Join(next, name)), os.Rename(next, box))
+	}
+	if err = errors.Join(err, trash.Remove(root, box)); err != nil || cluster.Exists(box) {
+		t.Errorf("the sandbox wasn't removed: %.200v", err)
 	}
 }
 
