@@ -37,7 +37,7 @@ func (l *Launcher) findVolumes(c *container, plan *merged) error {
 		go func() {
 			defer done()
 			look := func(path string) { at.Store("the file system of " + path) }
-			found <- errors.Join(plan.addLocalVolumes(&l.config, &spec, look), plan.placeVolumes(spec.Sandbox))
+			found <- errors.Join(plan.addLocalVolumes(c.ctx, &l.config, &spec, look), plan.placeVolumes(spec.Sandbox))
 		}()
 		select {
 		case err := <-found:
@@ -50,7 +50,8 @@ func (l *Launcher) findVolumes(c *container, plan *merged) error {
 }
 
 // addLocalVolumes adds the mounts of the volumes that no driver provides. It calls look before it looks at a path, which may hang.
-func (m *merged) addLocalVolumes(c *Config, s *containerizer.Spec, look func(path string)) error {
+// ctx lasts as long as the container.
+func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerizer.Spec, look func(path string)) error {
 	if len(s.LocalVolumes) > 0 && !c.mounts() {
 		return errors.New("mount volumes: that needs an agent that runs as root on Linux, with the linux launcher")
 	}
@@ -95,7 +96,7 @@ func (m *merged) addLocalVolumes(c *Config, s *containerizer.Spec, look func(pat
 		if v.HostPath != "" {
 			source = v.HostPath
 			look(source)
-			if err := c.checkHostPath(v); err != nil {
+			if err := c.checkHostPath(ctx, v); err != nil {
 				return fmt.Errorf("mount %s of the agent's machine at %s: %w", v.HostPath, v.Path, err)
 			}
 		}
@@ -120,7 +121,7 @@ func within(path, folder string) bool {
 }
 
 // checkHostPath returns an error if a container can't see a path of the machine.
-func (c *Config) checkHostPath(v containerizer.LocalVolume) error {
+func (c *Config) checkHostPath(ctx context.Context, v containerizer.LocalVolume) error {
 	for _, own := range c.ownFolders() {
 		switch {
 		case within(v.HostPath, own): // not even to find out what exists there, or to make it
@@ -142,7 +143,7 @@ func (c *Config) checkHostPath(v containerizer.LocalVolume) error {
 	if v.Propagation == "shared" {
 		return checkShared(path)
 	}
-	return nil
+	return holdPath(ctx, path)
 }
 
 // createPath makes a missing folder of the machine if the site wants that. It reports whether it could.

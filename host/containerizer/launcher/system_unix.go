@@ -27,6 +27,9 @@ func shellLine(script string) (path string, args []string) {
 // realPath returns a path without links.
 var realPath = filepath.EvalSymlinks
 
+// holdPath has nothing to do, because those who mount a path follow no links.
+func holdPath(context.Context, string) error { return nil }
+
 // openRegular opens a file that a task may have replaced by a link to somebody else's.
 var openRegular = plainfile.OpenOwn
 

@@ -88,9 +88,27 @@ func realPath(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
+	return pathOf(f)
+}
+
+func pathOf(f *os.File) (string, error) {
 	buffer := make([]uint16, windows.MAX_LONG_PATH)
-	_, err = windows.GetFinalPathNameByHandle(handleOf(f), &buffer[0], uint32(len(buffer)), 0)
+	_, err := windows.GetFinalPathNameByHandle(handleOf(f), &buffer[0], uint32(len(buffer)), 0)
 	return strings.TrimPrefix(windows.UTF16ToString(buffer), `\\?\`), err
+}
+
+// holdPath keeps a real path open until ctx ends, so that nobody can rename or remove it, or a folder above it. Windows follows links in
+// the source of a mount, and another task could put one there after the path was checked.
+func holdPath(ctx context.Context, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { closeFiles(f) })
+	if now, err := pathOf(f); err != nil || now != path {
+		return cmp.Or(err, fmt.Errorf("the path leads through a symbolic link: use %s", now))
+	}
+	return nil
 }
 
 func handleOf(f *os.File) windows.Handle { return windows.Handle(f.Fd()) }

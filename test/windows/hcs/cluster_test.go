@@ -8,6 +8,7 @@ import (
 	"log"
 	"net"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -106,6 +107,29 @@ func TestCluster(t *testing.T) {
 	visit(t, c, f)
 	expect(t, "the message", f.End("web", "STARTING RUNNING FAILED").GetMessage(), "Command exited with status 3")
 	s.checkEmpty(filepath.Join(c.Agent.WorkDir(), "plugins", "isolator-hcs"))
+}
+
+// A task that can write to a folder of the machine could replace a folder in it by a link, while another task is about to mount that one.
+func TestHostPathStays(t *testing.T) {
+	t.Parallel()
+	s, image := newStandIn(t), publish(t, build)
+	c := cluster.Start(t, cluster.Site{Env: []string{"HCS_STAND_IN=" + s.dir}, Plugins: `plugin "isolator" "hcs" { env = ["HCS_STAND_IN"] }`})
+	f, folder := c.Subscribe(), filepath.Join(cluster.Folder(t), "part")
+	check(t, os.Mkdir(folder, 0o755))
+	task := inImage(t, "mounts", image)
+	task.Container.Volumes = append(task.Container.Volumes, &mesos.Volume{HostPath: &folder, ContainerPath: new(`C:\part`), Mode: mesos.Volume_RW.Enum()})
+	f.Launch(task)
+	cluster.Eventually(t, "the agent has checked the path, and the plugin unpacks the image", func() error {
+		_, err := os.Stat(filepath.Join(c.Agent.WorkDir(), `plugins\isolator-hcs\layers`))
+		return err
+	})
+	if os.Rename(folder, folder+"-moved") == nil || os.Remove(folder) == nil {
+		t.Fatal("a link can take the folder's place")
+	}
+	f.Await("mounts", mesos.TaskState_TASK_RUNNING)
+	f.Kill("mounts", time.Hour)
+	f.End("mounts", "STARTING RUNNING KILLED")
+	cluster.Eventually(t, "the folder is released", func() error { return os.Remove(folder) })
 }
 
 // visit measures the task web, runs a command in it, and lets it end while a client is attached.
