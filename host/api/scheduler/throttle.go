@@ -3,7 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"context"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -15,16 +15,32 @@ import (
 // Throttles slow down the calls of frameworks, by principal. Principals without an entry share that of "*", if there is one.
 type Throttles map[string]*Throttle
 
-// Throttle lets calls pass at a steady rate. It is safe for concurrent use.
+// Throttle lets calls pass at a steady rate. Principals who share one take turns, and share its capacity. It is safe for concurrent use.
 type Throttle struct {
 	limiter  *rate.Limiter
-	capacity int64
-	waiting  atomic.Int64
+	capacity int
+	// ahead is how many calls of a principal can have a place in the limiter's schedule.
+	ahead int
+
+	mu      sync.Mutex
+	waiting int
+	lines   map[string]*line
 }
+
+// line has the waiting calls of one principal.
+type line struct {
+	waiting   int
+	scheduled chan struct{}
+}
+
+// turnLength is how far ahead a principal's calls are scheduled. With only one at a time, late timers would lower a high rate.
+const turnLength = 10 * time.Millisecond
 
 // NewThrottle returns a Throttle with an interval between calls, at which up to capacity calls can wait. An interval of 0 means no limit.
 func NewThrottle(interval time.Duration, capacity int) *Throttle {
-	return &Throttle{limiter: rate.NewLimiter(rate.Every(interval), 1), capacity: int64(capacity)}
+	return &Throttle{
+		limiter: rate.NewLimiter(rate.Every(interval), 1), capacity: capacity, ahead: int(max(1, turnLength/max(1, interval))), lines: map[string]*line{},
+	}
 }
 
 // limits reports whether a principal's calls may have to wait.
@@ -39,10 +55,40 @@ func (all Throttles) wait(ctx context.Context, principal string, call scheduler.
 	if t == nil || t.limiter.Allow() {
 		return nil
 	}
-	defer t.waiting.Add(-1)
-	if t.waiting.Add(1) > t.capacity {
+	l, ok := t.join(principal)
+	defer t.leave(principal, l)
+	if !ok {
 		return endpoint.Unavailable(time.Second, "Message %s dropped: capacity(%d) exceeded; the master's rate_limit allows %.3g calls a second",
 			call, t.capacity, float64(t.limiter.Limit()))
 	}
-	return t.limiter.Wait(ctx)
+	select {
+	case l.scheduled <- struct{}{}:
+		defer func() { <-l.scheduled }()
+		return t.limiter.Wait(ctx)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// join counts a call until leave, and reports whether it may wait. If the capacity is used up, it may only within its principal's share.
+func (t *Throttle) join(principal string) (*line, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.lines[principal]
+	if l == nil {
+		l = &line{scheduled: make(chan struct{}, t.ahead)}
+		t.lines[principal] = l
+	}
+	l.waiting++
+	t.waiting++
+	return l, t.waiting <= t.capacity || l.waiting <= t.capacity/len(t.lines)
+}
+
+func (t *Throttle) leave(principal string, l *line) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.waiting--
+	if l.waiting--; l.waiting == 0 {
+		delete(t.lines, principal)
+	}
 }
