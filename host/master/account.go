@@ -134,6 +134,7 @@ func (m *Master) charge(a *account, present, past int) {
 		}
 		a.present += present
 		a.past += past
+		m.trimHistoryLater(a)
 		if a.present == 0 && a.past == 0 {
 			delete(m.accounts, a.holder)
 		}

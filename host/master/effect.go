@@ -75,6 +75,8 @@ const (
 	TimerDrain
 	// TimerInverse sends and rescinds inverse offers. No key.
 	TimerInverse
+	// TimerHistory forgets completed tasks for which a principal no longer has room. Key: the principal.
+	TimerHistory
 )
 
 // timerKinds says what each kind of timer does.
@@ -95,6 +97,7 @@ var timerKinds = [...]struct {
 	TimerRemoval:    {"removal", noSubject, (*Master).removalTimer},
 	TimerDrain:      {"drain", agentSubject, (*Master).drainTimer},
 	TimerInverse:    {"inverse_offers", noSubject, (*Master).inverseTimer},
+	TimerHistory:    {"history", noSubject, (*Master).historyTimer},
 }
 
 // String returns the kind's name in metrics.

@@ -38,11 +38,12 @@ type tables struct {
 	tasksOn *index[Task] // by agent
 	tasksOf *index[Task] // by framework and agent
 	// completedTasks are sorted by framework and by when they completed.
-	completedTasks     table[Task]
-	completedTasksByID *index[Task] // by framework and task id
-	unreachableTasks   table[Task]
-	unreachableTasksOn *index[Task] // by agent
-	unreachableTasksOf *index[Task] // by framework and age
+	completedTasks       table[Task]
+	completedTasksByID   *index[Task] // by framework and task id
+	completedTasksPaidBy *index[Task] // by account and age
+	unreachableTasks     table[Task]
+	unreachableTasksOn   *index[Task] // by agent
+	unreachableTasksOf   *index[Task] // by framework and age
 
 	executors   table[Executor]
 	executorsOn *index[Executor] // by agent
@@ -118,6 +119,7 @@ func (t *tables) initTasks(m *Master) {
 	t.completedTasks = newTable(m, func(t *Task) string { return taskPrefix(t.Framework) + t.past })
 	t.completedTasks.rev, t.completedTasks.count = rev, func(t *Task, n int) { m.charge(t.account, 0, n*t.size()) }
 	t.completedTasksByID = newIndex(&t.completedTasks, func(t *Task) place { return place{t.Framework, t.ID} })
+	t.completedTasksPaidBy = newIndex(&t.completedTasks, func(t *Task) place { return place{t.account.group(), t.past} })
 
 	t.unreachableTasks = newTable(m, key)
 	t.unreachableTasks.rev, t.unreachableTasks.count = rev, charge

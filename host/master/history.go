@@ -1,0 +1,37 @@
+package master
+
+// A principal's completed tasks get only the memory that its frameworks, tasks and open requests leave. Otherwise, they would come on
+// top of its limit. But they can always have a part of it, so that a full principal still sees what has just ended.
+const leastHistoryShare = 32
+
+// hasTooMuchHistory reports whether a principal must forget completed tasks. The account may be nil.
+func (m *Master) hasTooMuchHistory(a *account) bool {
+	return a != nil && a.past > max(m.cfg.MaxPrincipalBytes/leastHistoryShare, m.cfg.MaxPrincipalBytes-a.present)
+}
+
+// trimHistoryLater is called when an account has changed. That happens in the middle of other changes, so it only sets a timer.
+func (m *Master) trimHistoryLater(a *account) {
+	if a.kind != aPrincipal || !m.hasTooMuchHistory(a) {
+		return
+	}
+	if _, set := m.timers[TimerID{TimerHistory, a.name}]; !set {
+		m.setTimer(TimerHistory, a.name, 0)
+	}
+}
+
+// historyTimer forgets a principal's oldest completed tasks, until the rest fit.
+func (m *Master) historyTimer(principal string) {
+	of := holder{aPrincipal, principal}
+	m.budget.Do(func() bool {
+		if !m.hasTooMuchHistory(m.accounts[of]) {
+			delete(m.timers, TimerID{TimerHistory, principal})
+			return true
+		}
+		t := m.completedTasksPaidBy.first(of.group())
+		m.completedTasks.remove(taskPrefix(t.Framework) + t.past)
+		return false
+	})
+}
+
+// group returns the holder's group in an index.
+func (h holder) group() string { return string(rune('0'+h.kind)) + h.name }
