@@ -112,7 +112,7 @@ func NewMaster(c MasterConfig) *Master {
 		c.StreamLimit = stream.DefaultLimit()
 	}
 	reader, changes := endpoint.NewCalls(), change.NewSender(c.Master, cmp.Or(c.Audit, access.NewAuditor(c.Log)), c.Replies, c.Considered)
-	reader.OnHeavy = c.OnHeavy
+	reader.OnHeavy, reader.Budget = c.OnHeavy, c.Budget
 	calls := scheduler.New(scheduler.Config{
 		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Limit: c.StreamLimit, Log: c.Log,
 		Decorate: c.Decorate, Tracer: c.Tracer, Throttles: c.Throttles,

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/stream"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
@@ -36,8 +37,9 @@ func (l headerListener) Accept() (net.Conn, error) {
 	}
 	c := &headerConn{Conn: stream.Conn{Conn: raw}, raw: raw}
 	if l.tls != nil {
-		secure := tls.Server(raw, l.tls)
-		c.Conn.Conn, c.handshake = secure, func() error { return l.shake(secure) }
+		c.meter = &meteredConn{Conn: raw}
+		secure := tls.Server(c.meter, l.tls)
+		c.Conn.Conn, c.handshake = secure, func() error { return l.shake(secure, raw) }
 	}
 	return c, nil
 }
@@ -46,11 +48,11 @@ func (l headerListener) Accept() (net.Conn, error) {
 const handshakeTimeout = 10 * time.Second
 
 // shake does what an HTTP server does for connections of type *tls.Conn.
-func (l headerListener) shake(conn *tls.Conn) error {
+func (l headerListener) shake(conn *tls.Conn, raw net.Conn) error {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	err := conn.HandshakeContext(ctx)
-	endPacing(conn.NetConn())
+	endPacing(raw)
 	if err == nil {
 		strangers.Trust(conn) // from here on, the limits on headers and spare connections apply
 		return nil
@@ -70,6 +72,7 @@ type headerConn struct {
 	stream.Conn
 
 	raw       net.Conn     // below TLS
+	meter     *meteredConn // nil without TLS
 	handshake func() error // nil without TLS, and after the handshake
 	// lines counts the lines of the header so far, and empty is set at the beginning of each.
 	lines       int
@@ -87,8 +90,12 @@ func (c *headerConn) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		c.handshake = nil
+		c.meter.delivered()
 	}
 	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.meter.delivered()
+	}
 	if c.count(b[:n]); c.lines > mostLines {
 		return 0, errManyLines
 	}
@@ -110,13 +117,16 @@ func (c *headerConn) count(data []byte) {
 	}
 }
 
-// showConn gives a server's requests their stream.Conn, and sets their field TLS. The server can't, because it sees only a headerConn.
+// showConn gives a server's requests their stream.Conn and TLSBuffers, and sets their field TLS. The server can't, because it sees only a headerConn.
 func showConn(s *http.Server) {
 	type key struct{}
 	connContext, next := s.ConnContext, s.Handler
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		if h, ok := conn.(*headerConn); ok {
 			ctx = context.WithValue(stream.WithConn(ctx, &h.Conn), key{}, h.Conn.Conn)
+			if h.meter != nil {
+				ctx = endpoint.WithTLSBuffers(ctx, &h.meter.buffers)
+			}
 		}
 		return connContext(ctx, conn)
 	}

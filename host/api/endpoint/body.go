@@ -67,6 +67,8 @@ const (
 	maxShort   = 4 << 20
 	maxLong    = 16 << 20
 	maxDecoded = 64 << 20
+	// freeDecoding is how much a body and its decoded call may take together without Calls.Budget. It's enough for any call with few parts.
+	freeDecoding = 2*maxLong + 1<<20
 	// longBody is the length at which a body is long.
 	longBody = 256 << 10
 	// firstBytes is how much of a body without a length is read before it counts as the longest possible.
@@ -81,6 +83,8 @@ const (
 type Calls struct {
 	// OnHeavy is called before a heavy call is decoded; see maxHeavy. It may be nil. Set it before the first call.
 	OnHeavy func()
+	// Budget pays for a body while it's decoded, as far as both exceed freeDecoding. It may be nil. Set it before the first call.
+	Budget *Budget
 
 	short, long, decoded, heavy *Allowance
 	large                       sync.Mutex // see turn
@@ -145,6 +149,14 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 		return nil, err
 	}
 	defer c.turn(body)()
+	if excess := min(len(body), len(body)+int(size)-freeDecoding); excess > 0 {
+		if !c.Budget.addRequest(who.Name, excess) {
+			done()
+			return nil, Unavailable(maxWait, "The call is too large for the memory that principal '%s' has left; split it "+
+				"(an operator can raise max_principal_memory)", who.Name)
+		}
+		defer c.Budget.addRequest(who.Name, -excess)
+	}
 	if err := decodeCall(media, body, call); err != nil {
 		done()
 		return nil, err

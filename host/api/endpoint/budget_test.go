@@ -3,11 +3,13 @@ package endpoint
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 const mib = 1 << 20
@@ -79,5 +81,26 @@ func TestBodiesInTunnelsAreCharged(t *testing.T) {
 	r.ProtoMajor, r.ContentLength = 2, -1
 	if _, err := q.enter(r, access.Principal{Name: "a (executors)"}); err != nil || q.budget.of["a"].requests < TunnelWindow {
 		t.Errorf("got %v and %+v", err, q.budget.of["a"])
+	}
+}
+
+func TestLongBodiesWithManyPartsAreCharged(t *testing.T) {
+	t.Parallel()
+	c, who := NewCalls(), access.Principal{Name: "a"}
+	c.Budget = NewBudget(64 * mib)
+	decode := func(length, parts int) error {
+		body := `{"labels":[` + strings.Repeat(`{"key":""},`, parts) + `{"key":"` + strings.Repeat("x", length) + `"}]}`
+		done, err := c.Decode(t.Context(), who, JSON, []byte(body), &mesos.Labels{})
+		if err == nil {
+			done()
+		}
+		return err
+	}
+	if err := decode(12*mib, 80_000); err != nil || len(c.Budget.of) > 0 {
+		t.Errorf("with room: got %v, and %+v still counts", err, c.Budget.of["a"])
+	}
+	c.Budget.SetStored("a", 64*mib)
+	if many, few := decode(12*mib, 80_000), decode(15*mib, 100); many == nil || few != nil {
+		t.Errorf("without room: got %v and %v, want an error only for many parts", many, few)
 	}
 }

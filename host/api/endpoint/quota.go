@@ -23,14 +23,8 @@ type quota struct {
 // TunnelWindow is how many bytes of a body can wait for its reader in HTTP/2, which only the master's tunnels to agents speak.
 const TunnelWindow = 256 << 10
 
-// overhead returns what a principal pays for the connection and goroutines of a request, if it has that many others open. They take
-// about 40 KB. But at that price, 2,500 frameworks wouldn't fit into the default budget, so only the first thousand pay in full.
-func overhead(others int) int {
-	if others < 1000 {
-		return 40 << 10
-	}
-	return 8 << 10
-}
+// requestOverhead is the memory for the connection and the goroutines of a request. About half of it is stacks.
+const requestOverhead = 40 << 10
 
 // requestSize estimates the memory for what a client has sent.
 func requestSize(r *http.Request) int {
@@ -52,21 +46,27 @@ func (q *quota) enter(r *http.Request, who access.Principal) (leave func(), err 
 	if q.limit == 0 || who.Name == "" {
 		return func() {}, nil
 	}
-	name, payer, size := who.Name, strings.TrimSuffix(who.Name, q.suffix), requestSize(r)
+	name, payer := who.Name, strings.TrimSuffix(who.Name, q.suffix)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.open[name] >= q.limit {
 		return nil, Errorf(http.StatusTooManyRequests, "Principal '%s' already has %d open requests, which is the limit", name, q.limit)
 	}
-	if !q.budget.addRequest(payer, size+overhead(q.open[name])) {
-		return nil, Errorf(http.StatusTooManyRequests, noMemory, payer)
+	refund, err := chargeConn(r, requestOverhead+requestSize(r), func(bytes int) error {
+		if !q.budget.addRequest(payer, bytes) {
+			return Errorf(http.StatusTooManyRequests, noMemory, payer)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	q.open[name]++
 	return func() {
+		refund()
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		q.open[name]--
-		if q.budget.addRequest(payer, -size-overhead(q.open[name])); q.open[name] == 0 {
+		if q.open[name]--; q.open[name] == 0 {
 			delete(q.open, name)
 		}
 	}, nil

@@ -70,9 +70,10 @@ func TestLongRequestsAreLimited(t *testing.T) {
 	}
 	ordinary := httptest.NewRequest(http.MethodPost, "/api/v1/scheduler", nil)
 	ordinary.Header = http.Header{"Authorization": {strings.Repeat("x", 2<<10)}, "Content-Type": {TypeJSON}, "Accept": {TypeJSON}}
-	q.budget.SetStored(who.Name, q.limit*4200+forCalls) // each is the stream of a framework
-	if n := admitted(ordinary); n != q.limit {
-		t.Errorf("%d ordinary requests can be open, want %d", n, q.limit)
+	const frameworks = 1500
+	q.budget.SetStored(who.Name, frameworks*4200+forCalls) // each is the stream of a framework
+	if n := admitted(ordinary); n < frameworks || n > frameworks+100 {
+		t.Errorf("%d ordinary requests can be open, want about %d", n, frameworks)
 	}
 	if q.budget.SetStored(who.Name, 0); len(q.budget.of) > 0 {
 		t.Errorf("finished requests still count: %+v", q.budget.of["a"])
