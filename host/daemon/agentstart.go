@@ -287,7 +287,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	})
 	var collector frugalCollector
 	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
-		collector.update(machine.NearLimit())
+		collector.update(machine.NearLimit(), 0)
 		machine.ReportMemory(a.budget.SetStored)
 		a.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)

@@ -36,15 +36,27 @@ const (
 // frugalCollector collects more often while a principal or the agents of a certificate use much of a daemon's memory. Otherwise, garbage
 // would add another 50%. Large clusters are left to relaxCollector.
 type frugalCollector struct {
-	since time.Time // zero unless it's frugal
+	since   time.Time // zero unless it's frugal
+	percent int
 }
 
-// update is called after each round of the state machine's loop.
-func (c *frugalCollector) update(wanted bool) {
+// With manyStreams, each collection has to visit so many goroutines that at frugalPercent one would follow the other, and calls would wait
+// for them. Streams count for more than they take, which makes up for the garbage.
+const (
+	manyStreams    = 600
+	streamsPercent = 30
+)
+
+// update is called after each round of the state machine's loop, with the number of frameworks' event streams.
+func (c *frugalCollector) update(wanted bool, streams int) {
+	percent := frugalPercent
+	if streams >= manyStreams || c.percent == streamsPercent && streams >= manyStreams/2 {
+		percent = streamsPercent
+	}
 	switch {
-	case wanted && c.since.IsZero() && os.Getenv("GOGC") == "":
-		c.since = time.Now()
-		debug.SetGCPercent(frugalPercent)
+	case wanted && c.percent != percent && os.Getenv("GOGC") == "":
+		c.since, c.percent = time.Now(), percent
+		debug.SetGCPercent(percent)
 	case !wanted && !c.since.IsZero() && time.Since(c.since) > frugalTime:
 		c.stop()
 	}
@@ -52,7 +64,7 @@ func (c *frugalCollector) update(wanted bool) {
 
 func (c *frugalCollector) stop() {
 	if !c.since.IsZero() {
-		c.since = time.Time{}
+		*c = frugalCollector{}
 		debug.SetGCPercent(gcPercent)
 	}
 }

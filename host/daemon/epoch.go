@@ -35,8 +35,9 @@ type epoch struct {
 	number uint64
 	info   *mesos.MasterInfo
 
-	loop   *masterLoop
-	timers *timers[master.TimerID]
+	loop       *masterLoop
+	timers     *timers[master.TimerID]
+	departures departures
 	// collector belongs to the loop.
 	collector frugalCollector
 	driver    *pluginallocator.Driver // nil without an allocator
@@ -68,14 +69,14 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 		MaxCompletedFrameworks: orNone(c.MaxCompletedFrameworks), MaxCompletedTasks: orNone(c.MaxCompletedTasksPerFramework),
 		MaxUnreachableTasks: orNone(c.MaxUnreachableTasksPerFramework),
 	}, from.State, now())
-	e.timers = newTimers(func(id master.TimerID) { e.loop.Post(master.TimerFired{ID: id}) })
+	e.timers = newTimers(e.timerFired)
 	executor := effect.NewMasterExecutor(effect.MasterPorts{
 		Schedulers: m.api.Streams(), Agents: agentPort{m}, Registry: registryPort{e}, Allocator: allocatorPort{e},
 		Timers: e.timers, Replies: m.replies, Log: m.Log,
 	})
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
-		e.collector.update(machine.NearLimit() && !hasManyAgents(e.loop.State()))
+		e.collector.update(machine.NearLimit() && !hasManyAgents(e.loop.State()), m.api.Streams().Len())
 		machine.ReportMemory(m.budget.SetStored)
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
@@ -84,6 +85,7 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 		m.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
 	}, master.EventName)
+	e.departures.loop = e.loop
 	if p := m.plugins.Of("allocator"); len(p) > 0 {
 		e.driver = pluginallocator.New(p[0], allocatorClient{e}, m.Log)
 	} else {
@@ -91,6 +93,23 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e, nil
+}
+
+func (e *epoch) timerFired(id master.TimerID) {
+	if id.Kind == master.TimerFailover {
+		e.departures.post(master.TimerFired{ID: id})
+		return
+	}
+	e.loop.Post(master.TimerFired{ID: id})
+}
+
+// enqueue queues an event from the API.
+func (e *epoch) enqueue(ctx context.Context, ev master.Event) error {
+	if _, ok := ev.(master.StreamClosed); ok {
+		e.departures.post(ev)
+		return nil
+	}
+	return e.loop.Enqueue(ctx, ev)
 }
 
 // agentShare is how much of the master's memory is reserved for each agent that shares a certificate with others. A single

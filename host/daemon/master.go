@@ -247,7 +247,7 @@ var errNotLeading = endpoint.Unavailable(time.Second, "This master is no longer 
 // Enqueue queues an event from the API.
 func (m *masterDaemon) Enqueue(ctx context.Context, event master.Event) error {
 	if e := m.epoch.Load(); e != nil {
-		return e.loop.Enqueue(ctx, event)
+		return e.enqueue(ctx, event)
 	}
 	return errNotLeading
 }
