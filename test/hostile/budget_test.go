@@ -4,12 +4,14 @@ package hostile
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,22 +21,34 @@ import (
 
 // The attacks here take what a principal's open requests share with its frameworks and tasks.
 
-// manyOpen is how many frameworks the attack on the master subscribes. With many more, it exceeds maxMemory; see docs/security.md.
-const manyOpen = 500
-
-// leaveFrameworks subscribes frameworks that don't read.
-func leaveFrameworks(t *testing.T, c *cluster.Cluster, n int) {
+// leaveFrameworks subscribes frameworks that don't read, until there are enough or the master refuses.
+func leaveFrameworks(t *testing.T, c *cluster.Cluster, most int) {
 	const atOnce = 10
+	var subscribed atomic.Int64
 	sendAtOnce(atOnce, func(body string) {
-		for range n / atOnce {
-			first := make([]byte, 500)
+		for range most / atOnce {
+			first := make([]byte, 1000)
 			length, _ := begin(t, ask(t, c.Address, cluster.SchedulerPath, body)).Body.Read(first)
 			if !strings.Contains(string(first), "SUBSCRIBED") {
-				t.Errorf("SUBSCRIBE: %s", first[:length])
+				wantFull(t, string(first[:length]))
 				return
 			}
+			subscribed.Add(1)
 		}
 	}, subscribe(`"roles":["mallory"]`, `"suppressed_roles":["mallory"]`))
+	t.Log(subscribed.Load(), "frameworks have subscribed")
+}
+
+// postWhenAdmitted is like post, but waits until the master has room for the request: downloads that were waiting may have taken
+// it. The body is sent only then.
+func postWhenAdmitted(f *cluster.Framework, body string) (answer string) {
+	cluster.Eventually(f.T, "the master admits the call", func() error {
+		if answer = post(f, "", body, "Expect", "100-continue"); strings.HasPrefix(answer, "429") {
+			return errors.New(answer)
+		}
+		return nil
+	})
+	return answer
 }
 
 // leaveRequests opens requests without sending their bodies, until the daemon refuses. Then it ends a few, to leave room for calls.

@@ -169,8 +169,11 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-// post sends a body as mallory and returns the beginning of the answer.
-func post(f *cluster.Framework, path, body string) string {
+// keepingAlive is a client that uses its connections again.
+var keepingAlive = &http.Client{Transport: &http.Transport{DialContext: cluster.Dial, ExpectContinueTimeout: time.Minute}}
+
+// post sends a body as mallory and returns the beginning of the answer. Headers are given as names and values in turn.
+func post(f *cluster.Framework, path, body string, header ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	method := http.MethodPost
@@ -191,8 +194,11 @@ func post(f *cluster.Framework, path, body string) string {
 	if !strings.Contains(body[:min(100, len(body))], "SUBSCRIBE") {
 		req.Header.Set("Mesos-Stream-Id", f.Stream)
 	}
+	for i := 0; i+1 < len(header); i += 2 {
+		req.Header.Set(header[i], header[i+1])
+	}
 	req.SetBasicAuth(f.Login.Principal, f.Login.Secret)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := keepingAlive.Do(req)
 	if err != nil {
 		return err.Error()
 	}

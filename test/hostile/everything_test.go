@@ -5,14 +5,13 @@ package hostile
 import (
 	"cmp"
 	"fmt"
-
+	"math"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -25,19 +24,42 @@ const operatorsSubscribe = `{"type":"SUBSCRIBE"}`
 // What a task's status says if its principal has no more memory.
 const masterFull, agentFull = "max_principal_memory", "pass large data by URI"
 
-// A tenant uses up all of the master's limits together, and still stays within the limit for its memory.
+// A tenant uses up all of the master's limits together, and still stays within the limit for its memory. Frameworks
+// share a budget with tasks and responses, so there are different ways to fill it.
 func TestEverythingAtTheMaster(t *testing.T) {
-	c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000", Master: "max_http_connections = 10000\n"})
-	b := newBystander(t, c)
-	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	for _, tt := range []struct {
+		name       string
+		secure     bool
+		frameworks int
+		always     bool // the others run only with -exact, because each takes long
+	}{
+		{"all frameworks", false, allAllowed, false},
+		{"all frameworks over TLS", true, allAllowed, true},
+		{"some frameworks", false, 500, false},
+		{"few frameworks", false, 10, true},
+		{"few frameworks over TLS", true, 10, false},
+	} {
+		if tt.always || *exact {
+			t.Run(tt.name, func(t *testing.T) { everythingAtTheMaster(t, tt.secure, tt.frameworks) })
+		}
+	}
+}
+
+// allAllowed stands for as many as the master lets a principal have.
+const allAllowed = math.MaxInt
+
+// largestCalls returns functions that each make one of the largest calls.
+func largestCalls(t *testing.T, c *cluster.Cluster, f *cluster.Framework) (calls []func()) {
 	own := strings.NewReplacer("$framework", f.ID.GetValue())
 	bodies := []string{
 		own.Replace(ofFramework(`"REVIVE","message":{"agent_id":{"value":"a"},"executor_id":{"value":"e"},"data":"` + megabytes(15) + `"}`)),
 		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(190_000, `{"value":"%d`+strings.Repeat("x", 65)+`"}`) + `]}`)),
+		// If the budget is too full for that one, these two are the largest.
+		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(150_000, `{"value":""}`) + `]}`)),
+		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(65_000, `{"value":"%d`+strings.Repeat("x", 110)+`"}`) + `]}`)),
 		own.Replace(accept(`{"value":"none"}`, list(4, strings.Replace(tinyTask, `""`, `"`+strings.Repeat("x", largeTask)+`"`, 1)))),
 		own.Replace(accept(`{"value":"none"}`, list(30_000, tinyTask))),
 	}
-	var calls []func()
 	for n, body := range slices.Concat(bodies, bodies) {
 		from := f
 		if n%len(bodies) == len(bodies)-1 { // so many updates can end a stream, so they get one of their own
@@ -46,16 +68,20 @@ func TestEverythingAtTheMaster(t *testing.T) {
 			body = strings.Replace(body, f.ID.GetValue(), from.ID.GetValue(), 1)
 		}
 		calls = append(calls, func() {
-			answer := post(from, "", body)
-			for until := time.Now().Add(cluster.Timeout); strings.HasPrefix(answer, "429") && time.Now().Before(until); {
-				time.Sleep(100 * time.Millisecond) // downloads that were waiting have taken the room
-				answer = post(from, "", body)
-			}
-			if !strings.HasPrefix(answer, "202") && !strings.Contains(answer, "Too many other requests") {
+			answer := postWhenAdmitted(from, body)
+			if !strings.HasPrefix(answer, "202") && !strings.Contains(answer, "Too many other requests") && !strings.Contains(answer, "split it") {
 				t.Errorf("%.100s: %s", body, answer)
 			}
 		})
 	}
+	return calls
+}
+
+func everythingAtTheMaster(t *testing.T, secure bool, frameworks int) {
+	c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000", Master: "max_http_connections = 10000\n", TLS: secure})
+	b := newBystander(t, c)
+	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	calls := largestCalls(t, c, f)
 	b.endures(func() {
 		for range 90 { // while the snapshot is short
 			stall(t, c.Address, "/api/v1", operatorsSubscribe)
@@ -67,10 +93,12 @@ func TestEverythingAtTheMaster(t *testing.T) {
 			ask(t, c.Address, fmt.Sprint("/api/v1?", i/2), `{"type":"GET_STATE"}`)
 		}
 		killAll(f, tasks[2:])
-		leaveFrameworks(t, c, manyOpen)
 		probe, deaf := subscribeDeaf(t, c), subscribeDeaf(t, c)
-		leaveResponses(t, f, c.Address, f.Latest("file"))
-		fillWithTasks(f, "second", masterFull, 4)
+		leaveFrameworks(t, c, frameworks)
+		if frameworks != allAllowed { // otherwise, nothing is left for these
+			leaveResponses(t, f, c.Address, f.Latest("file"))
+			fillWithTasks(f, "second", masterFull, 4)
+		}
 		f.StepAside()
 		for i := range 8 {
 			ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
@@ -210,7 +238,7 @@ func dial(t *testing.T, address string) net.Conn {
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.(*net.TCPConn).SetReadBuffer(4096) //nolint:forcetypeassert // it's TCP
-	return conn
+	return cluster.Secure(conn)
 }
 
 // ask sends a request as mallory, and doesn't read the response. An empty body makes it a GET.
