@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,22 +20,23 @@ import (
 
 // The attacks here take what a principal's open requests share with its frameworks and tasks.
 
-// leaveFrameworks subscribes frameworks that don't read, until there are enough or the master refuses.
-func leaveFrameworks(t *testing.T, c *cluster.Cluster, most int) {
+// leaveFrameworks subscribes frameworks that don't read, until there are enough or the master refuses. It returns their connections.
+func leaveFrameworks(t *testing.T, c *cluster.Cluster, most int) chan net.Conn {
 	const atOnce = 10
-	var subscribed atomic.Int64
+	subscribed := make(chan net.Conn, 10_000) // the master has no more connections
 	sendAtOnce(atOnce, func(body string) {
 		for range most / atOnce {
-			first := make([]byte, 1000)
-			length, _ := begin(t, ask(t, c.Address, cluster.SchedulerPath, body)).Body.Read(first)
+			first, conn := make([]byte, 1000), ask(t, c.Address, cluster.SchedulerPath, body)
+			length, _ := begin(t, conn).Body.Read(first)
 			if !strings.Contains(string(first), "SUBSCRIBED") {
 				wantFull(t, string(first[:length]))
 				return
 			}
-			subscribed.Add(1)
+			subscribed <- conn
 		}
 	}, subscribe(`"roles":["mallory"]`, `"suppressed_roles":["mallory"]`))
-	t.Log(subscribed.Load(), "frameworks have subscribed")
+	t.Log(len(subscribed), "frameworks have subscribed")
+	return subscribed
 }
 
 // postWhenAdmitted is like post, but waits until the master has room for the request: downloads that were waiting may have taken

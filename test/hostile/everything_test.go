@@ -94,17 +94,20 @@ func everythingAtTheMaster(t *testing.T, secure bool, frameworks int) {
 		}
 		killAll(f, tasks[2:])
 		probe, deaf := subscribeDeaf(t, c), subscribeDeaf(t, c)
-		leaveFrameworks(t, c, frameworks)
+		streams := leaveFrameworks(t, c, frameworks)
 		if frameworks != allAllowed { // otherwise, nothing is left for these
 			leaveResponses(t, f, c.Address, f.Latest("file"))
 			fillWithTasks(f, "second", masterFull, 4)
 		}
 		f.StepAside()
+		leaveEvents(deaf, leaveEvents(probe, 100)-3) // the first stream shows how much fits
 		for i := range 8 {
 			ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
 		}
-		leaveEvents(deaf, leaveEvents(probe, 100)-3) // the first stream shows how much fits
 		leaveRequests(t, c.Address, 2500)
+		for range min(len(streams), 40) { // unread states may have left no room for the calls
+			_ = (<-streams).Close()
+		}
 		sendAtOnce(1, func(call func()) { call() }, calls...)
 	})
 }
