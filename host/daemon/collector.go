@@ -41,10 +41,10 @@ type frugalCollector struct {
 }
 
 // With manyStreams, each collection has to visit so many goroutines that at frugalPercent one would follow the other, and calls would wait
-// for them. Streams count for more than they take, which makes up for the garbage.
+// for them.
 const (
 	manyStreams    = 600
-	streamsPercent = 30
+	streamsPercent = 20
 )
 
 // update is called after each round of the state machine's loop, with the number of frameworks' event streams.
