@@ -38,7 +38,7 @@ func TestEverythingAtTheFetcher(t *testing.T) {
 	f := cluster.Subscribe(t, c, as(mallory))
 	d, zeros := newDepot(t), tarOf(&tar.Header{Name: "zeros", Size: 16 << 20})
 	var wordy []*tar.Header // the name of each keeps its whole header in memory
-	for i := range 40 {
+	for i := range 120 {    // more than the system allows, too, in case mezzo-fetch notices too late
 		wordy = append(wordy, &tar.Header{Name: fmt.Sprint("é", i, "/"), PAXRecords: map[string]string{"comment": strings.Repeat("x", 1e6)}})
 	}
 	wideXZ := xzOf(zeros, 30) // 128 MiB

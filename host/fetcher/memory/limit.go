@@ -72,11 +72,16 @@ func (l Limit) Watch(exceeded func(error)) {
 		return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64()) //nolint:gosec // far below the maximum
 	}
 	debug.SetMemoryLimit(l.Bytes() - slack)
-	if used() > overhead {
-		debug.FreeOSMemory() // reading a long job leaves garbage
+	// Garbage doesn't count: on a busy machine, the collector can fall behind.
+	fits := func(limit int64) bool {
+		if used() > limit {
+			debug.FreeOSMemory()
+		}
+		return used() <= limit
 	}
+	fits(overhead) // reading a long job leaves garbage
 	go func() {
-		for used() <= l.Bytes() {
+		for fits(l.Bytes()) {
 			time.Sleep(interval)
 		}
 		exceeded(l.Exceeded())
