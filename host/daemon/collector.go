@@ -40,8 +40,7 @@ type frugalCollector struct {
 	percent int
 }
 
-// With manyStreams, each collection has to visit so many goroutines that at frugalPercent one would follow the other, and calls would wait
-// for them.
+// With manyStreams, each collection has to scan many goroutines. At frugalPercent, collections would run back to back and delay calls.
 const (
 	manyStreams    = 600
 	streamsPercent = 20

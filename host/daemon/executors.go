@@ -88,6 +88,7 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 // it always needs a token.
 func (a *agentDaemon) listenForExecutors() error {
 	a.executors.calls = endpoint.NewCalls()
+	a.executors.calls.Budget = a.budget
 	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)
 	if !a.conf.HTTPExecutorDomainSockets {
 		return nil

@@ -21,7 +21,7 @@ type meteredConn struct {
 	net.Conn
 
 	buffers endpoint.TLSBuffers
-	pending int  // bytes since TLS has last made sense of them
+	pending int  // bytes read since TLS last returned data
 	shaken  bool // the handshake is over
 }
 

@@ -1,7 +1,7 @@
 package master
 
-// A principal's completed tasks get only the memory that its frameworks, tasks and open requests leave. Otherwise, they would come on
-// top of its limit. But they can always have a part of it, so that a full principal still sees what has just ended.
+// A principal's completed tasks get only the memory that its frameworks, tasks and open requests don't use. Otherwise, they would add to
+// its limit. But they can always have 1/leastHistoryShare of the limit, so that a principal at its limit still sees what has just ended.
 const leastHistoryShare = 32
 
 // hasTooMuchHistory reports whether a principal must forget completed tasks. The account may be nil.

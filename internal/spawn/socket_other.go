@@ -2,5 +2,5 @@
 
 package spawn
 
-// CloseOnExec is no flag here: syscall.ForkLock is enough.
+// CloseOnExec is 0 on other systems, where syscall.ForkLock is enough.
 const CloseOnExec = 0

@@ -83,7 +83,8 @@ const (
 type Calls struct {
 	// OnHeavy is called before a heavy call is decoded; see maxHeavy. It may be nil. Set it before the first call.
 	OnHeavy func()
-	// Budget pays for a body while it's decoded, as far as both exceed freeDecoding. It may be nil. Set it before the first call.
+	// Budget is charged while a body is decoded, if the body and the decoded call together exceed freeDecoding. It may be nil. Set it
+	// before the first call.
 	Budget *Budget
 
 	short, long, decoded, heavy *Allowance
@@ -153,7 +154,7 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 		if !c.Budget.addRequest(who.Name, excess) {
 			done()
 			return nil, Unavailable(maxWait, "The call is too large for the memory that principal '%s' has left; split it "+
-				"(an operator can raise max_principal_memory)", who.Name)
+				"(on a master, an operator can raise max_principal_memory)", who.Name)
 		}
 		defer c.Budget.addRequest(who.Name, -excess)
 	}

@@ -16,8 +16,8 @@ const (
 	loanStep = 1 << 20
 )
 
-// Budget is the memory that a principal's open requests and their buffers share with its frameworks and tasks. So it can have much
-// of each, but not of all at once. The state machine counts the frameworks and tasks; see Connect and SetStored.
+// Budget is the memory that a principal's open requests and their buffers share with its frameworks and tasks. A principal can use it
+// for any of them, but the sum is limited. The state machine counts the frameworks and tasks; see Connect and SetStored.
 //
 // Callers without a name can't be told apart. Their requests don't count, and their buffers share one budget without any tasks.
 //
@@ -42,7 +42,7 @@ func NewBudget(stored int) *Budget {
 	return &Budget{limit: stored + clientsOwn, of: map[string]*spending{}, borrow: func(string, int) {}}
 }
 
-// Connect starts over with a new state machine. borrow tells it how much of a principal's limit the clients take from now on. It must not block.
+// Connect starts over with a new state machine. borrow is called with how much of a principal's limit its requests now use. It must not block.
 func (b *Budget) Connect(borrow func(principal string, bytes int)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -72,7 +72,7 @@ func (b *Budget) addRequest(principal string, bytes int) bool {
 }
 
 // AddBuffer counts memory for a response, and reports whether there was room. A negative amount gives it back. Buffers get only three
-// quarters of what the rest leaves, so that they don't keep a principal from making calls and launching tasks.
+// quarters of what is left, so that they don't keep a principal from making calls and launching tasks.
 func (b *Budget) AddBuffer(principal string, bytes int) bool {
 	return b.change(principal, func(s *spending) bool { return b.addBuffer(s, bytes) })
 }
@@ -130,7 +130,7 @@ func (b *Budget) change(principal string, edit func(*spending) bool) bool {
 	return true
 }
 
-// settle tells those who need to know about a change. The caller holds the lock.
+// settle wakes waiting requests after a change, and tells the state machine how much is borrowed. The caller holds the lock.
 func (b *Budget) settle(principal string, s *spending) {
 	if s.changed != nil {
 		close(s.changed)

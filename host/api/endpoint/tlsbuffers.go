@@ -19,7 +19,7 @@ const (
 // never shrink. The zero value is ready for use, and it is safe for concurrent use.
 type TLSBuffers struct {
 	mu         sync.Mutex
-	most, paid int                   // in bytes that were held at once
+	most, paid int                   // the most bytes held at once, and how many of those are paid for
 	pay        func(bytes int) error // nil between requests
 }
 

@@ -19,8 +19,8 @@ func fetchMemory(c *container) (limit memory.Limit, covered bool) {
 	return limit, mem*(1<<20) >= float64(limit)
 }
 
-// takeMemory waits until mezzo-fetch may use the container's fetchMemory. Of a principal's containers that don't cover it, only one
-// may at a time. The caller calls done when mezzo-fetch has ended.
+// takeMemory waits until mezzo-fetch may use the container's fetchMemory. If the container's request doesn't cover that, it takes turns
+// with the principal's other such containers. The caller calls done when mezzo-fetch has ended.
 func (l *Launcher) takeMemory(ctx context.Context, c *container) (limit memory.Limit, done func(), err error) {
 	limit, covered := fetchMemory(c)
 	if covered {

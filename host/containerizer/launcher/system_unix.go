@@ -27,7 +27,7 @@ func shellLine(script string) (path string, args []string) {
 // realPath returns a path without links.
 var realPath = filepath.EvalSymlinks
 
-// holdPath has nothing to do, because those who mount a path follow no links.
+// holdPath does nothing on Unix, where mounts don't follow links.
 func holdPath(context.Context, string) error { return nil }
 
 // openRegular opens a file that a task may have replaced by a link to somebody else's.
@@ -63,8 +63,8 @@ func belongsTo(info os.FileInfo, uid uint32) bool {
 // inherited returns the descriptor that mezzo-fetch has for the nth of the files that it's started with.
 func inherited(_ *os.File, n int) int { return 3 + n }
 
-// talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends. It limits
-// its memory itself.
+// talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends. On Unix,
+// mezzo-fetch limits its own memory.
 func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, _ memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
 	ours, theirs, err := socketPair()
 	if err != nil {

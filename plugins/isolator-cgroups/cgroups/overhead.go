@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// With version 1, a container's mezzo-init starts outside of its cgroups, and what it takes until it joins them counts for nobody. So the
-// limit of all containers together falls with their number. Otherwise, thousands of them would use up what is left for the agent.
+// With version 1, a container's mezzo-init starts outside of its cgroups, and the memory that it allocates before joining them isn't
+// charged to anybody. So each container lowers the limit of all containers together. Otherwise, thousands of them would use up what is left for the agent.
 
 const (
 	// initOverhead is how much memory that is, at most.
