@@ -73,13 +73,14 @@ var errInvalid = errors.New("the message is malformed, incomplete or too large")
 // Check returns an error unless a message passes Limit, can be decoded, and has all required fields. Unlike a decoder, it doesn't
 // merge a field that occurs twice: each occurrence must be complete.
 func (s *Shape) Check(most int, body []byte) error {
-	if !s.valid(body, &most, maxDepth) || most < 0 {
+	if !s.valid(body, &most, new(0), maxDepth) || most < 0 {
 		return errInvalid
 	}
 	return nil
 }
 
-func (s *Shape) valid(b []byte, left *int, depth int) bool {
+// valid counts parts down in left, and packed runs up in runs.
+func (s *Shape) valid(b []byte, left, runs *int, depth int) bool {
 	if *left--; *left < 0 || depth == 0 {
 		return false
 	}
@@ -95,7 +96,7 @@ func (s *Shape) valid(b []byte, left *int, depth int) bool {
 		}
 		if int(number) < len(s.fields) && s.fields[number].known {
 			f := &s.fields[number]
-			if !f.valid(kind, b[tag:tag+n], left, depth) {
+			if !f.valid(kind, b[tag:tag+n], left, runs, depth) {
 				return false
 			}
 			if kind == f.wire { // decoders treat any other as an unknown field
@@ -107,7 +108,7 @@ func (s *Shape) valid(b []byte, left *int, depth int) bool {
 	return seen == s.required
 }
 
-func (f *field) valid(kind protowire.Type, value []byte, left *int, depth int) bool {
+func (f *field) valid(kind protowire.Type, value []byte, left, runs *int, depth int) bool {
 	if f.list && f.wire != protowire.BytesType {
 		*left -= len(value) // each number takes at least one byte
 	}
@@ -116,7 +117,17 @@ func (f *field) valid(kind protowire.Type, value []byte, left *int, depth int) b
 	}
 	value, _ = protowire.ConsumeBytes(value)
 	if f.message != nil {
-		return f.message.valid(value, left, depth-1)
+		outer := *runs
+		if !f.list {
+			return f.message.valid(value, left, runs, depth-1)
+		}
+		*runs = 0
+		ok := f.message.valid(value, left, runs, depth-1)
+		*runs = outer
+		return ok
+	}
+	if f.list && f.wire != protowire.BytesType {
+		*runs++
 	}
 	if f.list {
 		*left--
@@ -128,5 +139,5 @@ func (f *field) valid(kind protowire.Type, value []byte, left *int, depth int) b
 		}
 		value = value[n:]
 	}
-	return !f.text || utf8.Valid(value)
+	return *runs <= maxRuns && (!f.text || utf8.Valid(value))
 }

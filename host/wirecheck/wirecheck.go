@@ -14,6 +14,10 @@ import (
 const (
 	maxMessages = 1 << 20
 	maxDepth    = 100
+	// maxRuns limits the packed runs of numbers in an item of a list, or outside of all lists. The decoder copies a list for each run
+	// that it appends, so that takes quadratic time. It merges fields that occur twice, but never two items. Encoders write one run for
+	// each list, and no item has more than a few lists.
+	maxRuns = 32
 )
 
 // Check checks a protobuf message before it is decoded, and returns the number of messages and items of lists in it. It
@@ -53,6 +57,7 @@ func Controls(body []byte, of protoreflect.MessageDescriptor) int {
 type checker struct {
 	left     int  // how many more messages and items there may be
 	controls *int // nil unless they are counted
+	runs     int  // in the current item; see maxRuns
 }
 
 func (c *checker) countControls(text []byte) {
@@ -125,11 +130,18 @@ func (c *checker) field(value []byte, f protoreflect.FieldDescriptor, depth int)
 		}
 		c.countControls(value)
 	case protoreflect.MessageKind:
+		if f.Cardinality() == protoreflect.Repeated {
+			defer func(outer int) { c.runs = outer }(c.runs)
+			c.runs = 0
+		}
 		err := c.fields(value, f.Message(), depth-1)
 		if text, ok := errors.AsType[*textError](err); ok {
 			text.path = string(f.Name()) + "." + text.path
 		}
 		return err
+	}
+	if c.runs += numbers(f, 1); c.runs > maxRuns {
+		return fmt.Errorf("'%s' is split into more than %d packed runs", f.Name(), maxRuns)
 	}
 	if f.IsList() {
 		return c.count(1)

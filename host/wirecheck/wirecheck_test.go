@@ -1,0 +1,45 @@
+package wirecheck
+
+import (
+	"bytes"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+func message(number protowire.Number, value ...byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
+}
+
+// The decoder copies a list for each packed run, so 250 KB of them can keep it busy for many seconds.
+func TestPackedRunsAreLimited(t *testing.T) {
+	t.Parallel()
+	const many = 100
+	run := message(1, 0xe8, 0x07) // one capability
+	container := func(capabilities []byte) []byte {
+		return message(9, append([]byte{8, 2}, message(8, message(3, capabilities...)...)...)...)
+	}
+	task := func(rest []byte) []byte {
+		return message(1, bytes.Join([][]byte{message(1), message(2, message(1)...), message(3, message(1)...), rest}, nil)...)
+	}
+	of := (&mesos.TaskGroupInfo{}).ProtoReflect().Descriptor()
+	for name, one := range map[string]struct {
+		body  []byte
+		valid bool
+	}{
+		"runs in one message":                {task(container(bytes.Repeat(run, many))), false},
+		"runs in messages that are merged":   {task(bytes.Repeat(container(run), many)), false},
+		"items of another list between them": {task(bytes.Repeat(append(container(run), message(10, message(1, message(1)...)...)...), many)), false},
+		"one run in each of many tasks":      {bytes.Repeat(task(container(run)), many), true},
+		"numbers that aren't packed":         {task(container(bytes.Repeat([]byte{8, 0xe8, 0x07}, many))), true},
+	} {
+		if _, err := Check(one.body, of); (err == nil) != one.valid {
+			t.Errorf("%s: Check returns %v", name, err)
+		}
+		if err := ShapeOf(of).Check(maxMessages, one.body); (err == nil) != one.valid {
+			t.Errorf("%s: Shape.Check returns %v", name, err)
+		}
+	}
+}
