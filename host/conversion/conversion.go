@@ -34,15 +34,22 @@ func Parts(resources []*mesos.Resource) int {
 			break
 		}
 		parts += 8 + len(r.GetRanges().GetRange()) + len(r.GetSet().GetItem()) + len(r.GetReservations())
-		parts += len(r.GetReservation().GetLabels().GetLabels())
+		parts += labelParts(r.GetReservation().GetLabels()) + labelParts(r.GetDisk().GetSource().GetMetadata())
 		for _, v := range r.GetReservations() {
-			parts += len(v.GetLabels().GetLabels())
+			parts += labelParts(v.GetLabels())
 		}
 		if parts <= MaxParts {
 			parts += proto.Size(r) / 64
 		}
 	}
 	return parts
+}
+
+// labelParts counts labels. Their order doesn't matter, so each comparison of two resources sorts them, and a long list counts for more.
+func labelParts(labels *mesos.Labels) int {
+	const few, each = 16, 10
+	n := len(labels.GetLabels())
+	return min(n, few) + each*max(0, n-few)
 }
 
 // OperationParts is Parts for all resources of an operation.

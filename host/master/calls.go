@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -244,7 +245,9 @@ func (m *Master) message(f *Framework, call *scheduler.Call_Message) {
 func (m *Master) request(f *Framework, requests []*mesos.Request) {
 	m.count(countResourceRequest)
 	work.Each(m.budget, requests, func(r *mesos.Request) {
-		if proto.Size(r) > linkv1.MaxOrder { // it has to fit into a message to the allocator
+		parts := conversion.Parts(r.GetResources())
+		m.weighParts(parts)
+		if parts > conversion.MaxParts || proto.Size(r) > linkv1.MaxOrder { // it has to fit into a message to the allocator
 			m.count(countDroppedMessages)
 		} else if resources, err := wire.FromMesos(r.GetResources()); err == nil {
 			m.updateAllocator(allocator.Requested{

@@ -154,6 +154,15 @@ func (m *Master) weigh(a *Agent, parts int) {
 	for range min((a.Total.Len()+parts/8)/perTouch, most, m.budget.Room()) {
 		m.budget.Touch()
 	}
+	m.weighParts(parts)
+}
+
+// weighParts ends the step if resources have many parts. Sorting them can take milliseconds.
+func (m *Master) weighParts(parts int) {
+	const many = 256
+	if parts > many {
+		m.budget.End()
+	}
 }
 
 // weighUse ends the step if what a framework uses on an agent has many roles or ranges. Each task that is added or removed copies all of it.
