@@ -63,6 +63,7 @@ func (t *tables) initExecutors(m *Master) {
 	t.executors.count = func(e *Executor, n int) {
 		m.chargeReported(e.account, e.size(), n)
 		m.launched.count(e.tenancy, e.Encoded, e.Resources, n)
+		m.countFramework(presence{e.Framework, e.Agent}, e.tenancy, e.account, n)
 	}
 	t.executorsOn = newIndex(&t.executors, func(e *Executor) place { return place{group: e.Agent} })
 	t.executorsOf = newIndex(&t.executors, func(e *Executor) place { return place{e.Framework, e.Agent} })

@@ -97,7 +97,10 @@ func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 		cfg: cfg, now: t, rev: 1, fresh: true, budget: work.NewBudget(cfg.StepBudget),
 		leader: Leader{ID: cfg.ID, Epoch: cfg.Epoch, Info: cfg.Info, Started: cfg.Started, Elected: t.Wall},
 		region: cfg.Info.GetDomain().GetFaultDomain().GetRegion().GetName(), counted: &Counters{}, caps: capsOf(cfg.MaxAgentShare),
-		launched: launchedBytes{ofTenant: map[occupant]int{}, onPeer: map[string]int{}, onAgent: map[occupant]int{}, roles: map[string]map[string]int{}},
+		launched: launchedBytes{
+			ofTenant: map[occupant]int{}, onPeer: map[string]int{}, onAgent: map[occupant]int{}, roles: map[string]map[string]int{},
+			frameworks: map[presence]occupancy{},
+		},
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),
 		waiting: map[string]int{}, timers: map[TimerID]time.Duration{}, backlogs: map[subject]*work.Backlog[Event]{},

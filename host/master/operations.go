@@ -48,6 +48,9 @@ type Operation struct {
 	account   *account
 	reported  bool // the master learned of it from its agent
 	proven    bool // the agent has proved that a master has sent it
+	// It counts as reportSize against its principal's limit on peer. Both are zero without an ID, because agents don't keep those.
+	peer       string
+	reportSize int
 }
 
 // Info decodes the operation.
@@ -92,7 +95,10 @@ func (o *Operation) queue() string { return o.Agent + "/" + cmp.Or(o.principal, 
 func (t *tables) initOperations(m *Master) {
 	t.operations = newTable(m, (*Operation).key)
 	t.operations.rev = func(o *Operation) *uint64 { return &o.rev }
-	t.operations.count = func(o *Operation, n int) { m.charge(o.account, n*o.size(), 0) }
+	t.operations.count = func(o *Operation, n int) {
+		m.charge(o.account, n*o.size(), 0)
+		m.launched.add(occupant{principal: o.principal, peer: o.peer}, n*o.reportSize)
+	}
 	t.operationsOn = newIndex(&t.operations, func(o *Operation) place { return place{group: o.Agent} })
 	t.operationsPending = newIndex(&t.operations, func(o *Operation) place {
 		if o.State != mesos.OperationState_OPERATION_PENDING {
@@ -128,6 +134,9 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	}
 	if m.operationsPending.size(o.queue()) >= maxPending {
 		return mesosErrorf("%d operations are already waiting for agent %s: try again when they have ended", maxPending, a.ID)
+	}
+	if err := m.checkOperationTenancy(a, o); err != nil {
+		return err
 	}
 	o.account = m.accountOf(principal)
 	m.nextOperation++

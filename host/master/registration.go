@@ -95,6 +95,7 @@ func (m *Master) addChunk(c *conn, ev AgentMessage) error {
 		return errors.New("the registration begins without a description of the agent")
 	}
 	m.discount(c, cmp.Or(r.info, ev.report.info).GetId().GetValue(), ev.report)
+	m.shorten(c.peer, ev.report)
 	if err := m.checkPeer(c.peer, ev.report.size); err != nil {
 		return err
 	}

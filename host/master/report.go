@@ -176,6 +176,9 @@ type reportedFramework struct {
 	// info has only the id, the principal and the failover timeout. Decoded, the rest can take fifty times its length.
 	info    *mesos.FrameworkInfo
 	encoded []byte
+	size    int // its part of the report's
+	// brief replaces it if there is little room. It is nil if size is at most briefSize.
+	brief *reportedFramework
 }
 
 // reportedTask is a task that an agent has.
@@ -210,9 +213,12 @@ func readReport(chunk *linkv1.Register) (*report, error) {
 			r.malformed++
 			continue
 		}
-		short := &mesos.FrameworkInfo{Id: info.GetId(), Principal: info.Principal, FailoverTimeout: info.FailoverTimeout}
-		r.frameworks = append(r.frameworks, &reportedFramework{info: short, encoded: data})
-		r.size += sizeOf(info, nil) + len(data) + ownerSize(info.GetPrincipal())
+		rf := readFramework(info, data)
+		if rf.size > briefSize {
+			brief := briefOf(info)
+			rf.brief = readFramework(brief, encode(brief))
+		}
+		r.frameworks, r.size = append(r.frameworks, rf), r.size+rf.size
 	}
 	var s skimmer
 	for _, lt := range chunk.GetTasks() {
@@ -257,7 +263,8 @@ func (r *report) readOperations(all []*linkv1.Operation) error {
 			continue
 		}
 		r.operations = append(r.operations, o)
-		r.size += operationOverhead + proto.Size(lo) + len(lo.GetInfo()) + ownerSize(lo.GetPrincipal()) + partOverhead*parts
+		o.size = reportedOperationSize(lo, parts)
+		r.size += o.size
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/registry"
@@ -17,6 +19,12 @@ type reportedOperation struct {
 	*linkv1.Operation
 	info     *mesos.Offer_Operation
 	provider string
+	size     int // its part of the report's
+}
+
+// reportedOperationSize returns the memory for an operation in a report. Its description stays decoded, and has that many parts.
+func reportedOperationSize(o *linkv1.Operation, parts int) int {
+	return operationOverhead + proto.Size(o) + len(o.GetInfo()) + ownerSize(o.GetPrincipal()) + partOverhead*parts
 }
 
 func readOperation(m *linkv1.Operation) (*reportedOperation, error) {
@@ -91,7 +99,7 @@ func (m *Master) adoptOperation(agent, peer string, ro *reportedOperation) {
 			m.tell(a, operationAcknowledgement(ro.GetUuid(), ro.GetStatus().GetUuid()))
 			return
 		}
-		o.account = m.agentAccount(a)
+		o.account, o.peer, o.reportSize = m.agentAccount(a), peer, ro.size
 		m.end(o, ro.GetStatus())
 	})
 }

@@ -109,6 +109,7 @@ func (t *tables) initTasks(m *Master) {
 	charge := func(t *Task, n int) {
 		m.chargeReported(t.account, t.size(), n)
 		m.launched.count(t.tenancy, t.Encoded, t.Resources, n)
+		m.countFramework(presence{t.Framework, t.Agent}, t.tenancy, t.account, n)
 	}
 
 	t.tasks = newTable(m, key)

@@ -4,11 +4,13 @@ import (
 	"unique"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/wirecheck"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// An agent that reconnects reports all its tasks, and is refused if they take too much memory. So the master must never
-// launch more than an agent can report, or a tenant could lock the agent out.
+// An agent that reconnects reports all its tasks, their frameworks and its operations, and is refused if they take too much memory. So
+// the master must never send more than an agent can report, or a tenant could lock the agent out.
 
 // occupant is a principal on an agent, or without the agent, on all agents that share limits. The peer is empty on the master's machine.
 type occupant struct{ principal, peer, agent string }
@@ -27,6 +29,17 @@ type launchedBytes struct {
 	onAgent  map[occupant]int // counts tasks and executors, not bytes
 	// roles counts the tasks and executors of each principal, by their role.
 	roles map[string]map[string]int
+	// frameworks are those that agents with limits would report, even if an earlier master has launched their tasks.
+	frameworks map[presence]occupancy
+}
+
+// presence is a framework on an agent.
+type presence struct{ framework, agent string }
+
+// occupancy says how many tasks and executors a framework has on an agent, and whose limit the framework counts against.
+type occupancy struct {
+	tenant occupant
+	count  int
 }
 
 // reportedSize returns the memory for a task or an executor in a report. Go rounds the size of a long description up by as much as
@@ -45,6 +58,11 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 	if l.onAgent[t] += n; l.onAgent[t] == 0 {
 		delete(l.onAgent, t)
 	}
+	l.add(t, size)
+}
+
+// add counts bytes against a tenant's limit. An agent on the master's machine can report any amount.
+func (l launchedBytes) add(t occupant, size int) {
 	if t.agent = ""; t.peer == "" {
 		return
 	}
@@ -56,8 +74,30 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 	}
 }
 
-// checkTenancy returns an error unless there is room for a launch. A tenant can have two fifths of the room that others leave.
-// The rest is for later tenants, and for the frameworks and operations in reports.
+// countFramework counts a framework with its first task or executor on an agent, and subtracts it with the last. It counts as
+// briefSize, because it could change its description at any time.
+func (m *Master) countFramework(at presence, of tenancy, pays *account, n int) {
+	o, found := m.launched.frameworks[at]
+	if !found {
+		if of != (tenancy{}) {
+			o.tenant = of.Value()
+		} else if f := m.frameworks.tree.get(at.framework); f != nil && pays.kind == anAgent {
+			o.tenant = occupant{principal: f.Principal, peer: pays.shared.name}
+		}
+		if o.tenant.peer == "" || n < 0 {
+			return
+		}
+		m.launched.add(o.tenant, briefSize)
+	}
+	if o.count += n; o.count > 0 {
+		m.launched.frameworks[at] = o
+		return
+	}
+	delete(m.launched.frameworks, at)
+	m.launched.add(o.tenant, -briefSize)
+}
+
+// checkTenancy returns an error unless there is room for a launch.
 func (x *acceptance) checkTenancy(l *launching) error {
 	t, more := occupant{x.f.Principal, x.agent.peer, x.agent.ID}, 0
 	if err := x.m.checkTaskCount(t, len(l.tasks)); err != nil {
@@ -72,14 +112,34 @@ func (x *acceptance) checkTenancy(l *launching) error {
 	if e := l.executor; e != nil {
 		e.tenancy, more = unique.Make(t), more+reportedSize(e.Encoded, e.Resources)
 	}
-	if t.agent = ""; t.peer == "" {
-		return nil // an agent on the master's machine can report any amount
+	if _, found := x.m.launched.frameworks[presence{x.f.ID, t.agent}]; !found {
+		more += briefSize
 	}
-	own := x.m.launched.ofTenant[t]
-	others := x.m.launched.onPeer[t.peer] - own + x.m.present(holder{aPeer, t.peer})
-	if own+more > (x.m.cfg.MaxAgentBytes-others)/5*2 {
-		return mesosErrorf("Principal '%s' has too many or too large tasks on this agent and those with the same certificate: "+
-			"acknowledge the tasks that have ended, or use other agents (an operator can raise max_agents_per_certificate)", t.principal)
+	return x.m.checkReportable(t, more)
+}
+
+// checkOperationTenancy returns an error unless an agent can report another operation, until its framework acknowledges it.
+func (m *Master) checkOperationTenancy(a *Agent, o *Operation) error {
+	if o.ID == "" || a.peer == "" {
+		return nil
+	}
+	parts, _ := wirecheck.Check(o.Encoded, (*mesos.Offer_Operation)(nil).ProtoReflect().Descriptor()) // the master has encoded it
+	sent := &linkv1.Operation{FrameworkId: o.Framework, Principal: o.principal, Info: o.Encoded}
+	o.peer, o.reportSize = a.peer, reportedOperationSize(sent, parts)+maxOperationMessage
+	return m.checkReportable(occupant{principal: o.principal, peer: o.peer}, o.reportSize)
+}
+
+// checkReportable returns an error if a tenant may not add that much to the reports of an agent. It can have two fifths of the room that
+// others leave. The rest is for later tenants, and for what counts twice while an agent reconnects.
+func (m *Master) checkReportable(t occupant, more int) error {
+	if t.agent = ""; t.peer == "" {
+		return nil
+	}
+	own := m.launched.ofTenant[t]
+	others := m.launched.onPeer[t.peer] - own + m.present(holder{aPeer, t.peer})
+	if own+more > (m.cfg.MaxAgentBytes-others)/5*2 {
+		return mesosErrorf("Principal '%s' has too many or too large tasks, frameworks and operations on this agent and those with the same certificate: "+
+			"acknowledge those that have ended, or use other agents (an operator can raise max_agents_per_certificate)", t.principal)
 	}
 	return nil
 }
