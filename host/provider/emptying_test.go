@@ -53,6 +53,13 @@ func (r *rig) Post(e agent.Event) {
 	}
 }
 
+// reported returns what the provider has last told the agent.
+func (r *rig) reported() agent.Provider {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.provider
+}
+
 // ListStorage has more space each time, so each refresh changes the version.
 func (r *rig) ListStorage(ctx context.Context, _ volume.ListStorageRequest) (volume.Storage, error) {
 	err := r.pass(ctx, "list")
@@ -88,7 +95,7 @@ func newRig(t *testing.T) *rig {
 	}, false))
 	synctest.Wait()
 	r.m.Close()
-	s, err := r.m.loadStorage(&Subscription{Info: r.provider.Info, m: r.m})
+	s, err := r.m.loadStorage(&Subscription{Info: r.reported().Info, m: r.m})
 	r.must(err)
 	s.total, err = resource.New(r.volume("huge"), r.volume("other"))
 	r.must(errors.Join(err, s.save()))
@@ -128,7 +135,7 @@ func (r *rig) restart() {
 
 func (r *rig) disk(id string) resource.Resource {
 	return resource.Resource{
-		Name: "disk", Scalar: 1000, Provider: r.provider.Info.GetId().GetValue(), Reservations: []resource.Reservation{{Type: resource.Dynamic, Role: "db"}},
+		Name: "disk", Scalar: 1000, Provider: r.reported().Info.GetId().GetValue(), Reservations: []resource.Reservation{{Type: resource.Dynamic, Role: "db"}},
 		Disk: &resource.Disk{Source: &resource.DiskSource{Type: resource.DiskMount, Root: "mounts", ID: id}},
 	}
 }
@@ -141,6 +148,7 @@ func (r *rig) volume(id string) resource.Resource {
 
 // operate sends an operation, and returns its UUID.
 func (r *rig) operate(kind mesos.Offer_Operation_Type, on resource.Resource) string {
+	synctest.Wait() // a refresh in progress would change the version
 	all, err := resource.New(on)
 	r.must(err)
 	list, op, uuid := wire.ToMesos(all, refined), &mesos.Offer_Operation{Type: &kind}, newUUID()
@@ -156,7 +164,7 @@ func (r *rig) operate(kind mesos.Offer_Operation_Type, on resource.Resource) str
 	}
 	r.m.Send(agent.SendProvider{ID: on.Provider, Event: &resourceprovider.Event{
 		Type:           resourceprovider.Event_APPLY_OPERATION.Enum(),
-		ApplyOperation: &resourceprovider.Event_ApplyOperation{Info: op, OperationUuid: uuid, ResourceVersionUuid: &mesos.UUID{Value: r.provider.Version}},
+		ApplyOperation: &resourceprovider.Event_ApplyOperation{Info: op, OperationUuid: uuid, ResourceVersionUuid: &mesos.UUID{Value: r.reported().Version}},
 	}})
 	synctest.Wait()
 	return string(uuid.GetValue())
@@ -165,6 +173,8 @@ func (r *rig) operate(kind mesos.Offer_Operation_Type, on resource.Resource) str
 func (r *rig) expect(want mesos.OperationState, operations ...string) {
 	r.t.Helper()
 	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if n := slices.IndexFunc(operations, func(o string) bool { return r.statuses[o].State != want }); n >= 0 {
 		r.t.Fatalf("operation %d is %+v, want %s", n, r.statuses[operations[n]], want)
 	}

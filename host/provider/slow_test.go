@@ -38,11 +38,11 @@ func (r *rig) pass(ctx context.Context, call string) error {
 
 // pool returns 1 MB of the space for new disks.
 func (r *rig) pool() resource.Resource {
-	return (&storage{Subscription: &Subscription{Info: r.provider.Info}}).raw("fast", volume.Disk{SizeBytes: 1 << 20})
+	return (&storage{Subscription: &Subscription{Info: r.reported().Info}}).raw("fast", volume.Disk{SizeBytes: 1 << 20})
 }
 
 func (r *rig) has(id string) bool {
-	return slices.ContainsFunc(slices.Collect(r.provider.Total.All()), func(d resource.Resource) bool { return d.Disk.Source.ID == id })
+	return slices.ContainsFunc(slices.Collect(r.reported().Total.All()), func(d resource.Resource) bool { return d.Disk.Source.ID == id })
 }
 
 func TestSlowDriverDelaysOnlyItsOwnDisk(t *testing.T) {
@@ -97,7 +97,7 @@ func TestDisksInTheMakingSurviveRestarts(t *testing.T) {
 		release()
 		r.expect(mesos.OperationState_OPERATION_FINISHED, first, second)
 		if r.restart(); !r.has(diskName(first)) || !r.has(diskName(second)) {
-			t.Errorf("the provider has %v", r.provider.Total)
+			t.Errorf("the provider has %v", r.reported().Total)
 		}
 	})
 }
@@ -111,7 +111,7 @@ func TestOperationOfAnEarlierReleaseIsFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.m.Close()
-		s, err := r.m.loadStorage(&Subscription{Info: r.provider.Info, m: r.m})
+		s, err := r.m.loadStorage(&Subscription{Info: r.reported().Info, m: r.m})
 		r.must(err)
 		all, err := resource.New(r.pool())
 		op := &resourceprovider.Event_ApplyOperation{OperationUuid: newUUID(), ResourceVersionUuid: newUUID(), Info: &mesos.Offer_Operation{
