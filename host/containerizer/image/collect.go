@@ -155,24 +155,30 @@ func (s *Store) addLayers(set map[string]bool, images []*Image) {
 	}
 }
 
-// oldest returns the key of the image that was used least recently and may be removed, or "".
+// oldest returns the key of the image that was used least recently and may be removed, or "". Each set of credentials has its own
+// description of an image, so each use keeps only one of them: the most recent that no other use keeps.
 func (s *Store) oldest(keep []string) string {
 	type named struct{ name, digest string }
-	used := map[named]bool{} // earlier releases recorded no names
+	uses := map[named]int{}
 	for _, images := range s.users {
 		for _, i := range images {
-			used[named{i.Name, i.Digest}] = true
+			uses[named{i.Name, i.Digest}]++
 		}
 	}
-	best, when := "", time.Time{}
+	used := map[string]time.Time{}
 	for key, i := range s.images {
-		if used[named{i.Name, i.Digest}] || used[named{"", i.Digest}] || slices.Contains(keep, i.Name) {
-			continue
-		}
-		info, err := os.Stat(s.description(key))
-		if err == nil && (best == "" || info.ModTime().Before(when)) {
-			best, when = key, info.ModTime()
+		if info, err := os.Stat(s.description(key)); err == nil && !slices.Contains(keep, i.Name) {
+			used[key] = info.ModTime()
 		}
 	}
-	return best
+	oldest := ""
+	for _, key := range slices.SortedFunc(maps.Keys(used), func(a, b string) int { return used[b].Compare(used[a]) }) {
+		i := s.images[key]
+		if use := (named{i.Name, i.Digest}); uses[use] > 0 {
+			uses[use]--
+		} else if uses[named{"", i.Digest}] == 0 { // earlier releases recorded no names
+			oldest = key
+		}
+	}
+	return oldest
 }

@@ -248,6 +248,33 @@ func TestManyImages(t *testing.T) {
 	}
 }
 
+// Each set of credentials has its own description of an image. A container keeps only one of them.
+func TestManyCredentials(t *testing.T) {
+	t.Parallel()
+	folder, layer := t.TempDir(), "sha256:"+strings.Repeat("0", 64)
+	s := open(t, folder, func(c *image.Config) {
+		c.Pull = func(_ context.Context, job image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(&image.Image{Name: job.Name, Digest: layer, Layers: []string{layer}})
+		}
+	})
+	if err := os.Mkdir(image.LayerFolder(folder, layer), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 20 {
+		container := "c" + strconv.Itoa(min(i, 2))
+		_, err := s.Pull(t.Context(), container, image.Request{Name: "app", DockerConfig: strconv.Itoa(i)}, func(string) {})
+		if err = errors.Join(err, s.Remove("c2")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Prune(nil); err != nil {
+		t.Fatal(err)
+	}
+	if kept, _ := os.ReadDir(filepath.Join(folder, "images")); len(kept) != 2 {
+		t.Errorf("two containers keep %d images", len(kept))
+	}
+}
+
 // Each disk sync ties up a thread, so pulls that finish during one share the next sync.
 func TestPullsShareTheWaitForTheDisk(t *testing.T) {
 	t.Parallel()
