@@ -1,6 +1,8 @@
 package mesosjson_test
 
 import (
+	"errors"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -24,6 +26,24 @@ func TestLongStrings(t *testing.T) {
 			if err != nil || !proto.Equal(got, want) {
 				t.Errorf("a string of %d bytes has changed: %v", len(text), err)
 			}
+		}
+	}
+}
+
+// The path of everything below a map's key repeats the key. This test isn't parallel, because it counts allocations.
+func TestMissingFieldsBelowLongKey(t *testing.T) {
+	key := strings.Repeat("k", 256<<10)
+	for name, element := range map[string]string{"complete elements": `{}`, "incomplete elements": `{"quantities":{"cpus":{}}}`} {
+		data := []byte(`{"offer_filters":{"` + key + `":{"min_allocatable_resources":{"quantities":[` + strings.Repeat(element+",", 100) + `{}]}}}}`)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := mesosjson.Unmarshal(data, &mesos.FrameworkInfo{})
+		runtime.ReadMemStats(&after)
+		if _, ok := errors.AsType[*mesosjson.MissingError](err); !ok {
+			t.Errorf("%s: got error %.200v, want missing fields", name, err)
+		}
+		if used := after.TotalAlloc - before.TotalAlloc; used > 20*uint64(len(data)) {
+			t.Errorf("%s: decoding %d bytes allocated %d", name, len(data), used)
 		}
 	}
 }

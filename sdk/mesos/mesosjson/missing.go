@@ -8,12 +8,17 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// maxMissing limits how many paths an error lists.
-const maxMissing = 100
+const (
+	// maxMissing limits how many paths an error lists.
+	maxMissing = 100
+	// maxKey is how many characters of a map's key a path shows. The path of everything below a key repeats it, so
+	// without a limit, time and memory would be quadratic.
+	maxKey = 255
+)
 
 // Missing returns the dotted paths of the required fields that aren't set in m, but at most 100. A
-// message's own fields come before those of the messages it contains. If no field is missing, Missing
-// returns nil without using reflection.
+// message's own fields come before those of the messages it contains. Long keys of maps are cut off. If no
+// field is missing, Missing returns nil without using reflection.
 func Missing(m proto.Message) []string {
 	if proto.CheckInitialized(m) == nil {
 		return nil
@@ -48,7 +53,7 @@ func appendMissingIn(out []string, name string, f protoreflect.FieldDescriptor, 
 		slices.Sort(keys)
 		for _, k := range keys {
 			inner := v.Map().Get(protoreflect.ValueOfString(k).MapKey())
-			out = appendMissing(out, name+"["+k+"].", inner.Message())
+			out = appendMissing(out, fmt.Sprintf("%s[%.*s].", name, maxKey, k), inner.Message())
 		}
 	case f.IsMap():
 	case f.IsList():
