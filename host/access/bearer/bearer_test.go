@@ -109,6 +109,32 @@ func TestBadTokens(t *testing.T) {
 	}
 }
 
+// Validating a private key takes cubic time, and strangers can send one.
+func TestKeysInHeader(t *testing.T) {
+	t.Parallel()
+	key, public := newKey()
+	keys, err := KeyFile(file(t, public), quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	j := &JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
+	encode := base64.RawURLEncoding.EncodeToString
+	payload := strings.Split(sign(t, other.SigningMethodEdDSA, key, nil), ".")[1]
+	const private = `{"kty":"RSA","n":"____","e":"AQAB","d":"Aw","q":"Aw","p":"____"}`
+	for fields, says := range map[string]string{
+		`"jwk":` + public:                "<nil>",
+		`"jwk":` + private:               "private key",
+		`"j\u0077k":` + private:          "private key",
+		`"jwk":` + private + `,"JWK":{}`: "private key",
+		`"jwk":` + private + `,"jwk":{}`: "malformed",
+	} {
+		text := encode([]byte(`{"alg":"EdDSA",`+fields+"}")) + "." + payload
+		if _, err := present(j, text+"."+encode(ed25519.Sign(key, []byte(text)))); !strings.Contains(fmt.Sprint(err), says) {
+			t.Errorf("%s: got error %v, want %s", fields, err, says)
+		}
+	}
+}
+
 func TestKindsOfKeys(t *testing.T) {
 	t.Parallel()
 	large, _ := rsa.GenerateKey(rand.Reader, 2048)

@@ -5,16 +5,19 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rsa"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	exactjson "github.com/go-jose/go-jose/v4/json"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 )
@@ -112,6 +115,23 @@ func strong(key any) bool {
 	return key != nil
 }
 
+// checkHeader refuses a token that brings a private key along. The library does, too, but first it validates the key, and
+// that takes minutes for an RSA key of a few kilobytes.
+func checkHeader(token string) error {
+	var header struct {
+		Key map[string]exactjson.RawMessage `json:"jwk"`
+	}
+	encoded, _, _ := strings.Cut(token, ".")
+	text, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil || exactjson.Unmarshal(text, &header) != nil { // the library's parser, so that both see the same
+		return errors.New("the token's header is malformed")
+	}
+	if _, private := header.Key["d"]; private {
+		return errors.New("the token's header has a private key (jwk)")
+	}
+	return nil
+}
+
 // signedBy reports whether a token has the signature of one of the keys.
 func signedBy(set *jose.JSONWebKeySet, token string) bool {
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{
@@ -129,6 +149,9 @@ func signedBy(set *jose.JSONWebKeySet, token string) bool {
 
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
 func (k *Keys) verify(ctx context.Context, token string) error {
+	if err := checkHeader(token); err != nil {
+		return err
+	}
 	var tried *jose.JSONWebKeySet
 	for _, age := range []time.Duration{refreshAfter, retryAfter} {
 		set, err := k.current(ctx, age)
