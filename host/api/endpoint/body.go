@@ -210,7 +210,7 @@ func decode(media Media, body []byte, m proto.Message) error {
 		}
 		return nil
 	}
-	err := mesosjson.Unmarshal(body, m)
+	err := DecodeJSON(body, m)
 	var syntax *mesosjson.SyntaxError
 	switch {
 	case err == nil:
@@ -219,6 +219,14 @@ func decode(media Media, body []byte, m proto.Message) error {
 		return BadRequest("Failed to parse body into JSON: %v", err)
 	}
 	return BadRequest("Failed to convert JSON into %s protobuf: %v", name, err)
+}
+
+// maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
+const maxExtremes = 8
+
+// DecodeJSON is mesosjson.Unmarshal for what a client has sent.
+func DecodeJSON(text []byte, m proto.Message) error {
+	return mesosjson.Limits{Extremes: maxExtremes}.Unmarshal(text, m)
 }
 
 // Encode returns a message in the given format.

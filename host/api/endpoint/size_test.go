@@ -66,3 +66,19 @@ func TestManyTasksFit(t *testing.T) {
 		t.Errorf("5,000 tasks need %d MB of %d MB, %v", size>>20, maxDecoded>>20, err)
 	}
 }
+
+// A call with half a million such numbers would take 25 seconds, in which no other large call is decoded.
+func TestNumbersThatAreSlowToParseAreLimited(t *testing.T) {
+	t.Parallel()
+	for number, slow := range map[string]bool{
+		"5e-324": true, "-1e-325": true, "0." + strings.Repeat("0", 320) + "1": true, "17976931348623158079e280": true, strings.Repeat("7", 300): true,
+		"0": false, "-0.000000e+00": false, "5.551115123125783e-17": false, "0.00012345678901234567": false, "1.7976931348623157E308": false,
+	} {
+		for _, n := range []int{8, 9} {
+			body := `{"decline":{"filters":{` + list(n, `"refuse_seconds":`+number) + `}}}`
+			if err := decode(JSON, []byte(body), &scheduler.Call{}); (err != nil) != (slow && n == 9) {
+				t.Errorf("%d times %.30s: got error %v", n, number, err)
+			}
+		}
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/view"
 	"github.com/mezzo-cluster/mezzo/host/master"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -68,7 +67,7 @@ func resourcesForm(form url.Values, list string) (*mesos.AgentID, []*mesos.Resou
 		}
 	}
 	var all mesos.Offer_Operation_Reserve
-	if err := mesosjson.Unmarshal([]byte(`{"resources":`+form.Get(list)+`}`), &all); err != nil {
+	if err := endpoint.DecodeJSON([]byte(`{"resources":`+form.Get(list)+`}`), &all); err != nil {
 		return nil, nil, endpoint.BadRequest("Error in parsing '%s' query parameter in the request body: %v", list, err)
 	}
 	agent := form.Get("slaveId")

@@ -46,6 +46,9 @@ type Limits struct {
 	Bytes    int // size of the text
 	Depth    int // nested objects and arrays
 	Messages int // messages, map entries and repeated strings; an empty message is 2 bytes of text but far more memory
+	// Extremes limits numbers that are slow to parse: those below 1e-30 except 0, and those above 1e30 with many digits. By default,
+	// there is no limit, because a response can have the numbers of many calls.
+	Extremes int
 }
 
 // DefaultLimits returns the limits that [Unmarshal] uses.
@@ -93,7 +96,7 @@ func (l Limits) Unmarshal(data []byte, m proto.Message) error {
 		return &ConversionError{Reason: fmt.Sprintf("Body has %d bytes, the limit is %d", len(data), l.Bytes)}
 	}
 	proto.Reset(m)
-	limits := jsonwire.Limits{Depth: l.Depth, Messages: l.Messages}
+	limits := jsonwire.Limits{Depth: l.Depth, Messages: l.Messages, Extremes: l.Extremes}
 	if err := jsonwire.Decode(data, limits, into.DecodeMesosJSON); err != nil {
 		return err
 	}
@@ -105,6 +108,7 @@ func (l Limits) Unmarshal(data []byte, m proto.Message) error {
 
 func (l Limits) orDefault() Limits {
 	d := DefaultLimits()
+	d.Extremes = l.Extremes
 	if l.Bytes > 0 {
 		d.Bytes = l.Bytes
 	}

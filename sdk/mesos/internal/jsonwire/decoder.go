@@ -10,6 +10,7 @@ import (
 type Limits struct {
 	Depth    int // nested objects and arrays
 	Messages int // messages, map entries and repeated strings; an empty message is 2 bytes of text but far more memory
+	Extremes int // see isExtreme; 0 means no limit
 }
 
 // A Decoder reads one JSON text. After an error, it reads nothing more and every method returns its zero
@@ -21,6 +22,7 @@ type Decoder struct {
 	limits   Limits
 	depth    int
 	messages int
+	extremes int
 	path     []step
 	scratch  []byte
 }

@@ -39,7 +39,23 @@ func (d *Decoder) float(name string, tok []byte) float64 {
 	if err != nil {
 		d.fail(name, "Number out of range")
 	}
+	if most := d.limits.Extremes; most > 0 && isExtreme(tok, v) {
+		if d.extremes++; d.extremes > most {
+			d.fail(name, "More than %d numbers below 1e-30, or above 1e30 with many digits, are not allowed; use an ordinary number", most)
+		}
+	}
 	return v
+}
+
+// isExtreme reports whether a number may have taken strconv's slow path with a large exponent. That takes hundreds of times as
+// long as usual.
+func isExtreme(tok []byte, v float64) bool {
+	const quickDigits = 19
+	if math.Abs(v) > 1e30 {
+		exponent := bytes.IndexAny(tok, "eE")
+		return exponent < 0 || exponent > quickDigits
+	}
+	return math.Abs(v) < 1e-30 && bytes.ContainsAny(tok, "123456789")
 }
 
 // integerText returns the text of the next value, which must be an integer. If it has a fraction or an
