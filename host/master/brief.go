@@ -7,7 +7,7 @@ import (
 
 // A framework can take megabytes, and can grow after its tasks were launched. If agents had to pay for all of that, a tenant could
 // get them refused. So once they have used a part of their budget, the master keeps only a brief description of a large framework that
-// they report. The framework brings the rest when it subscribes.
+// they report. The framework sends the full description when it subscribes.
 const (
 	// briefSize is the most that a brief description takes in a report, unless an agent has made up the principal.
 	briefSize = 8 << 10
@@ -39,7 +39,8 @@ func briefOf(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	return brief
 }
 
-// shorten makes the frameworks in a chunk brief if its peer has little room. Those that the master has are then cheaper still.
+// shorten makes the frameworks in a chunk brief if its peer has little room. In that case, frameworks that the master already knows
+// count for even less.
 func (m *Master) shorten(peer string, chunk *report) {
 	tight := peer != "" && m.usedBy(peer)+chunk.size > m.cfg.MaxAgentBytes/fullShare
 	for i, rf := range chunk.frameworks {

@@ -115,8 +115,8 @@ func strong(key any) bool {
 	return key != nil
 }
 
-// checkHeader refuses a token that brings a private key along. The library does, too, but first it validates the key, and
-// that takes minutes for an RSA key of a few kilobytes.
+// checkHeader refuses a token whose header contains a private key. The library does, too, but first it validates the key, and
+// that can take minutes for an RSA key of a few kilobytes.
 func checkHeader(token string) error {
 	var header struct {
 		Key map[string]exactjson.RawMessage `json:"jwk"`

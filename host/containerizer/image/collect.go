@@ -156,7 +156,7 @@ func (s *Store) addLayers(set map[string]bool, images []*Image) {
 }
 
 // oldest returns the key of the image that was used least recently and may be removed, or "". Each set of credentials has its own
-// description of an image, so each use keeps only one of them: the most recent that no other use keeps.
+// description of an image, so a running container protects only one of them: the most recent one that no other container protects.
 func (s *Store) oldest(keep []string) string {
 	type named struct{ name, digest string }
 	uses := map[named]int{}
