@@ -45,7 +45,8 @@ func Parts(resources []*mesos.Resource) int {
 	return parts
 }
 
-// labelParts counts labels. Their order doesn't matter, so each comparison of two resources sorts them, and a long list counts for more.
+// labelParts returns how many parts a list of labels counts as. Long lists count extra, because comparing two resources sorts their labels
+// every time.
 func labelParts(labels *mesos.Labels) int {
 	const few, each = 16, 10
 	n := len(labels.GetLabels())

@@ -40,13 +40,15 @@ type frugalCollector struct {
 	percent int
 }
 
-// With manyStreams, each collection has to scan many goroutines. At frugalPercent, collections would run back to back and delay calls.
+// With manyStreams event streams or more, streamsPercent replaces frugalPercent. Each collection then has to scan many goroutines, so at
+// frugalPercent, collections would run back to back and delay calls.
 const (
 	manyStreams    = 600
 	streamsPercent = 20
 )
 
-// update is called after each round of the state machine's loop, with the number of frameworks' event streams.
+// update adjusts the garbage collector. Call it after each round of the state machine's loop. streams is the number of connected
+// frameworks.
 func (c *frugalCollector) update(wanted bool, streams int) {
 	percent := frugalPercent
 	if streams >= manyStreams || c.percent == streamsPercent && streams >= manyStreams/2 {

@@ -7,11 +7,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/master"
 )
 
-// mostDeparting is how many events about departed frameworks are in the loop's queue at a time.
+// mostDeparting is how many events about departed frameworks can be in the loop's queue at a time.
 const mostDeparting = 32
 
-// departures passes on events about frameworks that have disconnected or expired, a few at a time. A tenant can cause thousands at once, and
-// each changes the registry. The calls of others would wait behind all of them. It is safe for concurrent use.
+// departures feeds events about disconnected or expired frameworks to the loop, a few at a time. A tenant can cause thousands at once, and
+// each changes the registry, so other tenants' calls would otherwise wait behind all of them. It is safe for concurrent use.
 type departures struct {
 	loop interface {
 		Post(master.Event)
@@ -40,7 +40,7 @@ func (d *departures) run() {
 	}
 }
 
-// postSome reports whether there were any events.
+// postSome posts up to mostDeparting waiting events to the loop, and reports whether there were any.
 func (d *departures) postSome() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -117,7 +117,8 @@ func (c *headerConn) count(data []byte) {
 	}
 }
 
-// showConn gives a server's requests their stream.Conn and TLSBuffers, and sets their field TLS. The server can't, because it sees only a headerConn.
+// showConn gives a server's requests their stream.Conn and TLSBuffers, and sets their TLS field. The server can't set it, because it sees
+// only a headerConn.
 func showConn(s *http.Server) {
 	type key struct{}
 	connContext, next := s.ConnContext, s.Handler

@@ -14,11 +14,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/relay"
 )
 
-// listenBehindRelays listens on a socket that tasks can't reach, if the kernel would let them block it. Otherwise, it returns nil. shared
-// is the folder of the socket that the agent has without relays.
+// listenBehindRelays listens on a private socket that only relays can reach, and starts the relays. It returns nil if the agent doesn't use
+// relays, because it isn't root or the kernel can refuse descriptors. shared is the folder of the socket that is used without relays.
 func (a *agentDaemon) listenBehindRelays(shared string) (net.Listener, error) {
 	c := relay.Config{Folder: filepath.Join(a.runtimeDir(), a.durable.Instance()+".relays"), Shared: shared, Log: a.Log}
-	if _, err := os.Stat(c.Folder); err != nil && (!isRoot() || canRefuseFiles()) { // if it exists, executors may use it
+	if _, err := os.Stat(c.Folder); err != nil && (!isRoot() || canRefuseFiles()) { // if the folder exists, executors may still use it
 		return nil, nil //nolint:nilnil // see above
 	}
 	self, err := os.Executable()
@@ -42,7 +42,7 @@ func (a *agentDaemon) listenBehindRelays(shared string) (net.Listener, error) {
 	return l, nil
 }
 
-// sweepRelays ends the relays of principals without executors, until ctx ends.
+// sweepRelays periodically stops the relays of principals that have no executors, until ctx ends.
 func (a *agentDaemon) sweepRelays(ctx context.Context) {
 	for a.executors.relays != nil {
 		select {
@@ -54,10 +54,10 @@ func (a *agentDaemon) sweepRelays(ctx context.Context) {
 	}
 }
 
-// closeRelays ends the relays. Their folders stay as long as executors may use them.
+// closeRelays stops the relays. It keeps the folders that executors may still use.
 func (a *agentDaemon) closeRelays() {
 	if s := a.State(); s != nil || len(a.contents.Checkpoints) == 0 {
-		for range 2 { // the first time spares those that are new
+		for range 2 { // the first sweep skips recently requested relays
 			a.executors.relays.Sweep(executorPrincipals(s))
 		}
 	}
@@ -77,7 +77,7 @@ func executorPrincipals(s *agent.State) (principals []string) {
 	return principals
 }
 
-// relayedContainers gives executors the sockets of their principals, if the agent has relays.
+// relayedContainers gives each executor its principal's socket, if the agent uses relays.
 type relayedContainers struct {
 	effect.Containers
 

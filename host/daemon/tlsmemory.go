@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// mostAhead limits each read below TLS, which would otherwise fill its buffers as far as they have ever grown.
+	// mostAhead limits each read from the underlying connection. Otherwise, TLS would fill its buffers, however large they have grown.
 	mostAhead = 8 << 10
-	// mostWithoutText is more than the longest record. TLS would collect 256 KiB of a handshake message, even after the handshake.
+	// mostWithoutText is how many bytes TLS may read without returning any data. It's more than the longest record. Without it, TLS would
+	// buffer up to 256 KiB of a handshake message, even after the handshake.
 	mostWithoutText = 20 << 10
 )
 
 var errNoText = errors.New("the client sends TLS messages without any data")
 
-// meteredConn is a connection below TLS. It reports how much TLS has to keep of what it reads.
+// meteredConn is the connection underneath a TLS connection. It tracks how many bytes TLS has read and must keep in memory.
 type meteredConn struct {
 	net.Conn
 
@@ -25,7 +26,7 @@ type meteredConn struct {
 	shaken  bool // the handshake is over
 }
 
-// NetConn returns the connection below.
+// NetConn returns the underlying connection.
 func (c *meteredConn) NetConn() net.Conn { return c.Conn }
 
 // Read implements net.Conn.

@@ -1,7 +1,7 @@
 // Package fetcher copies a task's URIs into its sandbox, makes them executable or unpacks them. Since whoever launches the task
 // chooses the URIs, the agent doesn't fetch them itself: it sends a Job to the program mezzo-fetch, which is confined much as
 // the task is. Nothing is written outside the sandbox, whatever a URI or an archive contains. Of the host, the package imports
-// only plainfile and memory.
+// only plainfile and fetcher/memory.
 package fetcher
 
 import (

@@ -5,17 +5,17 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// A framework can take megabytes, and can grow after its tasks were launched. If agents had to pay for all of that, a tenant could
-// get them refused. So once they have used a part of their budget, the master keeps only a brief description of a large framework that
-// they report. The framework sends the full description when it subscribes.
+// A framework's description can take megabytes, and can grow after its tasks were launched. If agents were charged for all of it, a tenant
+// could make the master refuse them. So once agents have used a certain share of their budget, the master keeps only a brief description of
+// each large framework that they report. The framework sends the full one when it subscribes.
 const (
-	// briefSize is the most that a brief description takes in a report, unless an agent has made up the principal.
+	// briefSize is the maximum size of a brief description in a report, unless an agent has made up a very long principal.
 	briefSize = 8 << 10
-	// fullShare is the part of the budget up to which descriptions are kept in full.
+	// Descriptions are kept in full until 1/fullShare of the budget is used.
 	fullShare = 8
 )
 
-// readFramework returns a framework in a report. data is the encoded info.
+// readFramework returns the report entry for a framework. data is info in encoded form.
 func readFramework(info *mesos.FrameworkInfo, data []byte) *reportedFramework {
 	return &reportedFramework{
 		info:    &mesos.FrameworkInfo{Id: info.GetId(), Principal: info.Principal, FailoverTimeout: info.FailoverTimeout},
@@ -23,7 +23,7 @@ func readFramework(info *mesos.FrameworkInfo, data []byte) *reportedFramework {
 	}
 }
 
-// briefOf returns what the master needs to keep a framework's tasks. The result has no roles.
+// briefOf returns only the parts of a description that the master needs to keep the framework's tasks. The result has no roles.
 func briefOf(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	const longest = 128
 	brief := &mesos.FrameworkInfo{
@@ -39,8 +39,8 @@ func briefOf(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	return brief
 }
 
-// shorten makes the frameworks in a chunk brief if its peer has little room. In that case, frameworks that the master already knows
-// count for even less.
+// shorten replaces the frameworks in a chunk with their brief versions if the peer is short of room. In that case, it also doesn't charge
+// frameworkOverhead for frameworks that the master already knows.
 func (m *Master) shorten(peer string, chunk *report) {
 	tight := peer != "" && m.usedBy(peer)+chunk.size > m.cfg.MaxAgentBytes/fullShare
 	for i, rf := range chunk.frameworks {

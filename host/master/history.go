@@ -1,15 +1,16 @@
 package master
 
-// A principal's completed tasks get only the memory that its frameworks, tasks and open requests don't use. Otherwise, they would add to
-// its limit. But they can always have 1/leastHistoryShare of the limit, so that a principal at its limit still sees what has just ended.
+// A principal's completed tasks get only the memory that its frameworks, tasks and open requests don't use, so that the total stays within
+// its limit. But they can always use 1/leastHistoryShare of the limit, so that a principal at its limit still sees which tasks just ended.
 const leastHistoryShare = 32
 
-// hasTooMuchHistory reports whether a principal must forget completed tasks. The account may be nil.
+// hasTooMuchHistory reports whether the master must forget some of an account's completed tasks. The account may be nil.
 func (m *Master) hasTooMuchHistory(a *account) bool {
 	return a != nil && a.past > max(m.cfg.MaxPrincipalBytes/leastHistoryShare, m.cfg.MaxPrincipalBytes-a.present)
 }
 
-// trimHistoryLater is called when an account has changed. That happens in the middle of other changes, so it only sets a timer.
+// trimHistoryLater sets a timer if a principal has too many completed tasks. It can't remove them right away, because accounts are updated
+// in the middle of other changes.
 func (m *Master) trimHistoryLater(a *account) {
 	if a.kind != aPrincipal || !m.hasTooMuchHistory(a) {
 		return
@@ -33,5 +34,5 @@ func (m *Master) historyTimer(principal string) {
 	})
 }
 
-// group returns the holder's group in an index.
+// group returns the key under which an index groups the holder's entries.
 func (h holder) group() string { return string(rune('0'+h.kind)) + h.name }

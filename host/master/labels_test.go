@@ -24,7 +24,7 @@ func withLabels(resources, labels int) (all []*mesos.Resource) {
 	return all
 }
 
-// Sorting such resources takes milliseconds, so a step has only one task, operation or request with them.
+// Sorting resources with many labels takes milliseconds, so a step handles only one task, operation or request that has them.
 func TestLabelsEndTheStep(t *testing.T) {
 	t.Parallel()
 	const times = 5

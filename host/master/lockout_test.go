@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// remoteAgent is an agent with a certificate that reports all that it was sent. The limits are a hundredth of the defaults.
+// remoteAgent is an agent with a certificate. It reports everything that the master has sent it. The master's limits are a hundredth of the
+// defaults.
 type remoteAgent struct {
 	*rig
 	conn   ConnID
@@ -26,7 +27,7 @@ func newRemoteAgent(t *testing.T) *remoteAgent {
 	return a
 }
 
-// listen takes the messages on the agent's connection.
+// listen handles the messages that the master has sent to the agent.
 func (a *remoteAgent) listen() {
 	for _, msg := range a.links[a.conn] {
 		if run := msg.GetRunTask(); run != nil {
@@ -91,7 +92,7 @@ func (a *remoteAgent) occupy(principal string) (stream StreamID, info *mesos.Fra
 	return stream, withID(info, id), a.m.State().Task(id, "t") != nil
 }
 
-// An agent reports the frameworks of its tasks, and they can grow after the launch.
+// An agent reports the frameworks of its tasks, and their descriptions can grow after the tasks are launched.
 func TestFrameworksCannotLockAgentOut(t *testing.T) {
 	t.Parallel()
 	for name, grow := range map[string]func(*mesos.FrameworkInfo){
@@ -129,7 +130,7 @@ func TestFrameworksCannotLockAgentOut(t *testing.T) {
 	}
 }
 
-// An agent reports the operations whose end hasn't been acknowledged.
+// An agent reports every operation whose final status hasn't been acknowledged.
 func TestOperationsCannotLockAgentOut(t *testing.T) {
 	t.Parallel()
 	a := newRemoteAgent(t)

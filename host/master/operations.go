@@ -48,7 +48,8 @@ type Operation struct {
 	account   *account
 	reported  bool // the master learned of it from its agent
 	proven    bool // the agent has proved that a master has sent it
-	// It counts as reportSize against its principal's limit on peer. Both are zero without an ID, because agents don't keep those.
+	// The operation counts as reportSize bytes against its principal's limit on peer. Both are zero if it has no ID, because agents don't keep
+	// such operations.
 	peer       string
 	reportSize int
 }
@@ -166,7 +167,7 @@ func (m *Master) weigh(a *Agent, parts int) {
 	m.weighParts(parts)
 }
 
-// weighParts ends the step if resources have many parts. Sorting them can take milliseconds.
+// weighParts ends the step after resources with many parts, because sorting them can take milliseconds.
 func (m *Master) weighParts(parts int) {
 	const many = 256
 	if parts > many {

@@ -176,8 +176,8 @@ type reportedFramework struct {
 	// info has only the id, the principal and the failover timeout. Decoded, the rest can take fifty times its length.
 	info    *mesos.FrameworkInfo
 	encoded []byte
-	size    int // its part of the report's
-	// brief replaces it if there is little room. It is nil if size is at most briefSize.
+	size    int // how much it adds to the report's size
+	// brief is a shorter version to use if room is short. It is nil if size is at most briefSize.
 	brief *reportedFramework
 }
 
@@ -193,7 +193,7 @@ type reportedTask struct {
 	statuses  []byte // as in Task
 	// sameStatuses is set instead if the master has them already.
 	sameStatuses bool
-	size         int // its part of the report's
+	size         int // how much it adds to the report's size
 	// updateState and updateUUID are those of the oldest update that awaits acknowledgement. If there is none, the
 	// UUID is nil.
 	updateState mesos.TaskState

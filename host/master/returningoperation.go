@@ -19,10 +19,11 @@ type reportedOperation struct {
 	*linkv1.Operation
 	info     *mesos.Offer_Operation
 	provider string
-	size     int // its part of the report's
+	size     int // how much it adds to the report's size
 }
 
-// reportedOperationSize returns the memory for an operation in a report. Its description stays decoded, and has that many parts.
+// reportedOperationSize returns the memory that an operation takes in a report. parts is the number of parts in its description, which is
+// kept in decoded form.
 func reportedOperationSize(o *linkv1.Operation, parts int) int {
 	return operationOverhead + proto.Size(o) + len(o.GetInfo()) + ownerSize(o.GetPrincipal()) + partOverhead*parts
 }

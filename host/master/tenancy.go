@@ -29,7 +29,7 @@ type launchedBytes struct {
 	onAgent  map[occupant]int // counts tasks and executors, not bytes
 	// roles counts the tasks and executors of each principal, by their role.
 	roles map[string]map[string]int
-	// frameworks are those that agents with limits would report, even if an earlier master has launched their tasks.
+	// frameworks tracks the frameworks that each agent with limits would report, even if an earlier master launched their tasks.
 	frameworks map[presence]occupancy
 }
 
@@ -74,8 +74,8 @@ func (l launchedBytes) add(t occupant, size int) {
 	}
 }
 
-// countFramework counts a framework with its first task or executor on an agent, and subtracts it with the last. It counts as
-// briefSize, because it could change its description at any time.
+// countFramework charges for a framework when its first task or executor arrives on an agent, and refunds that when the last one leaves.
+// The charge is always briefSize, because the framework can change its description at any time.
 func (m *Master) countFramework(at presence, of tenancy, pays *account, n int) {
 	o, found := m.launched.frameworks[at]
 	if !found {
@@ -118,7 +118,8 @@ func (x *acceptance) checkTenancy(l *launching) error {
 	return x.m.checkReportable(t, more)
 }
 
-// checkOperationTenancy returns an error unless an agent can report another operation, until its framework acknowledges it.
+// checkOperationTenancy returns an error if an agent's report has no room for another operation. An operation stays in the report until its
+// framework acknowledges it.
 func (m *Master) checkOperationTenancy(a *Agent, o *Operation) error {
 	if o.ID == "" || a.peer == "" {
 		return nil
@@ -129,8 +130,8 @@ func (m *Master) checkOperationTenancy(a *Agent, o *Operation) error {
 	return m.checkReportable(occupant{principal: o.principal, peer: o.peer}, o.reportSize)
 }
 
-// checkReportable returns an error if a tenant may not add that much to the reports of an agent. It can have two fifths of the room that
-// others leave. The rest is for later tenants, and for what counts twice while an agent reconnects.
+// checkReportable returns an error if a tenant may not add the given number of bytes to an agent's report. A tenant can use two fifths of
+// the room that other tenants leave free. The rest is for later tenants, and for memory that counts twice while an agent reconnects.
 func (m *Master) checkReportable(t occupant, more int) error {
 	if t.agent = ""; t.peer == "" {
 		return nil

@@ -53,7 +53,7 @@ func (r *rig) Post(e agent.Event) {
 	}
 }
 
-// reported returns what the provider has last told the agent.
+// reported returns what the provider last told the agent.
 func (r *rig) reported() agent.Provider {
 	r.mu.Lock()
 	defer r.mu.Unlock()

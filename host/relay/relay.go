@@ -1,10 +1,11 @@
-// Package relay gives each principal its own socket for executors, which another process serves.
+// Package relay gives each principal its own socket for executors. A separate process, the relay, serves each socket.
 //
-// Before Linux 6.16, nothing keeps the client of a Unix socket from sending descriptors. The kernel closes them in the thread that reads.
-// If one is a locked pipe or a lingering socket, that thread waits, and its process may be unable to exit. So the agent reads only from
-// relays, and a task can block only its own principal's. It can't find the others: their folders have random names.
+// Before Linux 6.16, nothing keeps the client of a Unix socket from sending descriptors. The kernel closes them in the thread that reads
+// from the socket. If one is a locked pipe or a lingering socket, that thread blocks, and its process may be unable to exit. So the agent
+// reads only from relays, and a task can block only its own principal's relay. It can't find the others, because their folders have random
+// names.
 //
-// The package imports no other part of the agent but initproto.
+// The package imports no other part of the agent except initproto.
 package relay
 
 import (
@@ -33,22 +34,22 @@ const (
 	private = "private"
 	// everybody is the key of the socket that all principals share.
 	everybody = "everybody"
-	// restartPause is the wait before a relay that has failed is replaced.
+	// restartPause is how long to wait before replacing a relay that has failed.
 	restartPause = 200 * time.Millisecond
 )
 
 // Config describes an agent's relays.
 type Config struct {
-	// Folder has a folder for each principal. Its name is a hash of the principal, a dash, and a random part.
+	// Folder contains a subfolder for each principal, named with a hash of the principal, a dash, and a random suffix.
 	Folder string
-	// Shared is the folder of the socket that an agent without relays has. It's served if it exists, since executors may still use it.
+	// Shared is the folder of the socket that is used without relays. If it exists, it gets a relay too, since executors may still use it.
 	Shared string
 	// InitPath is the path of mezzo-init.
 	InitPath string
 	Log      *slog.Logger
 }
 
-// Set is the relays of an agent. Its methods are safe for concurrent use.
+// Set manages an agent's relays. Its methods are safe for concurrent use.
 type Set struct {
 	config Config
 
@@ -60,9 +61,9 @@ type Set struct {
 // relay is a socket and its process.
 type relay struct {
 	folder string
-	input  io.Closer // nil if it has no process. Closing it ends the process
-	wanted bool      // false once it's told to end
-	recent bool      // it was asked for since the last Sweep
+	input  io.Closer // closing it stops the process; nil if there is no process
+	wanted bool      // false once it's told to stop
+	recent bool      // Socket has returned it since the last Sweep
 }
 
 // Upstream returns the path at which the agent must listen, and makes its folder.
@@ -74,7 +75,7 @@ func (c Config) Upstream() (string, error) {
 	return filepath.Join(folder, socketName), errors.Join(os.Chmod(c.Folder, 0o711), os.MkdirAll(folder, 0o700)) //nolint:gosec // it can't be listed
 }
 
-// Open serves the sockets that the previous agent has left.
+// Open returns a Set that serves the sockets left by the previous agent.
 func Open(c Config) (*Set, error) {
 	entries, err := os.ReadDir(c.Folder)
 	if err != nil {
@@ -102,7 +103,7 @@ func keyOf(principal string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Socket returns the path of a principal's socket, and serves it.
+// Socket returns the path of a principal's socket, and starts its relay if necessary.
 func (s *Set) Socket(principal string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +160,8 @@ func (s *Set) spawn(r *relay) error {
 	return nil
 }
 
-// listen makes or replaces the socket in a folder. It binds the socket elsewhere, because everybody can read that path in /proc/net/unix.
+// listen creates or replaces the socket in a folder. It binds the socket to a different path and then renames it, because anybody can see
+// the bound path in /proc/net/unix.
 func (s *Set) listen(folder string) (*os.File, error) {
 	path, first := filepath.Join(folder, socketName), filepath.Join(s.config.Folder, private, "new")
 	if len(path) >= len(syscall.RawSockaddrUnix{}.Path) {
@@ -184,7 +186,8 @@ func (s *Set) listen(folder string) (*os.File, error) {
 	return f, err
 }
 
-// Sweep removes the sockets of all principals but those with executors, and those that Socket has returned since the last call.
+// Sweep removes unused sockets and stops their relays. It keeps the sockets of the given principals, and those that Socket has returned
+// since the last Sweep.
 func (s *Set) Sweep(principals []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,7 +211,7 @@ func (s *Set) Sweep(principals []string) {
 	}
 }
 
-// Close ends all processes, but doesn't wait for them. The folders stay for the next agent, unless Sweep has removed them.
+// Close stops all relays, but doesn't wait for them. The folders stay for the next agent, unless Sweep has removed them.
 func (s *Set) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

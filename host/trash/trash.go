@@ -97,7 +97,7 @@ func empty(parent *os.Root, name string) error {
 	return sweep(top, "")
 }
 
-// sweep removes everything in a folder, except for an entry with the name keep.
+// sweep removes everything in a folder, except for the entry named keep.
 func sweep(top *os.Root, keep string) error {
 	r := &remover{top: top, keep: keep, mark: "removing-" + strconv.FormatInt(time.Now().UnixNano(), 36) + "-"}
 	r.run()
@@ -181,7 +181,7 @@ func (r *remover) empty(name string) (found bool) {
 // seize takes ownership of a folder. Otherwise another task that still has it open could fill it faster than it's
 // emptied.
 func seize(root *os.Root, name string) error {
-	if runtime.GOOS == "windows" { // it has no such owners
+	if runtime.GOOS == "windows" { // Windows has no Unix owners or modes
 		return nil
 	}
 	if err := root.Lchown(name, os.Geteuid(), os.Getegid()); err != nil {

@@ -79,7 +79,7 @@ func (s *Shape) Check(most int, body []byte) error {
 	return nil
 }
 
-// valid counts parts down in left, and packed runs up in runs.
+// valid reports whether b is a valid message. It subtracts the message's parts from left, and adds its packed runs to runs.
 func (s *Shape) valid(b []byte, left, runs *int, depth int) bool {
 	if *left--; *left < 0 || depth == 0 {
 		return false

@@ -14,9 +14,9 @@ import (
 const (
 	maxMessages = 1 << 20
 	maxDepth    = 100
-	// maxRuns limits the packed runs of numbers in an item of a list, or outside of all lists. The decoder copies a list for each run
-	// that it appends, so that takes quadratic time. It merges fields that occur twice, but never two items. Encoders write one run for
-	// each list, and no item has more than a few lists.
+	// maxRuns limits the packed runs of numbers in each item of a list, and in the rest of the message. The decoder copies a list every time
+	// it appends a run, so many runs take quadratic time. Each item can have its own count because the decoder never merges two items,
+	// although it merges other fields that occur twice. Encoders write one run per list, and no item has more than a few lists.
 	maxRuns = 32
 )
 

@@ -13,7 +13,7 @@ func message(number protowire.Number, value ...byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
 }
 
-// The decoder copies a list for each packed run, so 250 KB of them can keep it busy for many seconds.
+// The decoder copies a list for each packed run, so 250 KB of runs can keep it busy for many seconds.
 func TestPackedRunsAreLimited(t *testing.T) {
 	t.Parallel()
 	const many = 100

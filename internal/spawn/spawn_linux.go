@@ -13,22 +13,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/filelimit"
 )
 
-// CloseOnExec is the flag that all sockets must be created with. Start can't hold syscall.ForkLock while it waits, so it would pass on a
-// descriptor that is only marked later.
+// CloseOnExec is the flag that all sockets must be created with. Start can't hold syscall.ForkLock while it waits, so a descriptor that is
+// marked close-on-exec after it's created could leak into the new process.
 const CloseOnExec = syscall.SOCK_CLOEXEC
 
-// Command is a program to start in a new session, in the root folder.
+// Command is a program to start in a new session, with / as its working directory.
 type Command struct {
 	Path      string
 	Args, Env []string
-	// Files become its descriptors, from 0 on.
+	// Files become the process's descriptors, starting at 0.
 	Files []uintptr
-	// Flags are those of clone(2) for new namespaces, except for a user namespace.
+	// Flags are the clone(2) flags for new namespaces. User namespaces aren't supported.
 	Flags uintptr
 }
 
-// Start starts the command in this process's cgroups, or in a cgroup of version 2 if its folder isn't empty. It returns when the program
-// has been executed. The caller closes pidfd, which is -1 if the kernel has none.
+// Start starts the command in the v2 cgroup with the given path, or in this process's cgroups if the path is "". It returns once the new
+// process has called exec. The caller must close pidfd, which is -1 if the kernel doesn't support pidfds.
 func (c Command) Start(cgroup string) (pid, pidfd int, err error) {
 	pidfd = -1
 	sys := &syscall.SysProcAttr{Setsid: true, Cloneflags: c.Flags, PidFD: &pidfd}
@@ -50,7 +50,7 @@ func (c Command) Start(cgroup string) (pid, pidfd int, err error) {
 // step is a system call: its number and four arguments.
 type step [5]uintptr
 
-// child has everything that the kernel and the new process use. The process runs no Go code.
+// child holds all the memory that the kernel and the new process access. The process runs no Go code.
 type child struct {
 	args   struct{ flags, pidfd, _, _, signal, _, _, _, _, _, cgroup uint64 } // the kernel's struct clone_args
 	pidfd  int32
@@ -70,7 +70,7 @@ func (c Command) startIn(cgroup uintptr) (pid, pidfd int, err error) {
 		if fd >= uintptr(len(files)) {
 			continue
 		}
-		moved, err := unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, len(files)) // or another file could replace it before its turn
+		moved, err := unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, len(files)) // or an earlier dup3 could overwrite it
 		if err != nil {
 			return 0, -1, err
 		}
@@ -82,8 +82,8 @@ func (c Command) startIn(cgroup uintptr) (pid, pidfd int, err error) {
 	if err := p.plan(c, files); err != nil {
 		return 0, -1, err
 	}
-	// CLONE_VFORK keeps the kernel from killing the process, and all that share its memory, if the cgroup runs out of memory. With CLONE_FILES,
-	// the process keeps none of our files open while it waits for a CPU.
+	// If the cgroup runs out of memory, CLONE_VFORK keeps the kernel from killing the new process along with us, since we share its memory.
+	// With CLONE_FILES, the process doesn't keep copies of our descriptors open while it waits for a CPU.
 	const shared = unix.CLONE_VM | unix.CLONE_VFORK | unix.CLONE_FILES
 	p.args.flags = uint64(c.Flags) | shared | unix.CLONE_CLEAR_SIGHAND | unix.CLONE_PIDFD | unix.CLONE_INTO_CGROUP
 	p.args.pidfd, p.args.signal, p.args.cgroup = uint64(address(p, &p.pidfd)), uint64(unix.SIGCHLD), uint64(cgroup)

@@ -82,12 +82,12 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// While a process gets no CPU, as in a frozen cgroup, the collector runs, files can be closed, and other processes start.
+// While a new process gets no CPU time, as in a frozen cgroup, we can still collect garbage, close files and start other processes.
 func TestStarvedProcess(t *testing.T) {
 	cgroup := newCgroup(t)
 	freeze := filepath.Join(cgroup, "cgroup.freeze")
 	check(t, os.WriteFile(freeze, []byte("1"), 0))
-	// No goroutine can end the test if the runtime is stopped.
+	// If the runtime is stuck, no goroutine can end the test. So a separate process thaws the cgroup.
 	rescue := exec.Command("sh", "-c", "timeout 20 cat; echo 0 >"+freeze)
 	thaw, err := rescue.StdinPipe()
 	check(t, err)

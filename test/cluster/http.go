@@ -24,7 +24,7 @@ var Client = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
 // secured has a *tls.Config for each address of a cluster with Site.TLS.
 var secured sync.Map
 
-// Secure adds TLS to a connection if its daemon has Site.TLS. So tests can use the same URLs with and without.
+// Secure wraps a connection in TLS if its daemon has Site.TLS. That lets tests use the same URLs with and without TLS.
 func Secure(conn net.Conn) net.Conn {
 	if conf, ok := secured.Load(conn.RemoteAddr().String()); ok {
 		return tls.Client(conn, conf.(*tls.Config)) //nolint:forcetypeassert // the map holds nothing else
@@ -32,7 +32,7 @@ func Secure(conn net.Conn) net.Conn {
 	return conn
 }
 
-// Dial is for an http.Transport. It connects and calls Secure.
+// Dial connects and calls Secure. Use it as the DialContext of an http.Transport.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {

@@ -20,10 +20,11 @@ import (
 
 // The attacks here take what a principal's open requests share with its frameworks and tasks.
 
-// leaveFrameworks subscribes frameworks that don't read, until there are enough or the master refuses. It returns their connections.
+// leaveFrameworks subscribes up to most frameworks that don't read their events, and stops early if the master refuses one. It returns
+// their connections.
 func leaveFrameworks(t *testing.T, c *cluster.Cluster, most int) chan net.Conn {
 	const atOnce = 10
-	subscribed := make(chan net.Conn, 10_000) // the master has no more connections
+	subscribed := make(chan net.Conn, 10_000) // the master's max_http_connections
 	sendAtOnce(atOnce, func(body string) {
 		for range most / atOnce {
 			first, conn := make([]byte, 1000), ask(t, c.Address, cluster.SchedulerPath, body)
@@ -39,8 +40,8 @@ func leaveFrameworks(t *testing.T, c *cluster.Cluster, most int) chan net.Conn {
 	return subscribed
 }
 
-// postWhenAdmitted is like post, but waits until the master has room for the request: downloads that were waiting may have taken
-// it. The body is sent only then.
+// postWhenAdmitted is like post, but retries until the master has room for the request, because waiting downloads may have used it up. The
+// body isn't sent until the request is admitted.
 func postWhenAdmitted(f *cluster.Framework, body string) (answer string) {
 	cluster.Eventually(f.T, "the master admits the call", func() error {
 		if answer = post(f, "", body, "Expect", "100-continue"); strings.HasPrefix(answer, "429") {

@@ -169,10 +169,10 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-// keepingAlive is a client that uses its connections again.
+// keepingAlive is a client that reuses its connections.
 var keepingAlive = &http.Client{Transport: &http.Transport{DialContext: cluster.Dial, ExpectContinueTimeout: time.Minute}}
 
-// post sends a body as mallory and returns the beginning of the answer. Headers are given as names and values in turn.
+// post sends a body as mallory and returns the beginning of the answer. header holds alternating names and values.
 func post(f *cluster.Framework, path, body string, header ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

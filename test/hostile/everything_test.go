@@ -31,7 +31,7 @@ func TestEverythingAtTheMaster(t *testing.T) {
 		name       string
 		secure     bool
 		frameworks int
-		always     bool // the others run only with -exact, because each takes long
+		always     bool // the others run only with -exact, because they're slow
 	}{
 		{"all frameworks", false, allAllowed, false},
 		{"all frameworks over TLS", true, allAllowed, true},
@@ -45,7 +45,7 @@ func TestEverythingAtTheMaster(t *testing.T) {
 	}
 }
 
-// allAllowed stands for as many as the master lets a principal have.
+// allAllowed stands for as many frameworks as the master lets a principal have.
 const allAllowed = math.MaxInt
 
 // largestCalls returns functions that each make one of the largest calls.
@@ -54,7 +54,7 @@ func largestCalls(t *testing.T, c *cluster.Cluster, f *cluster.Framework) (calls
 	bodies := []string{
 		own.Replace(ofFramework(`"REVIVE","message":{"agent_id":{"value":"a"},"executor_id":{"value":"e"},"data":"` + megabytes(15) + `"}`)),
 		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(190_000, `{"value":"%d`+strings.Repeat("x", 65)+`"}`) + `]}`)),
-		// If the budget is too full for that one, these two are the largest.
+		// If the budget has no room for the previous call, these two are the largest that fit.
 		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(150_000, `{"value":""}`) + `]}`)),
 		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(65_000, `{"value":"%d`+strings.Repeat("x", 110)+`"}`) + `]}`)),
 		own.Replace(accept(`{"value":"none"}`, list(4, strings.Replace(tinyTask, `""`, `"`+strings.Repeat("x", largeTask)+`"`, 1)))),

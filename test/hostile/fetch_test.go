@@ -28,8 +28,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// maxFetching is how much memory, in MB, a principal's downloads may take beyond the requests of its tasks. They get 25 MB, but
-// mezzo-fetch notices a moment late that it has too much, so only the system's limit holds on a busy machine.
+// maxFetching is how much memory, in MB, a principal's downloads may use beyond its tasks' requests. Their limit is 25 MB, but mezzo-fetch
+// takes a moment to notice that it's over. On a busy machine, only the operating system's higher limit is guaranteed.
 const maxFetching = 100
 
 // A tenant's tasks request next to nothing, and fetch whatever takes the most memory, all at once.
@@ -37,7 +37,7 @@ func TestEverythingAtTheFetcher(t *testing.T) {
 	c := start(t, cluster.Site{Agent: `images { backend = "copy" }`})
 	f := cluster.Subscribe(t, c, as(mallory))
 	d, zeros := newDepot(t), tarOf(&tar.Header{Name: "zeros", Size: 16 << 20})
-	var wordy []*tar.Header // the name of each keeps its whole header in memory
+	var wordy []*tar.Header // each name keeps its whole header in memory
 	for i := range 120 {    // more than the system allows, too, in case mezzo-fetch notices too late
 		wordy = append(wordy, &tar.Header{Name: fmt.Sprint("é", i, "/"), PAXRecords: map[string]string{"comment": strings.Repeat("x", 1e6)}})
 	}
@@ -107,7 +107,8 @@ func checkEnd(f *cluster.Framework, id, says string) {
 	}
 }
 
-// watchFetching adds up the memory of an agent's mezzo-fetch processes, again and again. peak stops that, and returns the most in MB.
+// watchFetching keeps sampling the total memory of an agent's mezzo-fetch processes. peak stops the sampling and returns the maximum, in
+// MB.
 func watchFetching(t *testing.T, agent int) (peak func() int) {
 	stop, most := make(chan struct{}), make(chan int, 1)
 	go func() {
@@ -125,7 +126,7 @@ func watchFetching(t *testing.T, agent int) (peak func() int) {
 	return func() int { close(stop); return <-most }
 }
 
-// fetchingKB leaves out the program's file, which all processes share.
+// fetchingKB returns the memory of an agent's mezzo-fetch processes. It leaves out the executable, which they all share.
 func fetchingKB(agent int) (sum int) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", agent))
 	for _, list := range lists {
@@ -183,7 +184,7 @@ func (d *depot) image(name, format string, layer, compressed []byte) cluster.Cha
 	return d.manifest(name, `{"schemaVersion":2,"config":`+blob("config.v1+json", config)+`,"layers":[`+blob("layer.v1.tar+"+format, compressed)+`]}`)
 }
 
-// written returns what a writer makes of the content. Writing to memory doesn't fail.
+// written passes content through a writer and returns the output. It ignores errors, because writing to memory doesn't fail.
 func written[W io.WriteCloser](content []byte, open func(io.Writer) (W, error)) []byte {
 	var b bytes.Buffer
 	w, _ := open(&b)
@@ -200,7 +201,7 @@ func zstdOf(content []byte, window int) []byte {
 	return written(content, func(w io.Writer) (*zstd.Encoder, error) { return zstd.NewWriter(w, zstd.WithWindowSize(window)) })
 }
 
-// xzOf compresses, and sets the code for the size of the dictionary in the first block's header. 22 means 8 MiB, as with xz -6.
+// xzOf compresses content, and sets the code for the dictionary size in the first block's header. 22 means 8 MiB, as with xz -6.
 func xzOf(content []byte, dictionary byte) []byte {
 	b := written(content, xz.WriterConfig{DictCap: 4096}.NewWriter)
 	b[16] = dictionary

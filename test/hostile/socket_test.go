@@ -18,7 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// sendLockedPipe tries until its own close returns. Then the last reference to the pipe is the receiver's.
+// sendLockedPipe sends a locked pipe to the socket for executors. It retries until its own close of the pipe returns, which means that the
+// receiver holds the last reference.
 const sendLockedPipe = `exec /usr/bin/python3 -Sc '
 import os, socket, time
 while not os.path.exists("sent"):
@@ -51,7 +52,7 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 		f.LaunchIn(exampleExecutor(executor), cluster.Shell(task, `printf %s $MESOS_DOMAIN_SOCKET >socket`))
 		f.End(task, "RUNNING FINISHED")
 	}
-	f.LaunchIn(exampleExecutor("old"), cluster.Shell("survivor", "exec sleep 1000")) // on a new kernel, it has the socket that all share
+	f.LaunchIn(exampleExecutor("old"), cluster.Shell("survivor", "exec sleep 1000")) // on a new kernel, it uses the shared socket
 	f.Await("survivor", mesos.TaskState_TASK_RUNNING)
 	f.StepAside()
 	a.End(syscall.SIGTERM)
@@ -89,7 +90,7 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 	}
 }
 
-// mustBeHidden checks that others can't find a principal's socket, nor reach the one behind it.
+// mustBeHidden checks that others can't find a principal's socket or reach the agent's private one.
 func mustBeHidden(t *testing.T, socket string) {
 	t.Helper()
 	folder := filepath.Dir(socket)
@@ -103,7 +104,7 @@ func mustBeHidden(t *testing.T, socket string) {
 	}
 }
 
-// pretendOldKernel takes SO_PASSRIGHTS from the processes that the test's goroutine starts from now on.
+// pretendOldKernel makes SO_PASSRIGHTS fail in the processes that the test's goroutine starts from now on.
 func pretendOldKernel(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread() // the thread ends with the test

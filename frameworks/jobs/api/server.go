@@ -36,7 +36,7 @@ const (
 	maxBody         = 4 << 20
 	// maxValues limits a body's commas, and also its objects and lists. Three bytes of JSON can become hundreds in memory.
 	maxValues = 30_000
-	// maxFields limits a header. While a request is open, each field takes over a hundred bytes.
+	// maxFields limits the number of header fields. Each takes over a hundred bytes of memory while the request is open.
 	maxFields = 100
 	// A team can have maxOpen requests. Of those that don't wait for changes, maxBusy are served at once, each for requestTime.
 	maxOpen     = 500
@@ -217,7 +217,7 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// escapedSize returns how long some JSON can be when the scheduler encodes it again.
+// escapedSize returns the maximum length of a JSON body after the scheduler has encoded it again, which escapes some characters.
 func escapedSize(body []byte) int {
 	size := len(body)
 	for _, r := range string(body) {

@@ -6,7 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 )
 
-// maxUnread limits a team's lists of endpoints that are being sent, in bytes. After each change, a slow client can keep another one.
+// maxUnread limits the total size of the endpoint lists being sent to a team's clients, in bytes. Every change produces a new list, and
+// slow clients could keep all of them in memory.
 const maxUnread = 32 << 20
 
 // unread tracks the lists of endpoints that are being sent. A list that several clients share counts once.
@@ -16,7 +17,7 @@ type unread struct {
 	size    int
 }
 
-// add reports whether there is room for another reader of a service. If so, call remove afterwards.
+// add counts another reader of a service's list, and reports whether there was room. If so, the caller must call remove afterwards.
 func (u *unread) add(s *discovery.Service) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// slowClient reports the size of a response, and reads it only when hangUp is closed.
+// slowClient sends the size of each response on size, and then blocks until hangUp is closed.
 type slowClient struct {
 	*httptest.ResponseRecorder
 

@@ -13,8 +13,8 @@ const (
 	maxJobs      = 2000
 	maxInstances = 50_000
 	maxHistory   = 32 << 20
-	// maxChange limits the new versions of one submission. They're stored together, which takes ten times as much memory, while other
-	// teams wait.
+	// maxChange limits the size of the new versions in one submission. Storing them takes ten times that much memory, and other
+	// teams have to wait until it's done.
 	maxChange = 8 << 20
 	// maxStored and maxEntries are for secrets, and also for notes.
 	maxStored  = 4 << 20

@@ -19,7 +19,7 @@ const (
 	stepBudget = 1000
 	// looksPerChange is how many agents or instances can be looked at in the time that it takes to change one.
 	looksPerChange = 100
-	// fullStep is how many bytes of new versions and secrets are enough for one step.
+	// fullStep is how many bytes of new versions and secrets make a step full; see Full.
 	fullStep = 1 << 20
 	// patience is how long to wait for the master to repeat something.
 	patience = 30 * time.Second
@@ -77,7 +77,7 @@ type Core struct {
 	// changed and edited have what this step has to store.
 	changed map[string]*entry
 	edited  map[string]job.Event
-	// added is the size of its new versions and secrets.
+	// added is the size of the versions, secrets and notes that this step has added.
 	added int
 	out   Output
 }
@@ -127,7 +127,7 @@ func clone(j job.Job) job.Job {
 // Advance sets the time for the following calls.
 func (c *Core) Advance(now time.Time) { c.now = now }
 
-// Full reports whether the next step has a lot to store. If so, call Step before anything else.
+// Full reports whether the next step already has enough to store. If so, call Step before making more changes.
 func (c *Core) Full() bool { return c.added >= fullStep }
 
 // Step acts on what has happened.

@@ -104,7 +104,7 @@ func phaseOf(s *mesos.TaskStatus) job.Phase {
 	return job.Lost
 }
 
-// likeAddress matches what can be an IP address. An executor can report any text, of any length.
+// likeAddress matches text that looks like an IP address. An executor could otherwise make us store any text, of any length.
 var likeAddress = regexp.MustCompile(`^([0-9.]{7,15}|[[:xdigit:]]{0,4}:[[:xdigit:]:.]{1,40})$`)
 
 // observe reads the address and the results of checks. What a status leaves out stays as it was.

@@ -44,14 +44,14 @@ type resolved struct {
 	until   time.Time
 }
 
-// Serve answers queries on either a listener or a socket for datagrams, until that is closed.
+// Serve answers queries on streams or on packets until it's closed. The other one must be nil.
 func (d *DNS) Serve(streams net.Listener, packets net.PacketConn) error {
 	server := &dns.Server{Listener: streams, PacketConn: packets, Handler: d, UDPSize: maxQuery}
 	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{r} }
 	return server.ActivateAndServe()
 }
 
-// queryReader limits the work that strangers can cause.
+// queryReader limits the work that unauthenticated clients can cause.
 type queryReader struct{ dns.Reader }
 
 // ReadTCP implements dns.Reader. An error ends the connection.
@@ -63,8 +63,8 @@ func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, erro
 	return query, err
 }
 
-// ReadUDP implements dns.Reader. The server starts a goroutine for each datagram. Letting those run first leaves a flood in the
-// kernel, which drops it. Otherwise, thousands would get ahead of Raft and the API.
+// ReadUDP implements dns.Reader. The server starts a goroutine for each datagram, so ReadUDP lets those run before it reads the next one. A
+// flood then stays in the kernel, which drops it. Otherwise, thousands of goroutines would be queued ahead of Raft and the API.
 func (r queryReader) ReadUDP(conn *net.UDPConn, timeout time.Duration) ([]byte, *dns.SessionUDP, error) {
 	runtime.Gosched()
 	return r.Reader.ReadUDP(conn, timeout)

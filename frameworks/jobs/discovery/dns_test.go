@@ -16,7 +16,7 @@ func (flood) ReadUDP(*net.UDPConn, time.Duration) ([]byte, *dns.SessionUDP, erro
 	return nil, nil, nil
 }
 
-// On one CPU, the handlers of a flood must not pile up behind the reader.
+// Even on one CPU, a flood of queries must not make handler goroutines pile up.
 func TestFloodsDoNotPileUp(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	before, most := runtime.NumGoroutine(), 0

@@ -225,7 +225,7 @@ func (c *Cron) Next(after time.Time) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	// A field of only commas matches nothing. The library would try every minute of five years.
+	// A field of only commas matches nothing. The library would search five years, minute by minute.
 	if s, ok := schedule.(*cron.SpecSchedule); ok && min(s.Minute, s.Hour) == 0 {
 		return time.Time{}, errors.New("it has no minute or no hour")
 	}

@@ -119,7 +119,7 @@ func (s *session) loop(ctx context.Context) error {
 	}
 }
 
-// takeWaiting handles what is in the inbox, as far as it fits into one step.
+// takeWaiting runs the functions in the inbox until the step is full.
 func (s *session) takeWaiting() {
 	for n := len(s.inbox); n > 0 && !s.core.Full(); n-- {
 		(<-s.inbox)()

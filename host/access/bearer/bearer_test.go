@@ -109,7 +109,7 @@ func TestBadTokens(t *testing.T) {
 	}
 }
 
-// Validating a private key takes cubic time, and strangers can send one.
+// Validating a private key takes cubic time, and anybody can send one without credentials.
 func TestKeysInHeader(t *testing.T) {
 	t.Parallel()
 	key, public := newKey()

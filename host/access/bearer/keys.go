@@ -123,7 +123,7 @@ func checkHeader(token string) error {
 	}
 	encoded, _, _ := strings.Cut(token, ".")
 	text, err := base64.RawURLEncoding.DecodeString(encoded)
-	if err != nil || exactjson.Unmarshal(text, &header) != nil { // the library's parser, so that both see the same
+	if err != nil || exactjson.Unmarshal(text, &header) != nil { // use the library's parser, so we see the same header
 		return errors.New("the token's header is malformed")
 	}
 	if _, private := header.Key["d"]; private {

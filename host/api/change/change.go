@@ -18,8 +18,8 @@ import (
 type Master interface {
 	// State returns the latest published state. It is nil while this master isn't the leader.
 	State() *master.State
-	// Enqueue queues an event for the state machine, which handles events in order; only StreamClosed can be overtaken. After an
-	// error the state machine won't see the event: it has stopped, or ctx is done.
+	// Enqueue queues an event for the state machine, which handles events in order, except that later events can overtake a StreamClosed.
+	// After an error the state machine won't see the event: it has stopped, or ctx is done.
 	Enqueue(ctx context.Context, event master.Event) error
 }
 

@@ -67,7 +67,7 @@ const (
 	maxShort   = 4 << 20
 	maxLong    = 16 << 20
 	maxDecoded = 64 << 20
-	// freeDecoding is how much a body and its decoded call may take together without Calls.Budget. It's enough for any call with few parts.
+	// freeDecoding is how much memory a body and its decoded call may use before Calls.Budget is charged. Calls with few parts always fit.
 	freeDecoding = 2*maxLong + 1<<20
 	// longBody is the length at which a body is long.
 	longBody = 256 << 10
@@ -224,7 +224,7 @@ func decode(media Media, body []byte, m proto.Message) error {
 // maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
 const maxExtremes = 8
 
-// DecodeJSON is mesosjson.Unmarshal for what a client has sent.
+// DecodeJSON is like mesosjson.Unmarshal, but limits numbers that are slow to parse. Use it for input from clients.
 func DecodeJSON(text []byte, m proto.Message) error {
 	return mesosjson.Limits{Extremes: maxExtremes}.Unmarshal(text, m)
 }

@@ -23,7 +23,7 @@ type quota struct {
 // TunnelWindow is how many bytes of a body can wait for its reader in HTTP/2, which only the master's tunnels to agents speak.
 const TunnelWindow = 256 << 10
 
-// requestOverhead is the memory for the connection and the goroutines of a request. About half of it is stacks.
+// requestOverhead is the memory that a request's connection and goroutines use. Stacks make up about half of it.
 const requestOverhead = 40 << 10
 
 // requestSize estimates the memory for what a client has sent.

@@ -67,7 +67,7 @@ func TestManyTasksFit(t *testing.T) {
 	}
 }
 
-// A call with half a million such numbers would take 25 seconds, in which no other large call is decoded.
+// A call with half a million such numbers would take 25 seconds to decode, and hold up all other large calls.
 func TestNumbersThatAreSlowToParseAreLimited(t *testing.T) {
 	t.Parallel()
 	for number, slow := range map[string]bool{

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// tlsOverhead is for the state of a TLS connection, and for the room that the header of a long record makes it reserve.
+	// tlsOverhead covers the state of a TLS connection, and the space that it reserves when it sees the header of a long record.
 	tlsOverhead = 32 << 10
-	// tlsPerByte is for its two buffers, which grow by doubling.
+	// tlsPerByte is the memory charged for each byte that TLS holds. It has two buffers, and they grow by doubling.
 	tlsPerByte = 4
-	// tlsUsualMost is the most that an ordinary body makes TLS hold: a record, and what it has read ahead.
+	// tlsUsualMost is the most that TLS holds for an ordinary body: one record, plus the data that it has read ahead.
 	tlsUsualMost = 25 << 10
 )
 
@@ -30,7 +30,8 @@ func WithTLSBuffers(ctx context.Context, b *TLSBuffers) context.Context {
 	return context.WithValue(ctx, tlsBuffersKey{}, b)
 }
 
-// Hold reports that TLS holds that many bytes from the client. After an error, the connection must end: its principal has no room.
+// Hold records how many of the client's bytes TLS is holding. It returns an error if the principal has no room for them. The caller must
+// then close the connection.
 func (b *TLSBuffers) Hold(bytes int) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -44,8 +45,8 @@ func (b *TLSBuffers) Hold(bytes int) error {
 	return err
 }
 
-// chargeConn calls pay with size plus the memory of the request's TLS connection, if it has one, and again whenever that grows. refund
-// calls it with the negative sum.
+// chargeConn calls pay with size plus the memory of the request's TLS connection, if any. It calls pay again whenever that memory grows.
+// refund gives everything back by calling pay with a negative amount.
 func chargeConn(r *http.Request, size int, pay func(bytes int) error) (refund func(), err error) {
 	b, ok := r.Context().Value(tlsBuffersKey{}).(*TLSBuffers)
 	if !ok {
@@ -53,7 +54,8 @@ func chargeConn(r *http.Request, size int, pay func(bytes int) error) (refund fu
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// A body of known length is paid for in advance, so that an ordinary client gets a response if there is no room.
+	// Charge for a body of known length in advance. If there is no room, an ordinary client then gets an error response instead of a closed
+	// connection.
 	size, b.paid = size+tlsOverhead, max(b.most, int(min(r.ContentLength, tlsUsualMost)))
 	if err := pay(size + tlsPerByte*b.paid); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ type Throttles map[string]*Throttle
 type Throttle struct {
 	limiter  *rate.Limiter
 	capacity int
-	// ahead is how many calls of a principal can have a place in the limiter's schedule.
+	// ahead is how many calls of one principal can wait in the limiter at a time.
 	ahead int
 
 	mu      sync.Mutex
@@ -27,13 +27,14 @@ type Throttle struct {
 	lines   map[string]*line
 }
 
-// line has the waiting calls of one principal.
+// line tracks the waiting calls of one principal.
 type line struct {
 	waiting   int
 	scheduled chan struct{}
 }
 
-// turnLength is how far ahead a principal's calls are scheduled. With only one at a time, late timers would lower a high rate.
+// turnLength is how far ahead a principal's calls are scheduled. If only one call were scheduled at a time, late timers would keep us from
+// reaching high rates.
 const turnLength = 10 * time.Millisecond
 
 // NewThrottle returns a Throttle with an interval between calls, at which up to capacity calls can wait. An interval of 0 means no limit.
@@ -70,7 +71,8 @@ func (all Throttles) wait(ctx context.Context, principal string, call scheduler.
 	}
 }
 
-// join counts a call until leave, and reports whether it may wait. If the capacity is used up, it may only within its principal's share.
+// join counts a call as waiting until leave is called, and reports whether the call is allowed to wait. Once the capacity is used up,
+// that's only allowed if the principal is within its equal share.
 func (t *Throttle) join(principal string) (*line, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	// mostRelayed is how many connections a relay has at a time. Further ones wait.
+	// mostRelayed is how many connections a relay serves at a time. Others wait.
 	mostRelayed = 2500
-	// These limit the memory for each direction of a connection: in this process, and in the kernel, which doubles the number.
+	// Buffer sizes for each direction of a connection. relayBuffer is in this process. relaySendBuffer is in the kernel, which doubles it.
 	relayBuffer, relaySendBuffer = 4 << 10, 16 << 10
 )
 
-// receiving is held during each call that drops the descriptors that a client has sent. Such a call may never return, and
-// so it takes only one thread.
+// receiving is held during every system call that can discard descriptors sent by a client. Such a call may block forever, and the lock
+// keeps that from tying up more than one thread.
 var receiving sync.Mutex
 
 // beRelay copies bytes between the clients of a listener and the agent's socket; see initproto.RelayArg.
 func beRelay(agent string) {
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // the agent starts another one
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // safe to kill: the agent starts a new relay
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
@@ -45,7 +45,7 @@ func beRelay(agent string) {
 	}
 }
 
-// dialAgent returns nil if the agent can't be reached.
+// dialAgent connects to the agent's socket. It returns nil if the agent can't be reached.
 func dialAgent(path string) *os.File {
 	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {

@@ -102,7 +102,8 @@ func (s *Store) removeOldest(keep []string) (string, error) {
 // removeLayers removes the layers that nobody needs, and everything else that was discarded.
 func (s *Store) removeLayers() error { return errors.Join(s.discardLayers(), s.empty()) }
 
-// discardLayers discards the layers that no image, container or pull needs. There can be many, so it doesn't hold mu while it uses the disk.
+// discardLayers discards the layers that no image, container or pull needs. There can be many, so it doesn't hold mu during disk
+// operations.
 func (s *Store) discardLayers() error {
 	s.collecting.Lock()
 	defer s.collecting.Unlock()
@@ -131,7 +132,7 @@ func (s *Store) discardLayers() error {
 		if !idle {
 			continue // a pull needs it
 		}
-		// A pull may have ended since. It delivers its image before it unlocks the layers.
+		// A pull may have finished in the meantime. If so, it delivered its image before it unlocked the layers.
 		s.mu.Lock()
 		images, s.delivered = s.delivered, []*Image{}
 		s.mu.Unlock()
@@ -155,8 +156,8 @@ func (s *Store) addLayers(set map[string]bool, images []*Image) {
 	}
 }
 
-// oldest returns the key of the image that was used least recently and may be removed, or "". Each set of credentials has its own
-// description of an image, so a running container protects only one of them: the most recent one that no other container protects.
+// oldest returns the key of the least recently used image that may be removed, or "". Each set of credentials has its own description of an
+// image. A running container protects only one of those: the most recently used one that isn't protected yet.
 func (s *Store) oldest(keep []string) string {
 	type named struct{ name, digest string }
 	uses := map[named]int{}

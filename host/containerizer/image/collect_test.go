@@ -303,7 +303,7 @@ func TestPullsShareTheWaitForTheDisk(t *testing.T) {
 	}
 }
 
-// Pulls don't wait while layers are being removed, and keep those that they find.
+// A pull doesn't wait while layers are being removed, and the existing layers that it needs are kept.
 func TestPullDuringPrune(t *testing.T) {
 	t.Parallel()
 	name, folder := newHub(t).push("app", "base", "app"), t.TempDir()

@@ -22,9 +22,9 @@ type CopyJob struct {
 	Memory memory.Limit
 }
 
-// Mount makes a container's own view of an image, which it sees at destination, and returns the mount that it needs. Nothing is
-// mounted yet. A container can mount several images, at different destinations. If overlayfs can't show the image, copyLayers
-// must do the job, in a process of its own.
+// Mount makes a container's own view of an image, which it sees at destination, and returns the mount that it needs. Nothing is mounted
+// yet. A container can mount several images, at different destinations. If overlayfs can't be used, Mount calls copyLayers, which must run
+// the job in a separate process.
 func (s *Store) Mount(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
 	if runtime.GOOS == "windows" {
 		return s.archives(destination, i), nil

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
-// pullKey is the same for the requests that can share a pull.
+// pullKey identifies a pull. Requests with the same pullKey share one.
 type pullKey struct {
 	image  string // the request's key
 	memory memory.Limit

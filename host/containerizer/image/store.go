@@ -37,7 +37,7 @@ type Config struct {
 	Headroom float64
 	// Keep names images that are never removed.
 	Keep []string
-	// Pull does the work in a process of its own. It keeps the image's layers in the store until deliver has returned.
+	// Pull fetches an image in a separate process. It keeps the image's layers in the store until deliver has returned.
 	Pull func(ctx context.Context, job Job, progress func(string), deliver func(*Image) error) error
 	Log  *slog.Logger
 	// Counts is what the store counts; nil if nobody wants to know.
@@ -56,7 +56,8 @@ type Request struct {
 	Appc         *Appc  // see Job
 	DockerConfig string // the task's own credentials; see Job
 	Refresh      bool   // ask the registry whether there is a newer one
-	// Memory is how much a pull may use. Only requests with the same limit share a pull, because it goes on as long as any of them waits.
+	// Memory is how much memory the pull may use. Only requests with the same limit share a pull, because a pull can outlive the request that
+	// started it.
 	Memory memory.Limit
 }
 
@@ -80,14 +81,14 @@ type Store struct {
 	overlay    bool
 	syncDisk   func(folder string) error
 	lockLayer  func(folder string) (unlock func(), idle bool)
-	removed    atomic.Int64 // counts the folders that were moved to be removed
+	removed    atomic.Int64 // counts the discarded folders
 	collecting sync.Mutex   // held by discardLayers
 
 	mu     sync.Mutex
 	images map[string]*Image // by the request's key; their configurations stay on the disk
 	pulls  map[pullKey]*pull
 	users  map[string][]*Image // by container
-	// delivered has the images that were added since discardLayers last looked. It's nil unless that is running.
+	// delivered holds the images that were added since discardLayers last checked. It's nil unless discardLayers is running.
 	delivered []*Image
 	// unsettled holds the digests of the layers that are queued for settle. It's nil unless settleLater's goroutine is running.
 	unsettled map[string]bool
@@ -244,7 +245,7 @@ func (s *Store) Recover(known func(container string) bool) error {
 // Close waits until pulls have ended. Nobody may wait for one any more.
 func (s *Store) Close() { s.group.Wait() }
 
-// discard moves a folder to those that are being removed. Removing them can take long; see empty.
+// discard moves a folder into removedFolder. Deleting it can take a long time, so that's left to empty.
 func (s *Store) discard(folder string) error {
 	name := fmt.Sprintf("%d-%d", time.Now().UnixNano(), s.removed.Add(1))
 	return os.Rename(folder, filepath.Join(s.config.Folder, removedFolder, name))

@@ -1,8 +1,8 @@
 package initproto
 
 const (
-	// RelayArg is the first argument of a mezzo-init that passes connections on to a Unix socket, without the descriptors that clients
-	// send. The second one is that socket's path. It runs until its standard input ends.
+	// RelayArg, as the first argument, makes mezzo-init a relay: it forwards connections to a Unix socket, and drops any descriptors
+	// that clients send. The second argument is the socket's path. The relay runs until its standard input is closed.
 	RelayArg = "relay"
 	// RelayFD is the relay's listening socket, in blocking mode.
 	RelayFD = 3

@@ -7,14 +7,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A container takes memory that no limit counts, and isolator-cgroups gives it 32 MB even if it requests less. Quotas count only
-// requests. So a principal can have only a few containers that aren't backed by a request.
+// Every container uses some memory that isn't counted toward any limit, and isolator-cgroups allows it 32 MB even if it requests less.
+// Quotas count only requests, so they don't limit how many tiny containers a principal has. We call a container backed if a request for
+// memory covers it, and allow each principal only a few unbacked ones.
 
 const (
-	// backingMB is how much requested memory backs one container. It's Mesos's minimum for an executor.
+	// backingMB is how much memory must be requested to back one container. It's Mesos's minimum for an executor.
 	backingMB = 32
-	// maxBackedByRoot is how many containers of all principals can be backed by their roots. Isolators don't know sessions, so these
-	// take the memory that is off limits to tasks.
+	// maxBackedByRoot is how many nested containers can be backed by their root container's request, for all principals together. Isolators
+	// aren't told about sessions, so their overhead comes out of the memory that is off limits to tasks.
 	maxBackedByRoot = 256
 )
 
@@ -22,7 +23,7 @@ const (
 type backing string
 
 const (
-	backedByItself backing = "" // or it isn't counted
+	backedByItself backing = "" // also for containers that aren't counted
 	backedByRoot   backing = "root"
 	unbacked       backing = "none"
 )
@@ -36,7 +37,7 @@ type backings struct {
 	inRoots  int
 }
 
-// set changes how a container counts. The caller holds b.mu.
+// set changes a container's backing. The caller holds b.mu.
 func (b *backings) set(c *container, to backing) {
 	if b.of == nil {
 		b.of, b.unbacked, b.byRoot = map[*container]backing{}, map[string]int{}, map[*container]int{}
@@ -63,15 +64,15 @@ func (b *backings) add(c *container, as backing, n int) {
 	}
 }
 
-// note sets how a container counts, without checking the limits.
+// note is like set, but takes the lock. It doesn't check the limits.
 func (b *backings) note(c *container, as backing) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.set(c, as)
 }
 
-// admit counts a container that has requested mb megabytes, and notes that in its record. If its principal would have more than
-// maxUnbacked unbacked containers, admit changes nothing and returns an error.
+// admit chooses the backing for a container that requests mb megabytes, and saves it in the container's record. If the principal would have
+// more than maxUnbacked unbacked containers, admit changes nothing and returns an error.
 func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,14 +99,15 @@ func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 	return nil
 }
 
-// sharesLimits reports whether a new container is confined together with its parent.
+// sharesLimits reports whether a new container shares its parent's resource limits.
 func (c *container) sharesLimits() bool {
 	return c.parent != nil && (c.spec.Debug || c.spec.ShareCgroups)
 }
 
 func megabytes(r resource.Resources) int64 { return int64(r.Amount("mem").Float()) }
 
-// back counts a new container, or refuses it. It's idempotent. Without namespaces or principals, there are no tenants to protect.
+// back counts a new container, or returns an error if its principal has too many small ones. It's idempotent. Without namespaces or a
+// principal it does nothing, because there are no tenants to protect.
 func (l *Launcher) back(c *container) error {
 	if !l.config.Namespaces || c.record.Principal == "" {
 		return nil

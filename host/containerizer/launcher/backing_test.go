@@ -20,7 +20,8 @@ func requesting(t *testing.T, principal, mem string) *container {
 	return &container{spec: containerizer.Spec{Resources: r}, record: record{Principal: principal}}
 }
 
-// An executor can't get in with a task and stay without one. Those of earlier releases can.
+// A tiny executor can't get around the limit by starting with a task and staying after the task has ended. Executors that an earlier
+// release started are exempt.
 func TestShrinkingNeedsBacking(t *testing.T) {
 	t.Parallel()
 	l := &Launcher{config: Config{Namespaces: true, MaxSmallContainers: maxUnbacked}}
@@ -32,14 +33,14 @@ func TestShrinkingNeedsBacking(t *testing.T) {
 	if err = errors.Join(err, l.backAgain(requesting(t, "a", "32"), tiny)); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the agent shuts it down after the second time
+	for range 2 { // the agent shuts it down after the second failure
 		if err := l.backAgain(executor, tiny); sdk.CodeOf(err) != sdk.ResourceExhausted {
 			t.Errorf("shrinking: %v", err)
 		}
 	}
 }
 
-// Sessions in large tasks can't take all memory that is left for the agent, nor the allowance of other principals.
+// Sessions in large tasks can't use up the memory that is reserved for the agent, or other principals' allowance of small containers.
 func TestSessionsTogether(t *testing.T) {
 	t.Parallel()
 	l := &Launcher{config: Config{Namespaces: true, MaxSmallContainers: maxUnbacked}}

@@ -41,8 +41,8 @@ type Config struct {
 	Reserved func(uid int) bool
 	// Privileges are those of commands. They need Namespaces.
 	Privileges Privileges
-	// MaxSmallContainers is how many containers and sessions a principal can have without requesting memory for them. It needs
-	// Namespaces. 0 means that there is no limit.
+	// MaxSmallContainers is how many containers and sessions a principal can have that request less than 32 MB. It only applies with
+	// Namespaces. 0 means no limit.
 	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance

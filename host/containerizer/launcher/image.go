@@ -219,7 +219,7 @@ func (l *Launcher) runImageJob(ctx context.Context, kind string, job any, limit 
 	})
 }
 
-// imageEnv returns mezzo-fetch's environment for images. A Go program needs memory for each CPU that it may use.
+// imageEnv returns mezzo-fetch's environment for image jobs. It caps GOMAXPROCS, because Go uses extra memory for each CPU.
 func imageEnv() []string { return []string{fmt.Sprint("GOMAXPROCS=", min(goruntime.GOMAXPROCS(0), 4))} }
 
 // lastUpdate reads what mezzo-fetch reports until it has finished.

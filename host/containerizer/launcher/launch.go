@@ -18,7 +18,7 @@ func (l *Launcher) launch(c *container) error {
 			return cause(c, err)
 		}
 	}
-	if c.spec.Debug || !c.sharesLimits() { // others may become guests, which start inside the limits that they share
+	if c.spec.Debug || !c.sharesLimits() { // the rest may become guests, which aren't counted; see addNesting
 		if err := l.back(c); err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func (l *Launcher) withTimeout(ctx context.Context) (context.Context, context.Ca
 // hold starts the container's first process, which waits before it runs the command.
 func (l *Launcher) hold(ctx context.Context, c *container, plan *merged) (held, error) {
 	r, err := l.runtimeOf(plan.launcher)
-	if err == nil && plan.launcher != "" { // it can't be a guest
+	if err == nil && plan.launcher != "" { // a container that a plugin launches is never a guest
 		err = l.back(c)
 	}
 	if err != nil {

@@ -50,7 +50,7 @@ func (l *Launcher) findVolumes(c *container, plan *merged) error {
 }
 
 // addLocalVolumes adds the mounts of the volumes that no driver provides. It calls look before it looks at a path, which may hang.
-// ctx lasts as long as the container.
+// ctx must last as long as the container; see holdPath.
 func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerizer.Spec, look func(path string)) error {
 	if len(s.LocalVolumes) > 0 && !c.mounts() {
 		return errors.New("mount volumes: that needs an agent that runs as root on Linux, with the linux launcher")

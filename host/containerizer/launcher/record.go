@@ -56,7 +56,7 @@ type record struct {
 	// Parent and Debug are those of the container's Spec. They never change.
 	Parent string `json:"parent,omitempty"`
 	Debug  bool   `json:"debug,omitempty"`
-	// MemoryMB is its request, and Backing says how it counts; see backings. Both are empty if it has no principal.
+	// MemoryMB is the requested memory, and Backing says whose request covers the container. Both are zero if it isn't counted; see back.
 	MemoryMB int64   `json:"memory_mb,omitempty"`
 	Backing  backing `json:"backing,omitempty"`
 	// Guest says that the first process is the command itself, and a child of the root container's mezzo-init, the host.

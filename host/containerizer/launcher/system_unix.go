@@ -63,8 +63,8 @@ func belongsTo(info os.FileInfo, uid uint32) bool {
 // inherited returns the descriptor that mezzo-fetch has for the nth of the files that it's started with.
 func inherited(_ *os.File, n int) int { return 3 + n }
 
-// talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends. On Unix,
-// mezzo-fetch limits its own memory.
+// talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and then stops it. Reads and writes fail once ctx ends.
+// The limit is unused, because on Unix, mezzo-fetch limits its own memory.
 func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, _ memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
 	ours, theirs, err := socketPair()
 	if err != nil {

@@ -97,8 +97,8 @@ func pathOf(f *os.File) (string, error) {
 	return strings.TrimPrefix(windows.UTF16ToString(buffer), `\\?\`), err
 }
 
-// holdPath keeps a real path open until ctx ends, so that nobody can rename or remove it, or a folder above it. Windows follows links in
-// the source of a mount, and another task could put one there after the path was checked.
+// holdPath keeps a resolved path open until ctx ends, so that nobody can rename or remove it or any folder above it. Windows follows links
+// in the source of a mount, so another task could otherwise swap in a link after the path was checked.
 func holdPath(ctx context.Context, path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package memory keeps mezzo-fetch within the memory that the agent has given it. Where an archive says what it needs, that's
-// checked before the memory is allocated. Watch catches the rest. The package imports nothing of the host.
+// Package memory keeps mezzo-fetch within the memory limit that the agent has given it. If an archive declares how much memory it needs,
+// that's checked before the memory is allocated. Watch catches the rest. The package imports no other host packages.
 package memory
 
 import (
@@ -16,7 +16,7 @@ type Limit int64
 const (
 	mib = 1 << 20
 
-	// Min is enough for gzip, bzip2, and the windows of 8 MiB that xz and zstd use by default.
+	// Min is enough for gzip, bzip2, and the 8 MiB windows that xz and zstd use by default.
 	Min Limit = 24 * mib
 	// Max is enough for xz -9 and zstd --long.
 	Max Limit = 256 * mib
@@ -25,14 +25,14 @@ const (
 	overhead = 15 * mib
 )
 
-// For returns the limit for a task that requests this much of the resource mem.
+// For returns the limit for a task that requests mem megabytes.
 func For(mem float64) Limit { return max(Min, Limit(min(mem, float64(Max/mib)))*mib) }
 
 // Bytes returns the limit in bytes.
 func (l Limit) Bytes() int64 { return int64(cmp.Or(l, Max)) }
 
-// Backstop is the limit for the operating system to enforce, in case Watch comes too late. It's higher because the system also
-// counts what a Go program has reserved and never touched, or has given back.
+// Backstop returns the limit for the operating system to enforce, in case Watch is too late. It's higher than l because the system also
+// counts memory that a Go program has reserved but never touched, or has already released.
 func (l Limit) Backstop() uint64 {
 	return uint64(min(2*l.Bytes(), int64(Max))) + 64*mib //nolint:gosec // never negative
 }
@@ -40,7 +40,8 @@ func (l Limit) Backstop() uint64 {
 // Room returns the size of the largest window or directory that fits. The garbage collector needs a margin that grows with it.
 func (l Limit) Room() int64 { return (l.Bytes() - overhead) / 16 * 15 }
 
-// Check returns an error if a window or directory of this size doesn't fit. what names it, and instead says how to make it smaller.
+// Check returns an error if a window or directory of the given size doesn't fit. In the message, what describes the window or directory,
+// and instead says how to make it smaller.
 func (l Limit) Check(size int64, what, instead string) error {
 	need := (size-1)/(mib/16*15) + 1 + overhead/mib
 	switch {
@@ -53,7 +54,7 @@ func (l Limit) Check(size int64, what, instead string) error {
 		need, what, l.Bytes()/mib, need, instead)
 }
 
-// Exceeded returns the error for a need of unknown size.
+// Exceeded returns the error to report when the limit is too low and we don't know how much memory is needed.
 func (l Limit) Exceeded() error {
 	const instead = "use fewer files and a smaller compression window"
 	if l.Bytes() >= int64(Max) {
@@ -63,7 +64,8 @@ func (l Limit) Exceeded() error {
 		l.Bytes()/mib, Max/mib, instead)
 }
 
-// Watch makes the garbage collector keep this process within the limit, and calls exceeded once it can't. It doesn't wait.
+// Watch makes the garbage collector keep this process within the limit. It returns immediately, and calls exceeded from another goroutine
+// if the process outgrows the limit anyway.
 func (l Limit) Watch(exceeded func(error)) {
 	const slack, interval = 4 * mib, 2 * time.Millisecond
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
@@ -72,7 +74,7 @@ func (l Limit) Watch(exceeded func(error)) {
 		return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64()) //nolint:gosec // far below the maximum
 	}
 	debug.SetMemoryLimit(l.Bytes() - slack)
-	// Garbage doesn't count: on a busy machine, the collector can fall behind.
+	// Free the garbage before giving up: on a busy machine, the collector can fall behind.
 	fits := func(limit int64) bool {
 		if used() > limit {
 			debug.FreeOSMemory()

@@ -13,15 +13,15 @@ import (
 	"github.com/ulikunitz/xz/lzma"
 )
 
-// XZ returns a reader that decompresses xz within the limit. A block whose dictionary doesn't fit gets a smaller one. That's enough
-// for small archives, and for those that never refer far back.
+// XZ returns a reader that decompresses xz data within the limit. If a block's dictionary doesn't fit, the reader tries a smaller one. That
+// works for small archives, and for those that never refer far back.
 func (l Limit) XZ(compressed io.Reader) (io.Reader, error) {
 	in := &xzInput{Reader: bufio.NewReader(compressed), limit: l}
 	r, err := xz.NewReader(in)
 	return &xzOutput{r, in}, err
 }
 
-// xzInput looks at the header of each block before the library does, which allocates whatever a header asks for.
+// xzInput inspects each block header before the library sees it, because the library allocates whatever a header asks for.
 type xzInput struct {
 	*bufio.Reader
 	limit    Limit
@@ -29,7 +29,7 @@ type xzInput struct {
 	tooLarge error // set if this block's dictionary was made smaller
 }
 
-// Read implements io.Reader. The library reads the first byte of a header, which is its length, and then the rest.
+// Read implements io.Reader. The library reads a header in two steps: first its length byte, and then the rest.
 func (in *xzInput) Read(p []byte) (int, error) {
 	const shortest = 7
 	if in.last != 0 && len(p) >= shortest {
@@ -51,7 +51,7 @@ func (in *xzInput) checksum(rest []byte) uint32 {
 	return crc32.Update(crc32.ChecksumIEEE([]byte{in.last}), crc32.IEEETable, rest[:len(rest)-4])
 }
 
-// fit changes a header in the buffer so that its dictionary fits.
+// fit rewrites a buffered header, if necessary, so that its dictionary fits within the limit.
 func (in *xzInput) fit(rest []byte) error {
 	code := dictionaryOf(rest)
 	if code == nil {
@@ -66,10 +66,10 @@ func (in *xzInput) fit(rest []byte) error {
 		return in.tooLarge
 	}
 	if in.tooLarge != nil {
-		*code = lzma.EncodeDictCap(in.limit.Room()+1) - 1 // it rounds up
+		*code = lzma.EncodeDictCap(in.limit.Room()+1) - 1 // EncodeDictCap rounds up
 		binary.LittleEndian.PutUint32(rest[len(rest)-4:], in.checksum(rest))
 	}
-	debug.FreeOSMemory() // the previous block's dictionary
+	debug.FreeOSMemory() // release the previous block's dictionary
 	return nil
 }
 

@@ -25,7 +25,7 @@ func packed(t *testing.T, c xz.WriterConfig, content []byte) []byte {
 	return b.Bytes()
 }
 
-// A dictionary that doesn't fit is an error only if the archive really uses it, in whichever block.
+// A dictionary that doesn't fit is an error only if the archive really needs it. That goes for later blocks, too.
 func TestXZ(t *testing.T) {
 	t.Parallel()
 	noise := make([]byte, 1000)

@@ -7,8 +7,8 @@ import (
 	"io"
 )
 
-// CheckZip returns an error if a zip file's directory doesn't fit: archive/zip reads all of it first. A file can lie about the size,
-// so this only serves to tell honest users how much they need.
+// CheckZip returns an error if a zip file's directory doesn't fit, since archive/zip reads all of it into memory. A file can lie about the
+// size, so this only tells honest users how much memory they need. Watch catches the others.
 func (l Limit) CheckZip(file io.ReaderAt, size int64) error {
 	const endSize, end64Size, longestComment = 22, 56 + 20, 1 << 16
 	tail := make([]byte, min(size, endSize+end64Size+longestComment))

@@ -12,23 +12,25 @@ import (
 )
 
 // With version 1, a container's mezzo-init starts outside of its cgroups, and the memory that it allocates before joining them isn't
-// charged to anybody. So each container lowers the limit of all containers together. Otherwise, thousands of them would use up what is left for the agent.
+// charged to anybody. So each container lowers the combined limit of all containers. Otherwise, thousands of them would use up the memory
+// that is reserved for the agent.
 
 const (
-	// initOverhead is how much memory that is, at most.
+	// initOverhead is the most that mezzo-init allocates before it joins the cgroups.
 	initOverhead = 2 << 20
-	// overheadStep is how many containers change the limit together, so that few launches have to write it.
+	// The limit changes only once per overheadStep containers, so that few launches have to write it.
 	overheadStep = 32
 )
 
-// overhead is what has been subtracted from the limit of all containers together.
+// overhead tracks how much has been subtracted from the combined limit of all containers.
 type overhead struct {
 	mu    sync.Mutex
 	bytes int64
-	known bool // an earlier process of this plugin may have subtracted something
+	known bool // false until the first write: an earlier run of this plugin may have lowered the limit
 }
 
-// coverOverhead adapts the limit of an agent's containers to their number. It returns an error if there is no room for that many.
+// coverOverhead adjusts the combined limit of an agent's containers for how many there are. It returns an error if they already use more
+// than the new limit.
 func (i *Isolator) coverOverhead(instance string) error {
 	if _, v1 := i.hierarchy.(*separate); !v1 {
 		return nil
@@ -49,7 +51,7 @@ func (i *Isolator) coverOverhead(instance string) error {
 		i.overhead.bytes, i.overhead.known = want, true
 	case want <= i.overhead.bytes:
 		return nil
-	case errors.Is(err, unix.EBUSY): // the kernel drops caches, but kills nothing
+	case errors.Is(err, unix.EBUSY): // to meet a lower limit, the kernel drops caches but doesn't kill
 		return sdk.Errorf(sdk.ResourceExhausted, "the %d containers on this agent have used up the memory for tasks: try another agent", n)
 	}
 	return err

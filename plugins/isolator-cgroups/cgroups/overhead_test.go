@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// What containers take outside of their cgroups counts toward the limit of all, also after the plugin restarts.
+// Memory that containers use outside of their cgroups lowers their combined limit, even after the plugin restarts.
 func TestOverheadLowersLimit(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

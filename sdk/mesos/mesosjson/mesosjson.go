@@ -46,8 +46,8 @@ type Limits struct {
 	Bytes    int // size of the text
 	Depth    int // nested objects and arrays
 	Messages int // messages, map entries and repeated strings; an empty message is 2 bytes of text but far more memory
-	// Extremes limits numbers that are slow to parse: those below 1e-30 except 0, and those above 1e30 with many digits. By default,
-	// there is no limit, because a response can have the numbers of many calls.
+	// Extremes limits how many numbers can be slow to parse: nonzero ones below 1e-30, and those above 1e30 with many digits. By default,
+	// there is no limit, because one response can contain numbers from many calls.
 	Extremes int
 }
 

@@ -17,7 +17,7 @@ const (
 )
 
 // Missing returns the dotted paths of the required fields that aren't set in m, but at most 100. A
-// message's own fields come before those of the messages it contains. Long keys of maps are cut off. If no
+// message's own fields come before those of the messages it contains. Long map keys are truncated. If no
 // field is missing, Missing returns nil without using reflection.
 func Missing(m proto.Message) []string {
 	if proto.CheckInitialized(m) == nil {

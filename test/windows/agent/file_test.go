@@ -117,7 +117,7 @@ func TestHostPaths(t *testing.T) {
 	}
 }
 
-// A sandbox is removed however deep it is. This one has longer paths than Windows allows.
+// A sandbox is removed no matter how deeply its folders are nested. This one has paths longer than Windows allows.
 func TestDeepSandbox(t *testing.T) {
 	t.Parallel()
 	root, name := cluster.Folder(t), strings.Repeat("x", 200)

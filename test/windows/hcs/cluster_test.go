@@ -109,7 +109,7 @@ func TestCluster(t *testing.T) {
 	s.checkEmpty(filepath.Join(c.Agent.WorkDir(), "plugins", "isolator-hcs"))
 }
 
-// A task that can write to a folder of the machine could replace a folder in it by a link, while another task is about to mount that one.
+// A task that can write to a host folder could replace a subfolder with a link just as another task is about to mount that subfolder.
 func TestHostPathStays(t *testing.T) {
 	t.Parallel()
 	s, image := newStandIn(t), publish(t, build)

@@ -62,7 +62,7 @@ func decompress(r *bufio.Reader, limit memory.Limit) (io.Reader, error) {
 
 func newZstd(r *bufio.Reader, limit memory.Limit) (io.Reader, error) {
 	var h zstd.Header
-	if start, _ := r.Peek(zstd.HeaderMaxSize); h.Decode(start) == nil { // the decoder reports errors
+	if start, _ := r.Peek(zstd.HeaderMaxSize); h.Decode(start) == nil { // if not, the decoder will report the error
 		if h.SingleSegment {
 			h.WindowSize = h.FrameContentSize
 		}
@@ -71,7 +71,7 @@ func newZstd(r *bufio.Reader, limit memory.Limit) (io.Reader, error) {
 			return nil, err
 		}
 	}
-	debug.FreeOSMemory()           // the previous layer's window
+	debug.FreeOSMemory()           // release the previous layer's window
 	window := uint64(limit.Room()) //nolint:gosec // never negative
 	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window))
 }

@@ -172,7 +172,8 @@ func describe(name string, found *source) (*image.Image, error) {
 	return out, nil
 }
 
-// layersAtOnce returns how many layers are fetched at a time. With zstd, each needs a window.
+// layersAtOnce returns how many layers to fetch at a time. Each zstd layer needs memory for its own window, so those are fetched one by one
+// unless the job has the maximum limit.
 func (p *puller) layersAtOnce(found *source) int {
 	m, err := found.Manifest()
 	zstd := err != nil || slices.ContainsFunc(m.Layers, func(l v1.Descriptor) bool { return strings.HasSuffix(string(l.MediaType), "zstd") })

@@ -22,12 +22,12 @@ type wire struct{ *puller }
 
 func newWire(p *puller) http.RoundTripper { return &wire{p} }
 
-// http1 returns a transport without HTTP/2, which would keep up to 4 MiB of each layer in memory.
+// http1 returns a transport that only uses HTTP/1. HTTP/2 would buffer up to 4 MiB of each layer.
 var http1 = sync.OnceValue(func() http.RoundTripper {
 	t := remote.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // the library's own
 	t.Protocols = &http.Protocols{}
 	t.Protocols.SetHTTP1(true)
-	t.TLSClientConfig = nil // Clone has made one that offers HTTP/2
+	t.TLSClientConfig = nil // the cloned config offers HTTP/2
 	return t
 })
 

@@ -10,7 +10,7 @@ import (
 type Limits struct {
 	Depth    int // nested objects and arrays
 	Messages int // messages, map entries and repeated strings; an empty message is 2 bytes of text but far more memory
-	Extremes int // see isExtreme; 0 means no limit
+	Extremes int // numbers that are slow to parse (see isExtreme); 0 means no limit
 }
 
 // A Decoder reads one JSON text. After an error, it reads nothing more and every method returns its zero
