@@ -89,7 +89,8 @@ func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 		as = unbacked
 	default:
 		return sdk.Errorf(sdk.ResourceExhausted, "principal %q already has %d small containers and sessions on this agent: "+
-			"request at least %d MB of mem for each task, executor and session, or ask an operator to raise max_small_containers_per_principal",
+			"request at least %d MB of mem for each task or executor, and more for those with several sessions "+
+			"(an operator can raise max_small_containers_per_principal)",
 			principal, maxUnbacked, backingMB)
 	}
 	b.set(c, as)
