@@ -57,7 +57,7 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 	f.StepAside()
 	a.End(syscall.SIGTERM)
 	pretendOldKernel(t)
-	a.Start()
+	c.Restart(a)
 
 	m := cluster.Subscribe(t, c, as(mallory), checkpointing)
 	m.LaunchIn(cluster.CustomExecutor("locker", sendLockedPipe), cluster.Shell("locker", ""))
@@ -75,13 +75,7 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 	mustBeHidden(t, f.SandboxFile(a, "new", "socket"))
 
 	a.End(syscall.SIGTERM)
-	a.Start()
-	cluster.Eventually(t, "the agent is back", func() error {
-		if n := strings.Count(a.Output(), "registered with master"); n < 3 {
-			return fmt.Errorf("it has registered %d times", n)
-		}
-		return nil
-	})
+	c.Restart(a)
 	for _, task := range []string{"survivor", "stays"} {
 		f.Kill(task, 0)
 		if s := f.Await(task, mesos.TaskState_TASK_KILLED); s.GetSource() != mesos.TaskStatus_SOURCE_EXECUTOR {

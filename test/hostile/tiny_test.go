@@ -36,8 +36,10 @@ func TestTinyTasks(t *testing.T) {
 	f.Run(tasks...)
 	f.Launch(tiny("more"))
 	refused("more")
+	f.StepAside() // the restart would make its offers invalid
 	a.Kill()
-	a.Start()
+	c.Restart(a)
+	f.StepBack()
 	f.Run(cluster.Shell("honest", "exec sleep 1000"))
 	f.Launch(tiny("again"))
 	refused("again")
