@@ -139,7 +139,7 @@ func (m *Master) checkReportable(t occupant, more int) error {
 	own := m.launched.ofTenant[t]
 	others := m.launched.onPeer[t.peer] - own + m.present(holder{aPeer, t.peer})
 	if own+more > (m.cfg.MaxAgentBytes-others)/5*2 {
-		return mesosErrorf("Principal '%s' has too many or too large tasks, frameworks and operations on this agent and those with the same certificate: "+
+		return mesosErrorf("Principal '%s' has no room for more tasks, frameworks or operations on the agents that use this agent's certificate: "+
 			"acknowledge those that have ended, or use other agents (an operator can raise max_agents_per_certificate)", t.principal)
 	}
 	return nil

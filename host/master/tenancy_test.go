@@ -26,7 +26,7 @@ func TestTenantCannotLockAgentOut(t *testing.T) {
 	for task := range r.m.State().Tasks(id) {
 		tasks = append(tasks, &linkv1.Task{FrameworkId: id, TaskInfo: task.Encoded, LatestState: int32(mesos.TaskState_TASK_STAGING)})
 	}
-	if why := r.lastStatus(stream).GetMessage(); len(tasks) < 20 || !strings.Contains(why, "too many or too large tasks") {
+	if why := r.lastStatus(stream).GetMessage(); len(tasks) < 20 || !strings.Contains(why, "has no room for more tasks") {
 		t.Fatalf("%d tasks were launched; the last status says %q", len(tasks), why)
 	}
 	conn = r.connectAs("remote", "i")

@@ -59,7 +59,7 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 	return s.postEnd(keyOf(op))
 }
 
-// check returns an operation's conversion, or an error if it can't be applied to the total.
+// check returns how an operation changes the provider's resources, or an error if it can't be applied to them.
 func (s *storage) check(op *resourceprovider.Event_ApplyOperation) (conversion.Conversion, error) {
 	c, err := conversion.Of(op.GetInfo())
 	if err == nil {

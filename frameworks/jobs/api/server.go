@@ -217,7 +217,7 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// escapedSize returns the maximum length of a JSON body after the scheduler has encoded it again, which escapes some characters.
+// escapedSize returns how long a JSON body can get when the scheduler re-encodes it and escapes characters such as <.
 func escapedSize(body []byte) int {
 	size := len(body)
 	for _, r := range string(body) {

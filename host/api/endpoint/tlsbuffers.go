@@ -9,7 +9,7 @@ import (
 const (
 	// tlsOverhead covers the state of a TLS connection, and the space that it reserves when it sees the header of a long record.
 	tlsOverhead = 32 << 10
-	// tlsPerByte is the memory charged for each byte that TLS holds. It has two buffers, and they grow by doubling.
+	// tlsPerByte is the memory charged for each byte that TLS holds. TLS has two buffers, and each grows by doubling.
 	tlsPerByte = 4
 	// tlsUsualMost is the most that TLS holds for an ordinary body: one record, plus the data that it has read ahead.
 	tlsUsualMost = 25 << 10
