@@ -1,3 +1,3 @@
-// Package certificate creates the certificates of a cluster, and checks the certificates that a daemon is configured
-// with. It imports only the standard library.
+// Package certificate creates the certificates of a cluster, checks those that a daemon is configured with, and verifies
+// those of its clients. It imports only the standard library.
 package certificate

@@ -50,7 +50,7 @@ func host(address string) string {
 // start checks the files before a daemon starts. It returns an error only if they can't be read. Other problems, such
 // as an expired certificate, are logged: an agent must be able to restart and supervise its tasks.
 func (s secured) start(log *slog.Logger) error {
-	_, tlsErr := mutualTLS(s.tls)
+	_, _, tlsErr := mutualTLS(s.tls)
 	_, authErr := authentication(s.auth, nil, slog.New(slog.DiscardHandler)) // newer warnings are logged when the file is used
 	if err := errors.Join(tlsErr, authErr); err != nil {
 		return err

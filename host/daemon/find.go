@@ -64,7 +64,7 @@ type finder struct {
 }
 
 func newFinder(c *config.Agent) (*finder, error) {
-	conf, err := mutualTLS(c.TLS)
+	conf, _, err := mutualTLS(c.TLS)
 	if err != nil {
 		return nil, err
 	}

@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -68,16 +70,20 @@ func (h *handshakeLog) serve(conn net.Conn, conf *tls.Config) (*tls.Conn, error)
 	defer endPacing(conn)
 	secure := tls.Server(conn, conf)
 	if err := secure.Handshake(); err != nil { //nolint:noctx // the connection has a deadline
-		name := ""
-		var unverified *tls.CertificateVerificationError
-		if errors.As(err, &unverified) && len(unverified.UnverifiedCertificates) > 0 {
-			name = unverified.UnverifiedCertificates[0].Subject.CommonName
-		}
-		h.failed(conn.RemoteAddr().String(), name, err.Error())
+		h.failed(conn.RemoteAddr().String(), nameShown(err), err.Error())
 		return nil, err
 	}
 	strangers.Trust(conn)
 	return secure, nil
+}
+
+// nameShown returns the name in the certificate that an error of a handshake is about, or "".
+func nameShown(err error) string {
+	var unverified *tls.CertificateVerificationError
+	if errors.As(err, &unverified) && len(unverified.UnverifiedCertificates) > 0 {
+		return unverified.UnverifiedCertificates[0].Subject.CommonName
+	}
+	return ""
 }
 
 // greeted is a connection whose first bytes have been read into a buffer.
@@ -110,7 +116,26 @@ func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address strin
 		_ = raw.Close()
 		return nil, err
 	}
-	return awaitGreeting(ctx, conn, address)
+	greeting, err := awaitGreeting(ctx, conn, address)
+	if text := fmt.Sprint(err); strings.HasSuffix(text, "tls: bad certificate") || strings.HasSuffix(text, "tls: certificate required") {
+		err = fmt.Errorf("%w (%s)", err, whyRefused(conf))
+	}
+	return greeting, err
+}
+
+// whyRefused says what is wrong with this agent's certificate. The master's alert doesn't tell.
+func whyRefused(conf *tls.Config) string {
+	own := conf.Certificates[0]
+	options := x509.VerifyOptions{Roots: conf.RootCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	for _, der := range own.Certificate[1:] {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			options.Intermediates.AddCert(cert)
+		}
+	}
+	if _, err := own.Leaf.Verify(options); err != nil {
+		return "cert_file: " + err.Error()
+	}
+	return "cert_file is valid here; the master's log has the reason"
 }
 
 // awaitGreeting waits for the first byte from a master. On error, it closes the connection.

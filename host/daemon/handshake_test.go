@@ -83,7 +83,7 @@ func connect(t *testing.T, l net.Listener, conf *tls.Config) {
 func TestFailedHandshakesAreLogged(t *testing.T) {
 	t.Parallel()
 	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")
-	other, err := mutualTLS(theirs)
+	other, _, err := mutualTLS(theirs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +177,8 @@ func TestRefusedAgentLearnsWhy(t *testing.T) {
 	}
 	for range 20 {
 		err := connect(&config.TLS{CertFile: theirs.CertFile, KeyFile: theirs.KeyFile, CAFile: ours.CAFile})
-		if err == nil || !strings.Contains(err.Error(), "refused the connection: remote error: tls: unknown certificate authority") {
+		if err == nil || !strings.Contains(err.Error(), "refused the connection: remote error: tls: bad certificate") ||
+			!strings.Contains(err.Error(), "certificate signed by unknown authority") {
 			t.Fatalf("got %v", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/stream"
+	"github.com/mezzo-cluster/mezzo/host/certificate"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
@@ -26,6 +27,7 @@ type headerListener struct {
 	net.Listener
 	// tls has the TLS settings, or is nil for connections without TLS.
 	tls        *tls.Config
+	clients    *certificate.Clients
 	handshakes *handshakeLog
 }
 
@@ -39,7 +41,7 @@ func (l headerListener) Accept() (net.Conn, error) {
 	if l.tls != nil {
 		c.meter = &meteredConn{Conn: raw}
 		secure := tls.Server(c.meter, l.tls)
-		c.Conn.Conn, c.handshake = secure, func() error { return l.shake(secure, raw) }
+		c.Conn.Conn, c.handshake = secure, func() error { return l.shake(secure, c) }
 	}
 	return c, nil
 }
@@ -48,13 +50,15 @@ func (l headerListener) Accept() (net.Conn, error) {
 const handshakeTimeout = 10 * time.Second
 
 // shake does what an HTTP server does for connections of type *tls.Conn.
-func (l headerListener) shake(conn *tls.Conn, raw net.Conn) error {
+func (l headerListener) shake(conn *tls.Conn, c *headerConn) error {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	err := conn.HandshakeContext(ctx)
-	endPacing(raw)
+	endPacing(c.raw)
 	if err == nil {
-		strangers.Trust(conn) // from here on, the limits on headers and spare connections apply
+		c.state = new(conn.ConnectionState())
+		c.state.VerifiedChains, _ = l.clients.Verify(c.state.PeerCertificates) // the handshake has verified them, but has nowhere to put the chains
+		strangers.Trust(conn)                                                  // from here on, the limits on headers and spare connections apply
 		return nil
 	}
 	reason := err.Error()
@@ -63,7 +67,7 @@ func (l headerListener) shake(conn *tls.Conn, raw net.Conn) error {
 		_, _ = io.WriteString(other.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 		reason = "client sent an HTTP request to an HTTPS server"
 	}
-	l.handshakes.failed(conn.RemoteAddr().String(), "", reason)
+	l.handshakes.failed(conn.RemoteAddr().String(), nameShown(err), reason)
 	return io.EOF // the server needn't answer
 }
 
@@ -71,9 +75,10 @@ func (l headerListener) shake(conn *tls.Conn, raw net.Conn) error {
 type headerConn struct {
 	stream.Conn
 
-	raw       net.Conn     // below TLS
-	meter     *meteredConn // nil without TLS
-	handshake func() error // nil without TLS, and after the handshake
+	raw       net.Conn             // below TLS
+	meter     *meteredConn         // nil without TLS
+	handshake func() error         // nil without TLS, and after the handshake
+	state     *tls.ConnectionState // nil without TLS, and before the handshake
 	// lines counts the lines of the header so far, and empty is set at the beginning of each.
 	lines       int
 	empty, body bool
@@ -124,7 +129,7 @@ func showConn(s *http.Server) {
 	connContext, next := s.ConnContext, s.Handler
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		if h, ok := conn.(*headerConn); ok {
-			ctx = context.WithValue(stream.WithConn(ctx, &h.Conn), key{}, h.Conn.Conn)
+			ctx = context.WithValue(stream.WithConn(ctx, &h.Conn), key{}, h)
 			if h.meter != nil {
 				ctx = endpoint.WithTLSBuffers(ctx, &h.meter.buffers)
 			}
@@ -132,8 +137,8 @@ func showConn(s *http.Server) {
 		return connContext(ctx, conn)
 	}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if conn, ok := r.Context().Value(key{}).(*tls.Conn); ok {
-			r.TLS = new(conn.ConnectionState())
+		if conn, ok := r.Context().Value(key{}).(*headerConn); ok {
+			r.TLS = conn.state
 		}
 		next.ServeHTTP(w, r)
 	})

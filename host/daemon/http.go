@@ -42,7 +42,7 @@ type webServer struct {
 
 // serveHTTP starts an HTTP server. If it stops unexpectedly, the error is sent to failed.
 func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf secured, log *slog.Logger) (*webServer, error) {
-	settings, err := conf.httpTLS()
+	settings, clients, err := conf.httpTLS()
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	if settings != nil {
 		l = pacedListener{strangers.Limit(l, strangers.Handshakes(32<<20)), newPacer()}
 	}
-	l = headerListener{l, settings, newHandshakeLog(log)}
+	l = headerListener{l, settings, clients, newHandshakeLog(log)}
 	go func() {
 		if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.failed <- fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)

@@ -53,7 +53,7 @@ func TestStalledAndFailedHandshakesHoldNoSlot(t *testing.T) {
 	server := link.NewServer(handshake, 10, log)
 	go func() { _ = server.Serve(pacedListener{agents, newPacer()}) }()
 	defer server.Stop()
-	conf, err := mutualTLS(files)
+	conf, _, err := mutualTLS(files)
 	check(err)
 	for _, l := range []net.Listener{web, agents} {
 		for i := range 4 * cap(newPacer()) {

@@ -74,7 +74,7 @@ func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 			return false, err
 		}
 		s := <-g.states
-		if name := s.VerifiedChains[0][0].Subject.CommonName; name != "agent1" {
+		if name := s.PeerCertificates[0].Subject.CommonName; name != "agent1" {
 			t.Errorf("the master knows the agent as %q", name)
 		}
 		return s.DidResume, nil

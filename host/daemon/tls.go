@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 
+	"github.com/mezzo-cluster/mezzo/host/certificate"
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/link"
 	"github.com/mezzo-cluster/mezzo/host/registry/peer"
@@ -26,56 +27,73 @@ func serverTLS(c *config.TLS) (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// mutualTLS returns the TLS settings for connections between masters and agents, or nil without a tls block. Both sides
-// need a certificate from the CA in the tls block.
-func mutualTLS(c *config.TLS) (*tls.Config, error) {
+// mutualTLS returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil without one.
+// Both sides need a certificate from one of those CAs.
+func mutualTLS(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 	conf, err := serverTLS(c)
 	if conf == nil || err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	pool := x509.NewCertPool()
-	if err := addCAs(pool, c.CAFile); err != nil {
-		return nil, c.At("ca_file", err)
+	cas, err := readCAs(c.CAFile)
+	if err != nil {
+		return nil, nil, c.At("ca_file", err)
 	}
-	conf.ClientAuth, conf.ClientCAs, conf.RootCAs = tls.RequireAndVerifyClientCert, pool, pool
-	return conf, nil
+	conf.RootCAs = certificate.SignedBy(cas).CAs()
+	return conf, cas, nil
 }
 
 // linkHandshake returns the handshake for agents, with the settings of mutualTLS, or nil without a tls block. It logs failures.
 // With the masters' key, which may be nil, agents can resume sessions that they began with other masters.
 func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handshake, error) {
-	conf, err := mutualTLS(c)
+	conf, cas, err := mutualTLS(c)
 	if conf == nil || err != nil {
 		return nil, err
 	}
+	agents := certificate.SignedBy(cas)
+	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
+	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		if s.DidResume && agents.StillValid(s.PeerCertificates) {
+			return nil
+		}
+		_, err := agents.Verify(s.PeerCertificates)
+		return err
+	}
 	if key != nil {
-		conf.SetSessionTicketKeys(key.TicketKeys())
+		conf.SetSessionTicketKeys(ticketKeys(key, cas))
 	}
 	handshakes := newHandshakeLog(log)
 	return func(conn net.Conn) (*tls.Conn, error) { return handshakes.serve(conn, conf) }, nil
 }
 
-// httpTLS returns the TLS settings for the HTTP listener, or nil without a tls block. It asks clients for certificates only if
-// it has a use for them, because browsers pass the question on.
-func (s secured) httpTLS() (*tls.Config, error) {
-	conf, err := mutualTLS(s.tls)
+// httpTLS returns the TLS settings for the HTTP listener, or nil without a tls block, and what verifies its clients' certificates. It asks
+// clients for certificates only if it has a use for them, because browsers pass the question on.
+func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
+	conf, cas, err := mutualTLS(s.tls)
 	if conf == nil || err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	conf.ClientAuth = tls.NoClientCert
 	for _, a := range s.auth {
 		if a.Scheme != "certificate" {
 			continue
 		}
-		conf.ClientAuth = tls.VerifyClientCertIfGiven
-		if err := addCAs(conf.ClientCAs, a.CAFile); err != nil {
-			return nil, a.At("ca_file", err)
+		more, err := readCAs(a.CAFile)
+		if err != nil {
+			return nil, nil, a.At("ca_file", err)
 		}
+		conf.ClientAuth, cas = tls.RequestClientCert, append(cas, more...)
 	}
 	if s.tls.RequireClientCertificate {
-		conf.ClientAuth = tls.RequireAndVerifyClientCert
+		conf.ClientAuth = tls.RequireAnyClientCert
 	}
-	return conf, nil
+	clients := certificate.SignedBy(cas)
+	conf.ClientCAs = clients.CAs()
+	conf.VerifyConnection = func(s tls.ConnectionState) (err error) {
+		if len(s.PeerCertificates) > 0 {
+			_, err = clients.Verify(s.PeerCertificates)
+		}
+		return err
+	}
+	return conf, clients, nil
 }
 
 // readCAs returns the certificates in a PEM file.

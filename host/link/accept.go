@@ -44,8 +44,8 @@ func (s *Server) accept(raw net.Conn) {
 			return
 		}
 		conn = secure
-		if chains := secure.ConnectionState().VerifiedChains; len(chains) > 0 {
-			who.principal = nameIn(chains[0][0])
+		if shown := secure.ConnectionState().PeerCertificates; len(shown) > 0 {
+			who.principal = nameIn(shown[0])
 		}
 	}
 	if conn = s.peers.admit(conn, &who); conn == nil {

@@ -31,7 +31,7 @@ type Handler interface {
 	Gone(conn string)
 }
 
-// Handshake does a master's half of a TLS handshake.
+// Handshake does a master's half of a TLS handshake. It must fail unless the agent shows a valid certificate.
 type Handshake func(net.Conn) (*tls.Conn, error)
 
 // Server is a master's end of the link. Its methods are safe for concurrent use.

@@ -16,7 +16,7 @@ import (
 // Key proves that a process is a master. A certificate from the cluster's CA can't prove that, because every agent has one.
 type Key struct {
 	tls     *tls.Config
-	tickets [][32]byte
+	tickets [][]byte
 }
 
 // ReadKey reads a file with a key on each line. This master uses the first one and accepts all of them.
@@ -44,10 +44,10 @@ func NewKey(secrets ...string) (*Key, error) {
 		if err != nil {
 			return nil, fmt.Errorf("derive key: %w", err)
 		}
-		key.tickets = append(key.tickets, [32]byte(derived))
+		key.tickets = append(key.tickets, derived)
 	}
 	return key, nil
 }
 
-// TicketKeys returns the keys for tls.Config.SetSessionTicketKeys with which all masters can resume an agent's session.
-func (k *Key) TicketKeys() [][32]byte { return k.tickets }
+// TicketSecrets returns the secrets with which all masters can resume an agent's TLS session. New tickets use the first one.
+func (k *Key) TicketSecrets() [][]byte { return k.tickets }
