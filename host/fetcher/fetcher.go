@@ -207,6 +207,12 @@ func IsRemote(uri string) bool {
 	return err == nil && u.Scheme != "file"
 }
 
+// HasProgram reports whether one of the site's programs fetches a URI.
+func (c Config) HasProgram(uri string) bool {
+	u, err := parse(uri)
+	return err == nil && c.Programs[u.Scheme] != ""
+}
+
 // parse parses a URI. A plain path is a file.
 func parse(value string) (*url.URL, error) {
 	if value == "" {

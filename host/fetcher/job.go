@@ -22,6 +22,8 @@ type Job struct {
 	// but Sandbox from itself; if Sandboxes is empty, it hides nothing.
 	Private   bool
 	Sandboxes string
+	// Charged says that mezzo-fetch is in the task's cgroups, so it doesn't compete with the agent for CPU time.
+	Charged bool
 	// Owner is the user to fetch as; nil for the user that runs mezzo-fetch.
 	Owner *Owner
 	// Environment is added to the process's own. It's sent here because a proxy's variable may contain a password, which

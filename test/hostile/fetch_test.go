@@ -16,8 +16,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,6 +97,77 @@ func TestFetchingWithinTheRequest(t *testing.T) {
 	}
 }
 
+// A group's URIs are fetched in its cgroups, where they can use the task's request. Its images are pulled outside, with little memory.
+func TestFetchingForGroups(t *testing.T) {
+	c := start(t, cluster.Site{})
+	f := cluster.Subscribe(t, c, as(mallory))
+	d, zeros := newDepot(t), tarOf(&tar.Header{Name: "zeros", Size: 10 << 20})
+	ordinary, wide := d.uri("zeros.tar.xz", xzOf(zeros, 22)), d.uri("many.zip", zipOf(50_000))
+	image, long := d.image("zstd", "zstd", zeros, zstdOf(zeros, 8<<20)), d.image("long", "zstd", zeros, zstdOf(zeros, 32<<20))
+	for _, task := range []struct {
+		id     string
+		change cluster.Change
+		mem    float64
+		says   string
+	}{
+		{"xz", ordinary, 1, ""}, {"zip", wide, 64, "outside the sandbox"}, {"zstd", image, 256, "Command exited"},
+		{"long", long, 256, "share_cgroups = false"},
+	} {
+		f.LaunchGroup(cluster.DefaultExecutor(task.id), cluster.Shell(task.id, "true", task.change, requesting(task.mem)))
+		checkEnd(f, task.id, task.says)
+	}
+}
+
+// A download runs in its group's cgroups, or else with the lowest CPU priority.
+func TestDownloadsLeaveTheAgentAlone(t *testing.T) {
+	c := start(t, cluster.Site{})
+	f, agent := cluster.Subscribe(t, c, as(mallory)), c.Agents[0]
+	var seen atomic.Value // the cgroups and nice values of the download's threads
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		seen.Store(fetchingThreads(agent.PID()))
+		w.WriteHeader(http.StatusNotFound)
+	}))
+	defer server.Close()
+	d := &depot{host: server.Listener.Addr().String(), files: map[string][]byte{}}
+	check := func(id string, want ...string) {
+		t.Helper()
+		checkEnd(f, id, "404")
+		threads, _ := seen.Swap([]string{}).([]string)
+		if len(threads) == 0 {
+			t.Errorf("task %s: found no mezzo-fetch", id)
+		}
+		for _, thread := range threads {
+			for _, pattern := range want {
+				if !regexp.MustCompile(pattern).MatchString(thread) {
+					t.Fatalf("task %s: a thread of mezzo-fetch doesn't match %q:\n%s", id, pattern, thread)
+				}
+			}
+		}
+	}
+	inCgroup := `(?m)(\b%s\b.*|^0:):.*/mezzo/` + agent.Instance() + "/"
+	f.LaunchGroup(cluster.DefaultExecutor("group"), cluster.Shell("grouped", "true", d.uri("file", nil)))
+	check("grouped", fmt.Sprintf(inCgroup, "memory"), fmt.Sprintf(inCgroup, "cpu"))
+	f.Launch(cluster.Shell("uri", "true", d.uri("file", nil)))
+	check("uri", "nice 19")
+	f.Launch(cluster.Shell("image", "true", d.manifest("image", "")))
+	check("image", "nice 19")
+}
+
+// fetchingThreads returns the cgroups and the nice value of each thread of an agent's mezzo-fetch processes.
+func fetchingThreads(agent int) (all []string) {
+	for pid := range fetchers(agent) {
+		threads, _ := filepath.Glob("/proc/" + pid + "/task/*")
+		for _, thread := range threads {
+			const nice = 18
+			cgroups, _ := os.ReadFile(thread + "/cgroup")
+			if stat, err := os.ReadFile(thread + "/stat"); err == nil {
+				all = append(all, fmt.Sprintf("%snice %s", cgroups, bytes.Fields(stat)[nice]))
+			}
+		}
+	}
+	return all
+}
+
 func requesting(mem float64) cluster.Change {
 	return cluster.Resources(cluster.Scalar("cpus", 0.01), cluster.Scalar("mem", mem))
 }
@@ -128,18 +201,29 @@ func watchFetching(t *testing.T, agent int) (peak func() int) {
 
 // fetchingKB returns the memory of an agent's mezzo-fetch processes. It leaves out the executable, which they all share.
 func fetchingKB(agent int) (sum int) {
+	for _, status := range fetchers(agent) {
+		if _, rest, ok := strings.Cut(status, "RssAnon:"); ok {
+			kb, _ := strconv.Atoi(strings.Fields(rest)[0])
+			sum += kb
+		}
+	}
+	return sum
+}
+
+// fetchers returns the status files of an agent's mezzo-fetch processes, by process ID.
+func fetchers(agent int) map[string]string {
+	found := map[string]string{}
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", agent))
 	for _, list := range lists {
 		children, _ := os.ReadFile(list)
 		for pid := range strings.FieldsSeq(string(children)) {
 			status, _ := os.ReadFile("/proc/" + pid + "/status") // it may have ended
-			if _, rest, ok := strings.Cut(string(status), "RssAnon:"); ok && bytes.HasPrefix(status, []byte("Name:\tmezzo-fetch")) {
-				kb, _ := strconv.Atoi(strings.Fields(rest)[0])
-				sum += kb
+			if bytes.HasPrefix(status, []byte("Name:\tmezzo-fetch")) {
+				found[pid] = string(status)
 			}
 		}
 	}
-	return sum
+	return found
 }
 
 // depot serves files and images. Add them before the first request.

@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 )
 
-// isolate hides other processes and sandboxes. When the machine runs out of memory, this process is to end first.
+// isolate hides other processes and sandboxes. When the machine runs out of memory, this process is to end first. If it shares
+// the agent's CPU time, the agent comes first there, too.
 func isolate(job *fetcher.Job) error {
 	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0); err != nil {
 		return err
@@ -18,7 +19,15 @@ func isolate(job *fetcher.Job) error {
 	if !job.Private {
 		return nil
 	}
-	return private.SetUp(job.Sandboxes, job.Sandbox, private.Memory{})
+	if err := private.SetUp(job.Sandboxes, job.Sandbox, private.Memory{}); err != nil || job.Charged {
+		return err
+	}
+	// This comes last, because mounting takes a lock that all launches need. Only for a process group does Linux change all threads.
+	const lowest = 19
+	if err := unix.Setpriority(unix.PRIO_PGRP, 0, lowest); err != nil {
+		return fmt.Errorf("lower the CPU priority: %w", err)
+	}
+	return nil
 }
 
 // limitMemory limits the memory of this process. The site's programs may need more, and raise the limit for themselves.

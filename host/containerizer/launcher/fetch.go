@@ -50,7 +50,7 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 	if err := checkURIText(c.spec.URIs); err != nil {
 		return err
 	}
-	_, giveBack, err := l.takeMemory(ctx, c)
+	limits, giveBack, err := l.takeMemory(ctx, c, l.fetchCgroups(c))
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 		uri := fetcher.URI{Value: u.Value, Extract: u.Extract, Executable: u.Executable, OutputFile: u.OutputFile}
 		const mostOpen = 32 // the agent holds these files until all URIs are there
 		if u.Cache && l.cache != nil && len(open) < mostOpen && fetcher.IsRemote(u.Value) {
-			file, err := l.fetchShared(ctx, c, plan, u.Value)
+			file, err := l.fetchShared(ctx, c, plan, limits, u.Value)
 			if err != nil {
 				return err
 			}
@@ -82,17 +82,17 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 		}
 		uris = append(uris, uri)
 	}
-	return l.sendJob(ctx, c, plan, fetcher.Job{URIs: uris, Sandbox: c.spec.Sandbox}, open)
+	return l.sendJob(ctx, c, plan, limits, fetcher.Job{URIs: uris, Sandbox: c.spec.Sandbox}, open)
 }
 
 // fetchShared returns a URI's content from the cache.
-func (l *Launcher) fetchShared(ctx context.Context, c *container, plan *merged, uri string) (*os.File, error) {
+func (l *Launcher) fetchShared(ctx context.Context, c *container, plan *merged, limits fetchLimits, uri string) (*os.File, error) {
 	uid := uint32(os.Geteuid()) //nolint:gosec // never negative
 	if plan.owner != nil {
 		uid = plan.owner.UID
 	}
 	return l.cache.open(ctx, newCacheKey(c.spec.Principal, uid, uri), func(folder string) error {
-		err := l.sendJob(ctx, c, plan, fetcher.Job{URIs: []fetcher.URI{{Value: uri, OutputFile: cachedName}}, Sandbox: folder}, nil)
+		err := l.sendJob(ctx, c, plan, limits, fetcher.Job{URIs: []fetcher.URI{{Value: uri, OutputFile: cachedName}}, Sandbox: folder}, nil)
 		if ctx.Err() != nil {
 			return errGivenUp
 		}
@@ -101,19 +101,19 @@ func (l *Launcher) fetchShared(ctx context.Context, c *container, plan *merged, 
 }
 
 // sendJob runs mezzo-fetch until it has finished or ctx ends.
-func (l *Launcher) sendJob(ctx context.Context, c *container, plan *merged, job fetcher.Job, open []*os.File) error {
+func (l *Launcher) sendJob(ctx context.Context, c *container, plan *merged, limits fetchLimits, job fetcher.Job, open []*os.File) error {
 	job.Config, job.Owner, job.Private, job.Environment = l.config.Fetcher, plan.owner, l.config.Namespaces, environmentOf(passedOn)
-	job.Config.Memory, _ = fetchMemory(c)
+	job.Config.Memory, job.Charged = limits.memory, len(limits.cgroups) > 0
 	job.Sandboxes, job.LogFD = l.config.Sandboxes, inherited(plan.stderr, 0)
 	args, files := []string{"mezzo-fetch", l.config.Instance + "/" + c.id}, append([]*os.File{plan.stderr}, open...)
-	return l.talkInTime(ctx, args, fetchEnv, job.Config.Memory, files, func(socket io.ReadWriter) error { return runJob(socket, job) })
+	return l.talkInTime(ctx, args, fetchEnv, limits, files, func(socket io.ReadWriter) error { return runJob(socket, job) })
 }
 
 // talkInTime is talkToFetch with a deadline. A server could otherwise keep mezzo-fetch busy forever, with a byte now and then.
-func (l *Launcher) talkInTime(ctx context.Context, args, env []string, limit memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
+func (l *Launcher) talkInTime(ctx context.Context, args, env []string, limits fetchLimits, more []*os.File, talk func(io.ReadWriter) error) error {
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(l.config.FetchTimeout, math.MaxInt64))
 	defer cancel()
-	err := l.talkToFetch(limited, args, env, limit, more, talk)
+	err := l.talkToFetch(limited, args, env, limits, more, talk)
 	if err != nil && ctx.Err() == nil && limited.Err() != nil {
 		return fmt.Errorf("it took longer than %v (an operator can raise fetcher_timeout)", l.config.FetchTimeout)
 	}

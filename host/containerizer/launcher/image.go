@@ -87,12 +87,12 @@ func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer
 		return found, nil
 	}
 	c.wait("image " + want.Name + ", to be pulled")
-	limit, giveBack, err := l.takeMemory(ctx, c)
+	limits, giveBack, err := l.takeMemory(ctx, c, nil) // other tenants may wait for this pull, so it can't be in one tenant's cgroups
 	if err != nil {
 		return nil, err
 	}
 	defer giveBack()
-	want.Memory = limit
+	want.Memory = limits.memory
 	done, err := l.pulling.take(ctx, &c.spec, pullsAtOnce)
 	if err != nil {
 		return nil, err
@@ -193,18 +193,19 @@ func (l *Launcher) pullImage(ctx context.Context, job image.Job, progress func(s
 
 // copyImage runs mezzo-fetch to copy the layers of an image into one folder.
 func (l *Launcher) copyImage(ctx context.Context, c *container, job image.CopyJob) error {
-	limit, giveBack, err := l.takeMemory(ctx, c)
+	limits, giveBack, err := l.takeMemory(ctx, c, nil)
 	if err != nil {
 		return err
 	}
 	defer giveBack()
-	job.Memory = limit
-	return l.runImageJob(ctx, "copy", job, limit, func(string) {}, func(image.Update) error { return nil })
+	job.Memory = limits.memory
+	return l.runImageJob(ctx, "copy", job, job.Memory, func(string) {}, func(image.Update) error { return nil })
 }
 
 // runImageJob runs mezzo-fetch until it has finished or ctx ends. It passes the last update to finish, and then ends mezzo-fetch.
 func (l *Launcher) runImageJob(ctx context.Context, kind string, job any, limit memory.Limit, progress func(string), finish func(image.Update) error) error {
-	return l.talkInTime(ctx, []string{"mezzo-fetch", l.config.Instance + "/image", kind}, imageEnv(), limit, nil, func(socket io.ReadWriter) error {
+	args := []string{"mezzo-fetch", l.config.Instance + "/image", kind}
+	return l.talkInTime(ctx, args, imageEnv(), fetchLimits{memory: limit}, nil, func(socket io.ReadWriter) error {
 		if err := json.NewEncoder(socket).Encode(job); err != nil {
 			return fmt.Errorf("send the job to mezzo-fetch: %w", err)
 		}

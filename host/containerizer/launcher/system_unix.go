@@ -9,10 +9,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 )
 
@@ -64,8 +64,8 @@ func belongsTo(info os.FileInfo, uid uint32) bool {
 func inherited(_ *os.File, n int) int { return 3 + n }
 
 // talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and then stops it. Reads and writes fail once ctx ends.
-// The limit is unused, because on Unix, mezzo-fetch limits its own memory.
-func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, _ memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
+// On Unix, mezzo-fetch limits its own memory.
+func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limits fetchLimits, more []*os.File, talk func(io.ReadWriter) error) error {
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return err
@@ -82,5 +82,18 @@ func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, _ memory
 	}
 	defer p.close()
 	defer context.AfterFunc(ctx, func() { _ = ours.SetDeadline(time.Unix(1, 0)) })()
-	return errors.Join(talk(ours), endProcess(context.Background(), p))
+	if err = moveToCgroups(p.pid, limits.cgroups); err == nil {
+		err = talk(ours)
+	}
+	return errors.Join(err, endProcess(context.Background(), p))
+}
+
+// moveToCgroups moves mezzo-fetch, with all its threads, into cgroups of either version.
+func moveToCgroups(pid int, folders []string) error {
+	for _, folder := range folders {
+		if err := os.WriteFile(folder+"/cgroup.procs", []byte(strconv.Itoa(pid)), 0); err != nil {
+			return fmt.Errorf("put mezzo-fetch into the task group's cgroup: %w", err)
+		}
+	}
+	return nil
 }

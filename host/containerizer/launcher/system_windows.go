@@ -17,7 +17,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/winjob"
-	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -141,7 +140,7 @@ func (l *Launcher) ownProgram(path string, args ...string) winjob.Command {
 }
 
 // talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends.
-func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limit memory.Limit, more []*os.File, talk func(io.ReadWriter) error) error {
+func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limits fetchLimits, more []*os.File, talk func(io.ReadWriter) error) error {
 	job, err := winjob.New("")
 	if err != nil {
 		return err
@@ -149,7 +148,7 @@ func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limit me
 	end := sync.OnceFunc(func() { job.End(); job.Close() })
 	defer end()
 	if len(l.config.Fetcher.Programs) == 0 { // those may need more
-		err = job.LimitMemory(limit.Backstop())
+		err = job.LimitMemory(limits.memory.Backstop())
 	}
 	stdin, to, inErr := os.Pipe()
 	from, stdout, outErr := os.Pipe()

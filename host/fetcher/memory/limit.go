@@ -50,8 +50,8 @@ func (l Limit) Check(size int64, what, instead string) error {
 	case size > Max.Room():
 		return fmt.Errorf("unpacking needs more than %d MiB of memory, the most that any task gets: %d MiB, because of %s; %s", Max/mib, need, what, instead)
 	}
-	return fmt.Errorf("unpacking needs %d MiB of memory because of %s, and has %d MiB: raise the mem of the task or its executor to %d, or %s",
-		need, what, l.Bytes()/mib, need, instead)
+	return fmt.Errorf("unpacking needs %d MiB of memory because of %s, and has %d MiB: raise the mem of the task or its executor to %d, or %s%s",
+		need, what, l.Bytes()/mib, need, instead, l.caveat())
 }
 
 // Exceeded returns the error to report when the limit is too low and we don't know how much memory is needed.
@@ -60,8 +60,16 @@ func (l Limit) Exceeded() error {
 	if l.Bytes() >= int64(Max) {
 		return fmt.Errorf("fetching needs more than %d MiB of memory, the most that any task gets; %s", Max/mib, instead)
 	}
-	return fmt.Errorf("fetching needs more than %d MiB of memory: raise the mem of the task or its executor (up to %d helps), or %s",
-		l.Bytes()/mib, Max/mib, instead)
+	return fmt.Errorf("fetching needs more than %d MiB of memory: raise the mem of the task or its executor (up to %d helps), or %s%s",
+		l.Bytes()/mib, Max/mib, instead, l.caveat())
+}
+
+// caveat follows the advice to request more memory. Some nested containers get Min, whatever they request.
+func (l Limit) caveat() string {
+	if l != Min {
+		return ""
+	}
+	return ". A task in a group may also need share_cgroups = false, and other nested containers can't get more"
 }
 
 // Watch makes the garbage collector keep this process within the limit. It returns immediately, and calls exceeded from another goroutine
