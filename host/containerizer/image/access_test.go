@@ -3,8 +3,10 @@
 package image_test
 
 import (
+	"fmt"
 	"net/http"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -133,6 +135,25 @@ func TestSharedLayers(t *testing.T) {
 			if times != 1 {
 				t.Errorf("%s: layer %s was downloaded %d times", hub.host, digest, times)
 			}
+		}
+	}
+}
+
+// A tenant can't use up the disk's inodes by pulling a layer from ever new repositories.
+func TestOriginsAreLimited(t *testing.T) {
+	t.Parallel()
+	h, folder, i := newHub(t), t.TempDir(), build(t, "base")
+	s := open(t, folder)
+	const most = 32
+	for n := range most + 2 {
+		mustPull(t, s, h.pushImage(fmt.Sprint("app", n), i))
+	}
+	if origins, _ := filepath.Glob(folder + "/*/*/from-*"); len(origins) != most {
+		t.Errorf("the layer has %d origins, want %d", len(origins), most)
+	}
+	for digest, times := range h.layers {
+		if times != 1 {
+			t.Errorf("layer %s was downloaded %d times", digest, times)
 		}
 	}
 }

@@ -8,7 +8,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
@@ -113,6 +116,7 @@ const (
 	imagesFolder     = "images"
 	containersFolder = "containers"
 	removedFolder    = "removed"
+	originPrefix     = "from-"
 
 	Content     = "fs"
 	Description = "layer.json"
@@ -128,7 +132,27 @@ func LayerFolder(store, digest string) string {
 // OriginFile returns the file that says that a layer can be downloaded from a place, where it has the digest blob. Places are
 // registries, repositories in them, and folders.
 func OriginFile(layer, place, blob string) string {
-	return filepath.Join(layer, "from-"+shortName(place+" "+blob))
+	return filepath.Join(layer, originPrefix+shortName(place+" "+blob))
+}
+
+// TrimOrigins removes a layer's oldest origin files if it has too many. At worst, the layer is then downloaded again.
+func TrimOrigins(layer string) error {
+	const most = 32
+	entries, err := os.ReadDir(layer)
+	if err != nil || len(entries) <= most {
+		return err
+	}
+	var origins []os.FileInfo
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && strings.HasPrefix(e.Name(), originPrefix) { // another pull may have removed it
+			origins = append(origins, info)
+		}
+	}
+	slices.SortFunc(origins, func(a, b os.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	for _, old := range origins[min(most, len(origins)):] {
+		_ = os.Remove(filepath.Join(layer, old.Name())) // the next pull tries again
+	}
+	return nil
 }
 
 // StagingFolder returns the folder in which a layer from a registry, archive or folder is unpacked. Whoever has locked it with flock(2) may

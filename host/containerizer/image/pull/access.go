@@ -60,7 +60,7 @@ func (s *source) remember(folder, digest string) error {
 			return err
 		}
 	}
-	return nil
+	return image.TrimOrigins(folder)
 }
 
 // blob returns the digest by which the image's registry knows a layer, which is that of the compressed layer.
