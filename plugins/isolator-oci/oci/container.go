@@ -139,7 +139,7 @@ func (c *Container) create() error {
 		return err
 	}
 	if err := cmd.Run(); err != nil {
-		return c.Runtime.failure("create", err, 0, readFrom(filepath.Join(c.Sandbox, "stderr"), info.Size()))
+		return c.Runtime.failure("create", err, readFrom(filepath.Join(c.Sandbox, "stderr"), info.Size()))
 	}
 	return nil
 }

@@ -39,31 +39,22 @@ func (r runtime) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// call runs a command of the runtime on the container.
+// call runs a command of the runtime on the container. The log keeps only what the last call wrote.
 func (r runtime) call(ctx context.Context, name string, args ...string) error {
 	var out bytes.Buffer
 	cmd := r.command(ctx, append([]string{name}, args...)...)
 	cmd.Stdout, cmd.Stderr = &out, &out
-	before := r.logged()
+	_ = os.Truncate(r.Log, 0) // it may be missing
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return r.failure(name, err, before, out.String())
+		return r.failure(name, err, out.String())
 	}
 	return nil
 }
 
-// logged returns how long the runtime's log is.
-func (r runtime) logged() int {
+// failure returns the error of a command, with the runtime's last words. They are in its log, or else in its output.
+func (r runtime) failure(command string, err error, output string) error {
 	text, _ := os.ReadFile(r.Log) // a missing file counts as empty
-	return len(text)
-}
-
-// failure returns the error of a command, with the runtime's last words. They are in its log after the first before bytes, or else
-// in its output.
-func (r runtime) failure(command string, err error, before int, output string) error {
-	words := ""
-	if text, _ := os.ReadFile(r.Log); len(text) > before {
-		words = lastWords(string(text[before:]))
-	}
+	words := lastWords(string(text))
 	if words == "" {
 		words = lastWords(output)
 	}
