@@ -58,6 +58,9 @@ func useOwnRoot(plan *initproto.Plan) error {
 			if err := r.mountAll(plan.Volumes[i:i+1], volumes[i:i+1]); err != nil {
 				return err
 			}
+			if !isWorkingFolder(plan.Root.Sandbox) {
+				return errors.New("mount a volume at " + v.Target + ": " + hidesSandbox)
+			}
 			if err := volumes[i].hideFolders(v.Source, plan.Hidden); err != nil {
 				return err
 			}
@@ -67,6 +70,12 @@ func useOwnRoot(plan *initproto.Plan) error {
 		return err
 	}
 	return protectRoot()
+}
+
+// isWorkingFolder reports whether a path leads to this process's working directory.
+func isWorkingFolder(path string) bool {
+	var here, there unix.Stat_t
+	return unix.Stat(".", &here) == nil && unix.Stat(path, &there) == nil && here.Dev == there.Dev && here.Ino == there.Ino
 }
 
 // protectRoot makes this process's root read-only, but not what is mounted below it.

@@ -88,6 +88,8 @@ func openInSandbox(plan *initproto.Plan, path string) (int, error) {
 	return sandbox.open(path)
 }
 
+const hidesSandbox = "it would hide the sandbox: use another container_path"
+
 // mountVolumes makes bind mounts in a container that sees the machine's files. None may cover the sandbox: root enters it later by its
 // path, and a link in the volume could lead anywhere on the machine.
 func mountVolumes(plan *initproto.Plan, trees []tree) error {
@@ -96,7 +98,7 @@ func mountVolumes(plan *initproto.Plan, trees []tree) error {
 		target, err := volumeTarget(v.Target, sandbox, trees[i])
 		if err == nil {
 			if leadsThrough(sandbox, target) {
-				err = errors.New("it would hide the sandbox: use another container_path")
+				err = errors.New(hidesSandbox)
 			} else {
 				err = trees[i].attach(target)
 			}

@@ -79,3 +79,14 @@ func TestVolumeOverSandbox(t *testing.T) {
 	}
 	r.launch(task("beside", folder+"/other"))
 }
+
+// Links in an image don't let a volume hide the sandbox either.
+func TestVolumeOverSandboxInImage(t *testing.T) {
+	t.Parallel()
+	for id, path := range map[string]string{"by-link": "/data", "own": "."} {
+		r, _ := withImage(t, map[string]string{"data": "-> /mnt/mesos"})
+		s := r.shell(id, "true")
+		s.LocalVolumes = []containerizer.LocalVolume{{SandboxPath: "cover", Path: path}}
+		mustRefuse(t, r, s, "would hide the sandbox")
+	}
+}
