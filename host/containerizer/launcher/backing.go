@@ -34,7 +34,6 @@ type backings struct {
 	of       map[*container]backing
 	unbacked map[string]int // by principal
 	byRoot   map[*container]int
-	inRoots  int
 }
 
 // set changes a container's backing. The caller holds b.mu.
@@ -56,12 +55,30 @@ func (b *backings) add(c *container, as backing, n int) {
 			delete(b.unbacked, principal)
 		}
 	case backedByRoot:
-		b.inRoots += n
 		if b.byRoot[c.root()] += n; b.byRoot[c.root()] == 0 {
 			delete(b.byRoot, c.root())
 		}
 	case backedByItself:
 	}
+}
+
+// count returns how many containers are backed by their roots, and how many of a principal's are unbacked. Those that a root's request no
+// longer covers count as unbacked. The caller holds b.mu.
+func (b *backings) count(principal string) (inRoots, small int) {
+	small = b.unbacked[principal]
+	for root, n := range b.byRoot {
+		r := root.recorded()
+		excess := b.excess(root, r.MemoryMB)
+		if inRoots += n - excess; r.Principal == principal {
+			small += excess
+		}
+	}
+	return inRoots, small
+}
+
+// excess returns how many of the containers that a root has backed wouldn't be covered by a request for mb megabytes.
+func (b *backings) excess(root *container, mb int64) int {
+	return int(max(0, int64(b.byRoot[root])-mb/backingMB))
 }
 
 // note is like set, but takes the lock. It doesn't check the limits.
@@ -76,19 +93,26 @@ func (b *backings) note(c *container, as backing) {
 func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	as, principal := b.of[c], c.record.Principal
-	switch {
-	case c.reached(ended):
+	if c.reached(ended) {
 		return nil
+	}
+	as, principal := b.of[c], c.record.Principal
+	more := b.excess(c, mb) - b.excess(c, c.recorded().MemoryMB) // how many become unbacked
+	var inRoots, small int
+	if mb < backingMB || more > 0 { // most launches needn't count
+		inRoots, small = b.count(principal)
+	}
+	switch {
 	case mb >= backingMB:
 		as = backedByItself
 	case as != backedByItself:
-	case c.sharesLimits() && b.inRoots < maxBackedByRoot && int64(b.byRoot[c.root()]) < c.root().recorded().MemoryMB/backingMB:
+	case c.sharesLimits() && inRoots < maxBackedByRoot && int64(b.byRoot[c.root()]) < c.root().recorded().MemoryMB/backingMB:
 		as = backedByRoot
-	case maxUnbacked == 0 || b.unbacked[principal] < maxUnbacked:
-		as = unbacked
 	default:
-		return sdk.Errorf(sdk.ResourceExhausted, "principal %q already has %d small containers and sessions on this agent: "+
+		as, more = unbacked, more+1
+	}
+	if more > 0 && small+more > maxUnbacked {
+		return sdk.Errorf(sdk.ResourceExhausted, "principal %q can have only %d small containers and sessions on this agent: "+
 			"request at least %d MB of mem for each task or executor, and more for those with several sessions "+
 			"(an operator can raise max_small_containers_per_principal)",
 			principal, maxUnbacked, backingMB)

@@ -58,3 +58,34 @@ func TestSessionsTogether(t *testing.T) {
 		}
 	}
 }
+
+// Sessions that an executor's request no longer covers count as small containers, and leave room for those of others.
+func TestSessionsOfShrunkenExecutors(t *testing.T) {
+	t.Parallel()
+	l := &Launcher{config: Config{Namespaces: true, MaxSmallContainers: maxUnbacked}}
+	sessions := func(root *container, most int) (n int) {
+		for n < most && l.back(&container{parent: root, spec: containerizer.Spec{Debug: true}, record: record{Principal: root.record.Principal}}) == nil {
+			n++
+		}
+		return n
+	}
+	few, many, other := requesting(t, "a", "1000000"), requesting(t, "b", "1000000"), requesting(t, "c", "1000000")
+	if err := errors.Join(l.back(few), l.back(many), l.back(other)); err != nil {
+		t.Fatal(err)
+	}
+	sessions(few, 1+maxUnbacked)
+	sessions(many, maxBackedByRoot-1-maxUnbacked)
+	small := requesting(t, "", "32").spec.Resources
+	if err := l.backAgain(many, small); sdk.CodeOf(err) != sdk.ResourceExhausted {
+		t.Errorf("shrinking with many sessions: %v", err)
+	}
+	if err := l.backAgain(few, small); err != nil {
+		t.Errorf("shrinking with few sessions: %v", err)
+	}
+	if n := sessions(few, 1000); n != 0 {
+		t.Errorf("the shrunken executor got %d more sessions", n)
+	}
+	if n := sessions(other, 1000); n != 2*maxUnbacked {
+		t.Errorf("another principal got %d sessions, want %d", n, 2*maxUnbacked)
+	}
+}

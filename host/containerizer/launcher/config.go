@@ -42,7 +42,7 @@ type Config struct {
 	// Privileges are those of commands. They need Namespaces.
 	Privileges Privileges
 	// MaxSmallContainers is how many containers and sessions a principal can have that request less than 32 MB. It only applies with
-	// Namespaces. 0 means no limit.
+	// Namespaces.
 	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance

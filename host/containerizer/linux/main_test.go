@@ -104,6 +104,9 @@ func newRig(t testing.TB, change ...func(*launcher.Config)) *rig {
 		Store:         r.store,
 		LaunchTimeout: 10 * time.Second,
 		Logger:        slog.New(slog.DiscardHandler),
+
+		MaxSmallContainers: 1000, // the tests request no memory
+
 		Agent: containerizer.AgentInfo{
 			Endpoint: "127.0.0.1:5051", RecoveryTimeout: 15 * time.Minute, SubscriptionBackoffMax: 2 * time.Second,
 		},
