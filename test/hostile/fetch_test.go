@@ -118,7 +118,7 @@ func TestFetchingForGroups(t *testing.T) {
 	}
 }
 
-// A download runs in its group's cgroups, or else with the lowest CPU priority.
+// A download runs in its group's cgroups, or else with a lower CPU priority.
 func TestDownloadsLeaveTheAgentAlone(t *testing.T) {
 	c := start(t, cluster.Site{})
 	f, agent := cluster.Subscribe(t, c, as(mallory)), c.Agents[0]
@@ -148,9 +148,9 @@ func TestDownloadsLeaveTheAgentAlone(t *testing.T) {
 	f.LaunchGroup(cluster.DefaultExecutor("group"), cluster.Shell("grouped", "true", d.uri("file", nil)))
 	check("grouped", fmt.Sprintf(inCgroup, "memory"), fmt.Sprintf(inCgroup, "cpu"))
 	f.Launch(cluster.Shell("uri", "true", d.uri("file", nil)))
-	check("uri", "nice 19")
+	check("uri", "nice 5")
 	f.Launch(cluster.Shell("image", "true", d.manifest("image", "")))
-	check("image", "nice 19")
+	check("image", "nice 5")
 }
 
 // fetchingThreads returns the cgroups and the nice value of each thread of an agent's mezzo-fetch processes.

@@ -23,8 +23,8 @@ func isolate(job *fetcher.Job) error {
 		return err
 	}
 	// This comes last, because mounting takes a lock that all launches need. Only for a process group does Linux change all threads.
-	const lowest = 19
-	if err := unix.Setpriority(unix.PRIO_PGRP, 0, lowest); err != nil {
+	const nice = 5 // a third of the usual share; with much less, a busy machine would starve downloads
+	if err := unix.Setpriority(unix.PRIO_PGRP, 0, nice); err != nil {
 		return fmt.Errorf("lower the CPU priority: %w", err)
 	}
 	return nil
