@@ -3,7 +3,6 @@ package endpoint
 import (
 	"mime"
 	"net/http"
-	"strconv"
 	"strings"
 )
 
@@ -74,24 +73,22 @@ func Accepts(h http.Header, name, media string) bool {
 	for item := range strings.SplitSeq(values, ",") {
 		kind, params, _ := strings.Cut(item, ";")
 		kind = strings.ToLower(strings.TrimSpace(kind))
-		if (kind == media || kind == "*/*" || kind == major+"/*") && quality(params) > 0 {
+		if (kind == media || kind == "*/*" || kind == major+"/*") && wanted(params) {
 			return true
 		}
 	}
 	return false
 }
 
-// quality returns the q parameter of an item in an Accept header, or 1 if it has none.
-func quality(params string) float64 {
+// wanted reports whether an item in an Accept header has no q parameter, or one above 0. It only looks at the digits, because parsing a
+// header full of numbers such as 5e-324 takes tens of milliseconds.
+func wanted(params string) bool {
 	for p := range strings.SplitSeq(params, ";") {
 		name, value, _ := strings.Cut(strings.TrimSpace(p), "=")
 		if strings.EqualFold(strings.TrimSpace(name), "q") {
-			q, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			if err != nil {
-				return 0
-			}
-			return q
+			value = strings.TrimSpace(value)
+			return strings.Trim(value, ".0123456789") == "" && strings.Trim(value, ".0") != ""
 		}
 	}
-	return 1
+	return true
 }

@@ -40,6 +40,7 @@ type Mux struct {
 	aliases []string
 	auth    access.Authenticator
 	routes  map[string]Route
+	longest int // the length of the longest path in routes
 	quota   quota
 }
 
@@ -64,7 +65,7 @@ func (m *Mux) Handle(routes ...Route) {
 		if _, taken := m.routes[r.Path]; taken || !strings.HasPrefix(r.Path, "/") {
 			panic(fmt.Sprintf("endpoint: bad or repeated path %q", r.Path))
 		}
-		m.routes[r.Path] = r
+		m.routes[r.Path], m.longest = r, max(m.longest, len(r.Path))
 	}
 }
 
@@ -145,6 +146,7 @@ func (m *Mux) authenticate(r *http.Request, route Route) (access.Principal, erro
 // find returns the route for a path.
 func (m *Mux) find(path string) (Route, bool) {
 	path = m.trimAlias(path)
+	path = path[:min(len(path), m.longest+1)] // no route has the rest, and looking up all prefixes would take quadratic time
 	for tail := false; path != ""; tail = true {
 		if r, ok := m.routes[path]; ok {
 			return r, !(tail && r.Exact)

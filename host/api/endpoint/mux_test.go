@@ -26,7 +26,7 @@ func TestPathsMatchAsInLibprocess(t *testing.T) {
 		"/api/v1/scheduler": "/api/v1/scheduler", "/master/api/v1/scheduler/": "/api/v1/scheduler", "/metrics/snapshot": "/metrics/snapshot",
 		"/metrics": "/metrics", "/metrics/": "/metrics", "/redirect": "/redirect", "/redirect/": "/redirect",
 		"/state.json": "", "/nope": "", "/master": "", "/master/nope": "", "/slave(2)/state": "", "/redirect/x": "", "/metrics/x": "", "/api": "",
-		"/master/master/state": "",
+		"/master/master/state": "", "/api/v1/scheduler/x/y": "/api/v1/scheduler", "/api/v1/schedulers/x": "/api/v1", "/metrics/snapshots/x": "",
 	} {
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
@@ -61,6 +61,8 @@ func TestAccepts(t *testing.T) {
 		{[]string{"application/json"}, true}, {[]string{"text/html, application/json;q=0.1"}, true},
 		{[]string{"text/html", "application/json"}, true}, {[]string{"application/json; q=0"}, false},
 		{[]string{"application/x-protobuf"}, false}, {[]string{"text/*"}, false}, {[]string{"application/json;q=x"}, false},
+		{[]string{"*/*; q=.2"}, true}, {[]string{"*/*;q=1.0"}, true}, {[]string{"*/*;q=0.000"}, false}, {[]string{"*/*;q=-1"}, false},
+		{[]string{"*/*;q=5e-324"}, false}, // HTTP has no exponents, and such numbers are slow to parse
 	} {
 		if got := Accepts(http.Header{"Accept": tt.accept}, "Accept", TypeJSON); got != tt.json {
 			t.Errorf("%q: got %v, want %v", tt.accept, got, tt.json)
