@@ -174,7 +174,14 @@ func (e Reader) Download(w http.ResponseWriter, r *http.Request, who access.Prin
 	return send(w, r, f, info)
 }
 
+// maxRanges is how many ranges a download can ask for; with more, it gets the whole file. A header has room for thousands, which take a
+// hundred times as long as an ordinary request.
+const maxRanges = 16
+
 func send(w http.ResponseWriter, r *http.Request, f *os.File, info fs.FileInfo) error {
+	if strings.Count(r.Header.Get("Range"), ",") >= maxRanges {
+		r.Header.Del("Range")
+	}
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("X-Content-Type-Options", "nosniff")
