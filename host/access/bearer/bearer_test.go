@@ -109,6 +109,29 @@ func TestBadTokens(t *testing.T) {
 	}
 }
 
+// Anybody can send a token, so its nested lists and slow numbers must not be decoded. This test isn't parallel, because it counts allocations.
+func TestForgedTokensAreNotDecoded(t *testing.T) {
+	_, public := newKey()
+	keys, err := KeyFile(file(t, public), quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	j, encode := &JWT{Keys: keys, PrincipalClaim: "sub"}, base64.RawURLEncoding.EncodeToString
+	for name, value := range map[string]string{
+		"nested lists": strings.Repeat("[", 2000) + strings.Repeat("]", 2000),
+		"slow numbers": `{"a":[` + strings.Repeat("5e-324,", 2000) + "0]}",
+	} {
+		for part, token := range map[string]string{
+			"header":   encode([]byte(`{"alg":"EdDSA","x":`+value+"}")) + "." + encode([]byte(`{"exp":9999999999}`)) + ".e30",
+			"audience": "e30." + encode([]byte(`{"aud":`+value+"}")) + ".e30",
+		} {
+			if n := testing.AllocsPerRun(1, func() { _, err = present(j, token) }); n > 500 || err == nil {
+				t.Errorf("%s in the %s: %.0f allocations, error %v", name, part, n, err)
+			}
+		}
+	}
+}
+
 // Validating a private key takes cubic time, and anybody can send one without credentials.
 func TestKeysInHeader(t *testing.T) {
 	t.Parallel()

@@ -59,12 +59,16 @@ func (j *JWT) verify(ctx context.Context, text string) (access.Principal, claims
 		return access.Anonymous, nil, errors.New("the token isn't a signed JWT")
 	}
 	var all claims
-	var token jwt.Claims // encoding/json would take EXP for exp
+	var token struct { // encoding/json would take EXP for exp
+		jwt.Claims
+		Audience audience `json:"aud"`
+	}
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
 	if err != nil || json.Unmarshal(payload, &all) != nil || exactjson.Unmarshal(payload, &token) != nil {
 		return access.Anonymous, nil, errors.New("the token is malformed")
 	}
-	if err := j.validate(token); err != nil {
+	token.Claims.Audience = jwt.Audience(token.Audience)
+	if err := j.validate(token.Claims); err != nil {
 		return access.Anonymous, nil, err
 	}
 	if err := j.Keys.verify(ctx, text); err != nil {
@@ -73,6 +77,19 @@ func (j *JWT) verify(ctx context.Context, text string) (access.Principal, claims
 	who, err := j.principal(all)
 	who.Expires = token.Expiry.Time()
 	return who, all, err
+}
+
+// audience is the claim aud. The library decodes whatever a stranger puts there before it checks the type. Nested lists then take
+// megabytes of stack, and numbers such as 5e-324 tens of milliseconds.
+type audience []string
+
+// UnmarshalJSON accepts a string or a list of strings.
+func (a *audience) UnmarshalJSON(text []byte) error {
+	if text[0] == '[' {
+		return json.Unmarshal(text, (*[]string)(a))
+	}
+	*a = audience{""}
+	return json.Unmarshal(text, &(*a)[0])
 }
 
 func (j *JWT) validate(token jwt.Claims) error {

@@ -36,6 +36,8 @@ const (
 	minRSABits = 2048
 	// maxKeys limits the work for a forged token.
 	maxKeys = 32
+	// maxHeaderParts limits the fields and list items in a token's header. One with a key and certificates has about 20.
+	maxHeaderParts = 32
 )
 
 // Keys are the keys that sign tokens. They're read again from time to time, so they can be rotated. Keys is safe for
@@ -116,13 +118,17 @@ func strong(key any) bool {
 }
 
 // checkHeader refuses a token whose header contains a private key. The library does, too, but first it validates the key, and
-// that can take minutes for an RSA key of a few kilobytes.
+// that can take minutes for an RSA key of a few kilobytes. It also refuses a header with many parts, because the library decodes
+// them all; see audience.
 func checkHeader(token string) error {
 	var header struct {
 		Key map[string]exactjson.RawMessage `json:"jwk"`
 	}
 	encoded, _, _ := strings.Cut(token, ".")
 	text, err := base64.RawURLEncoding.DecodeString(encoded)
+	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > maxHeaderParts {
+		return fmt.Errorf("the token's header has more than %d fields and list items", maxHeaderParts)
+	}
 	if err != nil || exactjson.Unmarshal(text, &header) != nil { // use the library's parser, so we see the same header
 		return errors.New("the token's header is malformed")
 	}
