@@ -71,7 +71,7 @@ func (s *Shape) Has(number protowire.Number, kind protowire.Type) bool {
 var errInvalid = errors.New("the message is malformed, incomplete or too large")
 
 // Check returns an error unless a message passes Limit, can be decoded, and has all required fields. Unlike a decoder, it doesn't
-// merge a field that occurs twice: each occurrence must be complete.
+// merge a field that occurs twice: each occurrence must be complete. Unlike Limit, it allows any number of fields, but no groups.
 func (s *Shape) Check(most int, body []byte) error {
 	if !s.valid(body, &most, new(0), maxDepth) || most < 0 {
 		return errInvalid
@@ -87,7 +87,7 @@ func (s *Shape) valid(b []byte, left, runs *int, depth int) bool {
 	var seen uint64
 	for len(b) > 0 {
 		number, kind, tag := protowire.ConsumeTag(b)
-		if tag < 0 || number > protowire.MaxValidNumber {
+		if tag < 0 || number > protowire.MaxValidNumber || kind == protowire.StartGroupType {
 			return false
 		}
 		n := protowire.ConsumeFieldValue(number, kind, b[tag:])

@@ -14,6 +14,8 @@ import (
 const (
 	maxMessages = 1 << 20
 	maxDepth    = 100
+	// maxFields limits the time for fields that take no memory: unknown ones, and those that replace an earlier value.
+	maxFields = 2 * maxMessages
 	// maxRuns limits the packed runs of numbers in each item of a list, and in the rest of the message. The decoder copies a list every time
 	// it appends a run, so many runs take quadratic time. Each item can have its own count because the decoder never merges two items,
 	// although it merges other fields that occur twice. Encoders write one run per list, and no item has more than a few lists.
@@ -23,7 +25,7 @@ const (
 // Check checks a protobuf message before it is decoded, and returns the number of messages and items of lists in it. It
 // refuses a message with more of them than any call needs. It also refuses text that isn't UTF-8, which protobuf's decoder
 // accepts in Mesos's messages: JSON can't hold such text, and sending it on to an agent or a plugin would break the
-// connection. Malformed messages are left to the decoder.
+// connection. And it refuses nested groups; see errGroups. Malformed messages are left to the decoder.
 func Check(body []byte, of protoreflect.MessageDescriptor) (messages int, err error) {
 	c := checker{left: maxMessages}
 	if err = c.fields(body, of, maxDepth); c.left < 0 {
@@ -58,6 +60,7 @@ type checker struct {
 	left     int  // how many more messages and items there may be
 	controls *int // nil unless they are counted
 	runs     int  // in the current item; see maxRuns
+	seen     int  // fields so far
 }
 
 func (c *checker) countControls(text []byte) {
@@ -70,6 +73,10 @@ func (c *checker) countControls(text []byte) {
 
 // errTooMany ends the check of a message with too many parts.
 var errTooMany = errors.New("too many parts")
+
+// errGroups is the error for a group inside a group. Groups are an obsolete encoding that Mesos doesn't use. The library skips them
+// recursively, so 10 KB of them leave the connection's goroutine with megabytes of stack.
+var errGroups = errors.New("it has nested groups, which no Mesos message uses")
 
 func (c *checker) count(parts int) error {
 	if c.left -= parts; c.left < 0 {
@@ -85,16 +92,29 @@ func (c *checker) fields(b []byte, of protoreflect.MessageDescriptor, depth int)
 	if err := c.count(1); err != nil {
 		return err
 	}
-	for len(b) > 0 {
+	for inGroup := false; len(b) > 0; {
 		number, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
 			return nil
 		}
+		if c.seen++; c.seen > maxFields {
+			return fmt.Errorf("it has more than %d fields; use several calls", maxFields)
+		}
 		b = b[n:]
+		if kind == protowire.StartGroupType && inGroup {
+			return errGroups
+		}
+		if kind == protowire.StartGroupType || kind == protowire.EndGroupType {
+			inGroup = kind == protowire.StartGroupType
+			continue
+		}
 		if n = protowire.ConsumeFieldValue(number, kind, b); n < 0 {
 			return nil
 		}
 		f := of.Fields().ByNumber(number)
+		if inGroup { // the decoder skips its fields
+			f = nil
+		}
 		if f != nil && kind == protowire.BytesType {
 			value, _ := protowire.ConsumeBytes(b)
 			if err := c.field(value, f, depth); err != nil {

@@ -43,3 +43,34 @@ func TestPackedRunsAreLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestNestedGroupsAreRefused(t *testing.T) {
+	t.Parallel()
+	const start, end, notText = "\x7b", "\x7c", "\x0a\x01\xff" // groups in field 15, and invalid UTF-8 in field 1
+	of := (&mesos.TaskID{}).ProtoReflect().Descriptor()
+	for rest, valid := range map[string]bool{
+		start + end + start + end:  true,
+		start + notText + end:      true,
+		start + end + notText:      false,
+		start + start + end + end:  false,
+		start + "\x08\x00" + start: false,
+	} {
+		body := append(message(1), rest...)
+		if _, err := Check(body, of); (err == nil) != valid {
+			t.Errorf("%q: Check returns %v", rest, err)
+		}
+		if ShapeOf(of).Check(maxMessages, body) == nil {
+			t.Errorf("%q: Shape.Check accepts a group", rest)
+		}
+	}
+}
+
+// Large calls are decoded one at a time, and 16 MiB of two-byte fields would keep the others waiting for a second.
+func TestFieldsAreLimited(t *testing.T) {
+	t.Parallel()
+	for times, valid := range map[int]bool{maxFields: true, maxFields + 1: false} {
+		if _, err := Check(bytes.Repeat(message(1), times), (&mesos.TaskID{}).ProtoReflect().Descriptor()); (err == nil) != valid {
+			t.Errorf("%d fields: Check returns %v", times, err)
+		}
+	}
+}
