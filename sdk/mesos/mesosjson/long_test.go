@@ -3,6 +3,7 @@ package mesosjson_test
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,6 +45,18 @@ func TestMissingFieldsBelowLongKey(t *testing.T) {
 		}
 		if used := after.TotalAlloc - before.TotalAlloc; used > 20*uint64(len(data)) {
 			t.Errorf("%s: decoding %d bytes allocated %d", name, len(data), used)
+		}
+	}
+}
+
+// Missing builds paths only for the items that it reports. This test isn't parallel, because it counts allocations.
+func TestMissingFieldsInLongList(t *testing.T) {
+	const items = 20_000
+	for name, item := range map[string]*mesos.Label{"complete items": {Key: new("k")}, "incomplete items": {}} {
+		m := &mesos.Labels{Labels: append(slices.Repeat([]*mesos.Label{item}, items), &mesos.Label{})}
+		var missing []string
+		if n := testing.AllocsPerRun(1, func() { missing = mesosjson.Missing(m) }); n > items/4 || len(missing) == 0 {
+			t.Errorf("%s: %.0f allocations for %d paths", name, n, len(missing))
 		}
 	}
 }

@@ -26,6 +26,11 @@ func Missing(m proto.Message) []string {
 	return appendMissing(nil, "", m.ProtoReflect())
 }
 
+// worthVisiting reports whether an item of a list or map can add a path. A visit takes several times as long as decoding the item.
+func worthVisiting(out []string, item protoreflect.Value) bool {
+	return len(out) < maxMissing && proto.CheckInitialized(item.Message().Interface()) != nil
+}
+
 func appendMissing(out []string, prefix string, m protoreflect.Message) []string {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -52,13 +57,16 @@ func appendMissingIn(out []string, name string, f protoreflect.FieldDescriptor, 
 		}
 		slices.Sort(keys)
 		for _, k := range keys {
-			inner := v.Map().Get(protoreflect.ValueOfString(k).MapKey())
-			out = appendMissing(out, fmt.Sprintf("%s[%.*s].", name, maxKey, k), inner.Message())
+			if item := v.Map().Get(protoreflect.ValueOfString(k).MapKey()); worthVisiting(out, item) {
+				out = appendMissing(out, fmt.Sprintf("%s[%.*s].", name, maxKey, k), item.Message())
+			}
 		}
 	case f.IsMap():
 	case f.IsList():
 		for i := range v.List().Len() {
-			out = appendMissing(out, fmt.Sprintf("%s[%d].", name, i), v.List().Get(i).Message())
+			if item := v.List().Get(i); worthVisiting(out, item) {
+				out = appendMissing(out, fmt.Sprintf("%s[%d].", name, i), item.Message())
+			}
 		}
 	default:
 		out = appendMissing(out, name+".", v.Message())
