@@ -34,6 +34,8 @@ type Config struct {
 	Memory memory.Limit
 	// FrameworksHome is the folder that relative paths start from. If it's empty, relative paths are errors.
 	FrameworksHome string
+	// FilesAs, unless it's 0, is the user and group ID whose rights apply to the machine's files. It needs root and Linux.
+	FilesAs uint32
 	// Programs fetch URIs with other schemes, by scheme.
 	Programs map[string]string
 	// Transport sends HTTP requests; the default is a new one that takes the proxy from the environment.
@@ -197,6 +199,9 @@ func (f *Fetcher) open(ctx context.Context, from URI, room *room, log io.Writer)
 			return nil, errors.New("a relative path needs frameworks_home to be set")
 		}
 		name = filepath.Join(f.config.FrameworksHome, name)
+	}
+	if f.config.FilesAs != 0 {
+		return openAs(f.config.FilesAs, name)
 	}
 	return openRegular(name)
 }

@@ -76,6 +76,26 @@ func TestUserNamespace(t *testing.T) {
 	}
 }
 
+// Root in a user namespace isn't root on the machine, so it can't have root's files fetched, either.
+func TestUserNamespaceFetchesWithoutRoot(t *testing.T) {
+	t.Parallel()
+	image, folder := imageWithUsers(t), t.TempDir()
+	open, closed := cluster.Write(t, folder, "open", "for all"), cluster.Write(t, folder, "closed", "for root")
+	if err := errors.Join(os.Chmod(filepath.Dir(folder), 0o755), os.Chmod(folder, 0o755), os.Chmod(open, 0o644), os.Chmod(closed, 0o640)); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.Start(t, cluster.Site{Agent: "user_namespaces = true"})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	for name, path := range map[string]string{"open": open, "closed": closed} {
+		f.Launch(cluster.Shell(name, "cat "+name, cluster.User("root"), userNamespace("false"), inImage(image), cluster.Fetching(uri("file://"+path))))
+	}
+	f.End("open", "STARTING RUNNING FINISHED")
+	last := f.AwaitStatus("closed", "ends", func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) })
+	if !strings.Contains(last.GetMessage(), "permission denied") {
+		t.Errorf("root's file: %s, and the task prints %q", last.GetState(), f.SandboxFile(a, "closed", "stdout"))
+	}
+}
+
 // With user_namespaces, a task can't do without one, and not even SYS_ADMIN lets it change its mounts.
 func TestUserNamespacesForAll(t *testing.T) {
 	t.Parallel()

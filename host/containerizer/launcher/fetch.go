@@ -104,6 +104,9 @@ func (l *Launcher) fetchShared(ctx context.Context, c *container, plan *merged, 
 func (l *Launcher) sendJob(ctx context.Context, c *container, plan *merged, limits fetchLimits, job fetcher.Job, open []*os.File) error {
 	job.Config, job.Owner, job.Private, job.Environment = l.config.Fetcher, plan.owner, l.config.Namespaces, environmentOf(passedOn)
 	job.Config.Memory, job.Charged = limits.memory, len(limits.cgroups) > 0
+	if plan.owner == nil && l.config.Privileges.wantsUsers(c.spec) { // its root isn't the machine's
+		job.Config.FilesAs = l.config.Privileges.FirstID
+	}
 	job.Sandboxes, job.LogFD = l.config.Sandboxes, inherited(plan.stderr, 0)
 	args, files := []string{"mezzo-fetch", l.config.Instance + "/" + c.id}, append([]*os.File{plan.stderr}, open...)
 	return l.talkInTime(ctx, args, fetchEnv, limits, files, func(socket io.ReadWriter) error { return runJob(socket, job) })

@@ -1,0 +1,38 @@
+package fetcher
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime"
+
+	"golang.org/x/sys/unix"
+)
+
+// openAs is like openRegular, but with the rights of a user who has the given user and group ID.
+func openAs(id uint32, name string) (file *os.File, err error) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread() // for good, so that no other goroutine gets the thread
+		if err = switchThread(uintptr(id)); err == nil {
+			file, err = openRegular(name)
+		}
+	}()
+	<-done
+	if errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%w: root in a user namespace can fetch only files that everybody may read", err)
+	}
+	return file, err
+}
+
+// switchThread changes the IDs of this thread alone, which also takes its capabilities. Go's own functions change all threads.
+func switchThread(id uintptr) error {
+	for _, call := range [][4]uintptr{{unix.SYS_SETGROUPS}, {unix.SYS_SETRESGID, id, id, id}, {unix.SYS_SETRESUID, id, id, id}} {
+		if _, _, err := unix.RawSyscall(call[0], call[1], call[2], call[3]); err != 0 {
+			return fmt.Errorf("switch to user %d: %w", id, err)
+		}
+	}
+	return nil
+}
