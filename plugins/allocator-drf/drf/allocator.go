@@ -23,7 +23,10 @@ type Allocator struct {
 	// constrained are the clients for which it's known which agents satisfy their constraints.
 	constrained map[*client]bool
 	efforts     map[string]*effort // by principal
-	list        []*agent           // in a reproducible order, unlike the map
+	waiting     []*effort          // those that have run out
+	reorder     bool               // waiting has changed since the tree was last sorted
+	slots       slots
+	list        []*agent // in a reproducible order, unlike the map
 
 	candidates []*agent  // marked for the next cycle
 	prompt     []*agent  // marked for the next cycle, even if that comes before the interval is over
@@ -85,7 +88,7 @@ func (a *Allocator) Reset() {
 	a.frameworks = make(map[string]*framework)
 	a.agents = make(map[string]*agent)
 	a.constrained, a.efforts = make(map[*client]bool), make(map[string]*effort)
-	a.list = nil
+	a.list, a.waiting, a.slots = nil, nil, slots{}
 	a.candidates, a.held, a.cycle, a.expiries = nil, nil, nil, nil
 	a.urgent, a.compactAt = true, leastCompact
 	a.proposed, a.orphans = make(map[uint64]proposal), make(map[string][]uint64)

@@ -186,7 +186,7 @@ func BenchmarkManyRoles(b *testing.B) {
 			b.Fatal(err)
 		}
 		for i, ag := range a.list {
-			ag.pass(a.frameworks["many"].clients[i%1000])
+			a.slots.pass(ag, a.frameworks["many"].clients[i%1000])
 		}
 		began := time.Now()
 		if err := a.Update(allocator.UpdateRequest{Now: start, Updates: []allocator.Update{allocator.FrameworkChanged{Framework: few}}}); err != nil {

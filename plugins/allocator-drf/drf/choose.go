@@ -51,7 +51,10 @@ func (s *search) run() {
 		s.guarantees = false // unless it finds such a client
 		s.tree.walk(s.tree.root, s.quotas.unmet, func(c *client) bool {
 			s.guarantees = true
-			return !c.node.quota.helps(s.agent) || s.ask(c)
+			if !c.node.quota.helps(s.agent) {
+				return s.skip(c)
+			}
+			return s.ask(c)
 		})
 	}
 	switch {
@@ -76,20 +79,19 @@ func (s *search) hasRoom(n *node) bool {
 // search has to continue.
 func (s *search) ask(c *client) bool {
 	if c.visit == s.visits {
-		return true
+		return s.skip(c)
 	}
 	if s.isLast(c) {
 		s.skippedLast = true
-		return true
+		return s.skip(c)
 	}
-	if s.agent.passed[c] {
+	if s.agent.passed.has(c.slot) {
 		s.skipped = true
-		return true
+		return s.skip(c)
 	}
 	c.visit = s.visits
 	s.asked++
-	if !s.spend(s.now, c.framework.effort, c.effort) {
-		s.mark(s.agent) // for the next cycle
+	if !s.spend(s.now, c.framework.effort, c.effort*s.agent.weight) {
 		return true
 	}
 	v := s.fit(s.now, c, s.agent)

@@ -20,13 +20,15 @@ type agent struct {
 	refused *refusal           // of the latest filter
 	charges []*charge          // for refused, one for each principal
 	spare   vector             // unreserved total minus use, if there are guarantees
-	// passed are the clients that have declined some of the resources since all others were asked.
-	passed   map[*client]bool
+	// passed has the slots of the clients that have declined some of the resources since all others were asked.
+	passed   bits
 	restarts int              // how often passed was cleared before all had been asked
 	index    int              // in Allocator.list
 	wastes   map[string]waste // by principal
 	// longest is the length of the longest text that constraints compare.
 	longest int
+	// weight multiplies the effort to ask a client.
+	weight int
 
 	candidate bool // in Allocator.candidates
 	prompt    bool // in Allocator.prompt
@@ -63,7 +65,7 @@ func newAgent(a allocator.Agent) *agent {
 // set replaces the agent's description but not its uses.
 func (a *agent) set(agent allocator.Agent) {
 	a.Agent, a.longest = agent, longestText(&agent)
-	a.fresh = false
+	a.fresh, a.weight = false, 1+agent.Total.Len()/fitResources
 }
 
 // available returns what isn't in use, without shared volumes.
@@ -147,7 +149,7 @@ type client struct {
 	suppressed  bool
 	constraints constraints
 	effort      int    // to ask whether it can be offered an agent
-	passed      bool   // has been in agent.passed
+	slot        int    // in agent.passed, or 0
 	generation  uint64 // filters of earlier generations are no longer in effect
 	visit       uint64 // the last visit (see Allocator.visit) that considered the client
 }
@@ -155,6 +157,11 @@ type client struct {
 // wants reports whether the client takes offers at all.
 func (c *client) wants() bool {
 	return c.framework.known && c.subscribed && c.framework.Active && !c.suppressed
+}
+
+// takesPart reports whether the client belongs in the tree's order.
+func (c *client) takesPart() bool {
+	return c.wants() && (c.framework.effort == nil || !c.framework.effort.waiting)
 }
 
 // find returns the framework's client for a role, or nil.

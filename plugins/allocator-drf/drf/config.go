@@ -3,6 +3,7 @@ package drf
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,18 +72,14 @@ func parseMinimum(text string) ([]resource.Quantities, error) {
 	return sets, nil
 }
 
-// enough reports whether the resources reach one of the sets. If there are no sets, anything is enough. It
-// doesn't allocate.
+// enough reports whether the resources reach one of the sets. If there are no sets, anything is enough. With a few
+// sets, it doesn't allocate.
 func enough(sets []resource.Quantities, r resource.Resources) bool {
-	if len(sets) == 0 {
-		return true
+	const few = 4
+	if len(sets) > few { // count the ports only once, because there can be thousands of ranges
+		return slices.ContainsFunc(sets, r.Cardinalities().Contains)
 	}
-	for _, set := range sets {
-		if covers(r, set) {
-			return true
-		}
-	}
-	return false
+	return len(sets) == 0 || slices.ContainsFunc(sets, func(set resource.Quantities) bool { return covers(r, set) })
 }
 
 func covers(r resource.Resources, q resource.Quantities) bool {

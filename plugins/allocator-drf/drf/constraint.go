@@ -1,6 +1,7 @@
 package drf
 
 import (
+	mathbits "math/bits"
 	"slices"
 	"time"
 
@@ -107,5 +108,16 @@ func (b *bits) set(i int, to bool) {
 		(*b)[i/64] |= 1 << (i % 64)
 	case b.has(i):
 		(*b)[i/64] &^= 1 << (i % 64)
+	}
+}
+
+// keep removes the numbers for which wanted returns false.
+func (b bits) keep(wanted func(int) bool) {
+	for i, word := range b {
+		for ; word != 0; word &= word - 1 {
+			if bit := mathbits.TrailingZeros64(word); !wanted(64*i + bit) {
+				b[i] &^= 1 << bit
+			}
+		}
 	}
 }

@@ -25,6 +25,7 @@ func (a *Allocator) Allocate(ctx context.Context, r allocator.AllocateRequest) (
 	if r.Now.Before(a.lastPrompt) {
 		a.lastCycle, a.lastPrompt = r.Now, r.Now // the clock was set back; don't wait until it has caught up
 	}
+	a.resume(r.Now)
 	a.expire(r.Now)
 	a.reclaim(r.Now)
 	if a.cycle == nil {
@@ -122,6 +123,10 @@ func (a *Allocator) work(now time.Time, out []allocator.Allocation, most int) ([
 // visit offers what's free on the agent to clients in their order. It returns false if it had to stop
 // because the caller wants no more allocations.
 func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, most int) ([]allocator.Allocation, bool, error) {
+	if a.reorder {
+		a.reorder = false
+		a.tree.recompute(a.tree.root)
+	}
 	a.visits++
 	a.skipDecliners(now, ag)
 	for first := true; ; first = false {
@@ -130,13 +135,16 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 		}
 		c, offer := a.choose(now, ag, first)
 		if c == nil {
+			if len(a.waiting) > 0 { // they weren't asked
+				a.mark(ag)
+			}
 			return out, true, nil
 		}
 		if err := a.grant(ag, c, offer); err != nil {
 			return nil, false, err
 		}
 		if ag.remember(c, offer); a.mustGoAround(ag) {
-			ag.pass(c)
+			a.slots.pass(ag, c)
 		}
 		a.lastID++
 		a.proposed[a.lastID] = proposal{agent: ag, client: c, resources: offer}

@@ -1,6 +1,7 @@
 package drf
 
 import (
+	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -9,6 +10,8 @@ import (
 // A principal can have thousands of frameworks and roles that are never content with what an agent has. Nobody else
 // would get offers while the allocator asks them all about each agent, so it limits the work for each principal. Agents
 // that a client couldn't be asked about are looked at again in the next cycle.
+//
+// Even skipping thousands of clients on each agent takes seconds, so a principal that has to wait leaves the tree's order.
 
 const (
 	// maxEffort is how much work is done for a principal in an allocation interval. That takes a few tens of
@@ -16,6 +19,11 @@ const (
 	maxEffort = 5_000_000
 	// fitEffort is the work for one of these questions, without constraints.
 	fitEffort = 25
+	// fitResources is how many resources of an agent that covers. Reservations and volumes can add hundreds.
+	fitResources = 8
+	// skipEffort is the work to skip a client. The first freeSkips of a principal on an agent don't count.
+	skipEffort = 10
+	freeSkips  = 256
 	// maxAsked is how many clients one call of Allocate may ask. Then updates have their turn.
 	maxAsked = 100_000
 	// freeCompares is how many of a principal's filters on an agent are compared with what's free before that counts as work.
@@ -35,10 +43,19 @@ type effort struct {
 	frameworks int // that share it
 	since      time.Time
 	spent      int
+	waiting    bool   // in Allocator.waiting
 	expiries   int    // of its filters
 	refused    int    // bytes that the resources of its filters take
-	visit      uint64 // the last one that compared its filters
+	visit      uint64 // the last one that compared its filters or skipped its clients
 	compares   int    // in that visit
+	skips      int    // in that visit
+}
+
+// enter starts counting anew if the visit is another one.
+func (e *effort) enter(visit uint64) {
+	if e.visit != visit {
+		e.visit, e.compares, e.skips = visit, 0, 0
+	}
 }
 
 // share makes the work for a framework count for its principal. Without authentication, all frameworks are the same
@@ -82,11 +99,20 @@ func (a *Allocator) mayCompare(now time.Time, f *filter, ag *agent) bool {
 	if e == nil {
 		return true
 	}
-	if e.visit != a.visits {
-		e.visit, e.compares = a.visits, 0
-	}
+	e.enter(a.visits)
 	e.compares++
 	return e.compares <= freeCompares || a.spend(now, e, max(f.refused.bytes, ag.availableBytes())/compareBytes)
+}
+
+// skip counts the work to skip a client. It returns true, because the search has to continue.
+func (s *search) skip(c *client) bool {
+	if e := c.framework.effort; e != nil {
+		e.enter(s.visits)
+		if e.skips++; e.skips > freeSkips {
+			s.spend(s.now, e, skipEffort)
+		}
+	}
+	return true
 }
 
 // spend counts work for a principal. It returns false if the principal has to wait. Work that exceeds the limit counts in
@@ -95,13 +121,29 @@ func (a *Allocator) spend(now time.Time, e *effort, work int) bool {
 	if e == nil {
 		return true
 	}
+	if !e.waiting && !a.hasEffortLeft(now, e) {
+		e.waiting, a.waiting, a.reorder = true, append(a.waiting, e), true
+	}
+	if !e.waiting {
+		e.spent += work
+	}
+	return !e.waiting
+}
+
+// hasEffortLeft gives a principal its effort for the intervals that have passed, and reports whether it has any.
+func (a *Allocator) hasEffortLeft(now time.Time, e *effort) bool {
 	if passed := now.Sub(e.since); passed >= a.settings.interval || passed < 0 {
 		intervals := int(min(max(passed/a.settings.interval, 1), 1000))
 		e.since, e.spent = now, max(0, e.spent-intervals*maxEffort)
 	}
-	if e.spent >= maxEffort {
-		return false
-	}
-	e.spent += work
-	return true
+	return e.spent < maxEffort
+}
+
+// resume ends the wait of the principals that have effort again.
+func (a *Allocator) resume(now time.Time) {
+	a.waiting = slices.DeleteFunc(a.waiting, func(e *effort) bool {
+		e.waiting = !a.hasEffortLeft(now, e)
+		a.reorder = a.reorder || !e.waiting
+		return !e.waiting
+	})
 }

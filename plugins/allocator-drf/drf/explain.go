@@ -27,6 +27,7 @@ func (a *Allocator) Explain(r allocator.ExplainRequest) (allocator.Explanation, 
 	if len(a.list) == 0 {
 		out.Reasons = append(out.Reasons, allocator.Reason{Code: allocator.ReasonNoAgents, Text: "No agents are registered."})
 	}
+	a.resume(r.Now)
 	a.tree.freshen()
 	if a.paused(r.Now) {
 		out.Reasons = append(out.Reasons, allocator.Reason{Code: allocator.ReasonPaused, Until: a.recovery.until, Text: fmt.Sprintf(
@@ -173,7 +174,7 @@ func minimumText(a *Allocator, c *client) string {
 // explainShare adds the client's place in the order, if others getting offers first is a reason.
 func (a *Allocator) explainShare(c *client, tallies map[allocator.ReasonCode]*tally, out []allocator.Reason) []allocator.Reason {
 	t := tallies[allocator.ReasonShare]
-	if !c.node.active || (t == nil && tallies[allocator.ReasonNothingFree] == nil) {
+	if !c.wants() || (t == nil && tallies[allocator.ReasonNothingFree] == nil) {
 		return out
 	}
 	before := 0

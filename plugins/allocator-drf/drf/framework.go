@@ -98,21 +98,15 @@ func (a *Allocator) setFramework(in allocator.Framework) {
 // unsubscribe ends the subscriptions of a framework's clients, except for the given roles, and removes their
 // filters.
 func (a *Allocator) unsubscribe(f *framework, except map[string]bool) {
-	passed := false
+	var left []*client
 	for _, c := range f.clients {
 		if c.subscribed && !except[c.role] {
 			c.subscribed = false
 			c.generation++
-			passed = passed || c.passed
-			c.passed = false
+			left = append(left, c)
 		}
 	}
-	if !passed {
-		return
-	}
-	for _, ag := range a.list { // once for all clients, because there may be many of both
-		maps.DeleteFunc(ag.passed, func(c *client, _ bool) bool { return !c.passed })
-	}
+	a.slots.release(a.list, left)
 }
 
 func setOf(names []string) map[string]bool {
@@ -148,9 +142,8 @@ func sameConstraints(a, b allocator.RoleConstraints) bool {
 func (a *Allocator) settle(f *framework) bool {
 	more := false
 	for _, c := range slices.Clone(f.clients) {
-		wants := c.wants()
-		more = more || (wants && !c.node.active)
-		c.node.activate(wants)
+		more = more || (c.wants() && !c.node.active)
+		c.node.activate(c.takesPart())
 		a.drop(c)
 	}
 	return more

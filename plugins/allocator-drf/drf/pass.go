@@ -10,12 +10,45 @@ import "time"
 // restartsEach is how often, for each framework in the cluster, an agent may start over before it has to go around.
 const restartsEach = 16
 
-// pass puts all other clients before this one.
-func (a *agent) pass(c *client) {
-	if a.passed == nil {
-		a.passed = make(map[*client]bool)
+// slots gives small numbers to the clients that have passed. A principal can make thousands of clients pass on every agent, so
+// an agent keeps only a bit for each.
+type slots struct {
+	clients []*client // the client of slot n is at n-1
+	free    []int
+}
+
+// pass puts all other clients before this one on the agent.
+func (s *slots) pass(ag *agent, c *client) {
+	if c.slot == 0 {
+		if len(s.free) == 0 {
+			s.clients = append(s.clients, nil)
+			s.free = append(s.free, len(s.clients))
+		}
+		c.slot, s.free = s.free[len(s.free)-1], s.free[:len(s.free)-1]
+		s.clients[c.slot-1] = c
 	}
-	a.passed[c], c.passed = true, true
+	ag.passed.set(c.slot, true)
+}
+
+// release forgets that the clients have passed on the agents, and frees their slots.
+func (s *slots) release(agents []*agent, clients []*client) {
+	var all bits
+	for _, c := range clients {
+		if c.slot != 0 {
+			all.set(c.slot, true)
+			s.clients[c.slot-1], s.free, c.slot = nil, append(s.free, c.slot), 0
+		}
+	}
+	for i, word := range all { // 64 at a time, because there may be many clients and many agents
+		if word == 0 {
+			continue
+		}
+		for _, ag := range agents {
+			if i < len(ag.passed) {
+				ag.passed[i] &^= word
+			}
+		}
+	}
 }
 
 // mustGoAround reports whether each client gets only one offer of the agent until all have had theirs.

@@ -234,10 +234,16 @@ func (t *tree) freshen() {
 	t.recompute(t.root)
 }
 
+// recompute determines the shares and orders of the nodes below n, and which of them are active.
 func (t *tree) recompute(n *node) {
+	clear(n.order)
+	n.order = n.order[:0]
 	for _, kid := range n.kids {
 		t.refresh(kid)
 		t.recompute(kid)
+		if kid.active = len(kid.order) > 0 || kid.client != nil && kid.client.takesPart(); kid.active {
+			n.order = append(n.order, kid)
+		}
 	}
 	slices.SortFunc(n.order, compareNodes)
 }

@@ -207,7 +207,7 @@ func (a *Allocator) recovered(now time.Time, u allocator.Recovered) error {
 			return err
 		}
 		if declined && c.subscribed {
-			ag.pass(c)
+			a.slots.pass(ag, c)
 		}
 		if u.Filter != nil && u.Filter.Refuse > 0 && c.subscribed {
 			a.filterFor(now, ag, c, part, u.Filter.Refuse)

@@ -1,7 +1,6 @@
 package drf
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
@@ -68,7 +67,7 @@ func (s *search) isLast(c *client) bool { return slices.Contains(s.last, c.frame
 func (s *search) runInOrder() {
 	s.last = s.agent.wasters(s.now)
 	if s.run(); s.client == nil && s.skippedLast && s.skipped {
-		maps.DeleteFunc(s.agent.passed, func(c *client, _ bool) bool { return !s.isLast(c) })
+		s.agent.passed.keep(func(slot int) bool { return s.isLast(s.slots.clients[slot-1]) })
 		s.skipped = false
 		s.run()
 	}

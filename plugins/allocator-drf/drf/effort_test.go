@@ -1,0 +1,147 @@
+package drf
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// inOrder counts the clients that a search may have to go through.
+func (w *world) inOrder() (n int) {
+	w.a.tree.root.each(func(*client) bool {
+		n++
+		return true
+	})
+	return n
+}
+
+// A principal without effort costs nothing on the remaining agents, and still gets each of them in the end.
+func TestWaitingPrincipalLeavesTheOrder(t *testing.T) {
+	t.Parallel()
+	const agents, roles = 300, 1000
+	w := newWorld(t)
+	for i := range agents {
+		w.agent(fmt.Sprint("a", i), "cpus:1;mem:1024")
+	}
+	modest := scheduler("modest", "z") // it comes last
+	modest.Principal = "choosy"
+	w.update(allocator.FrameworkAdded{Framework: choosy(t, roles)}, allocator.FrameworkAdded{Framework: modest})
+	got := 0
+	finish := func() {
+		for got += len(w.tick()); w.a.cycle != nil; {
+			got += len(w.allocate())
+		}
+	}
+	if finish(); got == agents || w.inOrder() != 0 {
+		t.Errorf("after %d offers, %d clients are in the order, want none", got, w.inOrder())
+	}
+	if finish(); got != agents || w.inOrder() != roles+1 {
+		t.Errorf("in the next interval, got offers of %d agents and %d clients in the order, want all", got, w.inOrder())
+	}
+}
+
+// Clients that come last aren't asked, but skipping them takes time, too.
+func TestSkippingTakesEffort(t *testing.T) {
+	t.Parallel()
+	const roles = 1000
+	w := newWorld(t)
+	w.agent("x", "cpus:1;mem:1024")
+	w.a.agents["x"].wasted(w.now, "choosy", time.Minute)
+	w.update(allocator.FrameworkAdded{Framework: choosy(t, roles)})
+	w.framework("victim", "z")
+	w.one()
+	if spent, want := w.a.efforts["choosy"].spent, (roles-freeSkips)*skipEffort; spent != want {
+		t.Errorf("skipping counts as %d steps, want %d", spent, want)
+	}
+}
+
+func TestManyReservationsCountAsMoreWork(t *testing.T) {
+	t.Parallel()
+	w, total := newWorld(t), "cpus:1"
+	for i := range 400 {
+		total += fmt.Sprintf(";mem(role%d):1", i)
+	}
+	w.agent("x", total)
+	w.update(allocator.FrameworkAdded{Framework: choosy(t, 1)})
+	w.allocate()
+	if spent := w.a.efforts["choosy"].spent; spent < 50*fitEffort {
+		t.Errorf("an agent with 400 reservations counts as %d steps", spent)
+	}
+}
+
+// Counting ports for each of 400 minimums would take 400 times as long. Only the fastest runs count, so a busy machine doesn't matter.
+func TestPortsAreCountedOnce(t *testing.T) {
+	t.Parallel()
+	ranges := make([]string, 10_000)
+	for i := range ranges {
+		ranges[i] = fmt.Sprintf("%d-%[1]d", 2*i)
+	}
+	ports := parse(t, "ports:["+strings.Join(ranges, ",")+"]")
+	more, err := resource.ParseQuantities("ports:10001")
+	if err != nil {
+		t.Fatal(err)
+	}
+	fastest := func(minimums int) time.Duration {
+		sets, best := slices.Repeat([]resource.Quantities{more}, minimums), time.Hour
+		for range 50 {
+			began := time.Now()
+			if enough(sets, ports) || !enough(append(sets, ports.Cardinalities()), ports) {
+				t.Fatalf("wrong answer with %d minimums", minimums)
+			}
+			best = min(best, time.Since(began))
+		}
+		return best
+	}
+	if one, many := fastest(1), fastest(400); one > 0 && many > 30*one {
+		t.Errorf("400 minimums take %v, and one takes %v", many, one)
+	}
+}
+
+// Each role of each framework can decline each agent once before any gets it again. The master's limits don't cover that memory.
+func TestPassingTakesLittleMemory(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const agents, roles = 100, 300
+	w, f := newWorld(t), choosy(t, roles)
+	f.MinAllocatable = nil
+	for i := range agents {
+		w.agent(fmt.Sprint("a", i), "cpus:1;mem:1024")
+	}
+	w.update(allocator.FrameworkAdded{Framework: f})
+	decline := func(rounds int) {
+		for range rounds {
+			for _, p := range w.tick() {
+				w.decline(p, 0)
+			}
+		}
+	}
+	decline(10)
+	before := heapSize()
+	decline(roles - 20)
+	if each := (heapSize() - before) / (agents * roles); each > 4 {
+		t.Errorf("each declined offer takes %d bytes", each)
+	}
+	runtime.KeepAlive(w)
+}
+
+// A new framework may get the slot of one that has left, but not its place at the end of the line.
+func TestSlotsAreReusedClean(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.agent("x", "cpus:1;mem:1024")
+	w.agent("y", "cpus:1;mem:1024")
+	x, y := w.a.agents["x"], w.a.agents["y"]
+	w.framework("old", "a")
+	w.framework("new", "a")
+	old, other := w.a.client("old", "a"), w.a.client("new", "a")
+	w.a.slots.pass(x, old)
+	w.update(allocator.FrameworkRemoved{ID: "old"})
+	w.a.slots.pass(y, other)
+	if len(w.a.slots.clients) != 1 || x.passed.has(other.slot) || !y.passed.has(other.slot) {
+		t.Errorf("got %d slots, and the bits %b and %b", len(w.a.slots.clients), x.passed, y.passed)
+	}
+}
