@@ -46,6 +46,7 @@ func TestLargeExpressions(t *testing.T) { //nolint:paralleltest // it measures t
 		all, before := make([]allocator.Constraint, 200), heap()
 		for i := range all {
 			all[i], _ = allocator.NewConstraint(allocator.SelectHostname, "", allocator.TextMatches, text)
+			all[i].Match(&allocator.Agent{}) // compiles it
 		}
 		if each := (heap() - before) / len(all); each > regexOverhead {
 			t.Errorf("%.40s takes %d bytes", text, each)

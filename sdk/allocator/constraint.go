@@ -3,7 +3,9 @@ package allocator
 import (
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"slices"
+	"sync"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -54,10 +56,27 @@ type Constraint struct {
 	name      string
 	predicate Predicate
 	text      string
-	re        *regexp.Regexp
+	re        *expression
 }
 
-// NewConstraint validates and compiles a constraint. attribute is the attribute's name for SelectAttribute.
+// expression is a regular expression that is compiled when it's first used. Each update of a framework repeats all of its
+// constraints, which can take megabytes once compiled, and most of these copies are never used.
+type expression struct {
+	once     sync.Once
+	compiled *regexp.Regexp
+}
+
+// matches reports whether a value matches the text, which must be valid and always the same.
+func (e *expression) matches(text, value string) bool {
+	e.once.Do(func() { e.compiled = regexp.MustCompile(anchored(text)) })
+	return e.compiled.MatchString(value)
+}
+
+// anchored makes an expression match only whole values. The empty group keeps Go from adding a one-pass program, whose size can be
+// the square of the expression's.
+func anchored(text string) string { return `()\A(?:` + text + `)\z` }
+
+// NewConstraint validates a constraint. attribute is the attribute's name for SelectAttribute.
 // text is the value or the regular expression, for predicates that need one.
 func NewConstraint(s Selector, attribute string, p Predicate, text string) (Constraint, error) {
 	c := Constraint{selector: s, name: attribute, predicate: p, text: text}
@@ -67,12 +86,10 @@ func NewConstraint(s Selector, attribute string, p Predicate, text string) (Cons
 	case p > TextNotMatches:
 		return Constraint{}, fmt.Errorf("unknown predicate %d", p)
 	case p == TextMatches || p == TextNotMatches:
-		// The empty group keeps Go from adding a one-pass program, whose size can be the square of the expression's.
-		re, err := regexp.Compile(`()\A(?:` + text + `)\z`)
-		if err != nil {
+		if _, err := syntax.Parse(anchored(text), syntax.Perl); err != nil { // compiling has no other errors
 			return Constraint{}, fmt.Errorf("compile constraint %q: %w", text, err)
 		}
-		c.re = re
+		c.re = &expression{}
 	}
 	return c, nil
 }
@@ -120,7 +137,7 @@ func (c *Constraint) Match(a *Agent) bool {
 	case !isText:
 		return true
 	case c.re != nil:
-		return c.re.MatchString(value) != negative
+		return c.re.matches(c.text, value) != negative
 	default:
 		return (value == c.text) != negative
 	}

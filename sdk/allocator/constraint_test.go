@@ -1,6 +1,7 @@
 package allocator_test
 
 import (
+	"runtime"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -94,4 +95,26 @@ func TestNewConstraintRejects(t *testing.T) {
 	if _, err := allocator.NewConstraint(allocator.SelectZone, "", 9, ""); err == nil {
 		t.Error("NewConstraint accepts an unknown predicate")
 	}
+}
+
+// Each SUPPRESS sends the allocator another copy of a framework's constraints, and dozens of copies can be waiting.
+func TestUnusedExpressionsTakeLittleMemory(t *testing.T) { //nolint:paralleltest // it measures the heap
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	all := make([]allocator.Constraint, 3000)
+	before := heap()
+	for i := range all {
+		var err error
+		if all[i], err = allocator.NewConstraint(allocator.SelectHostname, "", allocator.TextMatches, "[a-z]b"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if each := (heap() - before) / len(all); each > 200 {
+		t.Errorf("each takes %d bytes", each)
+	}
+	runtime.KeepAlive(all)
 }
