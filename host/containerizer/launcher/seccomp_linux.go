@@ -120,6 +120,9 @@ func CheckProfile(folder, name string) error {
 // undecided stands for what happens to calls that no rule matches. Profiles can't use this action.
 const undecided = filter.ActionTrace
 
+// noSuchCall fails a call as if the kernel didn't have it.
+const noSuchCall = filter.ActionErrno | filter.Action(unix.ENOSYS)
+
 // compileProfile translates a profile into instructions for the kernel. Rules with conditions come first, and then the first rule that
 // matches a call decides. Calls that this architecture doesn't have are left out.
 func compileProfile(profile *specs.LinuxSeccomp) (string, error) {
@@ -135,11 +138,15 @@ func compileProfile(profile *specs.LinuxSeccomp) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	foreign := otherwise // for the calls of other architectures, which no rule covers
+	if foreign == filter.ActionAllow || foreign == filter.ActionLog {
+		foreign = noSuchCall
+	}
 	const number, architecture, size = 0, 4, 4 // in the kernel's struct seccomp_data
 	program := []bpf.Instruction{
 		bpf.LoadAbsolute{Off: architecture, Size: size},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(native.ID), SkipTrue: 1},
-		bpf.RetConstant{Val: uint32(otherwise)},
+		bpf.RetConstant{Val: uint32(foreign)},
 		bpf.LoadAbsolute{Off: number, Size: size},
 	}
 	raw, err := bpf.Assemble(append(program, search(spansOf(calls, native, otherwise))...))
@@ -236,7 +243,7 @@ func spansOf(calls map[int]*verdict, native *arch.Info, otherwise filter.Action)
 	}
 	add(next, verdict{action: otherwise})
 	if native.ID == arch.X86_64.ID { // programs for x32 have other numbers for the same calls
-		add(arch.X32.SeccompMask, verdict{action: filter.ActionErrno | filter.Action(unix.ENOSYS)})
+		add(arch.X32.SeccompMask, verdict{action: noSuchCall})
 	}
 	return spans
 }

@@ -19,6 +19,12 @@ import (
 // decide runs a program for a system call, as the kernel would.
 func decide(t *testing.T, program string, call uint32, args ...uint64) uint32 {
 	t.Helper()
+	return decideFor(t, unix.AUDIT_ARCH_X86_64, program, call, args...)
+}
+
+// decideFor is like decide, for a call of any architecture.
+func decideFor(t *testing.T, architecture uint32, program string, call uint32, args ...uint64) uint32 {
+	t.Helper()
 	raw := unsafe.Slice((*bpf.RawInstruction)(unsafe.Pointer(unsafe.StringData(program))), len(program)/8)
 	instructions, ok := bpf.Disassemble(raw)
 	if !ok {
@@ -30,7 +36,7 @@ func decide(t *testing.T, program string, call uint32, args ...uint64) uint32 {
 	}
 	data := make([]byte, 64) // the kernel's struct seccomp_data, but with numbers as bpf.VM reads them
 	binary.BigEndian.PutUint32(data, call)
-	binary.BigEndian.PutUint32(data[4:], unix.AUDIT_ARCH_X86_64)
+	binary.BigEndian.PutUint32(data[4:], architecture)
 	for i, a := range args {
 		binary.BigEndian.PutUint32(data[16+8*i:], uint32(a))
 		binary.BigEndian.PutUint32(data[20+8*i:], uint32(a>>32))
@@ -122,6 +128,23 @@ func TestProfileOperators(t *testing.T) {
 			if got := decide(t, program, unix.SYS_DUP, 0, v); got != unix.SECCOMP_RET_ERRNO|uint32(unix.ENOSYS) {
 				t.Errorf("%s: %#b gives %#x", c.rule.Args[0].Op, v, got)
 			}
+		}
+	}
+}
+
+// Every program can make the calls of the 32-bit architecture, which have other numbers. That must not get it around a profile's rules.
+func TestProfileThatAllowsByDefault(t *testing.T) {
+	t.Parallel()
+	const unshare32 = 310
+	for _, action := range []specs.LinuxSeccompAction{specs.ActAllow, specs.ActLog} {
+		program, err := compileProfile(&specs.LinuxSeccomp{
+			DefaultAction: action, Syscalls: []specs.LinuxSyscall{{Names: []string{"unshare"}, Action: specs.ActErrno}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := decideFor(t, unix.AUDIT_ARCH_I386, program, unshare32, unix.CLONE_NEWUSER); got != unix.SECCOMP_RET_ERRNO|uint32(unix.ENOSYS) {
+			t.Errorf("%s: a 32-bit unshare gives %#x", action, got)
 		}
 	}
 }
