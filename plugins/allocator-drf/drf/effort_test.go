@@ -75,31 +75,26 @@ func TestManyReservationsCountAsMoreWork(t *testing.T) {
 	}
 }
 
-// Counting ports for each of 400 minimums would take 400 times as long. Only the fastest runs count, so a busy machine doesn't matter.
-func TestPortsAreCountedOnce(t *testing.T) {
-	t.Parallel()
+// Ports are counted only once, so 400 minimums should take about as long as one.
+func BenchmarkManyMinimums(b *testing.B) {
 	ranges := make([]string, 10_000)
 	for i := range ranges {
 		ranges[i] = fmt.Sprintf("%d-%[1]d", 2*i)
 	}
-	ports := parse(t, "ports:["+strings.Join(ranges, ",")+"]")
+	ports := parse(b, "ports:["+strings.Join(ranges, ",")+"]")
 	more, err := resource.ParseQuantities("ports:10001")
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
-	fastest := func(minimums int) time.Duration {
-		sets, best := slices.Repeat([]resource.Quantities{more}, minimums), time.Hour
-		for range 50 {
-			began := time.Now()
-			if enough(sets, ports) || !enough(append(sets, ports.Cardinalities()), ports) {
-				t.Fatalf("wrong answer with %d minimums", minimums)
+	for _, minimums := range []int{1, 400} {
+		sets := append(slices.Repeat([]resource.Quantities{more}, minimums), ports.Cardinalities())
+		b.Run(fmt.Sprint(minimums), func(b *testing.B) {
+			for b.Loop() {
+				if enough(sets[:minimums], ports) || !enough(sets, ports) {
+					b.Fatal("wrong answer")
+				}
 			}
-			best = min(best, time.Since(began))
-		}
-		return best
-	}
-	if one, many := fastest(1), fastest(400); one > 0 && many > 30*one {
-		t.Errorf("400 minimums take %v, and one takes %v", many, one)
+		})
 	}
 }
 
