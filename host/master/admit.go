@@ -260,7 +260,7 @@ func (m *Master) takeStatuses(f *Framework, t *Task, rt *reportedTask) {
 		}
 	}
 	if rt.updateUUID != nil {
-		t.UpdateUUID, t.UpdateState = [16]byte(rt.updateUUID), forFramework(f, rt.updateState)
+		t.UpdateUUID, t.UpdateState, t.acknowledged = [16]byte(rt.updateUUID), forFramework(f, rt.updateState), false
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -19,6 +20,7 @@ func TestIDsThatNothingCanHaveAreNotSentToAgents(t *testing.T) {
 		conn, agent := r.agent("h1")
 		stream, framework := r.subscribe(framework("x"))
 		r.call(framework, stream, accepting([]string{r.mustOffer(framework, "*", agent, "cpus:1;mem:32")}, command("t", agent, "cpus:1;mem:32")))
+		r.say(conn, update(framework, agent, "unknown", 1, mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FINISHED))
 		before := len(r.links[conn])
 		r.call(framework, stream, acking(agent, id, 1))
 		r.call(framework, stream, &scheduler.Call{Type: scheduler.Call_SHUTDOWN.Enum(), Shutdown: &scheduler.Call_Shutdown{
@@ -47,6 +49,69 @@ func TestShutdownIsSentOnlyForWhatTheAgentHas(t *testing.T) {
 		}})
 		if got := len(r.links[conn]) - before; got != sent {
 			t.Errorf("%s: the agent got %d messages, want %d", executor, got, sent)
+		}
+	}
+}
+
+// forwarded sends a call three times, and returns how many messages the agent gets.
+func (r *rig) forwarded(conn ConnID, framework string, stream StreamID, call *scheduler.Call) int {
+	before := len(r.links[conn])
+	for range 3 {
+		r.call(framework, stream, call)
+	}
+	return len(r.links[conn]) - before
+}
+
+func TestAgentsGetOneAcknowledgementForEachUpdate(t *testing.T) {
+	t.Parallel()
+	for _, task := range []string{"known", "unknown"} {
+		r := newRig(t)
+		conn, agent := r.agent("h1")
+		stream, id := r.subscribe(framework("x"))
+		othersStream, other := r.subscribe(framework("y"))
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:32")}, command("known", agent, "cpus:1;mem:32")))
+		if got := r.forwarded(conn, id, stream, acking(agent, task, 1)); got != 0 {
+			t.Errorf("%s: the agent got %d made-up acknowledgements", task, got)
+		}
+		for range 2 { // the first acknowledgement gets lost
+			r.say(conn, update(id, agent, task, 1, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_RUNNING))
+			if got := r.forwarded(conn, other, othersStream, acking(agent, task, 1)); got != 0 {
+				t.Errorf("%s: the agent got %d acknowledgements of another framework", task, got)
+			}
+			if got := r.forwarded(conn, id, stream, acking(agent, task, 1)); got != 1 {
+				t.Errorf("%s: the agent got %d acknowledgements, want 1", task, got)
+			}
+		}
+	}
+}
+
+// The update itself went to an earlier connection, or to an earlier master.
+func TestReportedUpdatesCanBeAcknowledged(t *testing.T) {
+	t.Parallel()
+	for _, failover := range []bool{false, true} {
+		r := newRig(t)
+		conn, agent := r.agent("h1")
+		info := framework("x")
+		info.Checkpoint = proto.Bool(true)
+		stream, id := r.subscribe(info)
+		info = proto.CloneOf(info)
+		info.Id = &mesos.FrameworkID{Value: &id}
+		task := command("t", agent, "cpus:1;mem:32")
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:32")}, task))
+		r.say(conn, update(id, agent, "t", 1, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_RUNNING))
+		r.call(id, stream, acking(agent, "t", 1)) // it gets lost
+		r.step(AgentGone{Conn: conn})
+		if failover {
+			r.elect()
+			stream, _ = r.subscribe(proto.CloneOf(info))
+		}
+		conn = r.connect("instance-h1")
+		running := int32(mesos.TaskState_TASK_RUNNING)
+		r.say(conn, registering(agentInfo(agent, "h1"), []*linkv1.Task{{
+			FrameworkId: id, TaskInfo: encode(task), LatestState: running, StatusUpdateState: running, StatusUpdateUuid: uuidOf(1),
+		}}, info))
+		if got := r.forwarded(conn, id, stream, acking(agent, "t", 1)); got != 1 {
+			t.Errorf("failover %t: the agent got %d acknowledgements, want 1", failover, got)
 		}
 	}
 }

@@ -84,6 +84,8 @@ type Framework struct {
 	charged     int      // memory charged to the account, without tasks
 	past        string   // sorts completed frameworks
 	constraints allocatorParts
+	// strayUpdates counts the updates of unknown tasks that agents have sent, and that the framework hasn't acknowledged.
+	strayUpdates int
 }
 
 // Info decodes the FrameworkInfo.

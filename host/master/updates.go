@@ -39,6 +39,9 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 		}
 		// Nobody remembers such a task. Like Mesos, the master still tells the framework.
 		m.count(countValidUpdates)
+		if f.strayUpdates < maxStrayUpdates {
+			m.editFramework(f.ID).strayUpdates++
+		}
 		m.sendStatus(f, status)
 		return
 	}
@@ -50,7 +53,7 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 // takeUpdate applies an update to a task. latest is the task's latest state, which may be newer than the update.
 func (m *Master) takeUpdate(f *Framework, t *Task, status *mesos.TaskStatus, latest mesos.TaskState) {
 	again := [16]byte(status.GetUuid()) == t.UpdateUUID
-	t.UpdateState, t.UpdateUUID = status.GetState(), [16]byte(status.GetUuid())
+	t.UpdateState, t.UpdateUUID, t.acknowledged = status.GetState(), [16]byte(status.GetUuid()), false
 	if !again {
 		t.appendStatus(status)
 	}
@@ -139,10 +142,32 @@ func (m *Master) acknowledge(f *Framework, call *scheduler.Call_Acknowledge) {
 		return
 	}
 	m.count(countValidAcks)
-	m.tell(a, acknowledgement(f.ID, ref.task, call.GetUuid()))
+	if m.takeAcknowledgement(ref, t) {
+		m.tell(a, acknowledgement(f.ID, ref.task, call.GetUuid()))
+	}
 	if t != nil && Terminal(t.UpdateState) {
 		m.completeTask(m.editTask(ref))
 	}
+}
+
+// maxStrayUpdates limits Framework.strayUpdates, so that a framework can't save up for a flood.
+const maxStrayUpdates = 10_000
+
+// takeAcknowledgement reports whether an agent may be waiting for an acknowledgement. t is nil if the task is unknown.
+//
+// A framework can send acknowledgements faster than an agent handles them, so agents get only one for each update that they
+// send. If that one gets lost, the agent repeats its update, which makes room for another.
+func (m *Master) takeAcknowledgement(ref taskRef, t *Task) bool {
+	if t != nil {
+		first := !t.acknowledged
+		t.acknowledged = true
+		return first
+	}
+	if m.frameworks.get(ref.framework).strayUpdates == 0 || m.completed(ref) != nil { // see lateUpdate
+		return false
+	}
+	m.editFramework(ref.framework).strayUpdates--
+	return true
 }
 
 // executorMessage forwards data from an executor to its framework.
