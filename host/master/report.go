@@ -42,7 +42,7 @@ type AgentMessage struct {
 func (ev AgentMessage) Size() int { return ev.size }
 
 // Messages wait while the master still works on earlier ones of the same agent. More than maxWaiting bytes end the
-// connection. So do more than ownWaiting if its peer has no room.
+// connection. So do more than ownWaiting if its peer has no room. Messages that may get lost can fill only half of either.
 const (
 	// messageOverhead includes the usualParts of a status.
 	messageOverhead, usualParts = 1024, 16
@@ -55,16 +55,36 @@ func (m *Master) mayWait(ev AgentMessage) bool {
 	if c == nil || c.flooded {
 		return false
 	}
-	c.waiting += ev.size
-	addTo(m.waiting, c.peer, ev.size)
-	most := m.cfg.MaxAgentBytes + m.cfg.MaxAgentBytes/waitingShare
-	if c.flooded = c.waiting > maxWaiting || c.waiting > ownWaiting && c.peer != "" && m.usedBy(c.peer)+m.waiting[c.peer] > most; c.flooded {
+	switch {
+	case m.overfills(c, ev.size, 2) && m.mayLose(c, ev):
+		m.count(countDroppedMessages)
+		return false
+	case m.overfills(c, ev.size, 1):
 		m.warn("agent sends messages faster than the master can handle them; closing the connection", slog.String("agent", c.agent))
 		m.emit(CloseAgent{Conn: c.id})
-		c.waiting -= ev.size
-		addTo(m.waiting, c.peer, -ev.size)
+		c.flooded = true
+		return false
 	}
-	return !c.flooded
+	c.waiting += ev.size
+	addTo(m.waiting, c.peer, ev.size)
+	return true
+}
+
+// overfills reports whether another message would fill more than one of so many parts of the room for waiting ones.
+func (m *Master) overfills(c *conn, size, parts int) bool {
+	most := m.cfg.MaxAgentBytes + m.cfg.MaxAgentBytes/waitingShare/parts
+	return c.waiting+size > maxWaiting/parts ||
+		c.waiting+size > ownWaiting/parts && c.peer != "" && m.usedBy(c.peer)+m.waiting[c.peer]+size > most
+}
+
+// mayLose reports whether a message is an executor's update that the agent will repeat. Tenants decide how many and how long those are,
+// and an agent that has just registered sends all of them at once. It doesn't repeat those of removed frameworks.
+func (m *Master) mayLose(c *conn, ev AgentMessage) bool {
+	if ev.status.GetSource() != mesos.TaskStatus_SOURCE_EXECUTOR {
+		return false
+	}
+	f := m.frameworks.get(ev.Msg.GetUpdate().GetFrameworkId())
+	return f != nil && !f.leaving && !m.hasOrphans(c.agent, f.ID)
 }
 
 func (ev AgentMessage) subject(m *Master) subject { return m.agentOf(ev.Conn) }
