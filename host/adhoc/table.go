@@ -209,6 +209,8 @@ func (t *Table) Get(name string) *Container {
 // All returns the containers that haven't been removed, sorted by name.
 func (t *Table) All() []*Container {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.SortedFunc(maps.Values(t.byName), func(a, b *Container) int { return strings.Compare(a.Name, b.Name) })
+	all := slices.AppendSeq(make([]*Container, 0, len(t.byName)), maps.Values(t.byName))
+	t.mu.Unlock() // the events of all containers need the lock, so they shouldn't wait for the sort
+	slices.SortFunc(all, func(a, b *Container) int { return strings.Compare(a.Name, b.Name) })
+	return all
 }
