@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"runtime/metrics"
-	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -88,12 +88,15 @@ type Calls struct {
 	Budget *Budget
 
 	short, long, decoded, heavy *Allowance
-	large                       sync.Mutex // see turn
+	large                       chan struct{} // see turn
 }
 
 // NewCalls returns Calls with the default limits.
 func NewCalls() *Calls {
-	return &Calls{short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded), heavy: NewAllowance(maxHeavy)}
+	return &Calls{
+		short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded), heavy: NewAllowance(maxHeavy),
+		large: make(chan struct{}, 1),
+	}
 }
 
 // Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. The caller
@@ -140,7 +143,10 @@ func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, rel
 
 // Decode decodes a body into call. The results are those of Read.
 func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, body []byte, call proto.Message) (done func(), err error) {
-	end := c.turn(body)
+	end, err := c.turn(ctx, body)
+	if err != nil {
+		return nil, err
+	}
 	size, err := decodedSize(media, body, call)
 	end()
 	if err != nil {
@@ -149,7 +155,11 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 	if done, err = c.admit(ctx, who, size); err != nil {
 		return nil, err
 	}
-	defer c.turn(body)()
+	if end, err = c.turn(ctx, body); err != nil {
+		done()
+		return nil, err
+	}
+	defer end()
 	if excess := min(len(body), len(body)+int(size)-freeDecoding); excess > 0 {
 		if !c.Budget.addRequest(who.Name, excess) {
 			done()
@@ -190,13 +200,19 @@ func decodeCall(media Media, body []byte, call proto.Message) error {
 }
 
 // turn waits until no other large body is being checked or decoded. Otherwise, a few of them keep all processors busy, and small
-// calls wait for hundreds of milliseconds.
-func (c *Calls) turn(body []byte) (end func()) {
+// calls wait for hundreds of milliseconds. It waits for up to maxWait. The error is an *Error, or ctx's.
+func (c *Calls) turn(ctx context.Context, body []byte) (end func(), err error) {
 	if len(body) < longBody {
-		return func() {}
+		return func() {}, nil
 	}
-	c.large.Lock()
-	return c.large.Unlock
+	select {
+	case c.large <- struct{}{}:
+		return func() { <-c.large }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(maxWait):
+		return nil, Unavailable(maxWait, "Too many calls of %d KiB or more are waiting; try again later, or split the call", longBody>>10)
+	}
 }
 
 // decode decodes a body into a message. Errors use Mesos's wording, with the name of the message's type.

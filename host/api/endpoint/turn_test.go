@@ -1,0 +1,37 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+func TestLargeCallsDontWaitForever(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		calls, body := NewCalls(), []byte("{}"+strings.Repeat(" ", longBody))
+		decode := func(ctx context.Context) error {
+			_, err := calls.Decode(ctx, access.Principal{Name: "a"}, JSON, body, &scheduler.Call{})
+			return err
+		}
+		end, _ := calls.turn(t.Context(), body)
+		if e, ok := errors.AsType[*Error](decode(t.Context())); !ok || e.Status != http.StatusServiceUnavailable {
+			t.Errorf("got %v, want status 503", e)
+		}
+		gone, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := decode(gone); !errors.Is(err, context.Canceled) {
+			t.Errorf("after the client has left: %v", err)
+		}
+		end()
+		if err := decode(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
