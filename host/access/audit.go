@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/excerpt"
 )
@@ -31,19 +33,65 @@ type Entry struct {
 	Revision string
 }
 
-// Auditor logs all calls that change something, and remembers recent denials. It is safe for concurrent use.
+// Auditor logs all calls that change something, and remembers recent denials. It never leaves a call out; see Delay. A daemon has
+// only one. It is safe for concurrent use.
 type Auditor struct {
 	log *slog.Logger
 
 	mu      sync.Mutex
 	denials []Denial
+	// written is when each principal's records would all be written, at auditRate. Past times are removed at sweepAt entries.
+	written map[string]time.Time
+	sweepAt int
 }
 
+// The log of a principal's calls may grow by auditRate bytes a second, and by auditBurst at once. A busy disk delays the registry.
+const (
+	auditRate, auditBurst = 256 << 10, 8 << 20
+	// lineOverhead estimates the length of a record without its principal, object and reason.
+	lineOverhead = 150
+)
+
 // NewAuditor returns an Auditor that writes to log.
-func NewAuditor(log *slog.Logger) *Auditor { return &Auditor{log: log} }
+func NewAuditor(log *slog.Logger) *Auditor {
+	return &Auditor{log: log, written: map[string]time.Time{}}
+}
+
+// Delay returns how long a principal's next request has to wait, because its calls have filled the log too fast. Callers without a
+// name can't be told apart, so they never wait.
+func (a *Auditor) Delay(who Principal) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	until, found := a.written[who.Name]
+	if !found {
+		return 0
+	}
+	return max(0, time.Until(until)-auditBurst/auditRate*time.Second)
+}
+
+// charge counts an entry toward its principal's Delay.
+func (a *Auditor) charge(e Entry) {
+	name, now := e.Principal.Name, time.Now()
+	if name == "" {
+		return
+	}
+	bytes := lineOverhead + len(strconv.Quote(name+short(e.Object)+short(e.Denied))) // the log escapes text, too
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.written) >= a.sweepAt {
+		maps.DeleteFunc(a.written, func(_ string, until time.Time) bool { return until.Before(now) })
+		a.sweepAt = 2*len(a.written) + 100
+	}
+	until := a.written[name]
+	if until.Before(now) {
+		until = now
+	}
+	a.written[name] = until.Add(time.Duration(bytes) * time.Second / auditRate)
+}
 
 // Record logs an entry.
 func (a *Auditor) Record(ctx context.Context, e Entry) {
+	a.charge(e)
 	if e.Told && e.Denied != "" {
 		a.remember(e)
 	}

@@ -33,6 +33,7 @@ type Agent struct {
 	memory     map[string]int // by principal; see charge
 	large      int            // how many principals are near their limit; see NearLimit
 	loans      work.Loans
+	refusals   work.Complaints
 	sandboxes  map[string][]*Sandbox // of ended tasks, by principal, oldest first
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
@@ -214,6 +215,13 @@ func (a *Agent) write(key string, value []byte) {
 
 func (a *Agent) log(level slog.Level, msg string, attrs ...slog.Attr) {
 	a.emit(Log{Level: level, Msg: msg, Attrs: attrs})
+}
+
+// complain logs that a principal's task was refused or its check was skipped, unless that has happened too often.
+func (a *Agent) complain(level slog.Level, principal, msg string, attrs ...slog.Attr) {
+	if attrs, ok := a.refusals.Take(a.now.Mono, principal, attrs); ok {
+		a.log(level, msg, attrs...)
+	}
 }
 
 func (a *Agent) setTimer(id TimerID, after time.Duration) {

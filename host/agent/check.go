@@ -93,7 +93,7 @@ func (a *Agent) probed(t *task, e containerizer.Probed) {
 	skipped := e.Outcome == containerizer.ProbeSkipped
 	switch {
 	case skipped && !state.skipping:
-		a.log(slog.LevelInfo, "check skipped", slog.String("container", e.ID), slog.String("reason", e.Message))
+		a.complain(slog.LevelInfo, t.framework().principal, "check skipped", slog.String("container", e.ID), slog.String("reason", e.Message))
 	case skipped:
 	case c.timer == TimerCheck:
 		state.latest.check = checkStatus(c.probe.Kind, e)

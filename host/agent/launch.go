@@ -66,7 +66,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 func (a *Agent) frameworkFor(m *linkv1.RunTask, fi *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) *framework {
 	f := a.frameworks[fi.GetId().GetValue()]
 	if a.exit != nil || (f != nil && (f.terminating || f.principal != fi.GetPrincipal())) {
-		a.log(slog.LevelWarn, "task ignored: the agent or its framework is shutting down",
+		a.complain(slog.LevelWarn, fi.GetPrincipal(), "task ignored: the agent or its framework is shutting down",
 			slog.String("framework", fi.GetId().GetValue()), slog.String("task", tasks[0].GetTaskId().GetValue()))
 		if a.exit == nil { // otherwise the master ends them together with the agent
 			a.dropLaunch(f, m, tasks)
@@ -163,7 +163,7 @@ func (a *Agent) launch(c *container, ti *mesos.TaskInfo) {
 // refuse ends a task that never got a container.
 func (a *Agent) refuse(t *task, status *mesos.TaskStatus) {
 	t.secrets = nil
-	a.log(slog.LevelInfo, "task not launched", slog.String("framework", t.framework().id), slog.String("task", t.id),
+	a.complain(slog.LevelInfo, t.framework().principal, "task not launched", slog.String("framework", t.framework().id), slog.String("task", t.id),
 		slog.String("reason", status.GetMessage()))
 	if c := t.container(); c != nil {
 		delete(a.containers, c.id)

@@ -39,6 +39,7 @@ func NewAgent(c AgentConfig) http.Handler {
 	}
 	mux := endpoint.NewMux(proxy.Callers{Authenticator: c.Authenticator}, "slave(1)")
 	mux.LimitOpen(c.OpenRequests, c.Budget)
+	mux.LimitAudited(c.Audit)
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, reading, c.Log),

@@ -36,6 +36,8 @@ type Common struct {
 	Budget *endpoint.Budget
 	// Control authorizes requests; nil allows everything.
 	Control *access.Control
+	// Audit records changes; nil records them in Log.
+	Audit *access.Auditor
 	// Problems returns the reasons why the daemon is unhealthy, or nothing if it is healthy. It may be nil, and must be
 	// safe for concurrent use.
 	Problems func() []string
@@ -87,8 +89,6 @@ type MasterConfig struct {
 	OnHeavy func()
 	// Replies delivers the state machine's replies to the requests that wait for them.
 	Replies *change.Replies
-	// Audit records changes; nil records them in Log.
-	Audit *access.Auditor
 	// UI are the endpoints of the web UI.
 	UI []endpoint.Route
 }
@@ -111,7 +111,7 @@ func NewMaster(c MasterConfig) *Master {
 	if c.StreamLimit == (stream.Limit{}) {
 		c.StreamLimit = stream.DefaultLimit()
 	}
-	reader, changes := endpoint.NewCalls(), change.NewSender(c.Master, cmp.Or(c.Audit, access.NewAuditor(c.Log)), c.Replies, c.Considered)
+	reader, changes := endpoint.NewCalls(), change.NewSender(c.Master, c.Audit, c.Replies, c.Considered)
 	reader.OnHeavy, reader.Budget = c.OnHeavy, c.Budget
 	calls := scheduler.New(scheduler.Config{
 		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Limit: c.StreamLimit, Log: c.Log,
@@ -129,6 +129,7 @@ func NewMaster(c MasterConfig) *Master {
 	daemon.AddMetrics, daemon.Reading = addFrameworkMetrics(c.Master, calls, c.Control), reading
 	mux := endpoint.NewMux(c.Authenticator, "master")
 	mux.LimitOpen(c.OpenRequests, c.Budget)
+	mux.LimitAudited(c.Audit)
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(masterapi.New(masterapi.Config{
 		Leadership: c.Leadership, Control: c.Control, Calls: reader, Changes: changes,
@@ -175,6 +176,9 @@ func (c *Common) fill() {
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
+	if c.Audit == nil {
+		c.Audit = access.NewAuditor(c.Log)
+	}
 }
 
 func (c *Common) disable(mux *endpoint.Mux) {
@@ -193,7 +197,7 @@ func (c *Common) about(name, realm string, machine metrics.Source) *about.Daemon
 		func() float64 { return float64(len(c.Problems())) }))
 	return &about.Daemon{
 		Name: name, Realm: realm, Control: c.Control, Problems: c.Problems, Flags: c.Flags,
-		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: access.NewAuditor(c.Log), Profiling: endpoint.NewAllowance(2),
+		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: c.Audit, Profiling: endpoint.NewAllowance(2),
 		Started: c.Started, Metrics: snapshot, Prometheus: metrics.Handler(c.Registry),
 	}
 }

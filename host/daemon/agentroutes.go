@@ -18,9 +18,9 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	auth := ways.Authenticator
+	auth, audit := ways.Authenticator, access.NewAuditor(a.Log)
 	plugins := &pluginAPI{
-		options: a.Options, host: a.plugins, dir: a.conf.PluginDir, control: a.control, audit: access.NewAuditor(a.Log),
+		options: a.Options, host: a.plugins, dir: a.conf.PluginDir, control: a.control, audit: audit,
 		read: agentapi.RealmRead, write: agentapi.RealmWrite,
 	}
 	registry := prometheusRegistry(a.plugins, a.measured)
@@ -28,7 +28,7 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 	return api.NewAgent(api.AgentConfig{
 		Calls: a.executors.calls,
 		Common: api.Common{
-			Disabled: a.conf.DisabledEndpoints, Budget: a.budget,
+			Disabled: a.conf.DisabledEndpoints, Budget: a.budget, Audit: audit,
 			Authenticator: auth, OpenRequests: httpConnections() / 4, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: flags(a.conf), Started: a.started,
 			Metrics: []metrics.Source{a.metrics}, Registry: registry, Extra: append(plugins.routes(), a.executorRoute()),
 			Log: a.Log, LogFile: a.logs.File, Level: &a.logs.Level,

@@ -25,7 +25,7 @@ var signInTypes = map[string][]string{
 // authentication returns the ways to sign in that the blocks describe. It reads their files, but connects to nothing. If
 // plugins is nil, it leaves out the blocks that need them.
 func authentication(blocks []*config.Authentication, plugins *pluginhost.Host, log *slog.Logger) (signin.Config, error) {
-	ways := signin.Config{Authenticator: access.NoAuthentication{}, Audit: access.NewAuditor(log)}
+	ways := signin.Config{Authenticator: access.NoAuthentication{}}
 	var chain access.Chain
 	for _, c := range blocks {
 		if c.Scheme == "plugin" && plugins == nil {

@@ -20,9 +20,9 @@ func (m *masterDaemon) routes() error {
 	if err != nil {
 		return err
 	}
-	ways.Lifetime = m.conf.SessionLifetime
-	auth := signin.New(ways)
 	m.audit = access.NewAuditor(m.Log)
+	ways.Lifetime, ways.Audit = m.conf.SessionLifetime, m.audit
+	auth := signin.New(ways)
 	m.ui = m.newUI()
 	plugins := &pluginAPI{
 		options: m.Options, host: m.plugins, dir: m.conf.PluginDir, control: m.control, audit: m.audit,
@@ -33,9 +33,9 @@ func (m *masterDaemon) routes() error {
 		throttles[l.Principal] = scheduler.NewThrottle(l.Rate.Interval(), l.Capacity)
 	}
 	m.api = api.NewMaster(api.MasterConfig{
-		Audit: m.audit, UI: m.ui.Routes(),
+		UI: m.ui.Routes(),
 		Common: api.Common{
-			Disabled: m.conf.DisabledEndpoints, Budget: m.budget,
+			Disabled: m.conf.DisabledEndpoints, Budget: m.budget, Audit: m.audit,
 			Authenticator: auth, OpenRequests: masterHTTPConnections(m.conf) / 4, Control: m.control, Problems: problems(m.plugins, m.memberProblems), Flags: flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,

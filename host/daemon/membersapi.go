@@ -44,7 +44,7 @@ const (
 )
 
 func (m *masterDaemon) memberRoutes() []endpoint.Route {
-	a := membersAPI{m, access.NewAuditor(m.Log), endpoint.NewAllowance(1)}
+	a := membersAPI{m, m.audit, endpoint.NewAllowance(1)}
 	get := []string{http.MethodGet}
 	return []endpoint.Route{
 		{Path: mastersPath, Exact: true, Methods: get, Realm: masterapi.RealmRead, Handler: a.list},

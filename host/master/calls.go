@@ -70,7 +70,7 @@ func (ev Call) handle(m *Master) {
 	}
 	if len(ev.Denied) > 0 && ev.Denied[0].Operation == WholeCall {
 		m.reply(ev.Reply, ReplyForbidden, ev.Denied[0].Reason)
-		m.info("call refused", slog.String("framework", f.ID), slog.String("type", ev.Call.GetType().String()),
+		m.complain(slog.LevelInfo, f.Principal, "call refused", slog.String("framework", f.ID), slog.String("type", ev.Call.GetType().String()),
 			slog.String("reason", ev.Denied[0].Reason))
 		return
 	}
@@ -172,7 +172,7 @@ func (m *Master) revive(f *Framework, named []string) {
 	m.count(countReviveOffers)
 	roles, ok := selectRoles(f, named)
 	if !ok {
-		m.warn("REVIVE for roles that are not the framework's dropped", slog.String("framework", f.ID))
+		m.complain(slog.LevelWarn, f.Principal, "REVIVE for roles that are not the framework's dropped", slog.String("framework", f.ID))
 		return
 	}
 	f = m.editFramework(f.ID)
@@ -185,7 +185,7 @@ func (m *Master) suppress(f *Framework, named []string) {
 	m.count(countSuppressOffers)
 	roles, ok := selectRoles(f, named)
 	if !ok {
-		m.warn("SUPPRESS for roles that are not the framework's dropped", slog.String("framework", f.ID))
+		m.complain(slog.LevelWarn, f.Principal, "SUPPRESS for roles that are not the framework's dropped", slog.String("framework", f.ID))
 		return
 	}
 	f = m.editFramework(f.ID)
@@ -203,7 +203,7 @@ func (m *Master) kill(f *Framework, call *scheduler.Call_Kill) {
 		m.reconcile(f, []*scheduler.Call_Reconcile_Task{{TaskId: call.GetTaskId(), AgentId: call.GetAgentId()}})
 		return
 	case agent != "" && agent != t.Agent:
-		m.warn("KILL that names the wrong agent dropped", slog.String("framework", f.ID),
+		m.complain(slog.LevelWarn, f.Principal, "KILL that names the wrong agent dropped", slog.String("framework", f.ID),
 			slog.String("task", id), slog.String("agent", agent))
 		return
 	case Terminal(t.State):
@@ -218,7 +218,7 @@ func (m *Master) shutdownExecutor(f *Framework, call *scheduler.Call_Shutdown) {
 	a := m.agents.get(call.GetAgentId().GetValue())
 	executor := call.GetExecutorId().GetValue()
 	if a == nil || !a.Connected || m.frameworkOn(a, f.ID) == nil || !m.hasExecutor(a.ID, f.ID, executor) {
-		m.warn("SHUTDOWN of an unknown executor dropped", slog.String("framework", f.ID),
+		m.complain(slog.LevelWarn, f.Principal, "SHUTDOWN of an unknown executor dropped", slog.String("framework", f.ID),
 			slog.String("agent", call.GetAgentId().GetValue()))
 		return
 	}

@@ -41,6 +41,7 @@ type Master struct {
 	counted   *Counters
 	accounts  map[holder]*account
 	loans     work.Loans
+	refusals  work.Complaints
 	launched  launchedBytes
 	caps      []shareCap
 	secret    []byte // for proofs; empty if the registry has none
@@ -200,6 +201,13 @@ func (m *Master) log(level slog.Level, msg string, attrs ...slog.Attr) {
 
 func (m *Master) info(msg string, attrs ...slog.Attr) { m.log(slog.LevelInfo, msg, attrs...) }
 func (m *Master) warn(msg string, attrs ...slog.Attr) { m.log(slog.LevelWarn, msg, attrs...) }
+
+// complain logs that a principal's call was refused or dropped, unless that has happened too often.
+func (m *Master) complain(level slog.Level, principal, msg string, attrs ...slog.Attr) {
+	if attrs, ok := m.refusals.Take(m.now.Mono, principal, attrs); ok {
+		m.log(level, msg, attrs...)
+	}
+}
 
 // send sends an event to a framework if it is connected.
 func (m *Master) send(f *Framework, e *scheduler.Event) {

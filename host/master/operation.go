@@ -48,7 +48,7 @@ type failedOperations struct {
 // logFailed logs all of them in one line, because a call may contain a million.
 func (m *Master) logFailed(f *Framework, u failedOperations) {
 	if u.count > 0 {
-		m.warn("operations failed", slog.String("framework", f.ID), slog.Int("operations", u.count),
+		m.complain(slog.LevelWarn, f.Principal, "operations failed", slog.String("framework", f.ID), slog.Int("operations", u.count),
 			slog.String("first", u.first.String()), slog.String("reason", u.reason))
 	}
 }

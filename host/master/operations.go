@@ -250,7 +250,7 @@ func (m *Master) operationUpdate(a *Agent, u *linkv1.OperationUpdate) {
 		return
 	}
 	if o.State != mesos.OperationState_OPERATION_FINISHED {
-		m.warn("operation failed", slog.String("framework", o.Framework), slog.String("agent", o.Agent),
+		m.complain(slog.LevelWarn, o.principal, "operation failed", slog.String("framework", o.Framework), slog.String("agent", o.Agent),
 			slog.String("type", o.Type.String()), slog.String("reason", o.Message))
 	}
 	m.operations.remove(o.key())

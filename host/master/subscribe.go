@@ -91,7 +91,7 @@ func (m *Master) join(s subscription) {
 func (m *Master) refuse(s Subscribe, why error) {
 	m.emit(SendScheduler{Stream: s.Stream, Event: errorEvent(why.Error())})
 	m.emit(CloseStream{Stream: s.Stream})
-	m.info("subscription refused", slog.String("framework", s.Info.GetId().GetValue()),
+	m.complain(slog.LevelInfo, s.Principal, "subscription refused", slog.String("framework", s.Info.GetId().GetValue()),
 		slog.String("name", s.Info.GetName()), slog.String("reason", truncate(why.Error())))
 }
 

@@ -137,7 +137,7 @@ func (m *Master) acknowledge(f *Framework, call *scheduler.Call_Acknowledge) {
 	t := m.tasks.get(taskKey(ref.framework, ref.task))
 	if t != nil && (t.Agent != a.ID || t.UpdateUUID != [16]byte(call.GetUuid())) {
 		m.count(countInvalidAcks)
-		m.warn("acknowledgement without a matching update dropped", slog.String("framework", f.ID),
+		m.complain(slog.LevelWarn, f.Principal, "acknowledgement without a matching update dropped", slog.String("framework", f.ID),
 			slog.String("task", ref.task))
 		return
 	}

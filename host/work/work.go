@@ -1,5 +1,6 @@
 // Package work limits how long the steps of a state machine take. Each step has a budget of objects that it may
 // touch. Work that needs more continues in later steps, piece by piece, and events that must not overtake it wait.
+// It also keeps track of what principals cost a state machine in other ways: memory, and lines in the log.
 //
 // It imports nothing else from this repository.
 package work

@@ -19,7 +19,7 @@ func (e *Endpoints) pruneImages(_ http.ResponseWriter, r *http.Request, who acce
 		entry.Denied = denied.Error()
 	}
 	if err == nil || denied != nil {
-		access.NewAuditor(e.Log).Record(r.Context(), entry)
+		e.About.Audit.Record(r.Context(), entry)
 	}
 	if err != nil {
 		return endpoint.AccessError(err)

@@ -82,7 +82,7 @@ func (e *Endpoints) permit(r *http.Request, who access.Principal, call *agent.Ca
 		entry.Denied = denied.Error()
 	}
 	if denied != nil || err == nil && q.nested != authorizer.WaitNestedContainer {
-		access.NewAuditor(e.Log).Record(r.Context(), entry)
+		e.About.Audit.Record(r.Context(), entry)
 	}
 	return endpoint.AccessError(err)
 }

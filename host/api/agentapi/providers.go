@@ -111,7 +111,7 @@ func (e *Endpoints) permitProvider(r *http.Request, who access.Principal, call f
 		entry.Denied = denied.Error()
 	}
 	if err == nil || denied != nil {
-		access.NewAuditor(e.Log).Record(r.Context(), entry)
+		e.About.Audit.Record(r.Context(), entry)
 	}
 	return endpoint.AccessError(err)
 }

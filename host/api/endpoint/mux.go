@@ -42,6 +42,7 @@ type Mux struct {
 	routes  map[string]Route
 	longest int // the length of the longest path in routes
 	quota   quota
+	audit   *access.Auditor // may be nil
 }
 
 // NewMux returns an empty Mux that authenticates requests with auth. The aliases are the server's names, such as
@@ -55,6 +56,9 @@ func NewMux(auth access.Authenticator, aliases ...string) *Mux {
 func (m *Mux) LimitOpen(limit int, budget *Budget) {
 	m.quota.limit, m.quota.budget, m.quota.open = limit, budget, map[string]int{}
 }
+
+// LimitAudited makes a principal's requests wait while its calls fill the audit log too fast. Call it before the Mux serves requests.
+func (m *Mux) LimitAudited(audit *access.Auditor) { m.audit = audit }
 
 // PayWithout strips suffix from a caller's name to find the principal that is charged for its requests.
 func (m *Mux) PayWithout(suffix string) { m.quota.suffix = suffix }
@@ -123,6 +127,9 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	defer leave()
 	if route.Realm != "" {
 		defer busy(r.Context())()
+		if err := AwaitAudit(r.Context(), m.audit, who); err != nil {
+			return err
+		}
 		defer route.Body.admit(w, r)()
 	}
 	r, stop := whileValid(w, r, who)

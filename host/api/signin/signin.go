@@ -86,6 +86,9 @@ func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
 	if errors.Is(err, access.ErrTooManySessions) {
 		return endpoint.Unavailable(time.Minute, "%s", err)
 	}
+	if answer, ok := errors.AsType[*endpoint.Error](err); ok {
+		return answer
+	}
 	if err != nil {
 		return endpoint.Unauthorized(r, endpoint.SessionChallenge, err)
 	}
@@ -95,6 +98,9 @@ func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
 
 // begin replaces the browser's session with a new one.
 func (a *API) begin(w http.ResponseWriter, r *http.Request, who access.Principal) (access.Principal, error) {
+	if err := endpoint.AwaitAudit(r.Context(), a.config.Audit, who); err != nil { // the Mux doesn't know who signs in
+		return who, err
+	}
 	a.end(r)
 	id, who, err := a.sessions.Begin(who)
 	if err != nil {
