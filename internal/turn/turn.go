@@ -4,6 +4,7 @@ package turn
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 )
 
@@ -56,4 +57,17 @@ func (l *Lines) Do(ctx context.Context, key string, atOnce int, f func() error) 
 	}
 	defer done()
 	return f()
+}
+
+// Source returns the key for a client without credentials: the addresses that it can probably choose from. remote is HOST:PORT.
+func Source(remote string) string {
+	address, _ := netip.ParseAddrPort(remote) // if it's invalid, so is the prefix
+	ip, bits := address.Addr().Unmap(), 32
+	if ip.Is6() {
+		bits = 64
+	} else if ip.IsLoopback() {
+		bits = 8
+	}
+	network, _ := ip.Prefix(bits)
+	return network.String()
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/netip"
 
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
@@ -19,22 +18,9 @@ type gate struct {
 
 func newGate() *gate { return &gate{slots: make(chan struct{}, maxStrangers)} }
 
-// sourceOf returns the addresses that a client can probably choose from.
-func sourceOf(remote string) netip.Prefix {
-	address, _ := netip.ParseAddrPort(remote) // if it's invalid, so is the prefix
-	ip, bits := address.Addr().Unmap(), 32
-	if ip.Is6() {
-		bits = 64
-	} else if ip.IsLoopback() {
-		bits = 8
-	}
-	network, _ := ip.Prefix(bits)
-	return network
-}
-
 // enter waits for a client's turn. Unless it returns an error, call leave after the check.
 func (g *gate) enter(ctx context.Context, remote string) (leave func(), _ error) {
-	done, err := g.sources.Take(ctx, sourceOf(remote).String(), maxPerSource)
+	done, err := g.sources.Take(ctx, turn.Source(remote), maxPerSource)
 	if err != nil {
 		return nil, err
 	}

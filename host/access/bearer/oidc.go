@@ -15,7 +15,11 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
+
+// maxPerSource is how many of the connections to a provider one client can use.
+const maxPerSource = 2
 
 // Provider is an OpenID Connect provider. It accepts its ID tokens, and signs people in with the authorization code flow. It is
 // safe for concurrent use.
@@ -25,7 +29,8 @@ type Provider struct {
 	client   Client
 	endpoint atomic.Pointer[oauth2.Endpoint]
 	// Strangers can cause exchanges, so those don't share connections with the keys.
-	reading, exchanging *http.Client
+	reading, exchanging  *http.Client
+	sources, connections turn.Lines
 }
 
 // Client is how the daemon talks to a provider.
@@ -95,8 +100,21 @@ func (p *Provider) SignInURL(ctx context.Context, a Attempt, callback string) (s
 	return flow.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce)), nil
 }
 
-// Exchange returns the principal that a code stands for. Its errors can be shown to the client.
-func (p *Provider) Exchange(ctx context.Context, a Attempt, callback, code string) (access.Principal, error) {
+// Exchange returns the principal that a code stands for. Its errors can be shown to the client, whose address is remote.
+//
+// Only the provider can tell whether a code is made up. So each source waits in its own line, and a flood doesn't get ahead of
+// other sources. A client that hangs up keeps its turn, because the provider is still working for it.
+func (p *Provider) Exchange(ctx context.Context, remote string, a Attempt, callback, code string) (who access.Principal, err error) {
+	err = p.sources.Do(ctx, turn.Source(remote), maxPerSource, func() error {
+		return p.connections.Do(ctx, "", maxConnections, func() (err error) {
+			who, err = p.exchange(context.WithoutCancel(ctx), a, callback, code) // each request has a timeout
+			return err
+		})
+	})
+	return who, err
+}
+
+func (p *Provider) exchange(ctx context.Context, a Attempt, callback, code string) (access.Principal, error) {
 	flow, err := p.flow(ctx, callback)
 	if err != nil {
 		return access.Anonymous, err

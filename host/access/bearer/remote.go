@@ -18,6 +18,9 @@ import (
 // maxDocument limits what is read from an issuer, in bytes.
 const maxDocument = 1 << 20
 
+// maxConnections limits the connections of each HTTP client to an issuer.
+const maxConnections = 8
+
 // KeyURL returns the public keys at a JWKS URL. They're fetched when the first token arrives. If roots is nil, the machine's
 // CAs are trusted.
 func KeyURL(address string, roots *x509.CertPool, log *slog.Logger) (*Keys, error) {
@@ -41,7 +44,7 @@ func newClient(roots *x509.CertPool) *http.Client {
 		Timeout:       readTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, MaxConnsPerHost: 8,
+			Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, MaxConnsPerHost: maxConnections,
 			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 		},
 	}

@@ -95,7 +95,7 @@ func (a *API) callback(w http.ResponseWriter, r *http.Request) (string, error) {
 	case query.Has("iss") && query.Get("iss") != p.Issuer:
 		return "", errors.New("the answer is from another provider")
 	}
-	who, err := p.Exchange(r.Context(), attempt, callbackURL(r), query.Get("code"))
+	who, err := p.Exchange(r.Context(), r.RemoteAddr, attempt, callbackURL(r), query.Get("code"))
 	if err != nil {
 		return "", err
 	}

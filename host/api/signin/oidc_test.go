@@ -1,0 +1,72 @@
+package signin
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/access/bearer"
+)
+
+// withProvider returns an API whose provider calls check with each code, and then refuses it as "checked".
+func withProvider(t *testing.T, check func(code string)) *API {
+	key, _, _ := ed25519.GenerateKey(nil)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch r.URL.Path {
+		case "/token":
+			check(r.FormValue("code"))
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprint(w, `{"error":"checked"}`)
+		case "/keys":
+			fmt.Fprintf(w, `{"kty":"OKP","crv":"Ed25519","x":%q}`, base64.RawURLEncoding.EncodeToString(key))
+		default:
+			fmt.Fprintf(w, `{"issuer":"%s","authorization_endpoint":"%[1]s","token_endpoint":"%[1]s/token","jwks_uri":"%[1]s/keys"}`, "http://"+r.Host)
+		}
+	}))
+	t.Cleanup(server.Close)
+	p, err := bearer.NewProvider(bearer.JWT{Issuer: server.URL, Audience: "mezzo"}, bearer.Client{}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return New(Config{Providers: []Provider{{Provider: p}}})
+}
+
+// Anybody can make up a sign-in, and the provider can be slow to refuse it.
+func TestStrangersDontTakeAllConnections(t *testing.T) {
+	t.Parallel()
+	for _, addresses := range []string{"192.0.2.1:%d", "[2001:db8::%d]:1"} {
+		flood, end := context.WithCancel(t.Context())
+		asked := make(chan struct{}, 1000)
+		a := withProvider(t, func(code string) {
+			if code == "made-up" {
+				asked <- struct{}{}
+				<-flood.Done()
+			}
+		})
+		signIn := func(from, code string) error {
+			r := httptest.NewRequestWithContext(flood, http.MethodGet, callbackPath+"?state=x&code="+code, nil)
+			r.RemoteAddr = from
+			r.AddCookie(&http.Cookie{Name: attemptCookie.name(r), Value: "provider=0&state=x"})
+			_, err := a.callback(httptest.NewRecorder(), r)
+			return err
+		}
+		var strangers sync.WaitGroup
+		for n := range 100 {
+			strangers.Go(func() { _ = signIn(fmt.Sprintf(addresses, n+1), "made-up") })
+		}
+		<-asked
+		if err := signIn("192.0.2.2:1", "real"); !strings.Contains(fmt.Sprint(err), "checked") || len(asked) >= 7 {
+			t.Errorf("strangers from %s took %d connections, and a user got: %v", addresses, 1+len(asked), err)
+		}
+		end()
+		strangers.Wait()
+	}
+}
