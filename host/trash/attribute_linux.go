@@ -51,3 +51,5 @@ func removeACLs(dir string) error {
 	}
 	return nil
 }
+
+func withPrivileges(do func() error) error { return do() }

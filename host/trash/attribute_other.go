@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux && !windows
 
 package trash
 
@@ -14,3 +14,5 @@ func clearAttributes(*os.Root, string) {}
 func removeACLs(string) error { return nil }
 
 func admitProjects(*os.Root) bool { return false }
+
+func withPrivileges(do func() error) error { return do() }

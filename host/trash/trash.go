@@ -24,7 +24,7 @@ func Remove(root, dir string) error {
 	if err != nil || !filepath.IsLocal(below) || below == "." {
 		return fmt.Errorf("%s is not below %s", dir, root)
 	}
-	if err := remove(dir); err != nil {
+	if err := withPrivileges(func() error { return remove(dir) }); err != nil {
 		return err
 	}
 	for parent := filepath.Dir(dir); strings.HasPrefix(parent, root+string(filepath.Separator)); parent = filepath.Dir(parent) {
@@ -57,7 +57,7 @@ func remove(dir string) error {
 // Empty is like Remove, but keeps the folder itself. Afterwards, only this process's user can enter it, and it has no ACLs.
 func Empty(dir string) error {
 	if runtime.GOOS == "windows" {
-		return emptyOnWindows(dir)
+		return withPrivileges(func() error { return emptyOnWindows(dir) })
 	}
 	parent, err := os.OpenRoot(filepath.Dir(dir))
 	if err != nil {
@@ -237,7 +237,7 @@ func insist(do func() error, root *os.Root, names ...string) error {
 	return do()
 }
 
-// unlock tries to remove what protects a file or folder: the attributes of chattr, and a folder's mode. It doesn't change a
+// unlock tries to remove what protects a file or folder: its attributes, and a folder's mode. It doesn't change a
 // file that has other names, because somebody else may use it.
 func unlock(root *os.Root, name string) {
 	info, err := root.Lstat(name)

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"golang.org/x/sys/windows"
+
 	"github.com/mezzo-cluster/mezzo/host/trash"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -128,6 +130,32 @@ func TestDeepSandbox(t *testing.T) {
 	}
 	if err = errors.Join(err, trash.Remove(root, box)); err != nil || cluster.Exists(box) {
 		t.Errorf("the sandbox wasn't removed: %.200v", err)
+	}
+}
+
+// A task owns the files that it creates, so it can take all permissions away from the agent.
+func TestLockedSandbox(t *testing.T) {
+	t.Parallel()
+	nobody, err := windows.SecurityDescriptorFromString("D:P(D;;FA;;;WD)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, _, _ := nobody.DACL()
+	for name, remove := range map[string]func(root, box string) error{
+		"Remove": trash.Remove,
+		"Empty":  func(_, box string) error { return trash.Empty(box) },
+	} {
+		root := cluster.Folder(t)
+		box := filepath.Join(root, "box")
+		file := filepath.Join(box, `outer\inner\file`)
+		err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o444))
+		for path := file; path != box; path = filepath.Dir(path) {
+			const what = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
+			err = errors.Join(err, windows.SetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, what, nil, nil, list, nil))
+		}
+		if err = errors.Join(err, remove(root, box)); err != nil || cluster.Exists(filepath.Join(box, "outer")) {
+			t.Errorf("%s left files: %v", name, err)
+		}
 	}
 }
 

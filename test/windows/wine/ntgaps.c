@@ -3,6 +3,7 @@
  *
  *   - Wine refuses the newer way to delete a file with a status after which os.RemoveAll doesn't try the older one.
  *   - It has no junctions. Here they are symbolic links of Linux, which all programs under Wine follow.
+ *   - As root, it ignores permissions. Here a file that allows nothing can be deleted only with the restore privilege.
  *   - It forgets or refuses the limits of job objects. Here they can be read back, also from inside, but nothing enforces them.
  *   - It gives a process in a pseudoconsole no standard handles.
  */
@@ -12,10 +13,11 @@
 #include <winternl.h>
 
 #define NOT_SUPPORTED ((NTSTATUS)0xC00000BB)
+#define ACCESS_DENIED ((NTSTATUS)0xC0000022)
 #define DIRECTORY_NOT_EMPTY ((NTSTATUS)0xC0000101)
 
 enum { DISPOSITION_EX = 64, OBJECT_NAME = 1, CPU_RATE = 15, LONGEST = 4096 };
-enum { SYS_MKDIR = 83, SYS_RMDIR = 84, SYS_UNLINK = 87, SYS_SYMLINK = 88, SYS_READLINK = 89 };
+enum { SYS_LSTAT = 6, SYS_MKDIR = 83, SYS_RMDIR = 84, SYS_UNLINK = 87, SYS_SYMLINK = 88, SYS_READLINK = 89 };
 
 static char *(CDECL *unix_name)(const WCHAR *);
 static NTSTATUS (WINAPI *set_file)(HANDLE, IO_STATUS_BLOCK *, void *, ULONG, int);
@@ -52,6 +54,29 @@ static NTSTATUS WINAPI our_set_file(HANDLE file, IO_STATUS_BLOCK *io, void *info
 	return class == DISPOSITION_EX ? NOT_SUPPORTED : set_file(file, io, info, size, class);
 }
 
+/* Wine turns permissions that allow nothing into the mode 0. */
+static BOOL is_locked(const char *path)
+{
+	struct {
+		UINT64 device, inode, links;
+		UINT32 mode, rest[29];
+	} status;
+	return linux_call(SYS_LSTAT, path, &status, 0) == 0 && (status.mode & 0777) == 0;
+}
+
+static BOOL may_restore(void)
+{
+	enum { RESTORE = 18 };
+	PRIVILEGE_SET wanted = {1, PRIVILEGE_SET_ALL_NECESSARY, {{{RESTORE, 0}, 0}}};
+	HANDLE token;
+	BOOL enabled = FALSE;
+	if (OpenThreadToken(GetCurrentThread(), TOKEN_QUERY, TRUE, &token) || OpenProcessToken(GetCurrentProcess(), TOKEN_QUERY, &token)) {
+		PrivilegeCheck(token, &wanted, &enabled);
+		CloseHandle(token);
+	}
+	return enabled;
+}
+
 /* Wine would delete a link's target. So a junction that is opened to be deleted becomes an empty folder again. */
 static NTSTATUS WINAPI our_open_file(HANDLE *file, ACCESS_MASK access, OBJECT_ATTRIBUTES *a, IO_STATUS_BLOCK *io, ULONG share, ULONG options)
 {
@@ -59,7 +84,10 @@ static NTSTATUS WINAPI our_open_file(HANDLE *file, ACCESS_MASK access, OBJECT_AT
 		char first, *path = linux_path(a->RootDirectory, a->ObjectName->Buffer, a->ObjectName->Length);
 		if (path && linux_call(SYS_READLINK, path, &first, 1) > 0 && linux_call(SYS_UNLINK, path, 0, 0) == 0)
 			linux_call(SYS_MKDIR, path, (void *)0755, 0);
+		BOOL locked = path && is_locked(path);
 		release(path);
+		if (locked && !(options & FILE_OPEN_FOR_BACKUP_INTENT && may_restore()))
+			return ACCESS_DENIED;
 	}
 	return open_file(file, access, a, io, share, options);
 }
