@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -42,6 +43,10 @@ const (
 	maxOpen     = 500
 	maxBusy     = 4
 	requestTime = time.Minute
+	// Requests with a body of more than largeBody take turns. Each takes several times its size in memory.
+	largeBody = 256 << 10
+	// maxBehind is how much a team can store while one of its clients reads, which keeps what was replaced in memory.
+	maxBehind = 10 << 20
 )
 
 // Team is a team, and who may use it.
@@ -54,8 +59,8 @@ type Team struct {
 	// Routes gets the requests of those who are admitted. Other APIs can be added.
 	Routes http.ServeMux
 
-	open, busy chan struct{}
-	unread     unread
+	open, busy, large chan struct{}
+	unread            unread
 }
 
 // admits reports whether somebody is a member. Anonymous clients never get the rights of a principal.
@@ -83,7 +88,7 @@ func (s *Server) Handler() http.Handler {
 	s.identities, _ = lru.New[[sha256.Size]byte, identity](1000) // the size is valid
 	s.strangers = newGate()
 	for _, t := range s.Teams {
-		t.open, t.busy = make(chan struct{}, maxOpen), make(chan struct{}, maxBusy)
+		t.open, t.busy, t.large = make(chan struct{}, maxOpen), make(chan struct{}, maxBusy), make(chan struct{}, 1)
 		t.addRoutes()
 	}
 	mux := http.NewServeMux()
@@ -199,13 +204,22 @@ func (s *Server) whileAdmitted(r *http.Request, t *Team) (context.Context, conte
 // serve limits what a request can take.
 func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	if !isStream(r) {
-		select {
-		case t.busy <- struct{}{}:
-			defer func() { <-t.busy }()
-		case <-r.Context().Done():
-			return nil
+		turns := []chan struct{}{t.busy}
+		if r.ContentLength < 0 || r.ContentLength > largeBody {
+			turns = []chan struct{}{t.large, t.busy}
+		}
+		for _, slots := range turns {
+			select {
+			case slots <- struct{}{}:
+				defer func() { <-slots }()
+			case <-r.Context().Done():
+				return nil
+			}
 		}
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTime))
+		if r.Method == http.MethodGet {
+			defer t.hangUpIfBehind(w)()
+		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 		count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
 		if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
@@ -215,6 +229,23 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	t.Routes.ServeHTTP(w, r)
 	return nil
+}
+
+// hangUpIfBehind makes writes to w fail once the team has stored another maxBehind, unless stop is called first.
+func (t *Team) hangUpIfBehind(w http.ResponseWriter) (stop func()) {
+	var watching sync.WaitGroup
+	limit, stopped := t.Added()+maxBehind, make(chan struct{})
+	watching.Go(func() {
+		for _, changed := t.Store.State(t.Name); t.Added() <= limit; _, changed = t.Store.State(t.Name) {
+			select {
+			case <-changed:
+			case <-stopped:
+				return
+			}
+		}
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now())
+	})
+	return func() { close(stopped); watching.Wait() }
 }
 
 // escapedSize returns how long a JSON body can get when the scheduler re-encodes it and escapes characters such as <.

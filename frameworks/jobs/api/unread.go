@@ -8,7 +8,7 @@ import (
 
 // maxUnread limits the total size of the endpoint lists being sent to a team's clients, in bytes. Every change produces a new list, and
 // slow clients could keep all of them in memory.
-const maxUnread = 32 << 20
+const maxUnread = 8 << 20
 
 // unread tracks the lists of endpoints that are being sent. A list that several clients share counts once.
 type unread struct {

@@ -13,12 +13,26 @@ const (
 	maxJobs      = 2000
 	maxInstances = 50_000
 	maxHistory   = 32 << 20
+	// maxMemory is for versions, jobs and instances together.
+	maxMemory = 64 << 20
 	// maxChange limits the size of the new versions in one submission. Storing them takes ten times that much memory, and other
 	// teams have to wait until it's done.
 	maxChange = 8 << 20
 	// maxStored and maxEntries are for secrets, and also for notes.
 	maxStored  = 4 << 20
 	maxEntries = 2000
+)
+
+// These are about how many bytes things take in all parts of the scheduler.
+const (
+	// jobSize is mostly for ended instances and runs.
+	jobSize = 24 << 10
+	// An instance has a record in the core and one in the store, and a message.
+	recordSize   = 384
+	instanceSize = 2*recordSize + maxMessage
+	endpointSize = 384
+	portSize     = 128
+	probeSize    = 384
 )
 
 // checkTargets checks that what a submission refers to is there.
@@ -55,6 +69,7 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 		return fmt.Errorf("%w: the new versions of %d jobs would have more than %d MiB; submit fewer at once, or let fewer use the same secret",
 			job.ErrConflict, len(versions), maxChange>>20)
 	}
+	memory := 0
 	for _, v := range versions {
 		name := v.Spec.Name
 		if specs[name] != nil || slices.Contains(s.Stop, name) {
@@ -64,19 +79,63 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 			return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, name, e.spec().Type)
 		}
 		specs[name], instances = &v.Spec, instances+max(c.most(&v.Spec), c.earlierCount(name))
+		memory += c.memoryOf(&v.Spec, false)
 	}
 	for name, e := range c.jobs {
 		if size += e.size; specs[name] == nil {
 			if specs[name] = e.spec(); !e.Stopped {
 				instances += max(c.most(e.spec()), c.earlierCount(name))
 			}
+			memory += c.memoryOf(e.spec(), e.Stopped)
 		}
 	}
 	if len(specs) > maxJobs || instances > maxInstances || size > maxHistory {
 		return fmt.Errorf("%w: a team can have %d jobs, %d instances and %d MiB of versions; make room with `mezzo job stop --purge`",
 			job.ErrConflict, maxJobs, maxInstances, maxHistory>>20)
 	}
+	if size+memory > maxMemory {
+		return fmt.Errorf("%w: a team can have %d MiB, but this one would have %.1f of versions and %.1f of jobs and instances; "+
+			"make room with `mezzo job stop --purge`", job.ErrConflict, maxMemory>>20, float64(size)/(1<<20), float64(memory)/(1<<20))
+	}
 	return checkOrder(versions, specs)
+}
+
+// memoryOf returns how many bytes a job counts as, without its versions. Instances of earlier versions count until they have ended.
+func (c *Core) memoryOf(s *job.Spec, stopped bool) int {
+	n, each := 0, sizeOfInstance(s)
+	if !stopped {
+		n = max(c.most(s), c.earlierCount(s.Name))
+		n += min(n, surgeOf(s))
+	}
+	if e := c.jobs[s.Name]; e != nil && len(e.instances) > 0 {
+		n = max(n, len(e.instances))
+		for _, v := range e.Versions {
+			each = max(each, sizeOfInstance(&v.Spec))
+		}
+	}
+	return jobSize + n*each
+}
+
+// surgeOf returns how many more instances an update can start.
+func surgeOf(s *job.Spec) int {
+	if s.Type == job.Batch {
+		return 0
+	}
+	if s.Update.Strategy == job.BlueGreen {
+		return job.MaxCount
+	}
+	return max(*s.Update.MaxSurge, s.Update.Canaries)
+}
+
+func sizeOfInstance(s *job.Spec) int {
+	size := instanceSize + 3*len(s.Name)
+	for _, p := range s.Task.Ports {
+		size += portSize + 2*len(p.Name)
+	}
+	if len(s.Task.Ports) > 0 {
+		size += endpointSize + probeSize*max(1, len(s.Task.Health))
+	}
+	return size
 }
 
 // most returns how many instances a job counts as.

@@ -28,6 +28,8 @@ const (
 // Output is the result of a step. Store Change before acting on the rest.
 type Output struct {
 	Change job.Change
+	// Added is about how many bytes of memory Change takes.
+	Added  int
 	Events []job.Event
 	// Answers has all offers that were received, once they are dealt with.
 	Answers []Answer
@@ -149,7 +151,7 @@ func (c *Core) Step() Output {
 		c.out.Wake = c.now
 	}
 	c.collect()
-	c.out.Slow = c.wasSlow()
+	c.out.Slow, c.out.Added = c.wasSlow(), c.added+recordSize*(len(c.out.Change.Jobs)+len(c.out.Change.Instances))
 	out := c.out
 	c.out, c.added = Output{}, 0
 	return out

@@ -44,3 +44,22 @@ func TestOnlyAddressesAreStoredAsAddresses(t *testing.T) {
 		w.equal(fmt.Sprintf("%.50s", w.instances[id].IP), c[1])
 	}
 }
+
+// Ports, checks and updates make instances take more memory than their number says.
+func TestJobsAndInstancesShareMemory(t *testing.T) {
+	t.Parallel()
+	ports := ""
+	for n := range 32 {
+		ports += fmt.Sprintf(`; port "p%061d" {}`, n)
+	}
+	spec := func(name, task, more string) string {
+		return fmt.Sprintf(`job %q { count = 10000; task { command = "x"%s } %s }`, name, task, more)
+	}
+	const port, twice = `; port "http" {}`, "update { max_surge = 10000 }"
+	for _, text := range []string{spec("a", ports, ""), spec("a", port, twice) + spec("b", port, twice)} {
+		w := newWorld(t)
+		_, err := w.Submit(w.parse(text))
+		w.contains(err, "a team can have 64 MiB")
+	}
+	newWorld(t).submit("%s", spec("a", port, "")+spec("b", port, "")+spec("c", port, ""))
+}

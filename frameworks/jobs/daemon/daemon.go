@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -30,9 +31,12 @@ import (
 // maxConnections is for each listener. Clients must not use up the memory, or the descriptors that the store needs.
 const maxConnections = 4000
 
-// ballast allows this much more garbage, so that a small heap isn't collected many times a second. It's never written, so it takes no
-// memory itself.
-const ballast = 24 << 20
+// Garbage can be gcPercent of the live heap and the ballast. By default, Go would double whatever a team makes the scheduler keep. The
+// ballast keeps a small heap from being collected many times a second. It's never written, so it takes no memory itself.
+const (
+	gcPercent = 10
+	ballast   = 112 << 20
+)
 
 // These budgets leave room for connections below maxConnections. A header line of five bytes takes over a hundred in memory. Clients
 // of DNS are never trusted, and two bytes make the server set aside 64 KiB.
@@ -43,7 +47,10 @@ var (
 
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
-	defer runtime.KeepAlive(make([]byte, ballast))
+	if os.Getenv("GOGC") == "" {
+		defer runtime.KeepAlive(make([]byte, ballast))
+		defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
+	}
 	if c.Insecure {
 		log.Warn("insecure = true: whoever can reach this scheduler or its network may be able to run jobs")
 	}

@@ -67,8 +67,8 @@ func actionOf(j *job.Job) action {
 type deployment struct {
 	id, version string
 	actions     []action
-	// open has the jobs that aren't done.
-	open map[string]bool
+	// open has the jobs that aren't done, sorted. Each event stream has a copy, and a map would take far more memory.
+	open []string
 	// failed is set once an event stream has said so.
 	failed bool
 }
@@ -82,13 +82,13 @@ func (s *server) deploymentsIn(state *job.State) map[string]*deployment {
 			began = j.Deployment.Progress
 		}
 		if all[id] == nil {
-			all[id] = &deployment{id: id, version: stamp(began), open: map[string]bool{}}
+			all[id] = &deployment{id: id, version: stamp(began)}
 		}
 		if isApp(j) {
 			all[id].actions = append(all[id].actions, actionOf(j))
 		}
 		if s.deploying(state, j) {
-			all[id].open[j.Name] = true
+			all[id].setOpen(j.Name, true)
 		}
 	}
 	return all
@@ -107,7 +107,16 @@ func underWay(all map[string]*deployment) map[string]*deployment {
 
 // clone returns a copy whose progress can be changed.
 func (d *deployment) clone() *deployment {
-	return &deployment{id: d.id, version: d.version, actions: d.actions, open: maps.Clone(d.open)}
+	return &deployment{id: d.id, version: d.version, actions: d.actions, open: slices.Clone(d.open)}
+}
+
+func (d *deployment) setOpen(name string, open bool) {
+	switch at, found := slices.BinarySearch(d.open, name); {
+	case open && !found:
+		d.open = slices.Insert(d.open, at, name)
+	case found && !open:
+		d.open = slices.Delete(d.open, at, at+1)
+	}
 }
 
 // event returns the fields of the events about a deployment.

@@ -132,7 +132,7 @@ func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 			if !more {
 				return
 			}
-			out.inTurn(func() { out.translate(s.team.State(), e) })
+			out.inTurn(func() { out.translate(s.team.State(), *e) })
 		}
 	}
 }
@@ -185,11 +185,11 @@ func (s *stream) taskChanged(j *job.Job, e job.Event) {
 func (s *stream) began(state *job.State, e job.Event) {
 	id := e.Deployment.ID
 	if s.deployments[id] == nil {
-		d := cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time), open: map[string]bool{}}).clone()
+		d := cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time)}).clone()
 		s.deployments[id] = d
 		s.add("deployment_info", e.Time, d.event())
 	}
-	s.deployments[id].open[e.Job] = true
+	s.deployments[id].setOpen(e.Job, true)
 }
 
 // ended notes that a job's part in a deployment is over.
@@ -198,7 +198,7 @@ func (s *stream) ended(e job.Event) {
 	if d == nil {
 		return
 	}
-	if delete(d.open, e.Job); len(d.open) == 0 {
+	if d.setOpen(e.Job, false); len(d.open) == 0 {
 		delete(s.deployments, d.id)
 	}
 	switch {

@@ -81,6 +81,7 @@ func (p *prober) run(ctx context.Context) error {
 		case done := <-p.results:
 			p.running, done.busy = p.running-1, false
 			p.judge(done)
+			done.err = nil // it can quote a long response
 		case <-rounds:
 			if state := p.session.team.State(); state != seen {
 				seen = state

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"crypto/rand"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,8 @@ const (
 	maxRest    = 50 * time.Millisecond
 	// After a step with slow regular expressions, a team pauses for slowFactor times as long as the step took. All teams share the CPUs.
 	slowFactor = 3
+	// largeStep is how many bytes a step must store for the memory to be returned afterwards.
+	largeStep = 2 << 20
 )
 
 // session is a core and its framework. If a commit fails, the core is ahead of the store, so the session ends.
@@ -72,7 +75,7 @@ func (s *session) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	s.done, s.prober = ctx.Done(), newProber(s)
 	s.team.session.Store(s)
-	defer s.team.dropListeners(func(chan job.Event) bool { return true })
+	defer s.team.dropListeners(func(chan *job.Event) bool { return true })
 	defer s.team.session.Store(nil)
 	group.Go(func() error { return s.framework.Run(ctx, s.handlers()) })
 	group.Go(func() error { return s.watchAgents(ctx) })
@@ -108,6 +111,9 @@ func (s *session) loop(ctx context.Context) error {
 		if err := s.carryOut(ctx, out); err != nil {
 			return err
 		}
+		if out.Added >= largeStep {
+			returnMemory(ctx)
+		}
 		if wake.Stop(); !out.Wake.IsZero() {
 			wake.Reset(time.Until(out.Wake))
 		}
@@ -117,6 +123,14 @@ func (s *session) loop(ctx context.Context) error {
 			time.Sleep(min(restFactor*time.Since(began), maxRest))
 		}
 	}
+}
+
+// returnMemory gives free memory back to the system. Go does that slowly, and the large buffers of the next step rarely fit into the
+// gaps. The team then pauses, because it takes a collection.
+func returnMemory(ctx context.Context) {
+	began := time.Now()
+	debug.FreeOSMemory()
+	_ = backoff.Sleep(ctx, time.Since(began)) // the loop ends if ctx has
 }
 
 // takeWaiting runs the functions in the inbox until the step is full.
@@ -132,6 +146,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 		f.Revive() // offers can come while the disk works
 	}
 	if !out.Change.IsEmpty() {
+		s.team.added.Add(int64(out.Added))
 		if err := s.commit(s.team.Name, out.Change); err != nil {
 			return err
 		}

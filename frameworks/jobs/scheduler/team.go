@@ -40,12 +40,13 @@ type Team struct {
 	// session is nil unless this scheduler leads.
 	session atomic.Pointer[session]
 	problem atomic.Pointer[string]
+	added   atomic.Int64
 
 	// planning makes plans take turns, so that they take at most one CPU.
 	planning sync.Mutex
 
 	mu        sync.Mutex
-	listeners []chan job.Event
+	listeners []chan *job.Event
 }
 
 // State returns what is stored. On the leader, it has the result of every request that has returned.
@@ -53,6 +54,9 @@ func (t *Team) State() *job.State {
 	s, _ := t.Store.State(t.Name)
 	return s
 }
+
+// Added returns about how many bytes of memory this scheduler has put into the team's state so far. It never shrinks.
+func (t *Team) Added() int64 { return t.added.Load() }
 
 // Problem returns why the leader can't launch or kill the team's tasks, if it can't.
 func (t *Team) Problem() string {
@@ -159,9 +163,9 @@ func (t *Team) ResetDelay(ctx context.Context, name string) error {
 }
 
 // Events returns changes once they are stored. The channel is closed if ctx ends, the reader is too slow, or this scheduler
-// doesn't lead.
-func (t *Team) Events(ctx context.Context) <-chan job.Event {
-	events := make(chan job.Event, eventBuffer)
+// doesn't lead. All readers share the events.
+func (t *Team) Events(ctx context.Context) <-chan *job.Event {
+	events := make(chan *job.Event, eventBuffer)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.session.Load() == nil {
@@ -169,14 +173,14 @@ func (t *Team) Events(ctx context.Context) <-chan job.Event {
 		return events
 	}
 	t.listeners = append(t.listeners, events)
-	context.AfterFunc(ctx, func() { t.dropListeners(func(l chan job.Event) bool { return l == events }) })
+	context.AfterFunc(ctx, func() { t.dropListeners(func(l chan *job.Event) bool { return l == events }) })
 	return events
 }
 
-func (t *Team) dropListeners(drop func(chan job.Event) bool) {
+func (t *Team) dropListeners(drop func(chan *job.Event) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.listeners = slices.DeleteFunc(t.listeners, func(l chan job.Event) bool {
+	t.listeners = slices.DeleteFunc(t.listeners, func(l chan *job.Event) bool {
 		if !drop(l) {
 			return false
 		}
@@ -191,9 +195,9 @@ func (t *Team) publish(ev job.Event) {
 	} else if i.Phase == job.Failed || i.Phase == job.Lost {
 		t.Log.Warn("instance ended", "job", ev.Job, "task", i.ID, "phase", i.Phase, "message", i.Message)
 	}
-	t.dropListeners(func(l chan job.Event) bool {
+	t.dropListeners(func(l chan *job.Event) bool {
 		select {
-		case l <- ev:
+		case l <- &ev:
 			return false
 		default:
 			return true

@@ -19,7 +19,7 @@ import (
 // folder is a scheduler's data.
 type folder struct {
 	options   Options
-	db        *raftboltdb.BoltStore
+	db        *database
 	snapshots *raftfix.Snapshots
 	// id is lost with the data. So a scheduler that has forgotten its votes is never mistaken for the one that gave them.
 	id string
@@ -27,8 +27,9 @@ type folder struct {
 
 func openFolder(o Options) (_ *folder, err error) {
 	f, dir := &folder{options: o}, filepath.Join(o.Dir, "store") // it has secrets, and others may be able to read o.Dir
+	f.db = &database{dir: dir}
 	if err = os.MkdirAll(dir, 0o700); err == nil {
-		f.db, err = raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "log.db"), BoltOptions: &bbolt.Options{Timeout: time.Second}})
+		f.db.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "log.db"), BoltOptions: &bbolt.Options{Timeout: time.Second}})
 	}
 	if errors.Is(err, bbolt.ErrTimeout) {
 		err = errors.New("another scheduler uses it; each one needs its own data_dir")

@@ -1,12 +1,14 @@
 package store
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -17,7 +19,8 @@ import (
 // format is the version of records. Raise it if an older release would misread them.
 const format = 2
 
-const snapshotBytes = 64 << 20
+// A snapshot is taken after snapshotBytes. Small entries count smallWeight times, because the database keeps them mapped.
+const snapshotBytes, smallWeight = 64 << 20, 8
 
 // record is an entry of the log, a snapshot or a backup.
 type record struct {
@@ -69,7 +72,8 @@ func (c *content) write(w io.Writer) error {
 	for team, s := range c.teams {
 		r.Teams[team] = s.Export()
 	}
-	return json.NewEncoder(w).Encode(r)
+	buffered := bufio.NewWriter(w)
+	return cmp.Or(r.encode(func(piece []byte) { _, _ = buffered.Write(piece) }), buffered.Flush()) // Flush returns the first error
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -92,6 +96,8 @@ type fsm struct {
 	// grown is signaled whenever the log has gained another snapshotBytes.
 	grown chan struct{}
 	bytes int
+	// own has the records that this scheduler is committing, by the first byte of their encoding.
+	own sync.Map
 }
 
 func newFSM() *fsm {
@@ -111,7 +117,7 @@ func (f *fsm) Backup(w io.Writer) error { return f.current.Load().write(w) }
 
 // Apply implements raft.FSM. It returns nil or an error.
 func (f *fsm) Apply(l *raft.Log) any {
-	r, err := decode(l.Data)
+	r, err := f.read(l.Data)
 	if err != nil && f.broken == nil {
 		f.broken = fmt.Errorf("read entry %d of the store: %w", l.Index, err)
 		f.failed <- f.broken
@@ -119,12 +125,27 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if f.broken != nil || r.Term != l.Term {
 		return ErrNotLeader
 	}
-	if f.bytes += len(l.Data); f.bytes > snapshotBytes && len(f.grown) == 0 {
+	weight := 1
+	if len(l.Data) <= largeEntry {
+		weight = smallWeight
+	}
+	if f.bytes += weight * len(l.Data); f.bytes > snapshotBytes && len(f.grown) == 0 {
 		f.bytes = 0
 		f.grown <- struct{}{}
 	}
 	close(f.current.Swap(f.current.Load().with(r)).outdated)
 	return nil
+}
+
+// read returns the record in an entry. On the leader, that is the original: a decoded copy would double the memory for each team.
+func (f *fsm) read(data []byte) (record, error) {
+	if len(data) > 0 {
+		own, _ := f.own.Load(&data[0])
+		if r, found := own.(record); found {
+			return r, nil
+		}
+	}
+	return decode(data)
 }
 
 // Snapshot implements raft.FSM.

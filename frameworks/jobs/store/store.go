@@ -5,11 +5,11 @@ package store
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -138,7 +138,7 @@ func (s *Store) Leader() (api string, self bool) {
 	return "", false
 }
 
-// Commit stores a change of a team's state.
+// Commit stores a change of a team's state. The store keeps what the change points to, so that must never be modified.
 type Commit func(team string, c job.Change) error
 
 // Lead calls lead whenever this scheduler becomes the leader, with a context that ends when it no longer is. By then, the store has
@@ -178,10 +178,13 @@ func (s *Store) serveTerm(ctx context.Context, lead func(context.Context, Commit
 
 func (s *Store) apply(ctx context.Context, r record) error {
 	r.Format = format
-	data, err := json.Marshal(r)
-	if err != nil {
+	var pieces [][]byte
+	if err := r.encode(func(piece []byte) { pieces = append(pieces, piece) }); err != nil {
 		return fmt.Errorf("encode change: %w", err)
 	}
+	data := slices.Concat(pieces...)
+	s.own.Store(&data[0], r)
+	defer s.own.Delete(&data[0])
 	if future := s.raft.Apply(data, 0); await(ctx, future) != nil || future.Response() != nil {
 		return ErrNotLeader
 	}

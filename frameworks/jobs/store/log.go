@@ -1,0 +1,97 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+)
+
+const (
+	// largeEntry is the most bytes that an entry has in the database.
+	largeEntry = 128 << 10
+	// inFile, as the extensions of an entry in the database, says that its data is in the file entryName.
+	inFile    = "file"
+	entryName = "entry-%d-%d" // the index and the term
+)
+
+// database is Raft's log, with large entries in files of their own. To add an entry, bbolt copies up to four earlier ones in memory,
+// and then keeps them mapped.
+type database struct {
+	*raftboltdb.BoltStore
+
+	dir string
+}
+
+func (d *database) pathOf(l *raft.Log) string {
+	return filepath.Join(d.dir, fmt.Sprintf(entryName, l.Index, l.Term))
+}
+
+// StoreLog implements raft.LogStore.
+func (d *database) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements raft.LogStore. A file is on disk before the entry that refers to it.
+func (d *database) StoreLogs(logs []*raft.Log) error {
+	logs = slices.Clone(logs)
+	for n, l := range logs {
+		if len(l.Data) > largeEntry {
+			if err := d.writeFile(l); err != nil {
+				return fmt.Errorf("store entry %d: %w", l.Index, err)
+			}
+			logs[n] = new(*l)
+			logs[n].Data, logs[n].Extensions = nil, []byte(inFile)
+		}
+	}
+	return d.BoltStore.StoreLogs(logs)
+}
+
+func (d *database) writeFile(l *raft.Log) error {
+	next := filepath.Join(d.dir, "next-entry") // Raft stores from one goroutine
+	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(l.Data)
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	dir, err := os.Open(d.dir)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(os.Rename(next, d.pathOf(l)), dir.Sync(), dir.Close())
+}
+
+// GetLog implements raft.LogStore.
+func (d *database) GetLog(index uint64, l *raft.Log) (err error) {
+	l.Extensions = nil
+	if err := d.BoltStore.GetLog(index, l); err != nil || string(l.Extensions) != inFile {
+		return err
+	}
+	l.Extensions = nil
+	if l.Data, err = os.ReadFile(d.pathOf(l)); errors.Is(err, os.ErrNotExist) {
+		return raft.ErrLogNotFound // it has just been deleted
+	}
+	return err
+}
+
+// DeleteRange implements raft.LogStore. It also removes older files, which a crash can leave.
+func (d *database) DeleteRange(from, to uint64) error {
+	if err := d.BoltStore.DeleteRange(from, to); err != nil {
+		return err
+	}
+	first, _ := d.FirstIndex()
+	files, _ := os.ReadDir(d.dir) // at worst, the next call removes them
+	for _, f := range files {
+		var index, term uint64
+		if _, err := fmt.Sscanf(f.Name(), entryName, &index, &term); err == nil && index < first {
+			_ = os.Remove(filepath.Join(d.dir, f.Name()))
+		}
+	}
+	return nil
+}
