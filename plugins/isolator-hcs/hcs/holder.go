@@ -31,6 +31,8 @@ type holder struct {
 	Pipes   pipes
 	// WrongBuild is what to say if Windows refuses the image's version.
 	WrongBuild string
+
+	pins []windows.Handle
 }
 
 // spawn starts the holder's process. It's recorded before it learns what to do, so one that Cleanup can't find does nothing.
@@ -98,11 +100,15 @@ func (h *holder) hold(ctx context.Context) error {
 	if err := h.terminate(ctx); err != nil {
 		return err
 	}
+	h.unpinFolders()
 	return h.write(statusFile, status)
 }
 
 // run returns when the command has ended, or with an error if it hasn't started.
 func (h *holder) run(ctx context.Context) (status isolator.ExitStatus, err error) {
+	if err := h.pinFolders(); err != nil {
+		return status, err
+	}
 	stdout, stderr, err := h.openOutput()
 	if err != nil {
 		return status, err

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Microsoft/go-winio"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -24,6 +25,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -127,9 +129,52 @@ func TestHostPathStays(t *testing.T) {
 		t.Fatal("a link can take the folder's place")
 	}
 	f.Await("mounts", mesos.TaskState_TASK_RUNNING)
+	files, _ := filepath.Glob(filepath.Join(folder, "*"))
+	for _, file := range files {
+		_ = os.Remove(file)
+	}
+	if makeJunction(folder, t.TempDir()) == nil {
+		t.Fatal("the folder can become a link in place")
+	}
 	f.Kill("mounts", time.Hour)
 	f.End("mounts", "STARTING RUNNING KILLED")
 	cluster.Eventually(t, "the folder is released", func() error { return os.Remove(folder) })
+}
+
+// makeJunction turns an empty folder into a junction. That takes only the right to write its attributes, which no open handle can deny.
+func makeJunction(path, target string) error {
+	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
+	folder, err := winio.OpenForBackup(path, windows.FILE_WRITE_ATTRIBUTES, share, windows.OPEN_EXISTING)
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	point := winio.EncodeReparsePoint(&winio.ReparsePoint{Target: target, IsMountPoint: true})
+	return windows.DeviceIoControl(windows.Handle(folder.Fd()), windows.FSCTL_SET_REPARSE_POINT, &point[0], uint32(len(point)), nil, 0, new(uint32), nil)
+}
+
+// The folder can also become a link after the agent has checked it, while the image is being unpacked.
+func TestHostPathBecomesJunction(t *testing.T) {
+	t.Parallel()
+	s, image := newStandIn(t), publish(t, build)
+	c := cluster.Start(t, cluster.Site{Env: []string{"HCS_STAND_IN=" + s.dir}, Plugins: `plugin "isolator" "hcs" { env = ["HCS_STAND_IN"] }`})
+	f, target := c.Subscribe(), cluster.Folder(t) // it's removed after the junction
+	folder := filepath.Join(cluster.Folder(t), "part")
+	check(t, os.Mkdir(folder, 0o755))
+	task := inImage(t, "mounts", image)
+	task.Container.Volumes = append(task.Container.Volumes, &mesos.Volume{HostPath: &folder, ContainerPath: new(`C:\part`), Mode: mesos.Volume_RW.Enum()})
+	f.Launch(task)
+	cluster.Eventually(t, "the agent has checked the path, and the plugin unpacks the image", func() error {
+		_, err := os.Stat(filepath.Join(c.Agent.WorkDir(), `plugins\isolator-hcs\layers`))
+		return err
+	})
+	if makeJunction(folder, target) != nil { // it's too late, and that is safe, too
+		f.Await("mounts", mesos.TaskState_TASK_RUNNING)
+		f.Kill("mounts", time.Hour)
+		f.End("mounts", "STARTING RUNNING KILLED")
+		return
+	}
+	contains(t, f.Await("mounts", mesos.TaskState_TASK_FAILED).GetMessage(), "mount "+folder)
 }
 
 // visit measures the task web, runs a command in it, and lets it end while a client is attached.

@@ -49,11 +49,6 @@ static char *linux_path(HANDLE folder, const WCHAR *name, size_t bytes)
 
 static void release(char *path) { HeapFree(GetProcessHeap(), 0, path); }
 
-static NTSTATUS WINAPI our_set_file(HANDLE file, IO_STATUS_BLOCK *io, void *info, ULONG size, int class)
-{
-	return class == DISPOSITION_EX ? NOT_SUPPORTED : set_file(file, io, info, size, class);
-}
-
 /* Wine turns permissions that allow nothing into the mode 0. */
 static BOOL is_locked(const char *path)
 {
@@ -75,6 +70,18 @@ static BOOL may_restore(void)
 		CloseHandle(token);
 	}
 	return enabled;
+}
+
+static NTSTATUS WINAPI our_set_file(HANDLE file, IO_STATUS_BLOCK *io, void *info, ULONG size, int class)
+{
+	if (class == FileBasicInformation) { /* Wine would change the mode along with the read-only attribute */
+		char *path = linux_path(file, L"", 0);
+		BOOL locked = path && is_locked(path);
+		release(path);
+		if (locked && !may_restore())
+			return ACCESS_DENIED;
+	}
+	return class == DISPOSITION_EX ? NOT_SUPPORTED : set_file(file, io, info, size, class);
 }
 
 /* Wine would delete a link's target. So a junction that is opened to be deleted becomes an empty folder again. */
