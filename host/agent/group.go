@@ -36,6 +36,7 @@ func (a *Agent) runGroup(m *linkv1.RunGroup) {
 	if len(runs) == 0 {
 		return
 	}
+	a.link.launch = runs[0].GetNumber()
 	fi, first, ok := a.decodeRun(runs[0])
 	infos := []*mesos.TaskInfo{first}
 	for _, run := range runs[1:] {

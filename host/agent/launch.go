@@ -14,6 +14,7 @@ import (
 // runTask checks, authorizes, records and launches a task. If the task already exists, the message is a repeat, and
 // runTask ignores it.
 func (a *Agent) runTask(m *linkv1.RunTask) {
+	a.link.launch = m.GetNumber()
 	fi, ti, ok := a.decodeRun(m)
 	if !ok {
 		return

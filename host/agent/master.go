@@ -32,6 +32,7 @@ type link struct {
 	backoff     backoff.Backoff    // between registrations that are refused
 	total       resource.Resources // the agent's, as the master knows them
 	totals      uint64             // how many totals the agent has sent on this connection
+	launch      uint64             // the number of the latest launch on this connection
 	providers   [][]byte           // as the master knows them
 	disagrees   bool               // the master must be told the total, because it counts an operation that has failed
 	// held are the messages that wait for the registration, or for operations that are being saved, oldest first.

@@ -163,6 +163,7 @@ func (a *Agent) sendStatus(framework, executor string, u update, latest mesos.Ta
 		Status:      u.status,
 		Uuid:        u.uuid,
 		LatestState: int32(latest),
+		NextLaunch:  a.link.launch + 1,
 	}}})
 }
 

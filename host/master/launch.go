@@ -97,7 +97,10 @@ func (x *acceptance) launch(l *launching) error {
 		x.use(l.executor.Resources)
 		x.m.executors.put(l.executor)
 	}
+	x.m.nextLaunch++
+	l.runs[0].Number = x.m.nextLaunch
 	for _, t := range l.tasks {
+		t.launch = x.m.nextLaunch
 		x.use(t.Resources)
 		x.m.addTask(t)
 	}

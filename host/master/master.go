@@ -54,7 +54,7 @@ type Master struct {
 	// inheritedAgents is how many agents the registry had at the start of the epoch.
 	inheritedAgents int
 
-	nextFramework, nextAgent, nextOffer, nextOperation, nextCommit, nextPast uint64
+	nextFramework, nextAgent, nextOffer, nextLaunch, nextOperation, nextCommit, nextPast uint64
 
 	conns map[ConnID]*conn
 	// incoming has the size of the registrations that the master hasn't answered yet, by peer.

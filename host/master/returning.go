@@ -28,6 +28,7 @@ func (m *Master) reconcileTasks(agent string, r *registration) {
 
 // reconcileTask reconciles a task that both know.
 func (m *Master) reconcileTask(a *Agent, f *Framework, t *Task, rt *reportedTask) {
+	t.launch = 0
 	m.takeStatuses(f, t, rt)
 	state := forFramework(f, rt.state)
 	if last := t.LatestStatus(); last != nil {

@@ -37,6 +37,8 @@ type Task struct {
 	// launched it.
 	Offered, Launched int64
 
+	// launch is the number of its launch on the agent's present connection, or 0 if it's older.
+	launch uint64
 	// statuses are encoded TaskStatus messages, each after its length. Fields that the Task already has are left out.
 	statuses []byte
 	// freed is set once the task has ended and its resources have been released.

@@ -45,6 +45,10 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 		m.sendStatus(f, status)
 		return
 	}
+	if next := u.GetNextLaunch(); next != 0 && next <= t.launch { // it's about an earlier task with this ID
+		m.count(countInvalidUpdates)
+		return
+	}
 	m.count(countValidUpdates)
 	m.takeUpdate(f, t, status, stateOf(u.GetLatestState()))
 	m.sendStatus(f, status)

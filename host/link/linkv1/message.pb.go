@@ -1712,7 +1712,10 @@ type StatusUpdate struct {
 	// 16 bytes, the same as in the status.
 	Uuid []byte `protobuf:"bytes,4,opt,name=uuid,proto3" json:"uuid,omitempty"`
 	// The task's latest state, a mesos.v1.TaskState. It may be newer than this update.
-	LatestState   int32 `protobuf:"varint,5,opt,name=latest_state,json=latestState,proto3" json:"latest_state,omitempty"`
+	LatestState int32 `protobuf:"varint,5,opt,name=latest_state,json=latestState,proto3" json:"latest_state,omitempty"`
+	// One more than the number of the latest launch that the agent has handled on this connection. The update isn't about a task of this
+	// launch or a later one, even if that has the same ID. Older agents leave it 0.
+	NextLaunch    uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1782,6 +1785,13 @@ func (x *StatusUpdate) GetLatestState() int32 {
 	return 0
 }
 
+func (x *StatusUpdate) GetNextLaunch() uint64 {
+	if x != nil {
+		return x.NextLaunch
+	}
+	return 0
+}
+
 // RunTask launches one task.
 type RunTask struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1798,7 +1808,9 @@ type RunTask struct {
 	// is dropped if that has ended.
 	LaunchExecutor bool `protobuf:"varint,5,opt,name=launch_executor,json=launchExecutor,proto3" json:"launch_executor,omitempty"`
 	// The groups and claims of the framework's principal as JSON, for the agent's authorizer. Empty if it has none.
-	Caller        []byte `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller []byte `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`
+	// Greater than that of all earlier launches on this connection. Older masters leave it 0.
+	Number        uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1875,10 +1887,17 @@ func (x *RunTask) GetCaller() []byte {
 	return nil
 }
 
+func (x *RunTask) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // RunGroup launches a task group: all of its tasks, or none.
 type RunGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each task_info has the group's executor. Only the first task has framework_info, launch_executor and caller.
+	// Each task_info has the group's executor. Only the first task has framework_info, launch_executor, caller and number.
 	Tasks         []*RunTask `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2613,21 +2632,24 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x14AcknowledgeOperation\x12%\n" +
 	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\x12\x1f\n" +
 	"\vstatus_uuid\x18\x02 \x01(\fR\n" +
-	"statusUuid\"\xa1\x01\n" +
+	"statusUuid\"\xc2\x01\n" +
 	"\fStatusUpdate\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1f\n" +
 	"\vexecutor_id\x18\x02 \x01(\tR\n" +
 	"executorId\x12\x16\n" +
 	"\x06status\x18\x03 \x01(\fR\x06status\x12\x12\n" +
 	"\x04uuid\x18\x04 \x01(\fR\x04uuid\x12!\n" +
-	"\flatest_state\x18\x05 \x01(\x05R\vlatestState\"\xbe\x01\n" +
+	"\flatest_state\x18\x05 \x01(\x05R\vlatestState\x12\x1f\n" +
+	"\vnext_launch\x18\x06 \x01(\x04R\n" +
+	"nextLaunch\"\xd6\x01\n" +
 	"\aRunTask\x12%\n" +
 	"\x0eframework_info\x18\x01 \x01(\fR\rframeworkInfo\x12\x1b\n" +
 	"\ttask_info\x18\x02 \x01(\fR\btaskInfo\x12\x14\n" +
 	"\x05proof\x18\x03 \x01(\fR\x05proof\x12\x18\n" +
 	"\asecrets\x18\x04 \x03(\fR\asecrets\x12'\n" +
 	"\x0flaunch_executor\x18\x05 \x01(\bR\x0elaunchExecutor\x12\x16\n" +
-	"\x06caller\x18\x06 \x01(\fR\x06caller\"8\n" +
+	"\x06caller\x18\x06 \x01(\fR\x06caller\x12\x16\n" +
+	"\x06number\x18\a \x01(\x04R\x06number\"8\n" +
 	"\bRunGroup\x12,\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x16.mezzo.link.v1.RunTaskR\x05tasks\"\x84\x01\n" +
 	"\bKillTask\x12!\n" +
