@@ -175,7 +175,7 @@ func (a *Agent) messageToExecutor(m *linkv1.FrameworkMessage) {
 // askToKill passes a KILL on to a custom executor. What comes of it is the framework's business. But if somebody else has killed
 // the task, it has to end: the executor is shut down if it doesn't obey.
 func (a *Agent) askToKill(t *task, m *linkv1.KillTask) {
-	grace := min(max(a.killGrace(t, m.GetKillPolicy()), 0), maxShutdownGrace) + destroyAfter
+	grace := min(max(a.orderedGrace(t, m), 0), maxShutdownGrace) + destroyAfter
 	if t.kill == nil || t.kill.by == "" || m.GetKilledBy() != "" && a.now.Mono+grace < t.kill.deadline {
 		a.setKill(t, kill{cause: causeKill, by: m.GetKilledBy(), policy: m.GetKillPolicy()}, grace)
 		a.enforceKill(t)

@@ -50,7 +50,17 @@ func (a *Agent) killTask(m *linkv1.KillTask) {
 		a.askToKill(t, m)
 		return
 	}
-	a.endTask(t, kill{cause: causeKill, by: m.GetKilledBy()}, a.killGrace(t, m.GetKillPolicy()))
+	a.endTask(t, kill{cause: causeKill, by: m.GetKilledBy()}, a.orderedGrace(t, m))
+}
+
+// orderedGrace is killGrace for a message. The master only kills a task by itself if it no longer counts the task's resources, so
+// that task can't stay for long.
+func (a *Agent) orderedGrace(t *task, m *linkv1.KillTask) time.Duration {
+	grace := a.killGrace(t, m.GetKillPolicy())
+	if m.GetKilledBy() == linkv1.ByMaster {
+		return min(grace, a.cfg.ShutdownGrace)
+	}
+	return grace
 }
 
 // killGrace returns the grace period of the KILL, or else the task's, or else the agent's.

@@ -83,6 +83,16 @@ func TestKillGrace(t *testing.T) {
 	}
 }
 
+// The master has given up on the task, and offers its resources to others. So the task can't choose how long it stays.
+func TestKillByMasterLimitsTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.run("t1", killPolicy(1000*time.Hour))
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: "f1", TaskId: "t1", KilledBy: linkv1.ByMaster}}})
+	r.expect("append", "kill terminated", "timer kill 5s")
+}
+
 func TestRepeatedKillOnlyShortensTheGracePeriod(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
