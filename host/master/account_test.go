@@ -223,7 +223,7 @@ func TestWaitingMessagesAreLimited(t *testing.T) {
 	}
 	sent := 0
 	for ; !r.cut[c] && sent < 100; sent++ {
-		r.say(c, &linkv1.FrameworkMessage{FrameworkId: "F", Data: make([]byte, 1<<20)})
+		r.say(c, &linkv1.ExecutorExited{FrameworkId: "F", ExecutorId: string(make([]byte, 1<<20))}) // this one can't be dropped
 	}
 	if sent != 32 {
 		t.Errorf("the connection was closed after %d MB, want 32", sent)

@@ -183,9 +183,10 @@ func TestWaitingMessagesShareTheBudget(t *testing.T) {
 	c := r.hostileAgent("", fakeTasks("F", 0, 2000).GetTasks())
 	status := &mesos.TaskStatus{TaskId: taskID("t"), State: mesos.TaskState_TASK_RUNNING.Enum(), ContainerStatus: &mesos.ContainerStatus{}}
 	status.ContainerStatus.NetworkInfos = slices.Repeat([]*mesos.NetworkInfo{{}}, 4000)
+	u := ReadAgentMessage(c, testEpoch, toMaster(&linkv1.StatusUpdate{FrameworkId: "F", Status: encode(status), Uuid: make([]byte, 16)}))
 	sent := 0
 	for ; !r.cut[c] && sent < 100; sent++ {
-		r.say(c, &linkv1.StatusUpdate{FrameworkId: "F", Status: encode(status), Uuid: make([]byte, 16)})
+		r.say(c, &linkv1.ExecutorExited{FrameworkId: "F", ExecutorId: string(make([]byte, u.Size()))}) // as large, but it can't be dropped
 	}
 	if sent < 5 || sent > 15 {
 		t.Errorf("the connection was closed after %d updates of %d bytes", sent, proto.Size(status))

@@ -49,25 +49,29 @@ const (
 	maxWaiting, ownWaiting      = 32 << 20, 64 << 10
 )
 
-// mayWait reports whether a message may wait for earlier ones. If too many wait already, it closes the connection.
-func (m *Master) mayWait(ev AgentMessage) bool {
+// toWait returns what waits for earlier messages in place of this one, or nil. If too many wait already, it closes the connection.
+func (m *Master) toWait(ev AgentMessage) Event {
 	c := m.conns[ev.Conn]
 	if c == nil || c.flooded {
-		return false
+		return nil
 	}
 	switch {
-	case m.overfills(c, ev.size, 2) && m.mayLose(c, ev):
+	case !m.overfills(c, ev.size, 2):
+	case m.mayLose(c, ev):
 		m.count(countDroppedMessages)
-		return false
-	case m.overfills(c, ev.size, 1):
+		return nil
+	case ev.status != nil && ev.invalid == nil && len(ev.status.GetTaskId().GetValue()) <= maxIDLength:
+		ev = ev.bare()
+	}
+	if m.overfills(c, ev.size, 1) {
 		m.warn("agent sends messages faster than the master can handle them; closing the connection", slog.String("agent", c.agent))
 		m.emit(CloseAgent{Conn: c.id})
 		c.flooded = true
-		return false
+		return nil
 	}
 	c.waiting += ev.size
 	addTo(m.waiting, c.peer, ev.size)
-	return true
+	return ev
 }
 
 // overfills reports whether another message would fill more than one of so many parts of the room for waiting ones.
@@ -77,14 +81,24 @@ func (m *Master) overfills(c *conn, size, parts int) bool {
 		c.waiting+size > ownWaiting/parts && c.peer != "" && m.usedBy(c.peer)+m.waiting[c.peer]+size > most
 }
 
-// mayLose reports whether a message is an executor's update that the agent will repeat. Tenants decide how many and how long those are,
-// and an agent that has just registered sends all of them at once. It doesn't repeat those of removed frameworks.
+// mayLose reports whether a message is from an executor, or an update that the agent will repeat. Tenants decide how many and how long
+// those are, and an agent that has just registered sends all updates at once. It doesn't repeat those of removed frameworks. Nor does it
+// repeat that it doesn't know a task, but another KILL makes it say so again.
 func (m *Master) mayLose(c *conn, ev AgentMessage) bool {
-	if ev.status.GetSource() != mesos.TaskStatus_SOURCE_EXECUTOR {
-		return false
+	if ev.status == nil {
+		return ev.Msg.GetMessage() != nil || len(ev.Msg.GetOperationUpdate().GetStatus().GetUuid()) > 0
 	}
 	f := m.frameworks.get(ev.Msg.GetUpdate().GetFrameworkId())
 	return f != nil && !f.leaving && !m.hasOrphans(c.agent, f.ID)
+}
+
+// bare returns an update with only the IDs and the states. That's all the master needs for a task of a removed framework.
+func (ev AgentMessage) bare() AgentMessage {
+	u := ev.Msg.GetUpdate()
+	return ReadAgentMessage(ev.Conn, ev.Epoch, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
+		FrameworkId: u.GetFrameworkId(), Uuid: u.GetUuid(), LatestState: u.GetLatestState(), NextLaunch: u.GetNextLaunch(),
+		Status: encode(&mesos.TaskStatus{TaskId: ev.status.GetTaskId(), State: ev.status.GetState().Enum()}),
+	}}})
 }
 
 func (ev AgentMessage) subject(m *Master) subject { return m.agentOf(ev.Conn) }

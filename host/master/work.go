@@ -26,7 +26,7 @@ const (
 func (m *Master) dispatch(ev Event) {
 	p := ev.subject(m)
 	if b := m.backlogs[p]; b != nil && p != (subject{}) {
-		if m.mayQueue(b, ev) {
+		if ev := m.toQueue(b, ev); ev != nil {
 			b.Wait(ev)
 		}
 		return
@@ -48,16 +48,17 @@ func (m *Master) dispatch(ev Event) {
 	m.continueLater()
 }
 
-// mayQueue reports whether there is room for an event in a backlog.
-func (m *Master) mayQueue(b *work.Backlog[Event], ev Event) bool {
+// toQueue returns what to add to a backlog for an event, or nil if there is no room.
+func (m *Master) toQueue(b *work.Backlog[Event], ev Event) Event {
 	switch ev := ev.(type) {
 	case AgentMessage:
-		return m.mayWait(ev)
+		return m.toWait(ev)
 	case Rescissions:
-		return b.Waiting() < maxBeforeRescissions
-	default:
-		return true
+		if b.Waiting() >= maxBeforeRescissions {
+			return nil
+		}
 	}
+	return ev
 }
 
 func noSubject(string) subject { return subject{} }
