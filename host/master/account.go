@@ -186,7 +186,16 @@ func (m *Master) present(of holder) int {
 
 // checkMemory returns an error if a principal may not use that much more memory.
 func (m *Master) checkMemory(principal string, more int) error {
-	used := m.present(holder{aPrincipal, principal})
+	return m.checkLimit(principal, m.present(holder{aPrincipal, principal}), more)
+}
+
+// checkLaunchMemory is checkMemory for a launch. It includes the tasks from before a failover, or each failover would let a principal
+// add as many again. They don't count for subscriptions, so a framework can always return to end them.
+func (m *Master) checkLaunchMemory(principal string, more int) error {
+	return m.checkLimit(principal, m.present(holder{aPrincipal, principal})+m.inherited[principal], more)
+}
+
+func (m *Master) checkLimit(principal string, used, more int) error {
 	if more <= 0 || used+more <= m.cfg.MaxPrincipalBytes {
 		return nil
 	}
@@ -219,5 +228,10 @@ func (t *Task) size() int {
 	if t.account.kind == anAgent {
 		return reportedSize(t.Encoded, t.Resources)
 	}
+	return t.launchedSize()
+}
+
+// launchedSize is size for a task that its principal pays for.
+func (t *Task) launchedSize() int {
 	return taskOverhead + len(t.Encoded) + int(t.extra) + excessOf(t.Resources)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"slices"
+	"unique"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -223,6 +224,9 @@ func (m *Master) adoptTask(a *Agent, f *Framework, rt *reportedTask) *Task {
 		Framework: f.ID, ID: rt.task, Agent: a.ID, Encoded: rt.encoded, account: m.agentAccount(a),
 		State: forFramework(f, rt.state), UpdateState: mesos.TaskState_TASK_STAGING, Resources: m.intern(rt.resources),
 		reported: true, proven: rt.proven,
+	}
+	if t.proven {
+		t.inheritedBy = unique.Make(f.Principal)
 	}
 	t.freed = Terminal(t.State)
 	if !t.freed {

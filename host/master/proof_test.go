@@ -139,3 +139,31 @@ func TestOneLargeTaskInEachStep(t *testing.T) {
 		r.more()
 	}
 }
+
+// A failover doesn't give a principal room for more tasks.
+func TestInheritedTasksCount(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes, c.Secret = 1<<20, []byte("secret") })
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(tenant("web"))
+	launch := func(name string) (launched bool) {
+		task := command(name, agent, "cpus:1")
+		task.Data = make([]byte, 600<<10)
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "eng/web", agent, "cpus:1")}, task))
+		return r.m.State().Task(id, name) != nil
+	}
+	launch("old")
+	run, info := r.links[conn][len(r.links[conn])-1].GetRunTask(), r.m.State().Framework(id).Info()
+	r.elect()
+	conn = r.connect("instance-h1")
+	r.say(conn, registering(agentInfo(agent, "h1"), []*linkv1.Task{{FrameworkId: id, TaskInfo: run.GetTaskInfo(), Proof: run.GetProof()}}, info))
+	stream, _ = r.subscribe(info)
+	if launch("too much") {
+		t.Error("the principal has more tasks than fit into its memory")
+	}
+	r.say(conn, update(id, agent, "old", 1, mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FINISHED))
+	r.call(id, stream, acking(agent, "old", 1))
+	if !launch("new") {
+		t.Errorf("the old task still counts: %v", r.lastStatus(stream))
+	}
+}
