@@ -100,6 +100,7 @@ func (a *Agent) completeFramework(f *framework) {
 		return
 	}
 	delete(a.frameworks, f.id)
+	delete(a.link.launches, f.id)
 	a.charge(f, -len(f.info))
 	a.counts.frameworks--
 	if f.recorded {

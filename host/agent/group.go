@@ -36,7 +36,6 @@ func (a *Agent) runGroup(m *linkv1.RunGroup) {
 	if len(runs) == 0 {
 		return
 	}
-	a.link.launch = runs[0].GetNumber()
 	fi, first, ok := a.decodeRun(runs[0])
 	infos := []*mesos.TaskInfo{first}
 	for _, run := range runs[1:] {

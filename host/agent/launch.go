@@ -14,7 +14,6 @@ import (
 // runTask checks, authorizes, records and launches a task. If the task already exists, the message is a repeat, and
 // runTask ignores it.
 func (a *Agent) runTask(m *linkv1.RunTask) {
-	a.link.launch = m.GetNumber()
 	fi, ti, ok := a.decodeRun(m)
 	if !ok {
 		return
@@ -66,6 +65,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 // the message of the first one.
 func (a *Agent) frameworkFor(m *linkv1.RunTask, fi *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) *framework {
 	f := a.frameworks[fi.GetId().GetValue()]
+	a.link.noteLaunch(fi.GetId().GetValue(), m.GetNumber())
 	if a.exit != nil || (f != nil && (f.terminating || f.principal != fi.GetPrincipal())) {
 		a.complain(slog.LevelWarn, fi.GetPrincipal(), "task ignored: the agent or its framework is shutting down",
 			slog.String("framework", fi.GetId().GetValue()), slog.String("task", tasks[0].GetTaskId().GetValue()))

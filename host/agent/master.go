@@ -32,11 +32,19 @@ type link struct {
 	backoff     backoff.Backoff    // between registrations that are refused
 	total       resource.Resources // the agent's, as the master knows them
 	totals      uint64             // how many totals the agent has sent on this connection
-	launch      uint64             // the number of the latest launch on this connection
 	providers   [][]byte           // as the master knows them
 	disagrees   bool               // the master must be told the total, because it counts an operation that has failed
+	// launches has the number of each framework's latest launch on this connection. Launches of different frameworks overtake each other.
+	launches map[string]uint64
 	// held are the messages that wait for the registration, or for operations that are being saved, oldest first.
 	held []*linkv1.ToAgent
+}
+
+func (l *link) noteLaunch(framework string, number uint64) {
+	if l.launches == nil {
+		l.launches = map[string]uint64{}
+	}
+	l.launches[framework] = max(l.launches[framework], number)
 }
 
 // syncs tracks the changes to the durable store. At most one is pending at a time.

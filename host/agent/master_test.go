@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -188,4 +189,43 @@ func TestUpdateFramework(t *testing.T) {
 	if err != nil || f.GetName() != "new" {
 		t.Errorf("framework %v, error %v", f, err)
 	}
+}
+
+// Principals take turns, so an agent doesn't get launches in the order of their numbers. The master drops an update that seems to be older
+// than its task's launch.
+func TestUpdatesNameTheirFrameworksLatestLaunch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	launch := func(framework string, number uint64) {
+		m := runMessage(framework, "t1")
+		m.GetRunTask().Number = number
+		r.say(m)
+	}
+	check := func(when string, want map[string]uint64) {
+		t.Helper()
+		got := map[string]uint64{}
+		for _, e := range r.log {
+			if statusIn(e) != nil {
+				u := e.(SendMaster).Msg.GetUpdate()
+				got[u.GetFrameworkId()] = u.GetNextLaunch()
+			}
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("%s, the updates say %v, want %v", when, got, want)
+		}
+	}
+	launch("f1", 9)
+	launch("f2", 5)
+	for _, e := range r.log {
+		if l, ok := e.(Launch); ok {
+			r.container(containerizer.Started{ID: l.Spec.ID, Pid: 42})
+		}
+	}
+	r.pass(10 * time.Second)
+	check("after the launches", map[string]uint64{"f1": 10, "f2": 6})
+	r.step(MasterGone{Conn: testConn})
+	r.register()
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: "f3", TaskId: "t1"}}})
+	check("on the next connection", map[string]uint64{"f1": 1, "f2": 1, "f3": 0})
 }

@@ -157,13 +157,17 @@ func (a *Agent) sendUpdate(t *task) {
 }
 
 func (a *Agent) sendStatus(framework, executor string, u update, latest mesos.TaskState) {
+	var next uint64
+	if a.frameworks[framework] != nil {
+		next = a.link.launches[framework] + 1
+	}
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
 		FrameworkId: framework,
 		ExecutorId:  executor,
 		Status:      u.status,
 		Uuid:        u.uuid,
 		LatestState: int32(latest),
-		NextLaunch:  a.link.launch + 1,
+		NextLaunch:  next,
 	}}})
 }
 

@@ -1713,8 +1713,8 @@ type StatusUpdate struct {
 	Uuid []byte `protobuf:"bytes,4,opt,name=uuid,proto3" json:"uuid,omitempty"`
 	// The task's latest state, a mesos.v1.TaskState. It may be newer than this update.
 	LatestState int32 `protobuf:"varint,5,opt,name=latest_state,json=latestState,proto3" json:"latest_state,omitempty"`
-	// One more than the number of the latest launch that the agent has handled on this connection. The update isn't about a task of this
-	// launch or a later one, even if that has the same ID. Older agents leave it 0.
+	// One more than the number of the framework's latest launch that the agent has handled on this connection. The update isn't about a task
+	// of this launch or a later one, even if that has the same ID. It's 0 if the agent doesn't know the framework, or is older.
 	NextLaunch    uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
