@@ -43,6 +43,10 @@ type described struct {
 	sized  sizing          // what its container has
 	sizing *sizing         // what a Resize has asked for; nil if none is under way
 
+	ofTasks resource.Resources // what its tasks add to its container; see count
+	beyond  map[string]float64 // see beyondRequests; nil after a change
+	checked sizing             // see hasMappedPorts
+
 	evictAt time.Duration // on the monotonic clock, if it's still too large then; 0 unless it's too large
 	evicted string        // why; see evict
 	unpaid  bool          // see countUnpaid

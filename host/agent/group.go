@@ -88,7 +88,7 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 	work.Each(a.budget, slices.Clone(g.tasks), func(t *task) {
 		a.addTask(g.executor, t)
 		a.chargeUpdates(t)
-		a.hold(t.facts.resources, &t.held)
+		a.holdTask(t)
 		a.recordTask(t)
 		if a.cfg.AuthorizeTasks {
 			id := a.randomID()

@@ -52,7 +52,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 			"The task needs "+t.facts.resources.String()+", which the agent does not have free"))
 		return
 	}
-	a.hold(t.facts.resources, &t.held)
+	a.holdTask(t)
 	c := a.addContainer(t.executor, t)
 	if a.cfg.AuthorizeTasks {
 		a.emit(Authorize{Container: c.id, Principal: f.principal, Framework: m.FrameworkInfo, Task: t.info, Caller: m.Caller})

@@ -191,7 +191,7 @@ func (a *Agent) recoverTask(r *recordedTask, frameworkInfo []byte) *task {
 		a.recoverContainer(t, r)
 	}
 	if !terminal(t.state) {
-		a.hold(t.facts.resources, &t.held)
+		a.holdTask(t)
 		if r.Kill != nil {
 			t.kill = a.recoverKill(*r.Kill)
 		}

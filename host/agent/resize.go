@@ -44,28 +44,66 @@ func (s sizing) equal(other sizing) bool {
 	return s.limits != nil && s.resources.Equal(other.resources) && maps.Equal(s.limits, other.limits)
 }
 
+// holdTask counts a task's resources as used, by the agent and by its executor.
+func (a *Agent) holdTask(t *task) {
+	a.hold(t.facts.resources, &t.held)
+	if t.held {
+		t.executor.count(t, resource.Resources.Add)
+	}
+}
+
+// releaseTask undoes holdTask.
+func (a *Agent) releaseTask(t *task) {
+	if t.held {
+		t.executor.count(t, resource.Resources.Sub)
+	}
+	a.release(t.facts.resources, &t.held)
+}
+
+// count adds a task to the size of its executor, or subtracts it. Adding up all tasks for each launch would take quadratic time.
+func (e *executor) count(t *task, change func(sum, r resource.Resources) (resource.Resources, error)) {
+	if e.described == nil {
+		return
+	}
+	r := t.facts.resources
+	if e.confinesApart(t) {
+		r = r.Filter(func(r resource.Resource) bool { return r.Name != "cpus" && r.Name != "mem" && r.Name != "disk" })
+	}
+	if !e.custom { // its volumes are mounted in its own container
+		r = r.Minus(r.PersistentVolumes())
+	}
+	if sum, err := change(e.ofTasks, r); err == nil { // it always works, because the same is in Agent.used
+		e.ofTasks = sum
+	}
+	e.beyond = nil
+}
+
+// confinesApart reports whether a task has its own cgroups. The executor must not get its resources and limits a second time.
+func (e *executor) confinesApart(t *task) bool { return t.facts.ownCgroups && !e.custom }
+
+// beyondRequests returns by how much the limits of the executor's tasks exceed their requests.
+func (e *executor) beyondRequests() map[string]float64 {
+	if e.beyond != nil {
+		return e.beyond
+	}
+	e.beyond = map[string]float64{}
+	for _, t := range e.tasks {
+		if t.held && !e.confinesApart(t) {
+			for name, l := range t.facts.limits {
+				e.beyond[name] += l.Float() - t.facts.resources.Amount(name).Float()
+			}
+		}
+	}
+	return e.beyond
+}
+
 // needs returns the size for an executor and its tasks. Where a task has no limit, its request counts.
 func (e *executor) needs() sizing {
 	s := sizing{e.resources, map[string]resource.Limit{}}
-	beyond := map[string]float64{}
-	for _, t := range e.tasks {
-		r, limits := t.facts.resources, t.facts.limits
-		if t.facts.ownCgroups && !e.custom { // it's confined on its own, so the executor would have these a second time
-			r, limits = r.Filter(func(r resource.Resource) bool { return r.Name != "cpus" && r.Name != "mem" && r.Name != "disk" }), nil
-		}
-		if !e.custom { // its volumes are mounted in its own container
-			r = r.Minus(r.PersistentVolumes())
-		}
-		sum, err := s.resources.Add(r)
-		if !t.held || err != nil {
-			continue
-		}
+	if sum, err := e.resources.Add(e.ofTasks); err == nil {
 		s.resources = sum
-		for name, l := range limits {
-			beyond[name] += l.Float() - t.facts.resources.Amount(name).Float()
-		}
 	}
-	for name, more := range beyond {
+	for name, more := range e.beyondRequests() {
 		l, err := resource.ParseLimit(s.resources.Amount(name).Float() + more)
 		if err != nil {
 			l = resource.Infinite() // it's more than any machine has
@@ -75,12 +113,21 @@ func (e *executor) needs() sizing {
 	return s
 }
 
+// hasMappedPorts reports whether a size includes all ports that the executor maps. That's slow, so it checks each size only once.
+func (e *executor) hasMappedPorts(s sizing) bool {
+	if !e.checked.equal(s) && mapsPorts(e.asked) && checkNetworks(e.asked, s.resources) != nil {
+		return false
+	}
+	e.checked = s
+	return true
+}
+
 // resize reports whether an executor's container has the right size, and sees to it otherwise.
 func (a *Agent) resize(e *executor) (right bool) {
 	want := e.needs()
 	_, failed := a.timers[e.timer(TimerResize)]
 	switch {
-	case want.resources.Amount("gpus") < e.gpus || mapsPorts(e.asked) && checkNetworks(e.asked, want.resources) != nil:
+	case want.resources.Amount("gpus") < e.gpus || !e.hasMappedPorts(want):
 		// They can't be taken from a running container, and others are about to get them.
 		a.evict(e, "it has the GPUs or mapped ports of a task that has ended")
 	case e.sizing != nil || failed && len(e.queue) == 0:

@@ -139,7 +139,7 @@ func (a *Agent) terminate(t *task, status *mesos.TaskStatus) {
 	a.cancelTimer(t.timer(TimerKill))
 	a.cancelTimer(t.timer(TimerCompletion))
 	a.stopChecks(t)
-	a.release(t.facts.resources, &t.held)
+	a.releaseTask(t)
 	a.update(t, status)
 	if c := t.container(); c != nil {
 		a.emit(Destroy{Container: c.id}) // its end is recorded, so nobody needs the container anymore
