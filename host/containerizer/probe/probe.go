@@ -5,6 +5,7 @@ package probe
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // Limits for a whole probe, with all its redirects.
@@ -35,8 +37,13 @@ const (
 // ErrBusy means that a probe has no result, because the other probes of its owner take too much memory.
 var ErrBusy = errors.New("other HTTP checks of the same principal are waiting for the rest of long responses")
 
-// Budget limits the memory of the probes that are under way, for each owner. The zero value is ready. It's safe for concurrent use.
+// Budget limits the memory and the CPUs of the probes that are under way, for each owner. The zero value is ready. It's safe for
+// concurrent use.
 type Budget struct {
+	// computing lets only one probe of each owner run at a time; any number can wait for their servers. A server can make a TLS handshake take
+	// many milliseconds, and hundreds of those at once would starve the rest of the agent.
+	computing turn.Lines
+
 	mu   sync.Mutex
 	used map[string]int
 }
@@ -86,7 +93,21 @@ type client struct {
 	budget  *Budget
 	owner   string
 	charged int
-	busy    bool // the budget was used up
+	busy    bool   // the budget was used up
+	leave   func() // ends its turn; nil without one
+}
+
+// takeTurn waits until no other probe of the owner is computing.
+func (c *client) takeTurn(ctx context.Context) (err error) {
+	c.leave, err = c.budget.computing.Take(ctx, c.owner, 1)
+	return err
+}
+
+func (c *client) endTurn() {
+	if c.leave != nil {
+		c.leave()
+		c.leave = nil
+	}
 }
 
 // charge counts bytes until the probe ends, and reports whether it may go on.
@@ -139,14 +160,17 @@ func (c *client) get(ctx context.Context, target *url.URL) (int, *url.URL, error
 	if err != nil {
 		return 0, nil, err
 	}
+	defer c.endTurn()
 	defer raw.Close() //nolint:errcheck // the response says whether it worked
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	var conn net.Conn = limitedConn{raw, c}
+	var conn net.Conn = limitedConn{raw, c, func() error { return c.takeTurn(ctx) }}
 	if target.Scheme == "https" {
 		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, VerifyConnection: fewURIs}) //nolint:gosec // as in Mesos; nothing secret is sent
 	}
 	request := &http.Request{URL: target, Close: true, Header: http.Header{"User-Agent": {"mezzo-check"}, "Accept": {"*/*"}}}
-	err = request.Write(conn)
+	if err = c.takeTurn(ctx); err == nil {
+		err = request.Write(conn)
+	}
 	for reader := bufio.NewReader(conn); err == nil; {
 		var response *http.Response
 		response, err = http.ReadResponse(reader, request) //nolint:bodyclose // that would read it
@@ -181,21 +205,32 @@ var errTooLong = errors.New("the response's header is too long")
 
 func (c *client) exhausted() bool { return c.bytes >= maxBytes || c.reads >= maxReads }
 
-// limitedConn is a connection that fails once its client has read enough.
+// limitedConn is a connection that fails once its client has read enough. While it waits for the server, other probes have their turn.
 type limitedConn struct {
 	net.Conn
-	client *client
+	client   *client
+	takeTurn func() error
+}
+
+func (l limitedConn) Write(b []byte) (int, error) {
+	l.client.endTurn()
+	n, err := l.Conn.Write(b)
+	return n, cmp.Or(l.takeTurn(), err)
 }
 
 func (l limitedConn) Read(b []byte) (int, error) {
 	if l.client.busy || l.client.exhausted() {
 		return 0, errTooLong
 	}
+	l.client.endTurn()
 	n, err := l.Conn.Read(b[:min(len(b), maxBytes-l.client.bytes)])
 	l.client.bytes += n
 	l.client.reads++
 	if !l.client.charge(n) {
 		return 0, ErrBusy
+	}
+	if late := l.takeTurn(); late != nil {
+		return 0, late
 	}
 	return n, err
 }

@@ -148,3 +148,45 @@ func TestUnfinishedHeaders(t *testing.T) { //nolint:paralleltest // it measures 
 		}
 	})
 }
+
+// busyConn keeps its probe busy until done is closed, like a certificate that is slow to check.
+type busyConn struct {
+	net.Conn
+	done <-chan struct{}
+}
+
+func (c busyConn) Close() error {
+	<-c.done
+	return c.Conn.Close()
+}
+
+// The probes of one owner keep only one CPU busy, and don't delay those of others.
+func TestProbesTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var budget probe.Budget
+		ok, done, passed := answering([]byte("HTTP/1.1 200 OK\r\n\r\n")), make(chan struct{}), make(chan string, 4)
+		start := func(owner string, dial probe.Dial) {
+			go func() {
+				if _, err := budget.Run(t.Context(), owner, dial, containerizer.Probe{Kind: containerizer.ProbeHTTP}); err == nil {
+					passed <- owner
+				}
+			}()
+			synctest.Wait()
+		}
+		start("mallory", func(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
+			conn, err := ok(ctx, address)
+			return busyConn{conn, done}, err
+		})
+		start("mallory", ok)
+		start("shop", answering(nil)) // a probe that waits for its server has no turn
+		start("shop", ok)
+		if n := len(passed); n != 1 || <-passed != "shop" {
+			t.Errorf("%d probes have passed, want only that of the other owner", n)
+		}
+		close(done)
+		if synctest.Wait(); len(passed) != 2 {
+			t.Errorf("%d more probes have passed, want 2", len(passed))
+		}
+	})
+}
