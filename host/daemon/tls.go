@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/link"
 	"github.com/mezzo-cluster/mezzo/host/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // serverTLS returns the TLS settings with the daemon's certificate, or nil without a tls block.
@@ -51,6 +52,7 @@ func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handsha
 	}
 	agents := certificate.SignedBy(cas)
 	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
+	conf.VerifyPeerCertificate = strangers.FewURIs
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		if s.DidResume && agents.StillValid(s.PeerCertificates) {
 			return nil
@@ -86,7 +88,7 @@ func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
 		conf.ClientAuth = tls.RequireAnyClientCert
 	}
 	clients := certificate.SignedBy(cas)
-	conf.ClientCAs = clients.CAs()
+	conf.ClientCAs, conf.VerifyPeerCertificate = clients.CAs(), strangers.FewURIs
 	conf.VerifyConnection = func(s tls.ConnectionState) (err error) {
 		if len(s.PeerCertificates) > 0 {
 			_, err = clients.Verify(s.PeerCertificates)

@@ -1,4 +1,5 @@
-// Package sharedkey secures connections between processes that know the same secret. It imports only the standard library.
+// Package sharedkey secures connections between processes that know the same secret. It imports only internal/strangers and the
+// standard library.
 package sharedkey
 
 import (
@@ -11,6 +12,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // minKey is the least number of characters in a secret.
@@ -38,7 +41,8 @@ func TLS(purpose, peer string, secrets []string) (*tls.Config, error) {
 	return &tls.Config{
 		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: keys[0]}},
 		MinVersion:   tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
-		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection checks the public key instead of a name and a CA
+		VerifyPeerCertificate: strangers.FewURIs,
+		InsecureSkipVerify:    true, //nolint:gosec // VerifyConnection checks the public key instead of a name and a CA
 		VerifyConnection: func(c tls.ConnectionState) error {
 			shown, _ := c.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
 			if !slices.ContainsFunc(keys, func(k ed25519.PrivateKey) bool { return shown.Equal(k.Public()) }) {

@@ -4,8 +4,10 @@ package strangers
 import (
 	"container/list"
 	"context"
+	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 )
 
 // Budget estimates memory, in bytes.
@@ -14,11 +16,12 @@ type Budget struct {
 	Each, PerByte int
 	// Total is for all connections that aren't trusted.
 	Total int
+	// Once the server has written to a connection, it takes Answered more. Each byte after that, or after the first Usual, takes
+	// Parsed more. These extras don't count against the host, which may just have long certificates.
+	Answered, Usual, Parsed int
+	// Longest is how many bytes can be read from a connection that isn't trusted. 0 means any number.
+	Longest int
 }
-
-// Handshakes returns the budget for a port where each connection begins with mutual TLS. A megabyte is enough for about 80 that
-// have begun.
-func Handshakes(total int) Budget { return Budget{Each: 8 << 10, PerByte: 2, Total: total} }
 
 // modest is how many times Budget.Each an honest host may need for signing in.
 const modest = 8
@@ -71,6 +74,8 @@ func (l *Listener) forget(c *conn) {
 		return
 	}
 	l.charge(c, -c.used)
+	l.used -= c.extra
+	c.read, c.extra = 0, 0
 	h := l.hosts[c.host]
 	if h.conns.Remove(c.place); h.conns.Len() == 0 {
 		delete(l.hosts, c.host)
@@ -115,12 +120,15 @@ func (l *Listener) excess(total int) *conn {
 type conn struct {
 	net.Conn
 
-	of   *Listener
-	host string
+	of       *Listener
+	host     string
+	answered atomic.Bool
 	// The listener's lock protects the rest. place is nil while the connection is trusted.
 	place  *list.Element // among those of its host
 	age    *list.Element // among all
 	used   int
+	read   int // bytes
+	extra  int // what it takes besides used; see Budget.Answered
 	closed bool
 	cancel context.CancelFunc
 }
@@ -143,16 +151,50 @@ func (c *conn) doubt() {
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.of.mu.Lock()
+	l := c.of
+	l.mu.Lock()
 	counts := c.place != nil
 	if counts {
-		c.of.charge(c, n*c.of.budget.PerByte)
+		c.count(n)
 	}
-	c.of.mu.Unlock()
+	tooLong := l.budget.Longest > 0 && c.read > l.budget.Longest
+	l.mu.Unlock()
+	if tooLong {
+		return 0, fmt.Errorf("the client has sent more than %d bytes before it was authenticated", l.budget.Longest)
+	}
 	if counts {
-		c.of.trim()
+		l.trim()
 	}
 	return n, err
+}
+
+// count charges for bytes that were read. It must be called with the lock.
+func (c *conn) count(n int) {
+	l := c.of
+	l.charge(c, n*l.budget.PerByte)
+	if c.read += n; !c.answered.Load() {
+		n = min(n, max(0, c.read-l.budget.Usual))
+	}
+	c.addExtra(n * l.budget.Parsed)
+}
+
+// addExtra must be called with the lock.
+func (c *conn) addExtra(bytes int) {
+	c.extra += bytes
+	c.of.used += bytes
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	if !c.answered.Swap(true) {
+		c.of.mu.Lock()
+		if c.place != nil {
+			c.addExtra(c.of.budget.Answered)
+		}
+		c.of.mu.Unlock()
+		c.of.trim()
+	}
+	return c.Conn.Write(b)
 }
 
 // Close implements net.Conn.

@@ -88,3 +88,52 @@ func TestManyAddressesLockNobodyOut(t *testing.T) {
 		t.Error("the client was closed before older connections")
 	}
 }
+
+// Long handshakes count as what they may take once they're parsed, until they end.
+func TestLongHandshakes(t *testing.T) {
+	t.Parallel()
+	p := &pipes{}
+	l := Limit(p, Handshakes(1<<20))
+	send := func(n int) error {
+		client, server := net.Pipe()
+		p.next = from{server, "10.0.0.1"}
+		go func() { _, _ = client.Write(make([]byte, n)) }()
+		c, _ := l.Accept()
+		t.Cleanup(func() { c.Close() })
+		_, err := io.ReadFull(c, make([]byte, n))
+		return err
+	}
+	for range 10 {
+		if err := send(32 << 10); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if open := l.conns.Len(); open != 2 {
+		t.Errorf("%d connections are open, want 2", open)
+	}
+	if err := send(64 << 10); err == nil {
+		t.Error("a handshake of 64 KiB was read")
+	}
+	for l.conns.Len() > 0 {
+		l.CloseOne()
+	}
+	if l.used != 0 {
+		t.Errorf("%d bytes are still counted", l.used)
+	}
+}
+
+// A client that sends a short hello can't use the rest of the usual bytes for certificates.
+func TestBytesAfterTheAnswer(t *testing.T) {
+	t.Parallel()
+	client, server := net.Pipe()
+	b := Handshakes(1 << 20)
+	l := Limit(&pipes{next: from{server, "10.0.0.1"}}, b)
+	c, _ := l.Accept()
+	defer c.Close()
+	go func() { _, _ = io.Copy(client, client) }()
+	_, _ = c.Write(make([]byte, 1000))
+	_, _ = io.ReadFull(c, make([]byte, 1000))
+	if want := b.Each + b.Answered + 1000*(b.PerByte+b.Parsed); l.used != want {
+		t.Errorf("%d bytes are counted, want %d", l.used, want)
+	}
+}

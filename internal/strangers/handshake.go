@@ -1,0 +1,31 @@
+package strangers
+
+import (
+	"crypto/x509"
+	"fmt"
+)
+
+// Handshakes returns the budget for a port where each connection begins with mutual TLS. A megabyte is enough for about 60 that
+// have begun. A list of short items, such as protocols or host names, takes about ten times its length once it's parsed.
+// A server that asks for certificates also needs FewURIs.
+func Handshakes(total int) Budget {
+	return Budget{Each: 8 << 10, PerByte: 2, Total: total, Answered: 6 << 10, Usual: 1600, Parsed: 10, Longest: 40 << 10}
+}
+
+// FewURIs is for tls.Config.VerifyPeerCertificate. It refuses certificates that would take megabytes for as long as the connection
+// lasts: a URI of two bytes takes almost 200 in memory. VerifyConnection is too late for that, because TLS 1.2 first waits for
+// the client's next message.
+func FewURIs(shown [][]byte, _ [][]*x509.Certificate) error {
+	const most = 32
+	uris := 0
+	for _, der := range shown {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil {
+			return err
+		}
+		if uris += len(cert.URIs); uris > most {
+			return fmt.Errorf("the certificates have more than %d URIs", most)
+		}
+	}
+	return nil
+}
