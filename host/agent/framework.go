@@ -85,11 +85,14 @@ func (a *Agent) shutdownFramework(id string) {
 	f.terminating = true
 	work.Each(a.budget, f.currentExecutors(), a.shutDown)
 	work.Each(a.budget, f.sortedTasks(), func(t *task) {
-		if terminal(t.state) {
-			a.forget(t)
-		} else {
+		if !terminal(t.state) {
 			a.endTask(t, kill{cause: causeShutdown}, a.shutdownGrace(t.executor))
+			return
 		}
+		if len(t.stream.waiting) == 1 { // a busy master may have dropped it, and would then hold the task's resources for good
+			a.sendUpdate(t)
+		}
+		a.forget(t)
 	})
 	a.budget.Then(func() { a.completeFramework(f) })
 }

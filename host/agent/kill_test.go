@@ -227,9 +227,9 @@ func TestShutdownFramework(t *testing.T) {
 	r.register()
 	running := r.run("t1")
 	r.launch("t2")
-	r.exited(r.run("t3"), 0) // not acknowledged
+	r.exited(r.run("t3"), 0) // not acknowledged, so the master may not know
 	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
-	r.expect("append", "kill terminated", "timer kill 5s", "destroy", "cancel update", "timer sandbox 168h0m0s")
+	r.expect("append", "kill terminated", "timer kill 5s", "destroy", "update t3 TASK_FINISHED", "cancel update", "timer sandbox 168h0m0s")
 	r.say(runMessage("f1", "t4"))
 	r.expect("update t4 TASK_DROPPED REASON_EXECUTOR_TERMINATED")
 	r.container(containerizer.Exited{ID: running, WaitStatus: 15, Known: true})

@@ -4,11 +4,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // repeatCheck checks when an agent repeats status updates: at once when the master or the framework returns,
-// and otherwise only after waiting long enough for the acknowledgement.
+// once more when the framework is removed, and otherwise only after waiting long enough for the acknowledgement.
 type repeatCheck struct {
 	c *agentCheck
 	// registered records whether the agent was registered before the current event.
@@ -41,7 +42,7 @@ func (r *repeatCheck) stepped(ev agent.Event, effects []agent.Effect) {
 			continue
 		}
 		uuid := string(send.Msg.GetUpdate().GetUuid())
-		if said[uuid] && !several || r.sent[uuid] && !reason && !r.answers(ev, send.Msg.GetUpdate()) {
+		if said[uuid] && !several || r.sent[uuid] && !reason && !r.answers(ev, send.Msg.GetUpdate()) && !r.lastChance(ev, send.Msg.GetUpdate()) {
 			r.c.p.w.violate("%s repeats an update of framework %s without a reason after %T", r.c.p.name,
 				send.Msg.GetUpdate().GetFrameworkId(), ev)
 		}
@@ -90,6 +91,11 @@ func (r *repeatCheck) answers(ev agent.Event, u *linkv1.StatusUpdate) bool {
 	task := r.c.p.w.ledger.task(u.GetFrameworkId(), kill.GetTaskId())
 	return kill != nil && kill.GetFrameworkId() == u.GetFrameworkId() && kill.GetTaskId() == u.GetExecutorId() &&
 		(task == nil || task.on == nil)
+}
+
+// lastChance reports whether an update is the end of a task whose framework has just been removed. The agent then forgets the task.
+func (r *repeatCheck) lastChance(ev agent.Event, u *linkv1.StatusUpdate) bool {
+	return r.c.heard(ev).GetShutdownFramework().GetFrameworkId() == u.GetFrameworkId() && master.Terminal(mesos.TaskState(u.GetLatestState()))
 }
 
 // said records an update that was sent.
