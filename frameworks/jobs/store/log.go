@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -60,11 +61,14 @@ func (d *database) writeFile(l *raft.Log) error {
 	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
+	if err := os.Rename(next, d.pathOf(l)); err != nil || runtime.GOOS == "windows" { // Windows can't sync a folder
+		return err
+	}
 	dir, err := os.Open(d.dir)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(next, d.pathOf(l)), dir.Sync(), dir.Close())
+	return cmp.Or(dir.Sync(), dir.Close())
 }
 
 // GetLog implements raft.LogStore.
