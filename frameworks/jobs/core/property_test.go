@@ -75,5 +75,6 @@ func TestJobsConverge(t *testing.T) {
 		w.done(w.Submit(job.Submission{Stop: names, Purge: true}))
 		w.pass(7)
 		w.equal([]any{w.state.Jobs(), w.state.Export().Instances, w.tasks, w.last.Wanting, w.last.Wake.IsZero()}, "[[] [] map[] false true]")
+		w.checkCommitted()
 	})
 }

@@ -28,6 +28,8 @@ type world struct {
 	launches int
 	restarts int
 	last     Output
+	// committed has all changes so far, by the JSON that they had then.
+	committed map[string]job.Change
 	// always is checked after every step.
 	always func()
 }
@@ -41,6 +43,7 @@ type process struct {
 
 func newWorld(t rapid.TB, racks ...string) *world {
 	w := &world{TB: t, state: job.NewState(), time: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), tasks: map[string]*process{}, always: func() {}}
+	w.committed = map[string]job.Change{}
 	for _, rack := range racks {
 		w.join(rack)
 	}
@@ -115,7 +118,7 @@ func (w *world) step() {
 		var change job.Change
 		data, _ := json.Marshal(w.last.Change)
 		w.must(json.Unmarshal(data, &change))
-		w.state = w.state.Apply(change)
+		w.state, w.committed[string(data)] = w.state.Apply(change), w.last.Change
 		for _, a := range w.last.Answers {
 			for _, l := range a.Launches {
 				w.tasks[l.Instance.ID] = &process{Launch: l}
@@ -208,6 +211,14 @@ func (w *world) layout() []int {
 		counts[slices.IndexFunc(w.machines, func(a Agent) bool { return a.ID == p.Instance.Agent })]++
 	}
 	return counts
+}
+
+// checkCommitted checks that the core hasn't modified any of its earlier changes. The leader's store shares them.
+func (w *world) checkCommitted() {
+	for was, change := range w.committed {
+		data, _ := json.Marshal(change)
+		w.equal(string(data), was)
+	}
 }
 
 // keep checks from now on that web has enough instances that serve, and not too many tasks.
