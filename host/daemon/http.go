@@ -55,7 +55,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	showConn(s.server)
 	l = &limitedListener{Listener: unsentListener{l}, most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
 	if settings != nil {
-		l = pacedListener{strangers.Limit(l, strangers.Handshakes(32<<20)), newPacer()}
+		l = pacedListener{strangers.Limit(l, strangers.Handshakes(20<<20)), newPacer()}
 	}
 	l = headerListener{l, settings, clients, newHandshakeLog(log)}
 	go func() {

@@ -72,12 +72,12 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 	if !secure {
 		return limited
 	}
-	return limitHandshakes(limited, 64<<20)
+	return limitHandshakes(limited, 40<<20)
 }
 
 // limitMasters limits the listener for other masters in the same way.
 func limitMasters(l net.Listener, most int, log *slog.Logger) net.Listener {
-	return limitHandshakes(&limitedListener{Listener: l, most: int64(most), log: log}, 32<<20)
+	return limitHandshakes(&limitedListener{Listener: l, most: int64(most), log: log}, 8<<20)
 }
 
 func limitHandshakes(limited *limitedListener, memory int) net.Listener {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 )
 
 // Budget estimates memory, in bytes.
@@ -16,9 +15,9 @@ type Budget struct {
 	Each, PerByte int
 	// Total is for all connections that aren't trusted.
 	Total int
-	// Once the server has written to a connection, it takes Answered more. Each byte after that, or after the first Usual, takes
-	// Parsed more. These extras don't count against the host, which may just have long certificates.
-	Answered, Usual, Parsed int
+	// A connection that has sent something takes Begun more, and each of its bytes Parsed more. These extras don't count against the
+	// host, which may just have long certificates.
+	Begun, Parsed int
 	// Longest is how many bytes can be read from a connection that isn't trusted. 0 means any number.
 	Longest int
 }
@@ -120,15 +119,14 @@ func (l *Listener) excess(total int) *conn {
 type conn struct {
 	net.Conn
 
-	of       *Listener
-	host     string
-	answered atomic.Bool
+	of   *Listener
+	host string
 	// The listener's lock protects the rest. place is nil while the connection is trusted.
 	place  *list.Element // among those of its host
 	age    *list.Element // among all
 	used   int
 	read   int // bytes
-	extra  int // what it takes besides used; see Budget.Answered
+	extra  int // what it takes besides used; see Budget.Begun
 	closed bool
 	cancel context.CancelFunc
 }
@@ -172,29 +170,11 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) count(n int) {
 	l := c.of
 	l.charge(c, n*l.budget.PerByte)
-	if c.read += n; !c.answered.Load() {
-		n = min(n, max(0, c.read-l.budget.Usual))
+	extra := n * l.budget.Parsed
+	if c.read == 0 && n > 0 {
+		extra += l.budget.Begun
 	}
-	c.addExtra(n * l.budget.Parsed)
-}
-
-// addExtra must be called with the lock.
-func (c *conn) addExtra(bytes int) {
-	c.extra += bytes
-	c.of.used += bytes
-}
-
-// Write implements net.Conn.
-func (c *conn) Write(b []byte) (int, error) {
-	if !c.answered.Swap(true) {
-		c.of.mu.Lock()
-		if c.place != nil {
-			c.addExtra(c.of.budget.Answered)
-		}
-		c.of.mu.Unlock()
-		c.of.trim()
-	}
-	return c.Conn.Write(b)
+	c.read, c.extra, l.used = c.read+n, c.extra+extra, l.used+extra
 }
 
 // Close implements net.Conn.

@@ -121,19 +121,3 @@ func TestLongHandshakes(t *testing.T) {
 		t.Errorf("%d bytes are still counted", l.used)
 	}
 }
-
-// A client that sends a short hello can't use the rest of the usual bytes for certificates.
-func TestBytesAfterTheAnswer(t *testing.T) {
-	t.Parallel()
-	client, server := net.Pipe()
-	b := Handshakes(1 << 20)
-	l := Limit(&pipes{next: from{server, "10.0.0.1"}}, b)
-	c, _ := l.Accept()
-	defer c.Close()
-	go func() { _, _ = io.Copy(client, client) }()
-	_, _ = c.Write(make([]byte, 1000))
-	_, _ = io.ReadFull(c, make([]byte, 1000))
-	if want := b.Each + b.Answered + 1000*(b.PerByte+b.Parsed); l.used != want {
-		t.Errorf("%d bytes are counted, want %d", l.used, want)
-	}
-}

@@ -16,6 +16,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,6 +35,7 @@ func TestHandshakesThatGrow(t *testing.T) {
 		{"huge certificates", "listen", 40, showURIs(tls.VersionTLS12, 125_000)},
 		{"URIs", "agent_listen", 150, showURIs(tls.VersionTLS13, 14_000)},
 		{"URIs", "raft_listen", 150, showURIs(tls.VersionTLS13, 14_000)},
+		{"protocols", "agent_listen", 7000, offerProtocols},
 	} {
 		t.Run(c.name+" to "+c.port, func(t *testing.T) {
 			master, address := masterWithTLS(t, c.port)
@@ -119,6 +121,27 @@ func showURIs(version uint16, uris int) func(*testing.T, string) func(net.Conn) 
 		return func(conn net.Conn) { _ = tls.Client(&stopping{Conn: conn, without: after}, conf).Handshake() }
 	}
 }
+
+// offerProtocols returns a client whose hello has the usual length, but is mostly a list of protocols. It never answers the server.
+func offerProtocols(*testing.T, string) func(net.Conn) {
+	var hello bytes.Buffer
+	conf := &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}, NextProtos: slices.Repeat([]string{"p"}, 690)}
+	_ = tls.Client(&recording{to: &hello}, conf).Handshake()
+	return func(conn net.Conn) {
+		_, _ = conn.Write(hello.Bytes())
+		_, _ = conn.Read(make([]byte, 1))
+	}
+}
+
+// recording is a client's connection to nowhere.
+type recording struct {
+	net.Conn
+
+	to io.Writer
+}
+
+func (r *recording) Read([]byte) (int, error)    { return 0, io.EOF }
+func (r *recording) Write(b []byte) (int, error) { return r.to.Write(b) }
 
 // stopping is a client's connection that leaves out the last records of its answer to the server, and then fails.
 type stopping struct {
