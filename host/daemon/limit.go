@@ -72,16 +72,18 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 	if !secure {
 		return limited
 	}
-	return limitHandshakes(limited, 40<<20)
+	budget := strangers.Handshakes(48 << 20)
+	budget.Crowd = 1000 // those fit into the budget; after a failover, thousands of agents connect at once
+	return limitHandshakes(limited, budget)
 }
 
 // limitMasters limits the listener for other masters in the same way.
 func limitMasters(l net.Listener, most int, log *slog.Logger) net.Listener {
-	return limitHandshakes(&limitedListener{Listener: l, most: int64(most), log: log}, 8<<20)
+	return limitHandshakes(&limitedListener{Listener: l, most: int64(most), log: log}, strangers.Handshakes(8<<20))
 }
 
-func limitHandshakes(limited *limitedListener, memory int) net.Listener {
-	handshakes := strangers.Limit(limited, strangers.Handshakes(memory))
+func limitHandshakes(limited *limitedListener, budget strangers.Budget) net.Listener {
+	handshakes := strangers.Limit(limited, budget)
 	limited.room = handshakes.CloseOne
 	return pacedListener{handshakes, newPacer()}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 )
 
 // Budget estimates memory, in bytes.
@@ -20,10 +21,16 @@ type Budget struct {
 	Begun, Parsed int
 	// Longest is how many bytes can be read from a connection that isn't trusted. 0 means any number.
 	Longest int
+	// While there are Crowd connections that are all younger than patience, new ones wait. 0 means never. Otherwise, a burst of slow
+	// clients closes each other's connections, and they start again and again.
+	Crowd int
 }
 
 // modest is how many times Budget.Each an honest host may need for signing in.
 const modest = 8
+
+// patience is how long a crowd can keep new connections waiting.
+const patience = time.Second
 
 // Limit returns a listener that keeps to a budget. It closes the oldest connections of the host that takes the most, so that no
 // host can lock out the others. If all hosts are modest, it closes the oldest of all: one machine can have many addresses, and
@@ -50,6 +57,9 @@ type host struct {
 
 // Accept implements net.Listener.
 func (l *Listener) Accept() (net.Conn, error) {
+	for l.crowded() {
+		time.Sleep(2 * time.Millisecond)
+	}
 	raw, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -58,6 +68,16 @@ func (l *Listener) Accept() (net.Conn, error) {
 	c.host, _, _ = net.SplitHostPort(raw.RemoteAddr().String())
 	c.doubt()
 	return c, nil
+}
+
+func (l *Listener) crowded() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.budget.Crowd == 0 || l.conns.Len() < l.budget.Crowd {
+		return false
+	}
+	oldest, _ := l.conns.Front().Value.(*conn)
+	return time.Since(oldest.since) < patience
 }
 
 // charge must be called with the lock.
@@ -124,6 +144,7 @@ type conn struct {
 	// The listener's lock protects the rest. place is nil while the connection is trusted.
 	place  *list.Element // among those of its host
 	age    *list.Element // among all
+	since  time.Time
 	used   int
 	read   int // bytes
 	extra  int // what it takes besides used; see Budget.Begun
@@ -142,7 +163,7 @@ func (c *conn) doubt() {
 	if l.hosts[c.host] == nil {
 		l.hosts[c.host] = &host{}
 	}
-	c.place, c.age = l.hosts[c.host].conns.PushBack(c), l.conns.PushBack(c)
+	c.place, c.age, c.since = l.hosts[c.host].conns.PushBack(c), l.conns.PushBack(c), time.Now()
 	l.charge(c, l.budget.Each)
 }
 

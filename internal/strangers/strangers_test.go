@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // pipes is a listener whose clients are at any address.
@@ -120,4 +122,30 @@ func TestLongHandshakes(t *testing.T) {
 	if l.used != 0 {
 		t.Errorf("%d bytes are still counted", l.used)
 	}
+}
+
+func TestCrowdGetsTimeToFinish(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := &pipes{}
+		l := Limit(p, Budget{Each: 1, Total: 2, Crowd: 2})
+		connect := func(want time.Duration) net.Conn {
+			t.Helper()
+			_, server := net.Pipe()
+			p.next = from{server, "10.0.0.1"}
+			began := time.Now()
+			c, _ := l.Accept()
+			if waited := time.Since(began).Round(100 * time.Millisecond); waited != want {
+				t.Errorf("the connection waited for %v, want %v", waited, want)
+			}
+			return c
+		}
+		slow, idle := connect(0), ConnContext(t.Context(), connect(0))
+		time.AfterFunc(300*time.Millisecond, func() { Trust(slow) })
+		connect(300 * time.Millisecond)
+		connect(patience - 300*time.Millisecond)
+		if idle.Err() == nil {
+			t.Error("the idle connection is still open")
+		}
+	})
 }
