@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/prometheus/procfs"
@@ -21,7 +22,15 @@ func endLeftovers(ctx context.Context, container string) error {
 	if err != nil {
 		return fmt.Errorf("look for CNI plugins: %w", err)
 	}
+	own, err := os.Readlink("/proc/self/ns/pid")
+	if err != nil {
+		return fmt.Errorf("look for CNI plugins: %w", err)
+	}
 	for _, p := range all {
+		// Skip tasks. Each of their processes can have an environment with a million variables, at no cost to the task.
+		if theirs, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", p.PID)); theirs != own {
+			continue
+		}
 		fd, err := unix.PidfdOpen(p.PID, 0) // first, so that the process that is looked at is the one that is killed
 		if err != nil {
 			continue // it has ended

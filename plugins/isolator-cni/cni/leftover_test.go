@@ -1,0 +1,40 @@
+//go:build linux
+
+package cni
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+)
+
+// A task controls its environment, and reading those of all tasks would cost the plugin a lot. So only CNI plugins are examined.
+func TestLeftoversAreNotTasks(t *testing.T) {
+	t.Parallel()
+	id := fmt.Sprint("leftover", os.Getpid())
+	start := func(namespaces uintptr) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", "echo; read line")
+		cmd.Env, cmd.SysProcAttr = []string{"CNI_CONTAINERID=" + id}, &syscall.SysProcAttr{Cloneflags: namespaces}
+		_, _ = cmd.StdinPipe() // it waits for as long as that is open
+		out, _ := cmd.StdoutPipe()
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = cmd.Wait() })
+		_, _ = out.Read(make([]byte, 1))
+		return cmd
+	}
+	ended := func(cmd *exec.Cmd) bool {
+		_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", cmd.Process.Pid))
+		return err != nil
+	}
+	plugin, task := start(0), start(syscall.CLONE_NEWPID)
+	if err := endLeftovers(t.Context(), id); err != nil {
+		t.Fatal(err)
+	}
+	if !ended(plugin) || ended(task) {
+		t.Errorf("CNI plugin ended: %v, task ended: %v; want only the first", ended(plugin), ended(task))
+	}
+}
