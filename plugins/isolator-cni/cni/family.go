@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -69,12 +70,12 @@ func (i *Isolator) strayPorts(c isolator.Container) (stray, has resource.Ranges)
 		return nil, nil
 	}
 	has = t.Ports
-	if stray = i.without(i.listeners.of(t.PIDs), has); len(stray) > 0 {
+	if stray = i.without(i.listeners.of(t.PIDs, time.Now().Add(-i.listeners.every/2)), has); len(stray) > 0 {
 		has = i.familyPorts(c.Instance, cmp.Or(t.Root, c.ID))
 		stray = i.without(stray, has)
 	}
 	if len(stray) > 0 { // the last look may have seen a task that has ended since, and has taken its ports along
-		now := look()[t.PIDs]
+		now := i.listeners.of(t.PIDs, time.Now())
 		stray = i.without(i.without(now, has), i.familyPorts(c.Instance, cmp.Or(t.Root, c.ID)))
 	}
 	return stray, has

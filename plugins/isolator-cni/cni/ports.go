@@ -164,16 +164,17 @@ type listeners struct {
 	every time.Duration
 
 	mu    sync.Mutex
-	at    time.Time
+	at    time.Time                  // when the last look began
 	ports map[string]resource.Ranges // by pid namespace
 }
 
-// of returns the ports of the processes in a pid namespace, each as a range.
-func (l *listeners) of(pids string) resource.Ranges {
+// of returns the ports of the processes in a pid namespace, each as a range, from a look that began after since.
+func (l *listeners) of(pids string, since time.Time) resource.Ranges {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.at) > l.every/2 {
-		l.ports, l.at = look(), time.Now()
+	if !l.at.After(since) {
+		l.at = time.Now()
+		l.ports = look()
 	}
 	return slices.Clone(l.ports[pids])
 }
