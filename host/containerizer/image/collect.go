@@ -49,22 +49,31 @@ func (s *Store) makeRoom() error {
 	}
 }
 
-// maxImages is how many images the store keeps if containers don't need more, however little of the disk they take.
-const maxImages = 1000
+// The store keeps this many images, with this many layers in all, if containers don't need more. They take memory, however little of
+// the disk they take. A layer counts once for each image that has it.
+const maxImages, maxLayers = 1000, 50_000
+
+// hasPlace reports whether an image fits into the store, in place of the one that has its key.
+func (s *Store) hasPlace(key string, i *Image) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	layers := len(i.Layers)
+	for k, other := range s.images {
+		if k != key {
+			layers += len(other.Layers)
+		}
+	}
+	return layers <= maxLayers && (len(s.images) < maxImages || s.images[key] != nil)
+}
 
 // makePlace removes unused images until there is a place for one more. Watch removes their layers.
-func (s *Store) makePlace(key string) error {
-	for {
-		s.mu.Lock()
-		full := len(s.images) >= maxImages && s.images[key] == nil
-		s.mu.Unlock()
-		if !full {
-			return nil
-		}
+func (s *Store) makePlace(key string, i *Image) error {
+	for !s.hasPlace(key, i) {
 		if removed, err := s.removeOldest(s.config.Keep); removed == "" {
 			return err
 		}
 	}
+	return nil
 }
 
 // Prune removes all images that no container uses, except those in keep and in the configuration.

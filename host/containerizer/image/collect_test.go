@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -318,5 +319,29 @@ func TestPullDuringPrune(t *testing.T) {
 	}
 	if got, n := cached(s, name), countLayers(t, folder); got != "a" || n != 2 {
 		t.Errorf("the store has the images %q and %d layers", got, n)
+	}
+}
+
+// Nor do images with many layers.
+func TestManyLayers(t *testing.T) {
+	t.Parallel()
+	folder, layer := t.TempDir(), "sha256:"+strings.Repeat("0", 64)
+	s := open(t, folder, func(c *image.Config) {
+		c.Pull = func(_ context.Context, job image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(&image.Image{Name: job.Name, Digest: layer, Layers: slices.Repeat([]string{layer}, 500)})
+		}
+	})
+	if err := os.Mkdir(image.LayerFolder(folder, layer), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	mustPull(t, s, "used")
+	for i := range 105 {
+		_, err := s.Pull(t.Context(), "brief", image.Request{Name: "name" + strconv.Itoa(i)}, func(string) {})
+		if err = errors.Join(err, s.Remove("brief")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if kept, _ := os.ReadDir(filepath.Join(folder, "images")); len(kept) != 100 || cached(s, "used", "name104") != "ab" {
+		t.Errorf("the store has %d images, among them %q", len(kept), cached(s, "used", "name104"))
 	}
 }

@@ -114,7 +114,7 @@ func (s *Store) deliver(p *pull, i *Image) error {
 	if err := i.CheckSize(); err != nil {
 		return err
 	}
-	if err := s.makePlace(p.key.image); err != nil {
+	if err := s.makePlace(p.key.image, i); err != nil {
 		return err
 	}
 	s.mu.Lock()
