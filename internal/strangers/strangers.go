@@ -21,16 +21,17 @@ type Budget struct {
 	Begun, Parsed int
 	// Longest is how many bytes can be read from a connection that isn't trusted. 0 means any number.
 	Longest int
-	// While there are Crowd connections that are all younger than patience, new ones wait. 0 means never. Otherwise, a burst of slow
-	// clients closes each other's connections, and they start again and again.
+	// New connections wait while there are Crowd others that are young or getting through; 0 means never. Without that, slow clients
+	// in a burst close each other's connections, and start again and again.
 	Crowd int
 }
 
 // modest is how many times Budget.Each an honest host may need for signing in.
 const modest = 8
 
-// patience is how long a crowd can keep new connections waiting.
-const patience = time.Second
+// A crowd is young until its oldest connection has waited for patience. It's getting through if one was trusted within progress, which
+// strangers can't bring about.
+const patience, progress = time.Second, 250 * time.Millisecond
 
 // Limit returns a listener that keeps to a budget. It closes the oldest connections of the host that takes the most, so that no
 // host can lock out the others. If all hosts are modest, it closes the oldest of all: one machine can have many addresses, and
@@ -43,11 +44,12 @@ func Limit(l net.Listener, b Budget) *Listener {
 type Listener struct {
 	net.Listener
 
-	budget Budget
-	mu     sync.Mutex
-	used   int
-	conns  list.List // oldest first
-	hosts  map[string]*host
+	budget  Budget
+	mu      sync.Mutex
+	used    int
+	conns   list.List // oldest first
+	hosts   map[string]*host
+	trusted time.Time // when a connection was last trusted
 }
 
 type host struct {
@@ -77,7 +79,7 @@ func (l *Listener) crowded() bool {
 		return false
 	}
 	oldest, _ := l.conns.Front().Value.(*conn)
-	return time.Since(oldest.since) < patience
+	return time.Since(oldest.since) < patience || time.Since(l.trusted) < progress
 }
 
 // charge must be called with the lock.
@@ -230,6 +232,7 @@ func Trust(c net.Conn) (doubt func()) {
 	found.of.mu.Lock()
 	defer found.of.mu.Unlock()
 	found.of.forget(found)
+	found.of.trusted = time.Now()
 	return found.doubt
 }
 

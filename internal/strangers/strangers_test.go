@@ -135,17 +135,20 @@ func TestCrowdGetsTimeToFinish(t *testing.T) {
 			p.next = from{server, "10.0.0.1"}
 			began := time.Now()
 			c, _ := l.Accept()
-			if waited := time.Since(began).Round(100 * time.Millisecond); waited != want {
+			if waited := time.Since(began).Round(50 * time.Millisecond); waited != want {
 				t.Errorf("the connection waited for %v, want %v", waited, want)
 			}
 			return c
 		}
 		slow, idle := connect(0), ConnContext(t.Context(), connect(0))
 		time.AfterFunc(300*time.Millisecond, func() { Trust(slow) })
-		connect(300 * time.Millisecond)
-		connect(patience - 300*time.Millisecond)
+		next := connect(300 * time.Millisecond)
+		time.AfterFunc(650*time.Millisecond, func() { Trust(next) })
+		connect(650 * time.Millisecond)
+		connect(progress)
 		if idle.Err() == nil {
 			t.Error("the idle connection is still open")
 		}
+		connect(patience - progress)
 	})
 }
