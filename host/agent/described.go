@@ -194,7 +194,9 @@ func (a *Agent) settle(e *executor) {
 	case a.drain != nil && e.custom && e.evicted == "" && e.container.phase == phaseRunning && e.idle():
 		a.evict(e, "the agent is being drained")
 	case e.idle() && (!e.custom || !e.used):
-		a.endIdle(e)
+		if a.endIdle(e); e.custom && a.lingers(e) {
+			a.resize(e)
+		}
 	case a.lingers(e):
 		a.resize(e)
 	case e.stop != 0:

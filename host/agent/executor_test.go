@@ -322,3 +322,18 @@ func TestLingeringExecutorShrinks(t *testing.T) {
 	r.step(Resized{Container: c, Err: "no", Overdrawn: true})
 	r.destroysSoon()
 }
+
+// Neither does it help to lose the only task by subscribing again, without ever reporting on it.
+func TestUnusedExecutorShrinks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor(with(slowToEnd))
+	r.step(ExecutorCall{ID: 2, Container: c, Call: &executorv1.Call{Type: executorv1.Call_SUBSCRIBE.Enum()}})
+	if !r.a.used.IsEmpty() || !slices.ContainsFunc(r.did, func(e Effect) bool { resize, ok := e.(Resize); return ok && resize.Resources.IsEmpty() }) {
+		t.Fatalf("the agent counts %q, and the container keeps %q", r.a.used, r.a.containers[c].executor.sized.resources)
+	}
+	r.step(Resized{Container: c, Err: "no", Overdrawn: true})
+	r.pass(resizeRetry)
+	r.step(Resized{Container: c, Err: "no", Overdrawn: true})
+	r.destroysSoon()
+}
