@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/probe"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -205,8 +206,10 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 	}
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	if err := l.updatePersistent(ctx, c, r); err != nil {
-		return fmt.Errorf("update container %q: %w", id, err)
+	// The container can make this fail by blocking a path in its sandbox. It must get its new limits anyway.
+	mounted := l.updatePersistent(ctx, c, r)
+	if sdk.CodeOf(mounted) == sdk.ResourceExhausted {
+		return fmt.Errorf("update container %q: %w", id, mounted)
 	}
 	if err := c.ifConfined(func(p confined) error { return p.limit(r, limits) }); err != nil {
 		return fmt.Errorf("update container %q: %w", id, err)
@@ -224,7 +227,10 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 			return fmt.Errorf("update container %q: %w", id, i.named(err))
 		}
 	}
-	return l.backAgain(c, r)
+	if err := l.backAgain(c, r); err != nil || mounted == nil {
+		return err
+	}
+	return fmt.Errorf("update container %q: %w", id, mounted)
 }
 
 // Usage asks every isolator about all containers at once and merges the answers. If an isolator can't answer, Usage

@@ -1,0 +1,36 @@
+//go:build linux
+
+package linux_test
+
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/host/persistent"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// An executor can't keep the CPUs and memory of its ended tasks by blocking the path of a persistent volume.
+func TestBlockedVolumeDoesNotStopAnUpdate(t *testing.T) {
+	t.Parallel()
+	a := newRecorder("a", &journal{})
+	r := newRig(t, func(c *launcher.Config) {
+		c.Isolators, c.Persistent = []containerizer.IsolatorInstance{{Name: "a", Isolator: a}}, &persistent.Store{WorkDir: t.TempDir()}
+	})
+	volume, err := resource.New(resource.Resource{
+		Name: "disk", Scalar: 1000, Reservations: []resource.Reservation{{Type: resource.Static, Role: "db"}},
+		Disk: &resource.Disk{Persistence: &resource.Persistence{ID: "v"}, Volume: &resource.Volume{ContainerPath: "a/data"}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec := r.shell("e", "mv a b && touch a && echo blocked; exec sleep 1000")
+	spec.Resources = volume
+	r.launch(spec)
+	until(t, "the path is blocked", func() bool { return r.read("e", "stdout") != "" })
+	err = r.c.Update(t.Context(), "e", volume, map[string]resource.Limit{"mem": resource.Infinite()})
+	if err == nil || !a.update["mem"].IsInfinite() {
+		t.Errorf("the error is %v, and the isolator got the limits %v", err, a.update)
+	}
+}
