@@ -77,3 +77,23 @@ func TestExecutorsNeedTheAgentsCapability(t *testing.T) {
 		t.Errorf("the status is %v", s)
 	}
 }
+
+// An executor chooses the UUIDs of its updates. If its framework could acknowledge one in advance, the agent would forget a task before
+// the master has heard of its end, and its answer to a KILL could end the next task with that ID.
+func TestNoAcknowledgementBeforeTheFirstUpdate(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1")}, command("a", agent, "cpus:1")))
+	ack, u := acking(agent, "a", 0), update(id, agent, "a", 0, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_RUNNING)
+	ack.Acknowledge.Uuid, u.Uuid = make([]byte, 16), make([]byte, 16)
+	before := len(r.links[conn])
+	if r.call(id, stream, ack); len(r.links[conn]) != before {
+		t.Fatal("the agent got an acknowledgement before it sent an update")
+	}
+	r.say(conn, u)
+	if r.call(id, stream, ack); len(r.links[conn]) != before+1 {
+		t.Error("the agent got no acknowledgement of its update")
+	}
+}

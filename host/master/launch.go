@@ -72,6 +72,7 @@ func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resou
 		Offered: x.offered, Launched: x.m.now.Wall.UnixMilli(),
 		extra:     int32(secret.Size(secrets) + len(x.caller)), //nolint:gosec // a call's size is limited
 		Resources: x.m.intern(need), State: mesos.TaskState_TASK_STAGING, UpdateState: mesos.TaskState_TASK_STAGING,
+		acknowledged: true, // there's nothing to acknowledge yet, and an executor could choose the zero UUID
 	}
 	if info.GetExecutor().GetCommand() != nil {
 		t.extra += maxStatuses
