@@ -41,16 +41,18 @@ type Agent struct {
 	unsettled  []*executor           // see settle
 	operations map[string]*operation // those that have ended, by UUID, until that's acknowledged
 	providers  providers
-	operating  bool               // operations are being saved
-	machine    resource.Resources // what the machine has
-	reserved   resource.Resources // what is dynamically reserved, even if it has failed
-	revocable  resource.Resources // what it lends; never saved
-	total      resource.Resources // what the machine has, with its dynamic reservations, and what it lends
-	used       resource.Resources // what tasks hold, allocated to their roles; it may be more than total
-	free       resource.Resources // what is left of total, without roles
-	lacking    string             // why there's too little disk space for new tasks; empty if there's enough
-	drain      *Drain             // nil unless the agent is draining or drained
-	exit       *exit              // set once the agent is shutting down
+	operating  bool                 // operations are being saved
+	machine    resource.Resources   // what the machine has
+	reserved   resource.Resources   // what is dynamically reserved, even if it has failed
+	revocable  resource.Resources   // what it lends; never saved
+	total      resource.Resources   // what the machine has, with its dynamic reservations, and what it lends
+	used       resource.Resources   // what tasks hold, allocated to their roles; it may be more than total
+	free       resource.Resources   // what is left of total, without roles
+	released   []resource.Resources // what is still to be subtracted from used
+	stale      bool                 // used or free are out of date; see recount
+	lacking    string               // why there's too little disk space for new tasks; empty if there's enough
+	drain      *Drain               // nil unless the agent is draining or drained
+	exit       *exit                // set once the agent is shutting down
 	timers     map[TimerID]time.Duration
 	counts     counts
 

@@ -85,10 +85,10 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 		g.executor = a.startExecutor(x, runs[0])
 	}
 	g.queued, g.executor.queue = true, append(g.executor.queue, g)
+	a.holdGroup(g)
 	work.Each(a.budget, slices.Clone(g.tasks), func(t *task) {
 		a.addTask(g.executor, t)
 		a.chargeUpdates(t)
-		a.holdTask(t)
 		a.recordTask(t)
 		if a.cfg.AuthorizeTasks {
 			id := a.randomID()

@@ -75,6 +75,7 @@ type operating struct {
 }
 
 func (a *Agent) newBatch() *operating {
+	a.recount()
 	return &operating{a: a, conn: a.link.conn, reserved: a.reserved, free: a.free, known: a.link.total}
 }
 

@@ -131,6 +131,7 @@ func (v *view) removeSandbox(directory string) (s *Sandbox) {
 
 // publish lets readers see the state after the step.
 func (a *Agent) publish() {
+	a.recount()
 	a.trimHistory()
 	v := &a.view
 	for _, e := range v.dirtyExecutors {

@@ -52,6 +52,20 @@ func (a *Agent) holdTask(t *task) {
 	}
 }
 
+// holdGroup is holdTask for all tasks of a group, which must fit. It changes what the agent uses only once, because that can be large.
+func (a *Agent) holdGroup(g *group) {
+	all, held := make([]resource.Resources, len(g.tasks)), false
+	for i, t := range g.tasks {
+		all[i] = t.facts.resources
+	}
+	a.hold(addUp(all), &held)
+	for _, t := range g.tasks {
+		if t.held = held; held {
+			g.executor.count(t, resource.Resources.Add)
+		}
+	}
+}
+
 // releaseTask undoes holdTask.
 func (a *Agent) releaseTask(t *task) {
 	if t.held {

@@ -12,13 +12,16 @@ import (
 )
 
 // fits reports whether resources are all free.
-func (a *Agent) fits(r resource.Resources) bool { return a.free.Covers(r.Unallocate()) }
+func (a *Agent) fits(r resource.Resources) bool {
+	a.recount()
+	return a.free.Covers(r.Unallocate())
+}
 
 // hold counts resources as used, whether the agent has them or not. It notes that in held.
 func (a *Agent) hold(r resource.Resources, held *bool) {
+	a.subtractReleased()
 	if used, err := a.used.Add(r); err == nil {
-		a.used, *held = used, true
-		a.countFree()
+		a.used, a.stale, *held = used, true, true
 	}
 }
 
@@ -27,11 +30,41 @@ func (a *Agent) release(r resource.Resources, held *bool) {
 	if !*held {
 		return
 	}
-	*held = false
-	if used, err := a.used.Sub(r); err == nil {
-		a.used = used
+	a.released, a.stale, *held = append(a.released, r), true, false
+}
+
+// recount brings used and free up to date. With many roles or ranges, that takes milliseconds, and one event can end thousands of tasks.
+// So it happens only before they are read, and at the end of each step.
+func (a *Agent) recount() {
+	if a.stale {
 		a.countFree()
 	}
+}
+
+func (a *Agent) subtractReleased() {
+	all := a.released
+	if a.released = nil; len(all) == 0 {
+		return
+	}
+	if used, err := a.used.Sub(addUp(all)); err == nil {
+		a.used = used
+		return
+	}
+	for _, r := range all { // recovered tasks may have had the same port
+		if used, err := a.used.Sub(r); err == nil {
+			a.used = used
+		}
+	}
+}
+
+// addUp adds up resources that fit into the agent, so their sum can't overflow.
+func addUp(all []resource.Resources) (sum resource.Resources) {
+	for _, r := range all {
+		if more, err := sum.Add(r); err == nil {
+			sum = more
+		}
+	}
+	return sum
 }
 
 // countTotal finds out what the agent has, and what of it is free.
@@ -45,7 +78,10 @@ func (a *Agent) countTotal() {
 }
 
 // countFree finds out what is free. If tasks use more of something than the agent has, nothing of it is.
-func (a *Agent) countFree() { a.free = a.total.Unallocate().Minus(a.used.NonShared().Unallocate()) }
+func (a *Agent) countFree() {
+	a.subtractReleased()
+	a.free, a.stale = a.total.Unallocate().Minus(a.used.NonShared().Unallocate()), false
+}
 
 // resourcesChanged changes what the machine has. Tasks continue, even if they use more than the agent has now.
 func (a *Agent) resourcesChanged(machine resource.Resources) {
