@@ -40,12 +40,14 @@ type Auditor struct {
 
 	mu      sync.Mutex
 	denials []Denial
-	// written is when each principal's records would all be written, at auditRate. Past times are removed at sweepAt entries.
+	// written holds the time when each principal's records would all be written at auditRate. Times in the past are removed once the map has
+	// sweepAt entries.
 	written map[string]time.Time
 	sweepAt int
 }
 
-// The log of a principal's calls may grow by auditRate bytes a second, and by auditBurst at once. A busy disk delays the registry.
+// A principal can add auditRate bytes a second to the log, with bursts of up to auditBurst. The limit exists because a busy disk delays
+// the registry.
 const (
 	auditRate, auditBurst = 256 << 10, 8 << 20
 	// lineOverhead estimates the length of a record without its principal, object and reason.

@@ -323,7 +323,7 @@ func TestLingeringExecutorShrinks(t *testing.T) {
 	r.destroysSoon()
 }
 
-// Neither does it help to lose the only task by subscribing again, without ever reporting on it.
+// An executor also shrinks if it loses its only task by subscribing again, without ever reporting on it.
 func TestUnusedExecutorShrinks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

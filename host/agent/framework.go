@@ -89,7 +89,7 @@ func (a *Agent) shutdownFramework(id string) {
 			a.endTask(t, kill{cause: causeShutdown}, a.shutdownGrace(t.executor))
 			return
 		}
-		if len(t.stream.waiting) == 1 { // a busy master may have dropped it, and would then hold the task's resources for good
+		if len(t.stream.waiting) == 1 { // a busy master may have dropped it, and would then hold the task's resources forever
 			a.sendUpdate(t)
 		}
 		a.forget(t)

@@ -53,8 +53,8 @@ func (a *Agent) killTask(m *linkv1.KillTask) {
 	a.endTask(t, kill{cause: causeKill, by: m.GetKilledBy()}, a.orderedGrace(t, m))
 }
 
-// orderedGrace is killGrace for a message. The master only kills a task by itself if it no longer counts the task's resources, so
-// that task can't stay for long.
+// orderedGrace is killGrace for a KillTask message. The master only kills a task on its own initiative once it has stopped counting the
+// task's resources, so the grace period is capped in that case.
 func (a *Agent) orderedGrace(t *task, m *linkv1.KillTask) time.Duration {
 	grace := a.killGrace(t, m.GetKillPolicy())
 	if m.GetKilledBy() == linkv1.ByMaster {

@@ -34,7 +34,7 @@ type link struct {
 	totals      uint64             // how many totals the agent has sent on this connection
 	providers   [][]byte           // as the master knows them
 	disagrees   bool               // the master must be told the total, because it counts an operation that has failed
-	// launches has the number of each framework's latest launch on this connection. Launches of different frameworks overtake each other.
+	// launches has the number of each framework's latest launch on this connection. Launches of different frameworks can arrive out of order.
 	launches map[string]uint64
 	// held are the messages that wait for the registration, or for operations that are being saved, oldest first.
 	held []*linkv1.ToAgent

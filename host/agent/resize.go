@@ -52,7 +52,7 @@ func (a *Agent) holdTask(t *task) {
 	}
 }
 
-// holdGroup is holdTask for all tasks of a group, which must fit. It changes what the agent uses only once, because that can be large.
+// holdGroup is holdTask for all tasks of a group, which must fit. It updates Agent.used only once, because that can be large.
 func (a *Agent) holdGroup(g *group) {
 	all, held := make([]resource.Resources, len(g.tasks)), false
 	for i, t := range g.tasks {
@@ -86,13 +86,13 @@ func (e *executor) count(t *task, change func(sum, r resource.Resources) (resour
 	if !e.custom { // its volumes are mounted in its own container
 		r = r.Minus(r.PersistentVolumes())
 	}
-	if sum, err := change(e.ofTasks, r); err == nil { // it always works, because the same is in Agent.used
+	if sum, err := change(e.ofTasks, r); err == nil { // can't fail: Agent.used includes the same resources
 		e.ofTasks = sum
 	}
 	e.beyond = nil
 }
 
-// confinesApart reports whether a task has its own cgroups. The executor must not get its resources and limits a second time.
+// confinesApart reports whether a task has its own cgroups. If so, its resources and limits must not count for the executor as well.
 func (e *executor) confinesApart(t *task) bool { return t.facts.ownCgroups && !e.custom }
 
 // beyondRequests returns by how much the limits of the executor's tasks exceed their requests.

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// longestChain is how many certificates a client can show, including its own.
+// longestChain is how many certificates a client can present, including its own.
 const longestChain = 8
 
-// Clients verifies the certificates of TLS clients. Unlike package tls, it checks signatures only with keys that a CA vouches for.
-// Package tls tries up to 100 signatures with keys of the client's choice, which can take half a second.
+// Clients verifies the certificates of TLS clients. It checks signatures only with keys that a CA vouches for. Package tls, in contrast,
+// tries up to 100 signatures with keys that the client chooses, which can take half a second.
 type Clients struct {
 	cas   []*x509.Certificate
 	roots *x509.CertPool
@@ -32,7 +32,7 @@ func SignedBy(cas []*x509.Certificate) *Clients {
 // CAs returns the CAs as a pool, which the caller must not change.
 func (c *Clients) CAs() *x509.CertPool { return c.roots }
 
-// Verify returns the chains from the first certificate that a client has shown to a CA. Its errors are of type
+// Verify returns the chains that lead from the client's first certificate to a CA. Its errors are of type
 // *tls.CertificateVerificationError.
 func (c *Clients) Verify(shown []*x509.Certificate) (chains [][]*x509.Certificate, err error) {
 	switch {

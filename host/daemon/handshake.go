@@ -77,7 +77,7 @@ func (h *handshakeLog) serve(conn net.Conn, conf *tls.Config) (*tls.Conn, error)
 	return secure, nil
 }
 
-// nameShown returns the name in the certificate that an error of a handshake is about, or "".
+// nameShown returns the name in the certificate that caused a handshake error, or "".
 func nameShown(err error) string {
 	var unverified *tls.CertificateVerificationError
 	if errors.As(err, &unverified) && len(unverified.UnverifiedCertificates) > 0 {
@@ -123,7 +123,7 @@ func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address strin
 	return greeting, err
 }
 
-// whyRefused says what is wrong with this agent's certificate. The master's alert doesn't tell.
+// whyRefused says what is wrong with this agent's certificate. The master's alert doesn't give a reason.
 func whyRefused(conf *tls.Config) string {
 	own := conf.Certificates[0]
 	options := x509.VerifyOptions{Roots: conf.RootCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}

@@ -73,7 +73,7 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 		return limited
 	}
 	budget := strangers.Handshakes(48 << 20)
-	budget.Crowd = 1000 // those fit into the budget; after a failover, thousands of agents connect at once
+	budget.Crowd = 1000 // this many fit into the budget; after a failover, thousands of agents connect at once
 	return limitHandshakes(limited, budget)
 }
 

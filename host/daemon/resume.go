@@ -17,8 +17,8 @@ import (
 // After a failover, signing and checking certificates would be a quarter of the work. So an agent resumes its last TLS session with
 // the next leader. The masters derive the key for the session's ticket from the masters' key, so only they can resume it.
 
-// ticketKeys returns the keys for the tickets of sessions. They depend on the CAs, so that an agent can't keep resuming its session
-// after its CA has been removed.
+// ticketKeys returns the keys for session tickets. They depend on the CAs, so that an agent can't keep resuming its session after its CA
+// has been removed.
 func ticketKeys(key *peer.Key, cas []*x509.Certificate) (keys [][32]byte) {
 	for _, secret := range key.TicketSecrets() {
 		mac := hmac.New(sha256.New, secret)

@@ -67,8 +67,8 @@ func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handsha
 	return func(conn net.Conn) (*tls.Conn, error) { return handshakes.serve(conn, conf) }, nil
 }
 
-// httpTLS returns the TLS settings for the HTTP listener, or nil without a tls block, and what verifies its clients' certificates. It asks
-// clients for certificates only if it has a use for them, because browsers pass the question on.
+// httpTLS returns the TLS settings for the HTTP listener (nil without a tls block) and the verifier for client certificates. It asks
+// clients for certificates only if it has a use for them, because browsers prompt the user for one.
 func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
 	conf, cas, err := mutualTLS(s.tls)
 	if conf == nil || err != nil {

@@ -34,7 +34,7 @@ type Config struct {
 	Memory memory.Limit
 	// FrameworksHome is the folder that relative paths start from. If it's empty, relative paths are errors.
 	FrameworksHome string
-	// FilesAs, unless it's 0, is the user and group ID whose rights apply to the machine's files. It needs root and Linux.
+	// FilesAs, if not 0, is the user and group ID used to open the machine's files. It requires root and Linux.
 	FilesAs uint32
 	// Programs fetch URIs with other schemes, by scheme.
 	Programs map[string]string

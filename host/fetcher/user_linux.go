@@ -15,7 +15,7 @@ func openAs(id uint32, name string) (file *os.File, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // for good, so that no other goroutine gets the thread
+		runtime.LockOSThread() // never unlocked, so that no other goroutine gets the thread
 		if err = switchThread(uintptr(id)); err == nil {
 			file, err = openRegular(name)
 		}
@@ -27,7 +27,7 @@ func openAs(id uint32, name string) (file *os.File, err error) {
 	return file, err
 }
 
-// switchThread changes the IDs of this thread alone, which also takes its capabilities. Go's own functions change all threads.
+// switchThread changes the IDs of this thread alone, which also drops its capabilities. Go's own functions change all threads.
 func switchThread(id uintptr) error {
 	for _, call := range [][4]uintptr{{unix.SYS_SETGROUPS}, {unix.SYS_SETRESGID, id, id, id}, {unix.SYS_SETRESUID, id, id, id}} {
 		if _, _, err := unix.RawSyscall(call[0], call[1], call[2], call[3]); err != 0 {

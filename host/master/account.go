@@ -189,8 +189,8 @@ func (m *Master) checkMemory(principal string, more int) error {
 	return m.checkLimit(principal, m.present(holder{aPrincipal, principal}), more)
 }
 
-// checkLaunchMemory is checkMemory for a launch. It includes the tasks from before a failover, or each failover would let a principal
-// add as many again. They don't count for subscriptions, so a framework can always return to end them.
+// checkLaunchMemory is checkMemory for a launch. It includes tasks from before a failover; otherwise, each failover would give a
+// principal its whole limit again. Those tasks don't count for subscriptions, so a framework can always come back and kill them.
 func (m *Master) checkLaunchMemory(principal string, more int) error {
 	return m.checkLimit(principal, m.present(holder{aPrincipal, principal})+m.inherited[principal], more)
 }

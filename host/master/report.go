@@ -41,15 +41,17 @@ type AgentMessage struct {
 // Size estimates how much memory the message takes.
 func (ev AgentMessage) Size() int { return ev.size }
 
-// Messages wait while the master still works on earlier ones of the same agent. More than maxWaiting bytes end the
-// connection. So do more than ownWaiting if its peer has no room. Messages that may get lost can fill only half of either.
+// An agent's messages wait while the master is still working on its earlier ones. The master closes the connection if more than
+// maxWaiting bytes are waiting, or more than ownWaiting if the peer has no room left. Messages that are safe to drop can fill only half
+// of either limit.
 const (
 	// messageOverhead includes the usualParts of a status.
 	messageOverhead, usualParts = 1024, 16
 	maxWaiting, ownWaiting      = 32 << 20, 64 << 10
 )
 
-// toWait returns what waits for earlier messages in place of this one, or nil. If too many wait already, it closes the connection.
+// toWait returns the event to queue for a message that has to wait, or nil to drop it. If too many messages are waiting already, it
+// closes the connection.
 func (m *Master) toWait(ev AgentMessage) Event {
 	c := m.conns[ev.Conn]
 	if c == nil || c.flooded {
@@ -74,16 +76,16 @@ func (m *Master) toWait(ev AgentMessage) Event {
 	return ev
 }
 
-// overfills reports whether another message would fill more than one of so many parts of the room for waiting ones.
+// overfills reports whether another message would fill more than 1/parts of the room for waiting messages.
 func (m *Master) overfills(c *conn, size, parts int) bool {
 	most := m.cfg.MaxAgentBytes + m.cfg.MaxAgentBytes/waitingShare/parts
 	return c.waiting+size > maxWaiting/parts ||
 		c.waiting+size > ownWaiting/parts && c.peer != "" && m.usedBy(c.peer)+m.waiting[c.peer]+size > most
 }
 
-// mayLose reports whether a message is from an executor, or an update that the agent will repeat. Tenants decide how many and how long
-// those are, and an agent that has just registered sends all updates at once. It doesn't repeat those of removed frameworks. Nor does it
-// repeat that it doesn't know a task, but another KILL makes it say so again.
+// mayLose reports whether a message is safe to drop: it's from an executor, or it's an update that the agent will repeat. Tenants control
+// the number and size of these, and an agent that has just registered sends all its updates at once. The agent doesn't repeat updates for
+// removed frameworks. It doesn't repeat its answer about an unknown task either, but another KILL gets the same answer.
 func (m *Master) mayLose(c *conn, ev AgentMessage) bool {
 	if ev.status == nil {
 		return ev.Msg.GetMessage() != nil || len(ev.Msg.GetOperationUpdate().GetStatus().GetUuid()) > 0

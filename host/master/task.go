@@ -38,7 +38,7 @@ type Task struct {
 	// launched it.
 	Offered, Launched int64
 
-	// launch is the number of its launch on the agent's present connection, or 0 if it's older.
+	// launch is the number of its launch on the agent's current connection, or 0 if it was launched earlier.
 	launch uint64
 	// statuses are encoded TaskStatus messages, each after its length. Fields that the Task already has are left out.
 	statuses []byte

@@ -154,7 +154,7 @@ func (m *Master) acknowledge(f *Framework, call *scheduler.Call_Acknowledge) {
 	}
 }
 
-// maxStrayUpdates limits Framework.strayUpdates, so that a framework can't save up for a flood.
+// maxStrayUpdates limits Framework.strayUpdates, so that a framework can't save up acknowledgements for a flood.
 const maxStrayUpdates = 10_000
 
 // takeAcknowledgement reports whether an agent may be waiting for an acknowledgement. t is nil if the task is unknown.

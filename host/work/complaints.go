@@ -18,7 +18,7 @@ type Complaints struct {
 	counts map[string]int
 }
 
-// Take counts a line about a principal, and reports whether to log it. It adds a note to the attributes of the last one. now is the
+// Take counts a line about a principal, and reports whether to log it. It adds a note to the last line allowed. now is the
 // time on a monotonic clock.
 func (c *Complaints) Take(now time.Duration, principal string, attrs []slog.Attr) (_ []slog.Attr, ok bool) {
 	if c.counts == nil || now >= c.until {

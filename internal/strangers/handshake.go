@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// Handshakes returns the budget for a port where each connection begins with mutual TLS. A megabyte is enough for about 30 that
-// have begun. A list of short items, such as protocols or host names, takes about ten times its length once it's parsed.
-// A server that asks for certificates also needs FewURIs.
+// Handshakes returns the budget for a port where each connection begins with mutual TLS. A megabyte is enough for about 30 handshakes in
+// progress. A list of short items, such as protocols or host names, uses about ten times its length in memory once it's parsed. A server
+// that asks for certificates also needs FewURIs.
 func Handshakes(total int) Budget {
 	return Budget{Each: 8 << 10, PerByte: 2, Total: total, Begun: 6 << 10, Parsed: 10, Longest: 40 << 10}
 }

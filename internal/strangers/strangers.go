@@ -16,21 +16,21 @@ type Budget struct {
 	Each, PerByte int
 	// Total is for all connections that aren't trusted.
 	Total int
-	// A connection that has sent something takes Begun more, and each of its bytes Parsed more. These extras don't count against the
-	// host, which may just have long certificates.
+	// Once a connection has sent something, it costs an extra Begun, plus an extra Parsed for each byte. These extras don't count against
+	// the host, which may just have long certificates.
 	Begun, Parsed int
 	// Longest is how many bytes can be read from a connection that isn't trusted. 0 means any number.
 	Longest int
-	// New connections wait while there are Crowd others that are young or getting through; 0 means never. Without that, slow clients
-	// in a burst close each other's connections, and start again and again.
+	// New connections wait while there are Crowd others that are recent or making progress; 0 means they never wait. Otherwise, slow clients
+	// in a burst would push out each other's connections and keep starting over.
 	Crowd int
 }
 
 // modest is how many times Budget.Each an honest host may need for signing in.
 const modest = 8
 
-// A crowd is young until its oldest connection has waited for patience. It's getting through if one was trusted within progress, which
-// strangers can't bring about.
+// A crowd is recent until its oldest connection has waited for patience. It's making progress if a connection became trusted within the
+// last progress interval, which strangers can't fake.
 const patience, progress = time.Second, 250 * time.Millisecond
 
 // Limit returns a listener that keeps to a budget. It closes the oldest connections of the host that takes the most, so that no

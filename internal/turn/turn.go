@@ -59,7 +59,7 @@ func (l *Lines) Do(ctx context.Context, key string, atOnce int, f func() error) 
 	return f()
 }
 
-// Source returns the key for a client without credentials: the addresses that it can probably choose from. remote is HOST:PORT.
+// Source returns the key for a client without credentials: the range of addresses that it probably controls. remote is HOST:PORT.
 func Source(remote string) string {
 	address, _ := netip.ParseAddrPort(remote) // if it's invalid, so is the prefix
 	ip, bits := address.Addr().Unmap(), 32

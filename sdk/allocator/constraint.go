@@ -66,7 +66,7 @@ type expression struct {
 	compiled *regexp.Regexp
 }
 
-// matches reports whether a value matches the text, which must be valid and always the same.
+// matches reports whether a value matches the expression in text, which must be valid and the same in every call.
 func (e *expression) matches(text, value string) bool {
 	e.once.Do(func() { e.compiled = regexp.MustCompile(anchored(text)) })
 	return e.compiled.MatchString(value)
@@ -86,7 +86,7 @@ func NewConstraint(s Selector, attribute string, p Predicate, text string) (Cons
 	case p > TextNotMatches:
 		return Constraint{}, fmt.Errorf("unknown predicate %d", p)
 	case p == TextMatches || p == TextNotMatches:
-		if _, err := syntax.Parse(anchored(text), syntax.Perl); err != nil { // compiling has no other errors
+		if _, err := syntax.Parse(anchored(text), syntax.Perl); err != nil { // if it parses, it compiles
 			return Constraint{}, fmt.Errorf("compile constraint %q: %w", text, err)
 		}
 		c.re = &expression{}

@@ -43,9 +43,10 @@ const (
 	maxOpen     = 500
 	maxBusy     = 4
 	requestTime = time.Minute
-	// Requests with a body of more than largeBody take turns. Each takes several times its size in memory.
+	// Requests with a body larger than largeBody are served one at a time, because each uses several times its size in memory.
 	largeBody = 256 << 10
-	// maxBehind is how much a team can store while one of its clients reads, which keeps what was replaced in memory.
+	// maxBehind is how many bytes a team can store while one of its clients is reading a response. The response keeps the replaced data in
+	// memory.
 	maxBehind = 10 << 20
 )
 

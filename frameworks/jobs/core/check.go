@@ -13,7 +13,7 @@ const (
 	maxJobs      = 2000
 	maxInstances = 50_000
 	maxHistory   = 32 << 20
-	// maxMemory is for versions, jobs and instances together.
+	// maxMemory limits the total size of a team's versions, jobs and instances.
 	maxMemory = 64 << 20
 	// maxChange limits the size of the new versions in one submission. Storing them takes ten times that much memory, and other
 	// teams have to wait until it's done.
@@ -23,11 +23,11 @@ const (
 	maxEntries = 2000
 )
 
-// These are about how many bytes things take in all parts of the scheduler.
+// Estimated sizes in bytes, summed over all parts of the scheduler.
 const (
 	// jobSize is mostly for ended instances and runs.
 	jobSize = 24 << 10
-	// An instance has a record in the core and one in the store, and a message.
+	// An instance has two records, one in the core and one in the store, plus a message.
 	recordSize   = 384
 	instanceSize = 2*recordSize + maxMessage
 	endpointSize = 384

@@ -31,8 +31,8 @@ import (
 // maxConnections is for each listener. Clients must not use up the memory, or the descriptors that the store needs.
 const maxConnections = 4000
 
-// Garbage can be gcPercent of the live heap and the ballast. By default, Go would double whatever a team makes the scheduler keep. The
-// ballast keeps a small heap from being collected many times a second. It's never written, so it takes no memory itself.
+// Garbage can grow to gcPercent of the live heap plus the ballast. With Go's default, a team's data would use twice its size in memory.
+// The ballast keeps a small heap from being collected many times a second. Nothing writes to it, so it uses no physical memory.
 const (
 	gcPercent = 10
 	ballast   = 112 << 20

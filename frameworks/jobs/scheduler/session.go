@@ -30,7 +30,7 @@ const (
 	maxRest    = 50 * time.Millisecond
 	// After a step with slow regular expressions, a team pauses for slowFactor times as long as the step took. All teams share the CPUs.
 	slowFactor = 3
-	// largeStep is how many bytes a step must store for the memory to be returned afterwards.
+	// largeStep is how many bytes a step must store to trigger returnMemory.
 	largeStep = 2 << 20
 )
 
@@ -125,8 +125,8 @@ func (s *session) loop(ctx context.Context) error {
 	}
 }
 
-// returnMemory gives free memory back to the system. Go does that slowly, and the large buffers of the next step rarely fit into the
-// gaps. The team then pauses, because it takes a collection.
+// returnMemory gives free memory back to the system. Go is slow to do that on its own, and the next step's large buffers rarely fit into
+// the gaps. It forces a garbage collection, so the team then pauses for as long as that took.
 func returnMemory(ctx context.Context) {
 	began := time.Now()
 	debug.FreeOSMemory()

@@ -45,7 +45,7 @@ func (e *encoder) item(n int, value any) {
 	e.write(data)
 }
 
-// open writes an object so that more fields can follow.
+// open writes an object without its closing brace, so that more fields can follow.
 func (e *encoder) open(object any) {
 	data, err := json.Marshal(object)
 	if e.err = cmp.Or(e.err, err); len(data) <= len("{}") {

@@ -96,7 +96,7 @@ type fsm struct {
 	// grown is signaled whenever the log has gained another snapshotBytes.
 	grown chan struct{}
 	bytes int
-	// own has the records that this scheduler is committing, by the first byte of their encoding.
+	// own holds the records that this scheduler is committing, keyed by the address of their encoding's first byte.
 	own sync.Map
 }
 

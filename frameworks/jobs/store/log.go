@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// largeEntry is the most bytes that an entry has in the database.
+	// largeEntry is the size of the largest entry that is kept in the database itself.
 	largeEntry = 128 << 10
-	// inFile, as the extensions of an entry in the database, says that its data is in the file entryName.
+	// An entry whose Extensions field is inFile has its data in a file, named after entryName.
 	inFile    = "file"
 	entryName = "entry-%d-%d" // the index and the term
 )

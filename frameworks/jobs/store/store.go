@@ -138,7 +138,7 @@ func (s *Store) Leader() (api string, self bool) {
 	return "", false
 }
 
-// Commit stores a change of a team's state. The store keeps what the change points to, so that must never be modified.
+// Commit stores a change of a team's state. The store keeps what the change points to, so callers must never modify it.
 type Commit func(team string, c job.Change) error
 
 // Lead calls lead whenever this scheduler becomes the leader, with a context that ends when it no longer is. By then, the store has

@@ -79,8 +79,8 @@ func (j *JWT) verify(ctx context.Context, text string) (access.Principal, claims
 	return who, all, err
 }
 
-// audience is the claim aud. The library decodes whatever a stranger puts there before it checks the type. Nested lists then take
-// megabytes of stack, and numbers such as 5e-324 tens of milliseconds.
+// audience is the aud claim. The library would decode whatever an unauthenticated client puts there before checking its type. Nested
+// lists would then use megabytes of stack, and numbers such as 5e-324 would take tens of milliseconds.
 type audience []string
 
 // UnmarshalJSON accepts a string or a list of strings.

@@ -100,7 +100,7 @@ func (p *Provider) SignInURL(ctx context.Context, a Attempt, callback string) (s
 	return flow.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce)), nil
 }
 
-// Exchange returns the principal that a code stands for. Its errors can be shown to the client, whose address is remote.
+// Exchange returns the principal that a code stands for. remote is the client's address. Errors are safe to show to the client.
 //
 // Only the provider can tell whether a code is made up. So each source waits in its own line, and a flood doesn't get ahead of
 // other sources. A client that hangs up keeps its turn, because the provider is still working for it.

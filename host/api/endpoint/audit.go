@@ -8,7 +8,7 @@ import (
 )
 
 // AwaitAudit waits until the audit log has room for more calls of a principal. Call it before a call is authorized, so that the decision
-// doesn't get old. audit may be nil. The error is an *Error, or ctx's.
+// doesn't go stale. audit may be nil. The error is an *Error, or ctx's.
 func AwaitAudit(ctx context.Context, audit *access.Auditor, who access.Principal) error {
 	if audit == nil {
 		return nil

@@ -153,7 +153,7 @@ func (m *Mux) authenticate(r *http.Request, route Route) (access.Principal, erro
 // find returns the route for a path.
 func (m *Mux) find(path string) (Route, bool) {
 	path = m.trimAlias(path)
-	path = path[:min(len(path), m.longest+1)] // no route has the rest, and looking up all prefixes would take quadratic time
+	path = path[:min(len(path), m.longest+1)] // no route is longer, and looking up all prefixes would take quadratic time
 	for tail := false; path != ""; tail = true {
 		if r, ok := m.routes[path]; ok {
 			return r, !(tail && r.Exact)

@@ -174,8 +174,8 @@ func (e Reader) Download(w http.ResponseWriter, r *http.Request, who access.Prin
 	return send(w, r, f, info)
 }
 
-// maxRanges is how many ranges a download can ask for; with more, it gets the whole file. A header has room for thousands, which take a
-// hundred times as long as an ordinary request.
+// maxRanges is how many ranges a download can ask for; with more, it gets the whole file. A header has room for thousands, and serving
+// them takes a hundred times as long as an ordinary request.
 const maxRanges = 16
 
 func send(w http.ResponseWriter, r *http.Request, f *os.File, info fs.FileInfo) error {

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 )
 
-// isolate hides other processes and sandboxes. When the machine runs out of memory, this process is to end first. If it shares
-// the agent's CPU time, the agent comes first there, too.
+// isolate hides other processes and sandboxes, and makes this process the first to be killed when the machine runs out of memory. If it
+// shares the agent's CPU time, it also lowers its own priority.
 func isolate(job *fetcher.Job) error {
 	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0); err != nil {
 		return err
@@ -22,7 +22,7 @@ func isolate(job *fetcher.Job) error {
 	if err := private.SetUp(job.Sandboxes, job.Sandbox, private.Memory{}); err != nil || job.Charged {
 		return err
 	}
-	// This comes last, because mounting takes a lock that all launches need. Only for a process group does Linux change all threads.
+	// Do this last, because mounting takes a lock that all launches need. Use the process group, or Linux would change only one thread.
 	const nice = 5 // a third of the usual share; with much less, a busy machine would starve downloads
 	if err := unix.Setpriority(unix.PRIO_PGRP, 0, nice); err != nil {
 		return fmt.Errorf("lower the CPU priority: %w", err)

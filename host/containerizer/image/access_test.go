@@ -139,7 +139,7 @@ func TestSharedLayers(t *testing.T) {
 	}
 }
 
-// A tenant can't use up the disk's inodes by pulling a layer from ever new repositories.
+// A tenant can't use up the disk's inodes by pulling a layer from one new repository after another.
 func TestOriginsAreLimited(t *testing.T) {
 	t.Parallel()
 	h, folder, i := newHub(t), t.TempDir(), build(t, "base")

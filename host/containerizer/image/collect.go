@@ -49,11 +49,11 @@ func (s *Store) makeRoom() error {
 	}
 }
 
-// The store keeps this many images, with this many layers in all, if containers don't need more. They take memory, however little of
-// the disk they take. A layer counts once for each image that has it.
+// The store keeps at most this many images and layers, unless containers need more. Even tiny ones use memory. A layer counts once for
+// each image that includes it.
 const maxImages, maxLayers = 1000, 50_000
 
-// hasPlace reports whether an image fits into the store, in place of the one that has its key.
+// hasPlace reports whether the store has room for an image, which replaces any image with the same key.
 func (s *Store) hasPlace(key string, i *Image) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +66,7 @@ func (s *Store) hasPlace(key string, i *Image) bool {
 	return layers <= maxLayers && (len(s.images) < maxImages || s.images[key] != nil)
 }
 
-// makePlace removes unused images until there is a place for one more. Watch removes their layers.
+// makePlace removes unused images until there is room for one more. Watch removes their layers.
 func (s *Store) makePlace(key string, i *Image) error {
 	for !s.hasPlace(key, i) {
 		if removed, err := s.removeOldest(s.config.Keep); removed == "" {

@@ -99,7 +99,7 @@ func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 	as, principal := b.of[c], c.record.Principal
 	more := b.excess(c, mb) - b.excess(c, c.recorded().MemoryMB) // how many become unbacked
 	var inRoots, small int
-	if mb < backingMB || more > 0 { // most launches needn't count
+	if mb < backingMB || more > 0 { // most launches can skip the count
 		inRoots, small = b.count(principal)
 	}
 	switch {

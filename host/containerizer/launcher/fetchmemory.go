@@ -25,8 +25,9 @@ func (l *Launcher) fetchCgroups(c *container) []string {
 	return slices.Concat(slices.Collect(maps.Values(c.parent.recorded().Covers))...)
 }
 
-// fetchMemory returns how much memory mezzo-fetch may use for a container, and whether the container's request covers that. The request is
-// unused until the container starts. But if other containers share it, it counts only if mezzo-fetch is in their cgroups.
+// fetchMemory returns how much memory mezzo-fetch may use for a container, and whether the container's request covers that. The requested
+// memory is unused until the container starts. But if other containers share that memory, mezzo-fetch can use it only from inside their
+// cgroups.
 func fetchMemory(c *container, inCgroups bool) (limit memory.Limit, covered bool) {
 	s := &c.spec
 	if c.parent != nil && (s.ShareCgroups || s.Task == "") && !inCgroups { // a nested container that isn't a task uses its executor's memory

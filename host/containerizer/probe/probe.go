@@ -37,8 +37,7 @@ const (
 // ErrBusy means that a probe has no result, because the other probes of its owner take too much memory.
 var ErrBusy = errors.New("other HTTP checks of the same principal are waiting for the rest of long responses")
 
-// Budget limits the memory and the CPUs of the probes that are under way, for each owner. The zero value is ready. It's safe for
-// concurrent use.
+// Budget limits the memory and CPU that each owner's running probes use. The zero value is ready to use. It's safe for concurrent use.
 type Budget struct {
 	// computing lets only one probe of each owner run at a time; any number can wait for their servers. A server can make a TLS handshake take
 	// many milliseconds, and hundreds of those at once would starve the rest of the agent.
@@ -205,7 +204,7 @@ var errTooLong = errors.New("the response's header is too long")
 
 func (c *client) exhausted() bool { return c.bytes >= maxBytes || c.reads >= maxReads }
 
-// limitedConn is a connection that fails once its client has read enough. While it waits for the server, other probes have their turn.
+// limitedConn is a connection that fails once its client has read enough. While it waits for the server, other probes can run.
 type limitedConn struct {
 	net.Conn
 	client   *client

@@ -64,7 +64,7 @@ func (l Limit) Exceeded() error {
 		l.Bytes()/mib, Max/mib, instead, l.caveat())
 }
 
-// caveat follows the advice to request more memory. Some nested containers get Min, whatever they request.
+// caveat returns a note to append to the advice to request more memory: some nested containers get Min no matter what they request.
 func (l Limit) caveat() string {
 	if l != Min {
 		return ""

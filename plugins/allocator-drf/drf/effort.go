@@ -19,7 +19,7 @@ const (
 	maxEffort = 5_000_000
 	// fitEffort is the work for one of these questions, without constraints.
 	fitEffort = 25
-	// fitResources is how many resources of an agent that covers. Reservations and volumes can add hundreds.
+	// fitResources is how many of an agent's resources fitEffort covers. Reservations and volumes can add hundreds.
 	fitResources = 8
 	// skipEffort is the work to skip a client. The first freeSkips of a principal on an agent don't count.
 	skipEffort = 10
@@ -51,7 +51,7 @@ type effort struct {
 	skips      int    // in that visit
 }
 
-// enter starts counting anew if the visit is another one.
+// enter resets the counts when a new visit begins.
 func (e *effort) enter(visit uint64) {
 	if e.visit != visit {
 		e.visit, e.compares, e.skips = visit, 0, 0
@@ -139,7 +139,7 @@ func (a *Allocator) hasEffortLeft(now time.Time, e *effort) bool {
 	return e.spent < maxEffort
 }
 
-// resume ends the wait of the principals that have effort again.
+// resume reactivates the waiting principals that have effort to spend again.
 func (a *Allocator) resume(now time.Time) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(e *effort) bool {
 		e.waiting = !a.hasEffortLeft(now, e)

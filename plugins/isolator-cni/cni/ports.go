@@ -164,11 +164,11 @@ type listeners struct {
 	every time.Duration
 
 	mu    sync.Mutex
-	at    time.Time                  // when the last look began
+	at    time.Time                  // when the last scan began
 	ports map[string]resource.Ranges // by pid namespace
 }
 
-// of returns the ports of the processes in a pid namespace, each as a range, from a look that began after since.
+// of returns the ports of the processes in a pid namespace, each as a range, from a scan that began after since.
 func (l *listeners) of(pids string, since time.Time) resource.Ranges {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -42,14 +42,14 @@ func (h *holder) pin(path string) error {
 	if err == nil {
 		h.pins = append(h.pins, file)
 	}
-	// Look only now, when it can no longer change.
-	wide, _ := windows.UTF16PtrFromString(path) // it could be opened
+	// Check for a link only now that the folder can no longer change.
+	wide, _ := windows.UTF16PtrFromString(path) // the path is valid: it was just opened
 	if attributes, err := windows.GetFileAttributes(wide); err != nil {
 		return err
 	} else if attributes&windows.FILE_ATTRIBUTE_REPARSE_POINT != 0 {
 		return errors.New("the folder has become a link; remove it, and create the folder again")
 	}
-	if err != nil && !errors.Is(err, windows.STATUS_MEDIA_WRITE_PROTECTED) { // there, nobody can make a link either
+	if err != nil && !errors.Is(err, windows.STATUS_MEDIA_WRITE_PROTECTED) { // nobody can create a link on such a drive either
 		return fmt.Errorf("create a file that keeps the folder from becoming a link: %w", err)
 	}
 	return nil

@@ -51,7 +51,7 @@ func (r runtime) call(ctx context.Context, name string, args ...string) error {
 	return nil
 }
 
-// failure returns the error of a command, with the runtime's last words. They are in its log, or else in its output.
+// failure returns the error of a command, with the runtime's last message from its log, or else from its output.
 func (r runtime) failure(command string, err error, output string) error {
 	text, _ := os.ReadFile(r.Log) // a missing file counts as empty
 	words := lastWords(string(text))
