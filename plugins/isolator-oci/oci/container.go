@@ -191,12 +191,12 @@ func (c *Container) Start() error {
 	// A runtime that doesn't pass the answer on is no reason to wait forever.
 	const patience = 10 * time.Second
 	_ = c.socket.SetReadDeadline(time.Now().Add(patience))
-	line, err := c.input.ReadString('\n')
+	line, err := c.input.ReadSlice('\n') // unlike ReadString, it limits the line's length
 	_ = c.socket.SetReadDeadline(time.Time{})
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil
 	}
-	if err != nil || strings.TrimSpace(line) != first.Started {
+	if err != nil || strings.TrimSpace(string(line)) != first.Started {
 		return errors.New("the container's first process ended before it started the command; see stderr in the sandbox")
 	}
 	return nil
@@ -214,8 +214,8 @@ func (c *Container) Wait() isolator.ExitStatus {
 	}
 	// The socket has the status if it was the command that ended. Processes of the container can't keep it open.
 	_ = c.socket.SetReadDeadline(time.Now().Add(time.Second))
-	line, err := c.input.ReadString('\n')
-	if status, e := strconv.ParseUint(strings.TrimSpace(line), 10, 16); err == nil && e == nil && !ended.Signaled() {
+	line, err := c.input.ReadSlice('\n')
+	if status, e := strconv.ParseUint(strings.TrimSpace(string(line)), 10, 16); err == nil && e == nil && !ended.Signaled() {
 		return keeper.StatusOf(syscall.WaitStatus(status))
 	}
 	return keeper.StatusOf(ended)

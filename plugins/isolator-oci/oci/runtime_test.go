@@ -3,6 +3,7 @@
 package oci
 
 import (
+	"bufio"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,5 +23,21 @@ func TestLogDoesNotGrow(t *testing.T) {
 	}
 	if text, err := os.ReadFile(r.Log); string(text) != words {
 		t.Errorf("the log has %q, %v", text, err)
+	}
+}
+
+// A container that answers on the socket itself can't make its holder keep an endless line.
+func TestLongAnswerIsNotKept(t *testing.T) {
+	t.Parallel()
+	socket, err := os.Create(filepath.Join(t.TempDir(), "socket"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	answer := strings.NewReader(strings.Repeat("x", 1<<20))
+	c := &Container{socket: socket, input: bufio.NewReader(answer)}
+	c.Runtime.Path = "/bin/true"
+	if err := c.Start(); err == nil || answer.Len() == 0 {
+		t.Errorf("Start returned %v, and left %d bytes unread", err, answer.Len())
 	}
 }
