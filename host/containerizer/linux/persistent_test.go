@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && !cgroups2
 
 package linux_test
 
