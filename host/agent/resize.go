@@ -52,7 +52,7 @@ func (a *Agent) holdTask(t *task) {
 	}
 }
 
-// holdGroup is holdTask for all tasks of a group, which must fit. It updates Agent.used only once, because that can be large.
+// holdGroup counts the resources of a group's tasks as used. They must be free. Agent.used can be large, so it's updated only once.
 func (a *Agent) holdGroup(g *group) {
 	all, held := make([]resource.Resources, len(g.tasks)), false
 	for i, t := range g.tasks {

@@ -20,7 +20,7 @@ type Clients struct {
 	roots *x509.CertPool
 }
 
-// SignedBy returns Clients that accepts certificates from any of the CAs.
+// SignedBy returns a verifier that accepts certificates from any of the CAs.
 func SignedBy(cas []*x509.Certificate) *Clients {
 	c := &Clients{cas: cas, roots: x509.NewCertPool()}
 	for _, ca := range cas {

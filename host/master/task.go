@@ -44,8 +44,8 @@ type Task struct {
 	statuses []byte
 	// freed is set once the task has ended and its resources have been released.
 	freed bool
-	// acknowledged is set if the agent has been sent an acknowledgement since it last sent the update with UpdateUUID. Readers don't
-	// use it, so it can be set without editTask, which would report a change to them.
+	// acknowledged is set when the master forwards an acknowledgement, and cleared when the agent sends an update. Readers don't use it,
+	// so it's set without editTask, which would tell them that the task has changed.
 	acknowledged bool
 	// extra is how many bytes the task's secrets and caller have, which may wait for the agent as long as the task exists. With a
 	// custom executor, it includes room for the statuses, because the tenant writes them.

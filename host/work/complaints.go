@@ -18,8 +18,8 @@ type Complaints struct {
 	counts map[string]int
 }
 
-// Take counts a line about a principal, and reports whether to log it. It adds a note to the last line allowed. now is the
-// time on a monotonic clock.
+// Take reports whether another line about a principal may be logged. If it's the last one for now, Take adds an attribute that says so.
+// The time must come from a monotonic clock.
 func (c *Complaints) Take(now time.Duration, principal string, attrs []slog.Attr) (_ []slog.Attr, ok bool) {
 	if c.counts == nil || now >= c.until {
 		c.until, c.counts = now+complaintPeriod, map[string]int{}

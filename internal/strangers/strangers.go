@@ -19,7 +19,7 @@ type Budget struct {
 	// Once a connection has sent something, it costs an extra Begun, plus an extra Parsed for each byte. These extras don't count against
 	// the host, which may just have long certificates.
 	Begun, Parsed int
-	// Longest is how many bytes can be read from a connection that isn't trusted. 0 means any number.
+	// Longest limits how many bytes a client can send before it's trusted. 0 means no limit.
 	Longest int
 	// New connections wait while there are Crowd others that are recent or making progress; 0 means they never wait. Otherwise, slow clients
 	// in a burst would push out each other's connections and keep starting over.
@@ -29,8 +29,8 @@ type Budget struct {
 // modest is how many times Budget.Each an honest host may need for signing in.
 const modest = 8
 
-// A crowd is recent until its oldest connection has waited for patience. It's making progress if a connection became trusted within the
-// last progress interval, which strangers can't fake.
+// A crowd keeps new connections waiting until its oldest one is as old as patience. Each connection that becomes trusted extends the wait
+// to at least progress from then. Strangers can't cause that.
 const patience, progress = time.Second, 250 * time.Millisecond
 
 // Limit returns a listener that keeps to a budget. It closes the oldest connections of the host that takes the most, so that no

@@ -27,7 +27,7 @@ type agent struct {
 	wastes   map[string]waste // by principal
 	// longest is the length of the longest text that constraints compare.
 	longest int
-	// weight multiplies the effort to ask a client.
+	// weight multiplies the effort to ask a client about this agent. It grows with the number of resources.
 	weight int
 
 	candidate bool // in Allocator.candidates

@@ -168,7 +168,8 @@ type listeners struct {
 	ports map[string]resource.Ranges // by pid namespace
 }
 
-// of returns the ports of the processes in a pid namespace, each as a range, from a scan that began after since.
+// of returns the ports of the processes in a pid namespace, each as a range. It scans again unless the last scan began later than
+// the given time.
 func (l *listeners) of(pids string, since time.Time) resource.Ranges {
 	l.mu.Lock()
 	defer l.mu.Unlock()
