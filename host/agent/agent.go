@@ -38,6 +38,7 @@ type Agent struct {
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
 	unpaid     map[string]int        // by principal; see countUnpaid
+	keepers    map[string]*keepers   // by principal
 	unsettled  []*executor           // see settle
 	operations map[string]*operation // those that have ended, by UUID, until that's acknowledged
 	providers  providers
@@ -83,7 +84,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 		frameworks: map[string]*framework{},
 		memory:     map[string]int{}, sandboxes: map[string][]*Sandbox{},
 		containers: map[string]*container{},
-		undecided:  map[string]*group{}, unpaid: map[string]int{},
+		undecided:  map[string]*group{}, unpaid: map[string]int{}, keepers: map[string]*keepers{},
 		operations: map[string]*operation{},
 		providers:  providers{waiting: map[string]*operation{}},
 		machine:    cfg.Resources,

@@ -51,6 +51,10 @@ type described struct {
 	evicted string        // why; see evict
 	unpaid  bool          // see countUnpaid
 
+	overdrawn bool            // the last Resize has found it too large; limitKept resets this
+	granted   resource.Scalar // see taskMemory
+	memory    taskMemory      // as its principal's keepers count it
+
 	stream     CallID // 0 without a subscription
 	recovered  bool   // an earlier agent has launched it
 	subscribed bool   // at some time since the agent started
@@ -178,6 +182,7 @@ func (a *Agent) settleAll() {
 		e := a.unsettled[0]
 		a.unsettled, e.unsettled = a.unsettled[1:], false
 		a.settle(e)
+		a.limitKept(e)
 		return false
 	})
 }

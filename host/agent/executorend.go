@@ -22,6 +22,7 @@ const (
 	stopRegistration   stop = 3 // it never subscribed
 	stopReregistration stop = 4 // it didn't subscribe again
 	stopPreempted      stop = 5 // the agent needs its revocable resources back
+	stopOverdrawn      stop = 6 // see keepers
 )
 
 // acknowledgementWait is how long the default executor stays after its tasks have ended, unless that is acknowledged earlier. So
@@ -66,11 +67,15 @@ func (a *Agent) shutDown(e *executor) {
 
 // evict shuts down an executor that is in the way of others. It gets at most the agent's grace period.
 func (a *Agent) evict(e *executor, why string) {
+	a.noteEviction(e, why)
+	a.recordExecutor(e)
+	a.shutDown(e)
+}
+
+func (a *Agent) noteEviction(e *executor, why string) {
 	a.log(slog.LevelInfo, "shutting down an executor", slog.String("framework", e.framework.id), slog.String("executor", e.id),
 		slog.String("reason", why))
 	e.evicted = why
-	a.recordExecutor(e)
-	a.shutDown(e)
 }
 
 // A principal can have maxUnpaid executors that have no tasks and less than paidMemory. Nobody is charged for what they use.
@@ -106,7 +111,7 @@ func (a *Agent) endIdle(e *executor) {
 	switch c := e.container; {
 	case c.phase == phaseAuthorizing:
 		a.finishExecutor(e, nil)
-	case e.stop == stopIdle || e.stop == stopPreempted:
+	case e.stop == stopIdle || e.stop == stopPreempted || e.stop == stopOverdrawn:
 	case e.stream != 0:
 		a.shutDown(e)
 	case e.custom || len(e.tasks) == 0 || a.exit != nil:

@@ -157,18 +157,22 @@ func (a *Agent) resize(e *executor) (right bool) {
 // resized continues after a Resize. If it has failed, so do the tasks that wait for it. The others keep running.
 func (a *Agent) resized(ev Resized) {
 	c := a.containers[ev.Container]
-	if c == nil || c.task != nil || c.executor.sizing == nil || !c.executor.takesTasks() && !a.lingers(c.executor) {
+	if c == nil || c.task != nil || c.executor.sizing == nil || a.keepsSize(c.executor) {
 		return
 	}
 	e := c.executor
-	e.sized, e.sizing = *e.sizing, nil
+	e.sized, e.sizing, e.overdrawn = *e.sizing, nil, ev.Overdrawn
 	a.unsettle(e)
 	switch {
 	case ev.Err == "":
-		e.evictAt = 0
+		e.evictAt, e.granted = 0, e.sized.resources.Amount("mem")-e.resources.Amount("mem")
+		a.cancelTimer(e.timer(TimerResize)) // or the next Resize would wait for it
 	case !ev.Overdrawn:
 	case e.evictAt == 0:
 		e.evictAt = a.now.Mono + resizeRetry
+	case a.countKept(e) != nil && e.memory.kept > 0:
+		a.destroyKeeper(e)
+		return
 	case a.now.Mono >= e.evictAt:
 		a.evict(e, "it uses the resources of tasks that have ended")
 		return

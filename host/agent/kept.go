@@ -1,0 +1,95 @@
+package agent
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// taskMemory is the memory that custom executors have for their tasks.
+type taskMemory struct {
+	requested resource.Scalar // by the tasks that haven't ended
+	granted   resource.Scalar // the most that the containers may use for tasks, because they haven't shrunk yet
+	kept      resource.Scalar // what is granted but not requested, if an executor can't be made to give it back
+}
+
+// keepers are the custom executors of one principal that have memory for tasks. An executor can keep the memory of an ended task for
+// a while, because the next task may need it again. But nobody is charged for that, and one task could visit any number of executors.
+// So together, they can keep only as much as their tasks have requested at one time.
+type keepers struct {
+	taskMemory
+	peak    resource.Scalar // of requested
+	keeping []*executor     // those that keep some, oldest first
+}
+
+// taskMemory returns what an executor adds to its principal's keepers.
+func (a *Agent) taskMemory(e *executor) (m taskMemory) {
+	if !e.custom || e.stage != stageAlive || e.container.phase != phaseRunning || e.stop != 0 && e.stop != stopShutdown {
+		return m
+	}
+	m.requested = e.ofTasks.Amount("mem")
+	m.granted = max(e.granted, m.requested)
+	if e.overdrawn || a.keepsSize(e) {
+		m.kept = m.granted - m.requested
+	}
+	return m
+}
+
+// keepsSize reports whether an executor is shutting down so soon that its container isn't resized.
+func (a *Agent) keepsSize(e *executor) bool { return !e.takesTasks() && !a.lingers(e) }
+
+// countKept updates the keepers of an executor's principal. It returns them if they keep too much, and otherwise nil.
+func (a *Agent) countKept(e *executor) *keepers {
+	was, is, principal := e.memory, a.taskMemory(e), e.framework.principal
+	e.memory, e.granted = is, is.granted
+	k := a.keepers[principal]
+	if k == nil {
+		if is.granted == 0 {
+			return nil
+		}
+		k = &keepers{}
+		a.keepers[principal] = k
+	}
+	k.requested += is.requested - was.requested
+	k.granted += is.granted - was.granted
+	k.kept += is.kept - was.kept
+	k.peak = max(k.peak, k.requested)
+	switch {
+	case was.kept == 0 && is.kept > 0:
+		k.keeping = append(k.keeping, e)
+	case was.kept > 0 && is.kept == 0:
+		k.keeping = slices.DeleteFunc(k.keeping, func(other *executor) bool { return other == e })
+	}
+	if k.granted == 0 {
+		delete(a.keepers, principal)
+	}
+	if k.kept <= k.peak {
+		return nil
+	}
+	return k
+}
+
+// limitKept takes memory back from one executor if the principal of e keeps too much. It's called again when that one is settled.
+func (a *Agent) limitKept(e *executor) {
+	k := a.countKept(e)
+	if k == nil {
+		return
+	}
+	if i := slices.IndexFunc(k.keeping, a.keepsSize); i >= 0 {
+		a.destroyKeeper(k.keeping[i])
+		return
+	}
+	// It may have freed the memory by now, so try to shrink it once more. If that fails, resized destroys it.
+	oldest := k.keeping[0]
+	oldest.overdrawn = false
+	a.cancelTimer(oldest.timer(TimerResize))
+	a.unsettle(oldest)
+}
+
+// destroyKeeper ends an executor without a grace period, during which its principal could fill more executors.
+func (a *Agent) destroyKeeper(e *executor) {
+	if a.unsettle(e); a.taskMemory(e).kept > 0 { // it may have ended since it was counted
+		a.noteEviction(e, "its principal's executors keep too much memory of tasks that have ended")
+		a.destroyExecutor(e, stopOverdrawn)
+	}
+}

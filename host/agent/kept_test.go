@@ -1,0 +1,129 @@
+package agent
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
+)
+
+// heaps plays custom executors that keep the memory of their tasks. All tasks have the same size.
+type heaps struct {
+	*rig
+
+	containers map[string]string // by executor
+	tasks      map[string]string // the latest, by executor
+	full       map[string]bool   // by container
+	destroyed  []string          // executors
+	seen       int               // effects
+}
+
+func newHeaps(t *testing.T) *heaps {
+	h := &heaps{rig: newRig(t), containers: map[string]string{}, tasks: map[string]string{}, full: map[string]bool{}}
+	h.register()
+	return h
+}
+
+func (h *heaps) launch(executors ...string) {
+	for _, id := range executors {
+		h.tasks[id] = fmt.Sprint("t", len(h.log))
+		h.say(inExecutor(h.tasks[id], h.containers[id] == "", with(func(ti *mesos.TaskInfo) { ti.Executor.ExecutorId.Value = &id })))
+		if h.containers[id] == "" {
+			h.containers[id] = h.subscribeExecutor(id)
+		}
+		h.answer()
+		h.full[h.containers[id]] = true
+	}
+}
+
+func (h *heaps) finish(executors ...string) {
+	for _, id := range executors {
+		h.step(ExecutorCall{ID: 2, Container: h.containers[id], Call: &executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{
+			Status: &mesos.TaskStatus{
+				TaskId: &mesos.TaskID{Value: proto.String(h.tasks[id])}, State: mesos.TaskState_TASK_FINISHED.Enum(), Uuid: fmt.Appendf(nil, "%016d", len(h.log)),
+			},
+		}}})
+		h.answer()
+	}
+}
+
+func (h *heaps) answer() {
+	for ; h.seen < len(h.log); h.seen++ {
+		switch e := h.log[h.seen].(type) {
+		case Resize:
+			answer := Resized{Container: e.Container}
+			if h.full[e.Container] && e.Resources.IsEmpty() {
+				answer.Err, answer.Overdrawn = "no", true
+			}
+			h.step(answer)
+		case Destroy:
+			h.destroyed = append(h.destroyed, h.a.containers[e.Container].executor.id)
+		}
+	}
+}
+
+func (h *heaps) expectDestroyed(want ...string) {
+	h.t.Helper()
+	if !slices.Equal(h.destroyed, want) {
+		h.t.Fatalf("destroyed %q, want %q", h.destroyed, want)
+	}
+}
+
+// A task that moves from executor to executor can't leave its memory in all of them.
+func TestMemoryKeptInManyExecutors(t *testing.T) {
+	t.Parallel()
+	h := newHeaps(t)
+	for _, id := range []string{"a", "a", "b", "c", "c"} {
+		h.launch(id)
+		h.finish(id)
+	}
+	h.expectDestroyed("a", "b")
+	for _, id := range []string{"a", "b", "c"} {
+		h.container(containerizer.Exited{ID: h.containers[id]})
+		h.container(containerizer.Cleaned{ID: h.containers[id]})
+	}
+	if len(h.a.keepers) > 0 {
+		t.Errorf("still counted: %+v", h.a.keepers)
+	}
+}
+
+// Nor can it do so in executors that are shutting down.
+func TestMemoryKeptDuringShutdown(t *testing.T) {
+	t.Parallel()
+	h := newHeaps(t)
+	for _, id := range []string{"a", "b", "c"} {
+		h.launch(id)
+		h.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{FrameworkId: "f1", ExecutorId: id}}})
+		h.finish(id)
+	}
+	h.expectDestroyed("a", "b")
+}
+
+// Executors that have been busy at the same time can all keep their heaps until their next tasks.
+func TestHeapsKeptBetweenTasks(t *testing.T) {
+	t.Parallel()
+	h := newHeaps(t)
+	for _, stage := range [][]string{{"a", "b", "c"}, {"c"}, {"b", "a"}, {"c"}, {"a", "b", "c"}} {
+		h.launch(stage...)
+		h.finish(stage...)
+	}
+	h.expectDestroyed()
+}
+
+// An executor may free its memory just after it has reported the end of a task.
+func TestMemoryFreedLate(t *testing.T) {
+	t.Parallel()
+	h := newHeaps(t)
+	for _, id := range []string{"a", "b", "c", "a"} {
+		h.launch(id)
+		h.finish(id)
+		h.full[h.containers[id]] = false
+	}
+	h.expectDestroyed()
+}
