@@ -61,7 +61,7 @@ func startPlugins(ctx context.Context, o Options, p pluginSettings) (*pluginhost
 	}
 	h := pluginhost.New(pluginhost.Options{
 		RuntimeDir: p.sockets, DataDir: filepath.Join(p.dataDir, "plugins"), RequireChecksum: !p.local && !o.Local, Logger: o.Log,
-		Cgroup: "mezzo/" + filepath.Base(p.sockets), Seed: uint64(time.Now().UnixNano()),
+		UsersDir: filepath.Dir(p.sockets), Cgroup: "mezzo/" + filepath.Base(p.sockets), Seed: uint64(time.Now().UnixNano()),
 	})
 	mode := pluginhost.Strict
 	if p.recovering {

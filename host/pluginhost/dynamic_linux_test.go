@@ -1,6 +1,8 @@
 package pluginhost
 
 import (
+	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -64,6 +66,51 @@ func TestDynamicUser(t *testing.T) {
 	}
 	if after := p.current.process.Load().UID(); after != uid || after == nobody || after == 0 {
 		t.Errorf("the user was %d and is %d after a reload, want the same one", uid, after)
+	}
+}
+
+// Plugins whose names lead to the same ID get different ones, also in different hosts. One that has had the ID keeps its files.
+func TestDynamicUsersDiffer(t *testing.T) {
+	t.Parallel()
+	hosts, shared := []*Host{newFixture(t).Host, newFixture(t).Host}, testbinary.ShortDir(t)
+	preferred := func(h *Host, name string) (id int) {
+		for id = range process.DynamicIDs(filepath.Join(h.options.RuntimeDir, "authorizer-"+name)) {
+			break
+		}
+		return id
+	}
+	wanted, binary, seen := preferred(hosts[0], "0"), testbinary.As(t, testPlugin, "authorizer", "good"), map[int]bool{}
+	for _, h := range hosts {
+		var specs []Spec
+		for n := 0; len(specs) < 2; n++ {
+			if name := strconv.Itoa(n); preferred(h, name) == wanted {
+				specs = append(specs, Spec{Kind: "authorizer", Name: name, Binary: binary, Config: config("{}"), User: process.Dynamic})
+			}
+		}
+		folder := filepath.Join(h.options.DataDir, specs[1].processName())
+		file := filepath.Join(folder, "state")
+		h.options.UsersDir = shared
+		err := errors.Join(os.MkdirAll(folder, 0o711), os.WriteFile(file, nil, 0o600), os.Chown(folder, wanted, wanted), os.Chown(file, wanted, wanted))
+		if err := errors.Join(err, h.Start(t.Context(), specs, Strict)); err != nil {
+			t.Fatal(err)
+		}
+		var uid int
+		for _, p := range h.all() {
+			if uid = p.current.process.Load().UID(); seen[uid] {
+				t.Errorf("%s has the user %d, as another plugin does", p, uid)
+			}
+			seen[uid] = true
+		}
+		var s syscall.Stat_t
+		if err := syscall.Stat(file, &s); err != nil || int(s.Uid) != uid {
+			t.Errorf("the plugin runs as %d, and its file belongs to %d: %v", uid, s.Uid, err)
+		}
+	}
+	for _, h := range hosts {
+		h.Stop()
+	}
+	if left, err := os.ReadDir(shared); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
 

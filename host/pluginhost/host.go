@@ -48,6 +48,10 @@ func (h *Host) Start(ctx context.Context, specs []Spec, mode Mode) (err error) {
 	if err := h.claimRuntimeDir(); err != nil {
 		return err
 	}
+	for _, s := range specs {
+		// Claim them in order, so that each plugin gets the same ID every time. An error comes again when the plugin starts.
+		_, _ = h.options.users.claim(h.options, s)
+	}
 	errs := make([]error, len(h.plugins))
 	var started sync.WaitGroup
 	for i, p := range h.plugins {

@@ -101,5 +101,8 @@ func (o Options) temporary() (_ Options, done func(), err error) {
 		os.RemoveAll(dir)
 		return o, nil, err
 	}
-	return o, func() { os.RemoveAll(dir) }, nil
+	return o, func() {
+		o.users.release()
+		os.RemoveAll(dir)
+	}, nil
 }

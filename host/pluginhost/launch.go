@@ -37,6 +37,7 @@ type link struct {
 	cgroup  *cgroup.Group // nil if the plugin has none
 	output  *output
 	sha256  string
+	user    int // see process.Spec.DynamicID
 }
 
 // launch starts the program and does the handshake with it. Its errors name the binary.
@@ -66,6 +67,9 @@ func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err e
 			"or sha256sum %s to get it", s.Binary, s.Binary))
 	}
 	l.sha256 = binary.SHA256
+	if l.user, err = o.users.claim(o, s); err != nil {
+		return nil, s.at("user", err)
+	}
 	if l.dir, err = socketDir(o.RuntimeDir); err != nil {
 		return nil, err
 	}
@@ -172,7 +176,7 @@ func (l *link) clientConfig(o Options, s Spec, binary *process.Binary, encrypted
 			}
 			p, err := process.New(process.Spec{
 				Binary: binary, Name: s.processName(), LinkDir: l.dir, Env: env, User: s.User, Group: s.Group, SocketDir: dir,
-				Cgroup: l.cgroup, Stdout: l.output.stdout(), Stderr: l.output.stderr(),
+				DynamicID: l.user, Cgroup: l.cgroup, Stdout: l.output.stdout(), Stderr: l.output.stderr(),
 			})
 			if err != nil {
 				return nil, err

@@ -35,8 +35,9 @@ func (h *Host) claimRuntimeDir() error {
 	return os.Chmod(dir, 0o711)
 }
 
-// releaseRuntimeDir removes and unlocks the runtime folder, if this host has claimed it.
+// releaseRuntimeDir removes and unlocks the runtime folder, if this host has claimed it. It also gives up the dynamic users.
 func (h *Host) releaseRuntimeDir() {
+	h.options.users.release()
 	h.mu.Lock()
 	release := h.release
 	h.release = nil

@@ -74,6 +74,8 @@ type Options struct {
 	// RuntimeDir has the plugins' sockets. Only one host can use it at a time, and Start removes everything in it. The
 	// path must be short, since a socket's path can have only 107 bytes.
 	RuntimeDir string
+	// UsersDir is where hosts claim dynamic users. All hosts of a machine should have the same one. The default is RuntimeDir.
+	UsersDir string
 	// DataDir has a folder for each plugin's own data.
 	DataDir string
 	// Cgroup is the parent of the plugins' control groups, as a path relative to the hierarchies. Only one host can use
@@ -91,6 +93,8 @@ type Options struct {
 	DrainTimeout   time.Duration // for calls in flight when a plugin is replaced; default 30 s
 	HealthInterval time.Duration // between health checks; default 5 s
 	HealthTimeout  time.Duration // for a health check; default 5 s. After two failures in a row the process is killed
+
+	users *dynamicUsers
 }
 
 func (o Options) withDefaults() Options {
@@ -105,6 +109,7 @@ func (o Options) withDefaults() Options {
 			*d.to = d.is
 		}
 	}
+	o.users = &dynamicUsers{ids: map[string]int{}}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -3,35 +3,44 @@
 package process
 
 import (
-	"hash/fnv"
+	"errors"
+	"io/fs"
 	"os"
-	"os/user"
-	"strconv"
+	"syscall"
 )
 
-// The range of dynamic user IDs. Linux distributions and systemd don't assign them to accounts.
-const (
-	firstDynamic = 60706
-	lastDynamic  = 61183
-)
-
-// dynamicUser returns a user ID that no account has. It's the same for the same seed, so that a plugin can read its
-// files after a restart. Only root can change users, so without root the plugin runs as its host's user.
-func dynamicUser(seed string) *credentials {
-	if os.Geteuid() != 0 {
-		return &credentials{uid: os.Geteuid(), gid: os.Getegid()}
+// takeOver gives a plugin the files in its folder if it has had another dynamic user before.
+func (c *credentials) takeOver(dir string) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
 	}
-	h := fnv.New32a()
-	_, _ = h.Write([]byte(seed)) // never fails
-	const count = lastDynamic - firstDynamic + 1
-	id := firstDynamic
-	for i := range uint32(count) {
-		id = firstDynamic + int((h.Sum32()%count+i)%count)
-		if _, err := user.LookupId(strconv.Itoa(id)); err != nil {
-			break
+	defer root.Close()
+	former, err := ownerOf(root, ".")
+	if err != nil || former == c.uid || former < firstDynamic || former > lastDynamic {
+		return err
+	}
+	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || name == "." { // own changes it last, in case this is interrupted
+			return err
 		}
+		owner, err := ownerOf(root, name)
+		if err == nil && owner == former {
+			err = root.Lchown(name, c.uid, c.gid)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+}
+
+func ownerOf(root *os.Root, name string) (int, error) {
+	info, err := root.Lstat(name)
+	if err != nil {
+		return 0, err
 	}
-	return &credentials{uid: id, gid: id, drop: true}
+	return int(info.Sys().(*syscall.Stat_t).Uid), nil //nolint:forcetypeassert // always, on Unix
 }
 
 // UserID returns the ID of the user that a plugin with this Spec.User runs as. It returns -1 for a dynamic user, which

@@ -32,6 +32,8 @@ type Spec struct {
 	// User and Group are names or numbers. Empty means the host's own. User may be Dynamic.
 	User  string
 	Group string
+	// DynamicID is the user and group ID if User is Dynamic: one of DynamicIDs.
+	DynamicID int
 	// Cgroup is the control group in which the process starts. Nil means the host's own.
 	Cgroup *cgroup.Group
 	// SocketDir is the only folder in which the plugin may listen.

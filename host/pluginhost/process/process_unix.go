@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
-	"path/filepath"
 	"strconv"
 	"syscall"
 	"time"
@@ -38,7 +37,13 @@ func (s Spec) credentials() (*credentials, error) {
 	if s.Group != "" {
 		return nil, fmt.Errorf("run as group %q: a dynamic user has its own group; remove group", s.Group)
 	}
-	return dynamicUser(filepath.Join(filepath.Dir(s.LinkDir), s.Name)), nil
+	if !HasDynamicUsers() {
+		return lookupCredentials("", "")
+	}
+	if s.DynamicID == 0 {
+		return nil, errors.New("run as a dynamic user: it has no ID")
+	}
+	return &credentials{uid: s.DynamicID, gid: s.DynamicID, drop: true}, nil
 }
 
 func lookupCredentials(userName, groupName string) (*credentials, error) {
@@ -82,6 +87,9 @@ func (c *credentials) apply(cmd *exec.Cmd) {
 func (c *credentials) own(dir string) error {
 	if !c.drop {
 		return nil
+	}
+	if err := c.takeOver(dir); err != nil {
+		return err
 	}
 	return os.Chown(dir, c.uid, c.gid)
 }
