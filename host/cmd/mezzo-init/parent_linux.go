@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
 // onOwnThread calls f on a thread that ends afterwards, so f can change its namespaces and rights.
@@ -112,7 +113,12 @@ func visit(plan *initproto.Plan) (err error) {
 		return err
 	}
 	dir, err := top.open(plan.Dir)
-	if err != nil { // it's gone
+	if err == nil && plan.Root != nil {
+		if err = top.checkAsUser(plan, dir, workdir.CheckEntered); err != nil {
+			_ = unix.Close(dir)
+		}
+	}
+	if err != nil { // it's gone, or the task has replaced it with a link past a closed folder
 		dir = int(top)
 	}
 	return errors.Join(checkIDs(plan), unix.Fchdir(dir))

@@ -39,7 +39,7 @@ func useOwnRoot(plan *initproto.Plan) error {
 	if err := enterRoot(plan, mounts); err != nil {
 		return err
 	}
-	if err := enterFolder(plan.Root.Sandbox); err != nil {
+	if err := enterFolder(plan, plan.Root.Sandbox); err != nil {
 		return err
 	}
 	if err := resolveUser(plan, machine); err != nil {
@@ -66,7 +66,7 @@ func useOwnRoot(plan *initproto.Plan) error {
 			}
 		}
 	}
-	if err := enterFolder(plan.Root.Dir); err != nil || !plan.Root.ReadOnly {
+	if err := enterFolder(plan, plan.Root.Dir); err != nil || !plan.Root.ReadOnly {
 		return err
 	}
 	return protectRoot()
@@ -192,23 +192,4 @@ func (r root) pivot() error {
 		return errors.New("leave the machine's root: " + err.Error())
 	}
 	return unix.Chdir("/")
-}
-
-// enterFolder changes to the command's working directory, and makes it if it's missing. The path can't lead to a descriptor of this
-// process, which may be open outside of the container.
-func enterFolder(path string) error {
-	top, err := openRoot("/")
-	if err != nil {
-		return err
-	}
-	defer top.close()
-	fd, err := top.target(path, true)
-	if err == nil {
-		err = unix.Fchdir(fd)
-		_ = unix.Close(fd)
-	}
-	if err != nil {
-		return errors.New("enter the working directory " + path + ": " + err.Error())
-	}
-	return nil
 }

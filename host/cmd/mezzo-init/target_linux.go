@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
 // root is a descriptor of a folder whose contents can't be trusted. Links in it lead nowhere but into it, as if it were the root of
@@ -44,7 +46,7 @@ func (r root) target(path string, folder bool) (int, error) {
 	if err != nil {
 		return -1, err
 	}
-	err = makeMissing(parent, name, folder, sameMount(int(r), parent))
+	err = makeMissing(parent, name, folder, workdir.SameMount(int(r), parent))
 	_ = unix.Close(parent)
 	if errors.Is(err, unix.EEXIST) { // perhaps another container has just made it
 		if fd, err := r.open(path); err == nil {
@@ -63,13 +65,6 @@ func (r root) parent(path string) (fd int, name string, err error) {
 	i := strings.LastIndexByte(path, '/')
 	fd, err = r.target(path[:i+1], true)
 	return fd, path[i+1:], err
-}
-
-// sameMount reports whether two descriptors name files of the same mount.
-func sameMount(a, b int) bool {
-	var first, second unix.Statx_t
-	err := errors.Join(unix.Statx(a, "", unix.AT_EMPTY_PATH, unix.STATX_MNT_ID, &first), unix.Statx(b, "", unix.AT_EMPTY_PATH, unix.STATX_MNT_ID, &second))
-	return err == nil && first.Mnt_id == second.Mnt_id
 }
 
 // makeMissing makes a folder or a file in place of nothing or, if replace is set, of a link that leads nowhere. In a volume, such a link may

@@ -18,6 +18,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
 // Argument is the only argument of the first process.
@@ -31,6 +33,7 @@ type Command struct {
 	Path      string // looked up in the PATH of Env if it has no slash
 	Args, Env []string
 	Dir       string // entered with the user's own rights, unless it's empty
+	InImage   bool   // the runtime has entered the working directory as root, so it has to be checked
 }
 
 // failedStatus is the exit status if the command can't be executed, as in Mesos.
@@ -100,6 +103,12 @@ func (c *Command) start() (pid int, err error) {
 			return 0, err
 		}
 	}
+	if c.InImage {
+		if err := checkWorkingDir(); err != nil {
+			fmt.Fprintln(os.Stderr, "isolator-oci: enter the working directory:", err)
+			return 0, syscall.EACCES
+		}
+	}
 	for _, v := range c.Env {
 		if len(v) > 5 && v[:5] == "PATH=" {
 			_ = os.Setenv("PATH", v[5:])
@@ -110,6 +119,15 @@ func (c *Command) start() (pid int, err error) {
 		return 0, err
 	}
 	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true}})
+}
+
+func checkWorkingDir() error {
+	root, err := unix.Open("/", unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(root) //nolint:errcheck // it only names the folder
+	return workdir.CheckEntered(root, unix.AT_FDCWD)
 }
 
 // forward passes signals on to the command's process group.
