@@ -175,7 +175,7 @@ func (p *puller) get(ctx context.Context, address string) (io.ReadCloser, error)
 	if response.StatusCode != http.StatusOK {
 		return nil, errors.Join(errors.New(response.Status), response.Body.Close())
 	}
-	return newDecompressed(response.Body, p.job.Memory)
+	return newDecompressed(response.Body, p.job.Memory, p.room)
 }
 
 // withoutRepeats keeps the upper occurrence of a layer, which covers the lower one completely.

@@ -16,11 +16,12 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
 // open returns the content of a layer. It does what the layer's Uncompressed does, with a faster library.
-func (s *source) open(layer v1.Layer, limit memory.Limit) (io.ReadCloser, error) {
+func (s *source) open(layer v1.Layer, limit memory.Limit, room *unpack.Room) (io.ReadCloser, error) {
 	if !s.remote {
 		return layer.Uncompressed()
 	}
@@ -28,17 +29,17 @@ func (s *source) open(layer v1.Layer, limit memory.Limit) (io.ReadCloser, error)
 	if err != nil {
 		return nil, err
 	}
-	return newDecompressed(compressed, limit)
+	return newDecompressed(compressed, limit, room)
 }
 
-func newDecompressed(compressed io.ReadCloser, limit memory.Limit) (io.ReadCloser, error) {
+func newDecompressed(compressed io.ReadCloser, limit memory.Limit, room *unpack.Room) (io.ReadCloser, error) {
 	const buffer = 64 << 10
-	r := bufio.NewReaderSize(compressed, buffer)
+	r := bufio.NewReaderSize(room.Limit(compressed), buffer)
 	content, err := decompress(r, limit)
 	if err != nil {
 		return nil, errors.Join(err, compressed.Close())
 	}
-	return &decompressed{Reader: content, compressed: r, Closer: compressed, limit: limit}, nil
+	return &decompressed{Reader: room.Limit(content), compressed: r, Closer: compressed, limit: limit}, nil
 }
 
 // decompress recognizes a format by its first bytes, because registries don't always name it.

@@ -128,7 +128,7 @@ func (p *puller) unpack(found *source, digest, folder string) error {
 	if err != nil {
 		return err
 	}
-	content, err := found.open(layer, p.job.Memory)
+	content, err := found.open(layer, p.job.Memory, p.room)
 	if err != nil {
 		return err
 	}

@@ -29,9 +29,33 @@ func (r *Room) takeFile() error {
 
 func (r *Room) takeBytes(n int) error {
 	if r.bytes.Add(int64(n)) > r.maxBytes {
-		return fmt.Errorf("the image brings more than %d new bytes when unpacked, the limit of this agent's images.max_size", r.maxBytes)
+		return r.tooLarge()
 	}
 	return nil
+}
+
+func (r *Room) tooLarge() error {
+	return fmt.Errorf("the image brings more than %d new bytes when unpacked, the limit of this agent's images.max_size", r.maxBytes)
+}
+
+// Limit returns a reader that fails if a layer is too long to fit. It takes no room. It's for the bytes that never reach the disk, such as those
+// after the end of an archive.
+func (r *Room) Limit(layer io.Reader) io.Reader { return &limited{layer: layer, room: r} }
+
+type limited struct {
+	layer io.Reader
+	room  *Room
+	bytes int64
+}
+
+// Read implements io.Reader.
+func (l *limited) Read(p []byte) (int, error) {
+	const padding = 1 << 20
+	n, err := l.layer.Read(p)
+	if l.bytes += int64(n); l.bytes-padding > l.room.maxBytes {
+		return 0, l.room.tooLarge()
+	}
+	return n, err
 }
 
 // bound returns a reader that fails when there is no more room.
