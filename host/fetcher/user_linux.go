@@ -22,7 +22,8 @@ func openAs(id uint32, name string) (file *os.File, err error) {
 	}()
 	<-done
 	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w: root in a user namespace can fetch only files that everybody may read", err)
+		err = fmt.Errorf("%w: root in an image can fetch only files that everybody may read; use a secret or a volume instead. "+
+			"If the file has credentials for a registry, such as docker.tar.gz, remove the URI and set images.docker_config on the agent", err)
 	}
 	return file, err
 }

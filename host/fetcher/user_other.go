@@ -7,5 +7,7 @@ import (
 	"os"
 )
 
-// openAs always fails: only user namespaces need it.
-func openAs(uint32, string) (*os.File, error) { return nil, errors.New("user namespaces need Linux") }
+// openAs always fails: only tasks with an image need it.
+func openAs(uint32, string) (*os.File, error) {
+	return nil, errors.New("only Linux can open files as another user")
+}

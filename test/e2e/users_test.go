@@ -79,12 +79,23 @@ func TestUserNamespace(t *testing.T) {
 // Root in a user namespace isn't root on the machine, so it can't have root's files fetched, either.
 func TestUserNamespaceFetchesWithoutRoot(t *testing.T) {
 	t.Parallel()
+	fetchWithoutRoot(t, cluster.Site{Agent: "user_namespaces = true"})
+}
+
+// The same goes for root in any other image.
+func TestImageFetchesWithoutRoot(t *testing.T) {
+	t.Parallel()
+	fetchWithoutRoot(t, cluster.Site{})
+}
+
+func fetchWithoutRoot(t *testing.T, site cluster.Site) {
+	t.Helper()
 	image, folder := imageWithUsers(t), t.TempDir()
 	open, closed := cluster.Write(t, folder, "open", "for all"), cluster.Write(t, folder, "closed", "for root")
 	if err := errors.Join(os.Chmod(filepath.Dir(folder), 0o755), os.Chmod(folder, 0o755), os.Chmod(open, 0o644), os.Chmod(closed, 0o640)); err != nil {
 		t.Fatal(err)
 	}
-	c := cluster.Start(t, cluster.Site{Agent: "user_namespaces = true"})
+	c := cluster.Start(t, site)
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
 	for name, path := range map[string]string{"open": open, "closed": closed} {
 		f.Launch(cluster.Shell(name, "cat "+name, cluster.User("root"), userNamespace("false"), inImage(image), cluster.Fetching(uri("file://"+path))))

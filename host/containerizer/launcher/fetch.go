@@ -104,7 +104,7 @@ func (l *Launcher) fetchShared(ctx context.Context, c *container, plan *merged, 
 func (l *Launcher) sendJob(ctx context.Context, c *container, plan *merged, limits fetchLimits, job fetcher.Job, open []*os.File) error {
 	job.Config, job.Owner, job.Private, job.Environment = l.config.Fetcher, plan.owner, l.config.Namespaces, environmentOf(passedOn)
 	job.Config.Memory, job.Charged = limits.memory, len(limits.cgroups) > 0
-	if plan.owner == nil && l.config.Privileges.wantsUsers(c.spec) { // its root isn't the machine's
+	if plan.owner == nil && c.spec.Image != nil && l.config.Namespaces { // root in an image can't see the machine's files
 		job.Config.FilesAs = l.config.Privileges.FirstID
 	}
 	job.Sandboxes, job.LogFD = l.config.Sandboxes, inherited(plan.stderr, 0)

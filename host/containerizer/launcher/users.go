@@ -15,11 +15,6 @@ import (
 // usersLabel is the label with which a task asks for a user namespace. Mesos has no field for that.
 const usersLabel = "user_namespace"
 
-// wantsUsers reports whether a container will get a user namespace if it starts. Unlike ownUsers, it works before the image is there.
-func (p *Privileges) wantsUsers(s containerizer.Spec) bool {
-	return s.Image != nil && (p.UserNamespaces || s.Labels[usersLabel] == "true")
-}
-
 // ownUsers reports whether a container gets a user namespace. It returns an error if it should get one but can't.
 func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
 	value, asked := s.Labels[usersLabel]
