@@ -47,9 +47,9 @@ type described struct {
 	beyond  map[string]float64 // see beyondRequests; nil after a change
 	checked sizing             // see hasMappedPorts
 
-	evictAt time.Duration // on the monotonic clock, if it's still too large then; 0 unless it's too large
-	evicted string        // why; see evict
-	unpaid  bool          // see countUnpaid
+	memoryGrace memoryGrace
+	evicted     string // why; see evict
+	unpaid      bool   // see countUnpaid
 
 	overdrawn bool            // the last Resize has found it too large; limitKept resets this
 	granted   resource.Scalar // see taskMemory

@@ -2,9 +2,37 @@ package agent
 
 import (
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
+
+// The limits of a memoryGrace.
+const longestGrace, shortestGrace = 10 * time.Second, time.Second
+
+// memoryGrace is the time that an executor has to free the memory of ended tasks. After that, it's shut down, because others get the
+// memory. If a new task takes the memory over, it takes as long to earn the time back as it took to use it. Otherwise, one task could keep
+// its memory on any number of agents by visiting each of them briefly.
+type memoryGrace struct {
+	// Both are on the monotonic clock.
+	end    time.Duration // 0 unless the executor is too large
+	earned time.Duration // when it has all of its time again
+}
+
+func (g *memoryGrace) start(now time.Duration) {
+	g.end = now + max(longestGrace-max(g.earned-now, 0), shortestGrace)
+}
+
+// stop notes that the executor fits, either because it has a new task or because it has freed the memory.
+func (g *memoryGrace) stop(now time.Duration, newTask bool) {
+	switch {
+	case g.end == 0:
+	case newTask:
+		*g = memoryGrace{earned: now + longestGrace - max(g.end-now, 0)}
+	default:
+		*g = memoryGrace{}
+	}
+}
 
 // taskMemory is the memory that custom executors have for their tasks.
 type taskMemory struct {

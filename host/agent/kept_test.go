@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -126,4 +127,41 @@ func TestMemoryFreedLate(t *testing.T) {
 		h.full[h.containers[id]] = false
 	}
 	h.expectDestroyed()
+}
+
+// An executor that keeps its heap has to be busy half of the time. Otherwise, one task could keep heaps on many agents.
+func TestMemoryKeptBetweenShortTasks(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name       string
+		busy, idle int // seconds
+		frees      bool
+		evicted    bool
+	}{
+		{name: "mostly idle", busy: 1, idle: 8, evicted: true},
+		{name: "half busy", busy: 8, idle: 8},
+		{name: "mostly idle, but frees its memory late", busy: 0, idle: 8, frees: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			h, evicted := newHeaps(t), false
+			wait := func(seconds int) {
+				for i := 0; i < seconds && !evicted; i++ {
+					h.pass(time.Second)
+					h.answer()
+					evicted = h.a.containers[h.containers["a"]].executor.evicted != ""
+				}
+			}
+			for i := 0; i < 4 && !evicted; i++ { // with more, the agent would miss the master's pings
+				h.launch("a")
+				wait(c.busy)
+				h.finish("a")
+				h.full[h.containers["a"]] = !c.frees
+				wait(c.idle)
+			}
+			if evicted != c.evicted {
+				t.Errorf("evicted = %v, want %v", evicted, c.evicted)
+			}
+		})
+	}
 }

@@ -30,8 +30,7 @@ type Resized struct {
 func (Resize) effect() {}
 func (Resized) event() {}
 
-// resizeRetry is the wait before the agent tries again to make a container smaller. An executor that still uses too much
-// then is shut down, because others get those resources.
+// resizeRetry is the wait before the agent repeats a Resize that has failed.
 const resizeRetry = 10 * time.Second
 
 // sizing is the size of a container.
@@ -165,15 +164,16 @@ func (a *Agent) resized(ev Resized) {
 	a.unsettle(e)
 	switch {
 	case ev.Err == "":
-		e.evictAt, e.granted = 0, e.sized.resources.Amount("mem")-e.resources.Amount("mem")
+		e.memoryGrace.stop(a.now.Mono, len(e.queue) > 0)
+		e.granted = e.sized.resources.Amount("mem") - e.resources.Amount("mem")
 		a.cancelTimer(e.timer(TimerResize)) // or the next Resize would wait for it
 	case !ev.Overdrawn:
-	case e.evictAt == 0:
-		e.evictAt = a.now.Mono + resizeRetry
+	case e.memoryGrace.end == 0:
+		e.memoryGrace.start(a.now.Mono)
 	case a.countKept(e) != nil && e.memory.kept > 0:
 		a.destroyKeeper(e)
 		return
-	case a.now.Mono >= e.evictAt:
+	case a.now.Mono >= e.memoryGrace.end:
 		a.evict(e, "it uses the resources of tasks that have ended")
 		return
 	}
@@ -182,7 +182,11 @@ func (a *Agent) resized(ev Resized) {
 	}
 	a.log(slog.LevelWarn, "container not resized", slog.String("container", c.id), slog.String("error", ev.Err))
 	e.sized = sizing{}
-	a.setTimer(e.timer(TimerResize), resizeRetry)
+	wait := resizeRetry
+	if ev.Overdrawn {
+		wait = e.memoryGrace.end - a.now.Mono
+	}
+	a.setTimer(e.timer(TimerResize), wait)
 	work.Each(a.budget, slices.Clone(e.queue), func(g *group) {
 		a.refuseGroup(g, e.framework.dropped(mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED, "Failed to update resources for container: "+ev.Err))
 	})
