@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"syscall"
 	"unsafe"
 
@@ -33,6 +34,13 @@ func leaveCall()
 // awaitChild waits until any child has ended.
 func awaitChild(status *syscall.WaitStatus) (pid int, err error) {
 	return block(unix.SYS_WAIT4, ^uintptr(0), uintptr(unsafe.Pointer(status)), 0, 0)
+}
+
+// awaitExit waits until a child has ended, but doesn't reap it.
+func awaitExit(pid int) {
+	for err := error(unix.EINTR); errors.Is(err, unix.EINTR); {
+		_, err = block(unix.SYS_WAITID, unix.P_PID, uintptr(pid), 0, unix.WEXITED|unix.WNOWAIT) //nolint:gosec // never negative
+	}
 }
 
 // accept waits for a connection.

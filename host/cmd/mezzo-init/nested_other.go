@@ -31,6 +31,8 @@ func beRelay(string) { os.Exit(failedStatus) }
 
 func visit(*initproto.Plan) error { return errNeedsLinux }
 
+func awaitExit(int) {}
+
 func openTerminal(*initproto.Plan) (master, slave int, err error) { return -1, -1, errNeedsLinux }
 
 func actAsOwner(int) error { return errNeedsLinux }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
@@ -41,12 +42,8 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		beResponsive()
 	}
 	s.streams.started()
-	s.signal = func(signal syscall.Signal) error {
-		if err := syscall.Kill(-pid, signal); !errors.Is(err, syscall.ESRCH) { // otherwise the command has just ended
-			return err
-		}
-		return nil
-	}
+	command := &group{leader: pid}
+	s.signal = command.signal
 	if plan.Visit {
 		s.agent = pollable(initproto.SocketFD)
 		go func() {
@@ -64,7 +61,41 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		complain("drop capabilities: " + err.Error())
 	}
 	go s.serve()
+	if plan.Outside() {
+		// A client can keep us here long after the command's end, and its ID is one of the machine's. So neither we nor the agent may use
+		// the ID once the command is reaped: it may be another task's by then.
+		awaitExit(pid)
+		command.end()
+		record(status, initproto.Spawned, 0)
+	}
 	return reapAll(pid, s.guests.ended, plan.Visit)
+}
+
+// group is the process group of a command.
+type group struct {
+	mu     sync.Mutex
+	leader int // 0 after end
+}
+
+// signal sends a signal to the group. It's no error if the group has ended.
+func (g *group) signal(signal syscall.Signal) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.leader == 0 {
+		return nil
+	}
+	if err := syscall.Kill(-g.leader, signal); !errors.Is(err, syscall.ESRCH) {
+		return err
+	}
+	return nil
+}
+
+// end kills the group. Later signals are dropped.
+func (g *group) end() {
+	_ = g.signal(syscall.SIGKILL)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leader = 0
 }
 
 // idle stands in for a command that any signal ends.

@@ -221,13 +221,10 @@ func dieWithParent(attributes *syscall.SysProcAttr, plan *initproto.Plan) {
 
 // killRest kills the processes that the command left running. In a pid namespace, they end with mezzo-init.
 func killRest(plan *initproto.Plan, command int) {
-	if plan.OwnProcesses() {
+	if plan.OwnProcesses() || plan.Outside() { // a visitor has killed the group already, and orphans belong to the container
 		return
 	}
 	_ = syscall.Kill(-command, syscall.SIGKILL)
-	if plan.Outside() { // orphans belong to the container, and so does /proc
-		return
-	}
 	// Orphans become our children, so this reaches all processes sooner or later.
 	for {
 		if !killChildren() {

@@ -5,9 +5,9 @@ import "hash/crc32"
 // RecordLen is the length of each record in a status file.
 const RecordLen = 16
 
-// StatusLen is the maximum length of a status file: three records from mezzo-init, and three from the agent if
+// StatusLen is the maximum length of a status file: four records from mezzo-init, and three from the agent if
 // mezzo-init was killed.
-const StatusLen = 6 * RecordLen
+const StatusLen = 7 * RecordLen
 
 // Kind is the type of a record in a status file.
 type Kind byte
@@ -15,7 +15,8 @@ type Kind byte
 const (
 	// Released says that mezzo-init has read Go and is about to start the command. Its value isn't used.
 	Released Kind = 1
-	// Spawned says that the command was started. The value is its process id in mezzo-init's pid namespace.
+	// Spawned says that the command was started. The value is its process id in mezzo-init's pid namespace. A visitor writes
+	// it again with 0 before the id becomes free.
 	Spawned Kind = 2
 	// Exited says that the command has ended. The value is its raw wait status, or on Windows its exit code.
 	Exited Kind = 3
@@ -36,7 +37,7 @@ func AppendRecord(dst []byte, kind Kind, value uint32) []byte {
 // Status is the content of a status file.
 type Status struct {
 	Released bool
-	Pid      int // of the command, in mezzo-init's pid namespace; 0 if it wasn't started
+	Pid      int // of the command, in mezzo-init's pid namespace; 0 if there is none
 	Killed   bool
 	Exited   bool
 	// WaitStatus is the command's raw wait status. It's valid only if Exited is true.

@@ -3,7 +3,9 @@
 package linux_test
 
 import (
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -113,5 +115,42 @@ func TestChecksOfGuestsTakeTurns(t *testing.T) {
 	gate.Close()
 	for range most + 4 {
 		passes("greedy")
+	}
+}
+
+// takeID starts a process group with the ID in its argument. When its input ends, it prints the wait status of the group's leader.
+const takeID = `
+import ctypes, os, signal, sys
+wanted = ctypes.c_int(int(sys.argv[1]))
+args = (ctypes.c_uint64 * 10)(0, 0, 0, 0, signal.SIGCHLD, 0, 0, 0, ctypes.addressof(wanted), 1)
+if ctypes.PyDLL(None).syscall(435, args, 80) == 0: # clone3
+	os.setsid(); os.write(1, b"ready\n"); os.read(0, 1); os._exit(0)
+print(os.wait()[1])`
+
+// A session outlasts its command as long as its client doesn't read. By then, another task's process may have the command's ID.
+func TestSessionSparesTheNextOwnerOfItsID(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.launch(r.shell("task", "sleep 1000"))
+	visitor := r.launch(debug("task", "session", "head -c 900000 /dev/zero; read line"))
+	command := descendants(t, visitor)[1]
+	if err := r.input("session").End(); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the end of the command", func() bool { return syscall.Kill(command, 0) != nil })
+	other := exec.Command("/usr/bin/python3", "-Sc", takeID, itoa(command))
+	in, _ := other.StdinPipe()
+	out, _ := other.StdoutPipe()
+	if err := other.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer other.Wait()
+	defer in.Close()
+	expect(t, out, "ready\n")
+	r.c.Destroy(t.Context(), "session")
+	r.end("session")
+	in.Close()
+	if status, _ := io.ReadAll(out); string(status) != "0\n" {
+		t.Errorf("the other process has the wait status %s", status)
 	}
 }
