@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/drain"
@@ -12,29 +14,22 @@ func enlarge(pipe, socket int) {
 	_ = unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_SNDBUF, drain.Capacity/4) // the kernel doubles it
 }
 
-// forward passes a pipe's output to a socket without copying it, until either one is closed.
+// forward copies a pipe's output to a socket, until either one is closed. It must not use splice: the socket would then refer to the
+// command's own pages, and a client that doesn't read would keep them in use after the container has ended.
 func (p pump) forward(socket int) {
 	defer p.close()
-	_ = unix.SetNonblock(socket, true) // or splice would wait for a slow client with the pipe's lock, and the command couldn't be killed
+	_ = unix.SetNonblock(socket, true) // a write that waits would hold up the other goroutines
 	awaitRoom := roomWaiter(socket)
-	move := func(pipe int) (int, error) {
-		for {
-			n, err := unix.Splice(pipe, nil, socket, nil, drain.Capacity, unix.SPLICE_F_NONBLOCK)
-			if err != unix.EAGAIN || !readable(pipe) {
-				return int(n), err //nolint:unconvert // the type differs between architectures
+	for buffer := make([]byte, 64<<10); ; {
+		n, err := p.from.Read(buffer)
+		for rest := buffer[:n]; len(rest) > 0 && err == nil; rest = rest[n:] {
+			if n, err = descriptor(socket).Write(rest); errors.Is(err, unix.EAGAIN) {
+				awaitRoom()
+				err = nil
 			}
-			awaitRoom()
 		}
-	}
-	for {
-		if _, err := p.from.Take(move); err != nil {
+		if err != nil {
 			return
 		}
 	}
-}
-
-// readable reports whether a descriptor may have something to read.
-func readable(fd int) bool {
-	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0) //nolint:gosec // a descriptor
-	return n > 0 || err == unix.EINTR
 }

@@ -28,12 +28,7 @@ func New(file *os.File) *Reader { return &Reader{file: file} }
 func (r *Reader) Finish() { _ = r.file.SetReadDeadline(time.Unix(1, 0)) }
 
 // Read waits for output, until Finish or Close is called.
-func (r *Reader) Read(b []byte) (int, error) {
-	return r.Take(func(fd int) (int, error) { return syscall.Read(fd, b) })
-}
-
-// Take is Read with another system call. take returns how many bytes it has removed from the descriptor, or EAGAIN if there are none.
-func (r *Reader) Take(take func(fd int) (int, error)) (n int, err error) {
+func (r *Reader) Read(b []byte) (n int, err error) {
 	raw, err := r.file.SyscallConn()
 	if err != nil {
 		return 0, err
@@ -41,7 +36,7 @@ func (r *Reader) Take(take func(fd int) (int, error)) (n int, err error) {
 	var failure error
 	try := func(fd uintptr) (done bool) {
 		for failure = syscall.EINTR; errors.Is(failure, syscall.EINTR); {
-			n, failure = take(int(fd))
+			n, failure = syscall.Read(int(fd), b)
 		}
 		return !errors.Is(failure, syscall.EAGAIN)
 	}

@@ -178,6 +178,26 @@ func TestSessionHasPipes(t *testing.T) {
 	}
 }
 
+// lendPage puts a byte of its own memory into its output, and changes it once mezzo-init has taken it.
+const lendPage = `exec /usr/bin/python3 -Sc '
+import ctypes, fcntl, termios, time
+page = ctypes.create_string_buffer(b"a")
+ctypes.CDLL(None).vmsplice(1, (ctypes.c_size_t * 2)(ctypes.addressof(page), 1), 1, 0)
+while fcntl.ioctl(1, termios.FIONREAD, bytes(4)) != bytes(4): time.sleep(0.01)
+page.value = b"b"'`
+
+// Unread output must be a copy. Otherwise, each byte could keep a huge page in use after its task has ended.
+func TestUnreadOutputKeepsNoPages(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.launch(r.shell("task", "sleep 1000"), debug("task", "session", lendPage))
+	out := r.output("session", false)
+	r.end("session")
+	if got, err := io.ReadAll(out.Stdout); err != nil || string(got) != "a" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 // lockStreams locks its input and output for good: splice keeps a pipe locked while it waits for room in a socket.
 const lockStreams = `exec /usr/bin/python3 -Sc '
 import os, socket, stat, time
