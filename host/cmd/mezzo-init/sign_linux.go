@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,7 +118,11 @@ func (s *signer) ask(request uintptr, argument unsafe.Pointer) unix.Errno {
 // serve lets each call go on once its socket has the key. Otherwise, the call fails.
 func (s *signer) serve() {
 	defer closeAll(int(s.calls)) //nolint:gosec // a descriptor
-	for {
+	const collectEvery = 1024    // the collector is off
+	for n := 1; ; n++ {
+		if n%collectEvery == 0 {
+			runtime.GC()
+		}
 		var c call
 		if err := s.ask(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&c)); err == unix.ENOENT { // the caller has got a signal
 			continue

@@ -4,6 +4,7 @@ package linux_test
 
 import (
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -35,4 +36,21 @@ func TestSignedConnections(t *testing.T) {
 	}
 	r.c.Destroy(t.Context(), "server")
 	r.end("server")
+}
+
+// The collector of mezzo-init is off, and a command can make any number of calls.
+func TestSigningKeepsNoMemory(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	spec := r.shell("task", `exec /usr/bin/python3 -Sc '
+import socket
+def used(): return int(open("/proc/1/status").read().split("RssAnon:")[1].split()[0])
+s, before = socket.socket(), used()
+for _ in range(20000): s.listen()
+print(used() - before)'`)
+	spec.Command.Environment = []containerizer.Variable{{Name: "MEZZO_TCP_KEY", Value: "at least sixteen bytes"}}
+	_, stdout, stderr := r.runToEnd(spec)
+	if grown, err := strconv.Atoi(strings.TrimSpace(stdout)); err != nil || grown > 5000 {
+		t.Errorf("mezzo-init has grown by %q KiB: %s", stdout, stderr)
+	}
 }
