@@ -91,7 +91,7 @@ func New(c Config) (*Launcher, error) {
 			return nil, fmt.Errorf("make the runtime folder: %w", err)
 		}
 	}
-	if l.null, err = os.OpenFile(os.DevNull, os.O_RDWR, 0); err != nil {
+	if l.null, err = openNull(); err != nil {
 		return nil, err
 	}
 	if l.config.InitPath, l.program, err = seal(c.InitPath); err != nil {

@@ -27,6 +27,8 @@ func checkShared(string) error { return errors.New("mount propagation needs Linu
 // seal returns the path itself, because containers can't reach the program.
 func seal(path string) (string, *os.File, error) { return path, nil, nil }
 
+func openNull() (*os.File, error) { return os.OpenFile(os.DevNull, os.O_RDWR, 0) }
+
 func (m *merged) addFiles(*initproto.Plan, containerizer.Spec) error {
 	if len(m.RootFS) > 0 || len(m.Devices) > 0 {
 		return errors.New("root filesystems and devices need Linux")

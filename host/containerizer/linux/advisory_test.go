@@ -43,6 +43,16 @@ func TestRedirectedProc(t *testing.T) {
 	}
 }
 
+// Root in an image can't change the mode or the owner of its input, which all tasks share.
+func TestSharedInputIsReadOnly(t *testing.T) {
+	t.Parallel()
+	r, _ := withImage(t, nil)
+	_, stdout, stderr := r.runToEnd(r.shell("task", "chmod 666 /proc/self/fd/0 || echo refused; cat /dev/stdin && echo read"))
+	if stdout != "refused\nread\n" {
+		t.Errorf("stdout %q, stderr %q", stdout, stderr)
+	}
+}
+
 // An image can't make a volume pass for /proc (as in CVE-2023-28642).
 func TestProcInVolume(t *testing.T) {
 	t.Parallel()
