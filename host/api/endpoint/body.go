@@ -237,12 +237,17 @@ func decode(media Media, body []byte, m proto.Message) error {
 	return BadRequest("Failed to convert JSON into %s protobuf: %v", name, err)
 }
 
-// maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
-const maxExtremes = 8
+const (
+	// maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
+	maxExtremes = 8
+	// maxFloats is how many floats a call may have. One such as 9007199254740993 takes about 1 µs. An ACCEPT with as many resources
+	// exceeds maxDecoded anyway.
+	maxFloats = 100_000
+)
 
 // DecodeJSON is like mesosjson.Unmarshal, but limits numbers that are slow to parse. Use it for input from clients.
 func DecodeJSON(text []byte, m proto.Message) error {
-	return mesosjson.Limits{Extremes: maxExtremes}.Unmarshal(text, m)
+	return mesosjson.Limits{Extremes: maxExtremes, Floats: maxFloats}.Unmarshal(text, m)
 }
 
 // Encode returns a message in the given format.

@@ -82,3 +82,19 @@ func TestNumbersThatAreSlowToParseAreLimited(t *testing.T) {
 		}
 	}
 }
+
+// A number that is halfway between two doubles takes ten times as long as others, and a repeated name lets a call have 700,000 of them.
+func TestFloatsAreLimited(t *testing.T) {
+	t.Parallel()
+	for n, accepted := range map[int]bool{100_000: true, 100_001: false} {
+		for _, body := range []string{
+			`{"decline":{"filters":{` + list(n, `"refuse_seconds":9007199254740993`) + `}}}`,
+			`{"accept":{"filters":{},"operations":{"launch":{"task_infos":{"health_check":{"http":{"statuses":[` + list(n, `0.50000000000000000`) +
+				`]}}}},"launch":null}}}`,
+		} {
+			if err := decode(JSON, []byte(body), &scheduler.Call{}); (err == nil) != accepted {
+				t.Errorf("%d numbers in %.50s: got error %v", n, body, err)
+			}
+		}
+	}
+}

@@ -49,6 +49,9 @@ type Limits struct {
 	// Extremes limits how many numbers can be slow to parse: nonzero ones below 1e-30, and those above 1e30 with many digits. By default,
 	// there is no limit, because one response can contain numbers from many calls.
 	Extremes int
+	// Floats limits how many numbers are parsed as floats, including those that a repeated name replaces. Even ordinary ones can take ten
+	// times as long as usual. By default, there is no limit.
+	Floats int
 }
 
 // DefaultLimits returns the limits that [Unmarshal] uses.
@@ -96,7 +99,7 @@ func (l Limits) Unmarshal(data []byte, m proto.Message) error {
 		return &ConversionError{Reason: fmt.Sprintf("Body has %d bytes, the limit is %d", len(data), l.Bytes)}
 	}
 	proto.Reset(m)
-	limits := jsonwire.Limits{Depth: l.Depth, Messages: l.Messages, Extremes: l.Extremes}
+	limits := jsonwire.Limits{Depth: l.Depth, Messages: l.Messages, Extremes: l.Extremes, Floats: l.Floats}
 	if err := jsonwire.Decode(data, limits, into.DecodeMesosJSON); err != nil {
 		return err
 	}
@@ -108,7 +111,7 @@ func (l Limits) Unmarshal(data []byte, m proto.Message) error {
 
 func (l Limits) orDefault() Limits {
 	d := DefaultLimits()
-	d.Extremes = l.Extremes
+	d.Extremes, d.Floats = l.Extremes, l.Floats
 	if l.Bytes > 0 {
 		d.Bytes = l.Bytes
 	}

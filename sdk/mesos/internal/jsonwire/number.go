@@ -39,6 +39,9 @@ func (d *Decoder) float(name string, tok []byte) float64 {
 	if err != nil {
 		d.fail(name, "Number out of range")
 	}
+	if d.floats++; d.limits.Floats > 0 && d.floats > d.limits.Floats {
+		d.fail(name, "More than %d floating-point numbers are not allowed; use several calls", d.limits.Floats)
+	}
 	if most := d.limits.Extremes; most > 0 && isExtreme(tok, v) {
 		if d.extremes++; d.extremes > most {
 			d.fail(name, "More than %d numbers below 1e-30, or above 1e30 with many digits, are not allowed; use an ordinary number", most)
