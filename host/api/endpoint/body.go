@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"runtime/debug"
 	"runtime/metrics"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -88,14 +87,16 @@ type Calls struct {
 	Budget *Budget
 
 	short, long, decoded, heavy *Allowance
-	large                       chan struct{} // see turn
+	// See turn for these.
+	large  chan struct{}
+	inLine *access.Shares
 }
 
 // NewCalls returns Calls with the default limits.
 func NewCalls() *Calls {
 	return &Calls{
 		short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded), heavy: NewAllowance(maxHeavy),
-		large: make(chan struct{}, 1),
+		large: make(chan struct{}, 1), inLine: access.NewShares(1),
 	}
 }
 
@@ -143,9 +144,11 @@ func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, rel
 
 // Decode decodes a body into call. The results are those of Read.
 func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, body []byte, call proto.Message) (done func(), err error) {
-	end, err := c.turn(ctx, body)
-	if err != nil {
-		return nil, err
+	end := func() {}
+	if media == Protobuf { // measuring JSON is so fast that it needs no turn
+		if end, err = c.turn(ctx, who, body); err != nil {
+			return nil, err
+		}
 	}
 	size, err := decodedSize(media, body, call)
 	end()
@@ -155,7 +158,7 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 	if done, err = c.admit(ctx, who, size); err != nil {
 		return nil, err
 	}
-	if end, err = c.turn(ctx, body); err != nil {
+	if end, err = c.turn(ctx, who, body); err != nil {
 		done()
 		return nil, err
 	}
@@ -200,19 +203,26 @@ func decodeCall(media Media, body []byte, call proto.Message) error {
 }
 
 // turn waits until no other large body is being checked or decoded. Otherwise, a few of them keep all processors busy, and small
-// calls wait for hundreds of milliseconds. It waits for up to maxWait. The error is an *Error, or ctx's.
-func (c *Calls) turn(ctx context.Context, body []byte) (end func(), err error) {
+// calls wait for hundreds of milliseconds. Each principal has only one place in the line. turn waits for up to maxWait. The error is
+// an *Error, or ctx's.
+func (c *Calls) turn(ctx context.Context, who access.Principal, body []byte) (end func(), err error) {
 	if len(body) < longBody {
 		return func() {}, nil
 	}
-	select {
-	case c.large <- struct{}{}:
-		return func() { <-c.large }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-time.After(maxWait):
-		return nil, Unavailable(maxWait, "Too many calls of %d KiB or more are waiting; try again later, or split the call", longBody>>10)
+	short, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	if leave, err := c.inLine.Take(short, who, 1); err == nil {
+		select {
+		case c.large <- struct{}{}:
+			return func() { <-c.large; leave() }, nil
+		case <-short.Done():
+			leave()
+		}
 	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return nil, Unavailable(maxWait, "Too many calls of %d KiB or more are waiting; try again later, or split the call", longBody>>10)
 }
 
 // decode decodes a body into a message. Errors use Mesos's wording, with the name of the message's type.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,7 +21,7 @@ func TestLargeCallsDontWaitForever(t *testing.T) {
 			_, err := calls.Decode(ctx, access.Principal{Name: "a"}, JSON, body, &scheduler.Call{})
 			return err
 		}
-		end, _ := calls.turn(t.Context(), body)
+		end, _ := calls.turn(t.Context(), access.Principal{Name: "b"}, body)
 		if e, ok := errors.AsType[*Error](decode(t.Context())); !ok || e.Status != http.StatusServiceUnavailable {
 			t.Errorf("got %v, want status 503", e)
 		}
@@ -32,6 +33,25 @@ func TestLargeCallsDontWaitForever(t *testing.T) {
 		end()
 		if err := decode(t.Context()); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// However many large calls a principal has waiting, another one waits for only one of them.
+func TestPrincipalsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		calls, body, served := NewCalls(), make([]byte, longBody), make(chan string)
+		for _, name := range []string{"a", "a", "a", "b"} {
+			go func() {
+				end, _ := calls.turn(t.Context(), access.Principal{Name: name}, body)
+				served <- name
+				end()
+			}()
+			synctest.Wait()
+		}
+		if got := []string{<-served, <-served, <-served, <-served}; !slices.Equal(got, []string{"a", "b", "a", "a"}) {
+			t.Errorf("the order was %v", got)
 		}
 	})
 }
