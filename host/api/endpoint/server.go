@@ -44,6 +44,8 @@ func NewServer(base context.Context, h http.Handler, limits Limits, log *slog.Lo
 		MaxHeaderBytes:    limits.Header,
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+
+		DisableGeneralOptionsHandler: true, // it would keep a stranger's connection open
 	}
 }
 
@@ -56,7 +58,7 @@ func NewServer(base context.Context, h http.Handler, limits Limits, log *slog.Lo
 func Guard(next http.Handler, limits Limits, loopback bool, hosts ...string) http.Handler {
 	cross := http.NewCrossOriginProtection()
 	cross.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		Text(w, http.StatusForbidden, "Cross-origin requests may not change anything")
+		refuse(w, http.StatusForbidden, "Cross-origin requests may not change anything")
 	}))
 	next = cross.Handler(next)
 	if loopback {
@@ -64,6 +66,12 @@ func Guard(next http.Handler, limits Limits, loopback bool, hosts ...string) htt
 	}
 	// Refused requests need the limits, too, because the server reads the rest of their bodies.
 	return limitBody(next, limits)
+}
+
+// refuse responds with an error, and closes the connection, as Mux does for strangers.
+func refuse(w http.ResponseWriter, status int, format string, args ...any) {
+	w.Header().Set("Connection", "close")
+	Fail(w, Errorf(status, format, args...))
 }
 
 // maxFields is the maximum number of fields in a request's header. While a request is open, each field takes much more
@@ -81,7 +89,7 @@ func fields(h http.Header) int {
 func limitBody(next http.Handler, limits Limits) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength > limits.Body {
-			Fail(w, Errorf(http.StatusRequestEntityTooLarge, "The request body is longer than %d bytes", limits.Body))
+			refuse(w, http.StatusRequestEntityTooLarge, "The request body is longer than %d bytes", limits.Body)
 			return
 		}
 		unlimited := r.Body
@@ -93,7 +101,7 @@ func limitBody(next http.Handler, limits Limits) http.Handler {
 			r.Body = limitedBody{&timedBody{r.Body, control}, unlimited}
 		}
 		if fields(r.Header) > maxFields {
-			Fail(w, Errorf(http.StatusRequestHeaderFieldsTooLarge, "The request's header has more than %d fields", maxFields))
+			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request's header has more than %d fields", maxFields)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -120,8 +128,8 @@ func (b *timedBody) Read(p []byte) (int, error) {
 func checkHost(next http.Handler, hosts []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Host != "" && !isLoopbackHost(r.Host) && !slices.Contains(hosts, hostname(r.Host)) {
-			Fail(w, Errorf(http.StatusForbidden,
-				"This listener is on loopback and doesn't accept requests for the host '%s'; use localhost", hostname(r.Host)))
+			refuse(w, http.StatusForbidden,
+				"This listener is on loopback and doesn't accept requests for the host '%s'; use localhost", hostname(r.Host))
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -1,13 +1,18 @@
 package endpoint
 
 import (
+	"bufio"
 	"io"
+	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
 )
 
 // A header with many short fields takes 15 times as much memory as its text.
@@ -42,4 +47,30 @@ func TestLongBodyLeavesTheHeaderAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = resp.Body.Close()
+}
+
+// Strangers need a new connection for each request, even if it's answered before it reaches the Mux.
+func TestEarlyAnswersCloseTheConnection(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewUnstartedServer(nil)
+	s.Config = NewServer(t.Context(), Guard(NewMux(access.NoAuthentication{}), DefaultLimits(), true), DefaultLimits(), slog.New(slog.DiscardHandler))
+	s.Start()
+	defer s.Close()
+	for name, request := range map[string]string{
+		"OPTIONS *":    "OPTIONS * HTTP/1.1\r\nHost: localhost\r\n",
+		"another host": "GET / HTTP/1.1\r\nHost: example.com\r\n",
+		"cross-origin": "POST / HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: cross-site\r\n",
+		"many fields":  "GET / HTTP/1.1\r\nHost: localhost\r\n" + strings.Repeat("A: b\r\n", maxFields+1),
+	} {
+		conn, err := net.Dial("tcp", s.Listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = io.WriteString(conn, request+"\r\n")
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // the connection is closed
+		if err != nil || !resp.Close {
+			t.Errorf("%s: got %v, %v; want a response that closes the connection", name, resp, err)
+		}
+		_ = conn.Close()
+	}
 }
