@@ -337,3 +337,25 @@ func TestUnusedExecutorShrinks(t *testing.T) {
 	r.step(Resized{Container: c, Err: "no", Overdrawn: true})
 	r.destroysSoon()
 }
+
+// The JSON decoder of clients refuses a whole response if one ID in it is nested too deeply.
+func TestExecutorReportsNestedContainer(t *testing.T) {
+	t.Parallel()
+	for levels, kept := range map[int]bool{containerizer.MaxDepth: true, containerizer.MaxDepth + 1: false} {
+		r := newRig(t)
+		c := r.runExecutor()
+		id := &mesos.ContainerID{Value: &c}
+		for range levels - 1 {
+			id = &mesos.ContainerID{Value: new("x"), Parent: id}
+		}
+		r.step(ExecutorCall{ID: 2, Container: c, Call: &executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{
+			Status: &mesos.TaskStatus{
+				TaskId: &mesos.TaskID{Value: new("t1")}, State: mesos.TaskState_TASK_RUNNING.Enum(), Uuid: make([]byte, 16),
+				ContainerStatus: &mesos.ContainerStatus{ContainerId: id},
+			},
+		}}})
+		if got := r.lastUpdate("t1").GetContainerStatus().GetContainerId(); proto.Equal(got, id) != kept || !kept && got.GetValue() != c {
+			t.Errorf("an ID with %d levels has become %.100v", levels, got)
+		}
+	}
+}

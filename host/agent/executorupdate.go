@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
@@ -64,7 +65,7 @@ func (a *Agent) hasRoomFor(t *task, status *mesos.TaskStatus) bool {
 }
 
 // completeStatus adds what the agent knows about the container. As in Mesos, an executor may report other addresses, and a
-// container that is nested in its own.
+// container that is nested in its own. An ID with too many levels is ignored: clients couldn't decode the responses that have it.
 func (a *Agent) completeStatus(t *task, status *mesos.TaskStatus) *mesos.TaskStatus {
 	c, told := t.executor.container, status.GetContainerStatus()
 	status.ContainerStatus = a.containerStatus(c)
@@ -72,10 +73,10 @@ func (a *Agent) completeStatus(t *task, status *mesos.TaskStatus) *mesos.TaskSta
 		status.ContainerStatus.NetworkInfos = told.GetNetworkInfos()
 	}
 	root := told.GetContainerId()
-	for root.GetParent() != nil {
+	for levels := 1; root.GetParent() != nil && levels < containerizer.MaxDepth; levels++ {
 		root = root.GetParent()
 	}
-	if root.GetValue() == c.id {
+	if root.GetParent() == nil && root.GetValue() == c.id {
 		status.ContainerStatus.ContainerId = told.GetContainerId()
 	}
 	if t.kill != nil && t.kill.by != "" && status.GetState() == mesos.TaskState_TASK_KILLED {
