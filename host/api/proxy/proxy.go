@@ -56,6 +56,8 @@ const (
 	maxAsked, shortQuestion = 32 << 20, 64 << 10
 	// partSize is the memory for each value in a decoded question.
 	partSize = 256
+	// maxDepth limits the stack for decoding a question, and maxExponents the time: a number such as 5e-324 takes about 50 µs.
+	maxDepth, maxExponents = 100, 1000
 )
 
 // Config configures a Proxy.
@@ -162,7 +164,11 @@ func (p *Proxy) Answer(ctx context.Context, request string, question []byte, adm
 	if len(question) > maxQuestion {
 		return nil, fmt.Errorf("the object has more than %d bytes", maxQuestion)
 	}
-	if size := decodedSize(question); size > shortQuestion {
+	size, err := decodedSize(question)
+	if err != nil {
+		return nil, err
+	}
+	if size > shortQuestion {
 		release := p.asked.TryTake(r.who, size)
 		if release == nil {
 			return nil, errors.New("the object has too many parts, or too many of the principal's requests are about large objects")
@@ -184,15 +190,30 @@ func (p *Proxy) Answer(ctx context.Context, request string, question []byte, adm
 	return json.Marshal(opinion)
 }
 
-// decodedSize estimates the memory that a question takes. Text may contain these characters, too, so it can be too high.
-func decodedSize(question []byte) int64 {
-	size := 2 * len(question)
-	for _, c := range question {
-		if c == ',' || c == '{' || c == '[' {
-			size += partSize
+// decodedSize estimates the memory that a question takes. It refuses one that would cost too much to decode.
+func decodedSize(question []byte) (int64, error) {
+	parts, depth, exponents, inText := 0, 0, 0, false
+	for i := 0; i < len(question); i++ {
+		switch c := question[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inText = !inText
+		case inText:
+		case c == ',':
+			parts++
+		case c == '{' || c == '[':
+			parts, depth = parts+1, depth+1
+		case c == '}' || c == ']':
+			depth--
+		case (c == 'e' || c == 'E') && i > 0 && question[i-1] <= '9': // not in true or false
+			exponents++
+		}
+		if depth > maxDepth || exponents > maxExponents {
+			return 0, fmt.Errorf("the object has more than %d levels, or more than %d numbers with an exponent", maxDepth, maxExponents)
 		}
 	}
-	return int64(size)
+	return int64(2*len(question) + parts*partSize), nil
 }
 
 func only(h http.Header, names []string) http.Header {

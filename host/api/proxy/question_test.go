@@ -2,6 +2,8 @@ package proxy_test
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"net/http"
 	"strings"
 	"sync"
@@ -75,5 +77,33 @@ func TestWaitingQuestionsDelayOnlyTheirPrincipal(t *testing.T) {
 	case <-auth.ended:
 	case <-patient.Done():
 		t.Error("the question is still waiting after its request has ended")
+	}
+}
+
+// A hostile agent can't make the master decode what takes megabytes of stack, or seconds.
+func TestCostlyQuestionsAreRefused(t *testing.T) {
+	t.Parallel()
+	var r *rig
+	r = newRigWith(t, access.NewControl(busy{}), func(_ http.ResponseWriter, q *http.Request, _ access.Principal) error {
+		var caller struct{ Request string }
+		text, _ := base64.StdEncoding.DecodeString(q.Header.Get("Mezzo-Caller"))
+		_ = json.Unmarshal(text, &caller)
+		nested := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
+		for value, answered := range map[string]bool{
+			nested(50): true, nested(5000): false,
+			`["\\",` + nested(5000) + `]`:                 false,
+			`"\"` + strings.Repeat("[1e", 5000) + `"`:     true,
+			"[" + strings.Repeat("true,{},", 5000) + "0]": true,
+			"[" + strings.Repeat("5e-324,", 5000) + "0]":  false,
+		} {
+			question := `{"action":"access_sandbox","object":{"name":` + value + `}}`
+			if _, err := r.Answer(q.Context(), caller.Request, []byte(question), func() {}); (err == nil) != answered {
+				t.Errorf("%.30s of %d bytes: got error %v", value, len(value), err)
+			}
+		}
+		return nil
+	})
+	if resp := r.post(t, "", nil, nil); resp.StatusCode != http.StatusOK { //nolint:bodyclose // post does
+		t.Errorf("got status %d", resp.StatusCode)
 	}
 }
