@@ -197,6 +197,9 @@ func (c *spareConns) changed(conn net.Conn, state http.ConnState) {
 			h.begin()
 		}
 		c.add(conn)
+		if h, ok := conn.(*headerConn); ok && state == http.StateIdle {
+			h.yield() // the next request may have been read already
+		}
 	case http.StateActive:
 		if h, ok := conn.(*headerConn); ok {
 			h.body = true // the header is complete, even if it arrived with the request before
