@@ -42,6 +42,7 @@ type Agent struct {
 	unsettled  []*executor           // see settle
 	operations map[string]*operation // those that have ended, by UUID, until that's acknowledged
 	providers  providers
+	deletions  deletions
 	operating  bool                 // operations are being saved
 	machine    resource.Resources   // what the machine has
 	reserved   resource.Resources   // what is dynamically reserved, even if it has failed
@@ -166,6 +167,8 @@ func (a *Agent) handle(ev Event) {
 		a.authorized(e)
 	case SandboxRemoved:
 		a.sandboxRemoved(e)
+	case VolumesDeleted:
+		a.volumesDeleted(e.Sync)
 	case DiskUsed:
 		a.diskUsed(e.Share)
 	case Borrowed:

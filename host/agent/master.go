@@ -38,6 +38,8 @@ type link struct {
 	launches map[string]uint64
 	// held are the messages that wait for the registration, or for operations that are being saved, oldest first.
 	held []*linkv1.ToAgent
+	// delayed are the operations that have ended, but aren't reported until more volumes are deleted.
+	delayed []*operation
 }
 
 func (l *link) noteLaunch(framework string, number uint64) {

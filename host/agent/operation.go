@@ -28,6 +28,7 @@ type operation struct {
 	// These are known until it has ended.
 	conversion conversion.Conversion // without roles
 	named      bool                  // its framework has given it an id
+	destroyed  []string              // the creator of each volume whose folder it deletes
 }
 
 func (o *operation) waits() bool { return conversion.Waits(mesos.OperationState(o.State)) } //nolint:gosec // states are small numbers
@@ -120,6 +121,7 @@ func (b *operating) save() {
 		b.done()
 		a.obey()
 	})
+	a.deletions.add(a.syncs.pending, b.changed)
 }
 
 // apply carries out an operation.
@@ -171,7 +173,7 @@ func (b *operating) convert(o *operation, info *mesos.Offer_Operation, number ui
 	}
 	state := mesos.OperationState_OPERATION_FINISHED
 	if c.Provider() == "" {
-		err = b.changeFolders(info.GetType(), c)
+		err = b.changeFolders(o, info.GetType())
 	} else { // the provider remembers its reservations
 		state, reserved, err = mesos.OperationState_OPERATION_PENDING, b.reserved, b.forward(o, info)
 	}
@@ -184,7 +186,8 @@ func (b *operating) convert(o *operation, info *mesos.Offer_Operation, number ui
 }
 
 // changeFolders notes the folders that an operation creates or deletes.
-func (b *operating) changeFolders(kind mesos.Offer_Operation_Type, c conversion.Conversion) error {
+func (b *operating) changeFolders(o *operation, kind mesos.Offer_Operation_Type) error {
+	c := o.conversion
 	folders := func(r resource.Resources, destroyed bool) (all []persistent.Change) {
 		for v := range r.PersistentVolumes().All() {
 			all = append(all, persistent.Change{Folder: persistent.FolderOf(b.a.cfg.WorkDir, v), Destroyed: destroyed})
@@ -194,6 +197,9 @@ func (b *operating) changeFolders(kind mesos.Offer_Operation_Type, c conversion.
 	switch kind {
 	case mesos.Offer_Operation_DESTROY:
 		b.volumes = append(b.volumes, folders(c.From, true)...)
+		for v := range c.From.All() {
+			o.destroyed = append(o.destroyed, v.Disk.Persistence.Principal)
+		}
 	case mesos.Offer_Operation_CREATE:
 		made := folders(c.To, false)
 		for _, lost := range folders(b.reserved.Minus(b.known), false) { // the master doesn't know these
@@ -241,9 +247,7 @@ func (b *operating) done() {
 		return
 	}
 	a.link.total, a.link.disagrees = b.known, a.link.disagrees || b.disagrees
-	for _, o := range b.changed {
-		a.sendOperation(o)
-	}
+	a.reportOperations(b.changed)
 	a.sendTotal()
 }
 

@@ -94,9 +94,7 @@ func (p durablePort) Sync(id uint64, op agent.Durable) {
 			return
 		}
 		if saved, ok := op.(agent.SaveOperations); ok {
-			for _, c := range saved.Volumes {
-				p.daemon.folders.Apply(p.ctx, c)
-			}
+			p.daemon.changeFolders(p.ctx, id, saved.Volumes)
 		}
 		p.daemon.loop.Post(agent.Synced{ID: id})
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/persistent"
 	pluginvolume "github.com/mezzo-cluster/mezzo/host/pluginhost/volume"
@@ -35,6 +36,29 @@ func (a *agentDaemon) openFolders(ctx context.Context, total resource.Resources)
 		a.folders.Apply(ctx, persistent.Change{Folder: f, Destroyed: true})
 	}
 	return nil
+}
+
+// changeFolders starts to make and delete the folders of a Sync, and tells the agent when the deletions are done.
+func (a *agentDaemon) changeFolders(ctx context.Context, sync uint64, changes []persistent.Change) {
+	var deletions []<-chan struct{}
+	for _, c := range changes {
+		if done := a.folders.Apply(ctx, c); c.Destroyed {
+			deletions = append(deletions, done)
+		}
+	}
+	if len(deletions) == 0 {
+		return
+	}
+	go func() {
+		for _, done := range deletions {
+			select {
+			case <-done:
+			case <-ctx.Done():
+				return
+			}
+		}
+		a.loop.Post(agent.VolumesDeleted{Sync: sync})
+	}()
 }
 
 // disksOf returns the volume plugin that has a driver, for a storage provider.

@@ -169,6 +169,9 @@ const maxOperations = 10_000
 // later messages, also those of others.
 const maxPending = 400
 
+// maxPendingBytes limits the size of those operations, because one of them can create or destroy hundreds of volumes.
+const maxPendingBytes = 256 << 10
+
 // checkOperationID checks the id that a framework has given to an operation, if any.
 func (m *Master) checkOperationID(f *Framework, op *mesos.Offer_Operation) error {
 	if op.GetId() == nil {

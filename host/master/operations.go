@@ -95,10 +95,14 @@ func (o *Operation) queue() string { return o.Agent + "/" + cmp.Or(o.principal, 
 
 func (t *tables) initOperations(m *Master) {
 	t.operations = newTable(m, (*Operation).key)
+	t.pendingBytes = map[string]int{}
 	t.operations.rev = func(o *Operation) *uint64 { return &o.rev }
 	t.operations.count = func(o *Operation, n int) {
 		m.charge(o.account, n*o.size(), 0)
 		m.launched.add(occupant{principal: o.principal, peer: o.peer}, n*o.reportSize)
+		if o.State == mesos.OperationState_OPERATION_PENDING {
+			addTo(t.pendingBytes, o.queue(), n*len(o.Encoded))
+		}
 	}
 	t.operationsOn = newIndex(&t.operations, func(o *Operation) place { return place{group: o.Agent} })
 	t.operationsPending = newIndex(&t.operations, func(o *Operation) place {
@@ -133,8 +137,8 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	if err := m.checkMemory(principal, o.size()); err != nil && (f != nil || principal != "") {
 		return err
 	}
-	if m.operationsPending.size(o.queue()) >= maxPending {
-		return mesosErrorf("%d operations are already waiting for agent %s: try again when they have ended", maxPending, a.ID)
+	if n := m.operationsPending.size(o.queue()); n >= maxPending || m.pendingBytes[o.queue()] >= maxPendingBytes {
+		return mesosErrorf("%d operations are already waiting for agent %s: try again when they have ended", n, a.ID)
 	}
 	if err := m.checkOperationTenancy(a, o); err != nil {
 		return err

@@ -54,6 +54,7 @@ type tables struct {
 	operationsPending *index[Operation] // by agent and principal
 	operationsOn      *index[Operation] // by agent
 	operationsOf      *index[Operation] // by framework and the id that it has given them; not those without one
+	pendingBytes      map[string]int    // the size of each group in operationsPending
 
 	offers   table[Offer]
 	offersOn *index[Offer] // by agent

@@ -44,8 +44,9 @@ type job struct {
 	done           chan struct{}
 }
 
-// Apply starts a change, and repeats it after errors until ctx ends. Changes of the same folder happen in order.
-func (s *Store) Apply(ctx context.Context, c Change) {
+// Apply starts a change, and repeats it after errors until ctx ends. Changes of the same folder happen in order. The channel is
+// closed when all of them are done.
+func (s *Store) Apply(ctx context.Context, c Change) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.jobs == nil {
@@ -61,6 +62,7 @@ func (s *Store) Apply(ctx context.Context, c Change) {
 		go s.run(ctx, c.Folder, j, s.slots[c.Disk])
 	}
 	j.delete, j.deletes, j.create = j.delete || c.Destroyed, j.deletes || c.Destroyed, !c.Destroyed
+	return j.done
 }
 
 func (s *Store) run(ctx context.Context, f Folder, j *job, slots chan struct{}) {

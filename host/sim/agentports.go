@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"slices"
 	"syscall"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/persistent"
 )
 
 // agentPorts carry out an agent's effects in the simulation.
@@ -89,6 +91,9 @@ func (a *agentPorts) Sync(id uint64, op agent.Durable) {
 		}
 	})
 	p.w.after(takes, func() { p.post(agent.Synced{ID: id}) })
+	if saved, ok := op.(agent.SaveOperations); ok && slices.ContainsFunc(saved.Volumes, func(c persistent.Change) bool { return c.Destroyed }) {
+		p.w.after(2*takes, func() { p.post(agent.VolumesDeleted{Sync: id}) })
+	}
 }
 
 // Authorize answers whether a task may run.

@@ -151,6 +151,8 @@ func (w *world) traceAgentEvent(who string, event agent.Event) {
 		t("Resized").str("container", e.Container).str("error", e.Err).end()
 	case agent.Synced:
 		t("Synced").num("id", e.ID).end()
+	case agent.VolumesDeleted:
+		t("VolumesDeleted").num("sync", e.Sync).end()
 	case agent.Authorized:
 		t("Authorized").str("container", e.Container).str("denied", e.Denied).str("unavailable", e.Unavailable).end()
 	case agent.SandboxRemoved:

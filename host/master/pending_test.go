@@ -1,0 +1,37 @@
+package master
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// backAndForth makes a framework reserve and unreserve a CPU several times. All operations have IDs.
+func (r *rig) backAndForth(id string, stream StreamID, agent string, cpu resource.Resources, times int) {
+	var ops []*mesos.Offer_Operation
+	for n := range times {
+		ops = append(ops, reserving(fmt.Sprint("r", n), cpu), unreserving(fmt.Sprint("u", n), cpu))
+	}
+	r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "eng/web", agent, "cpus:1;mem:64")}, ops...))
+}
+
+// Fewer operations can wait for an agent if they are large.
+func TestPendingOperationsAreWeighed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(tenant(""))
+	r.backAndForth(id, stream, agent, reservedFor("cpus:1", strings.Repeat("x", maxPendingBytes/8), "eng/web"), 10)
+	if n := len(r.ordered(conn)); n != 8 {
+		t.Fatalf("%d operations wait for the agent, want 8", n)
+	}
+	for n, op := range r.ordered(conn) {
+		r.say(conn, operationEnded(op, finished, n+1))
+	}
+	if len(r.m.pendingBytes) > 0 {
+		t.Errorf("operations that have ended still count: %v", r.m.pendingBytes)
+	}
+}
