@@ -257,6 +257,9 @@ func (m *Master) operationUpdate(a *Agent, u *linkv1.OperationUpdate) {
 		m.complain(slog.LevelWarn, o.principal, "operation failed", slog.String("framework", o.Framework), slog.String("agent", o.Agent),
 			slog.String("type", o.Type.String()), slog.String("reason", o.Message))
 	}
+	if o.StatusUUID != [16]byte{} { // see dropOperations
+		m.tell(a, operationAcknowledgement(o.UUID[:], o.StatusUUID[:]))
+	}
 	m.operations.remove(o.key())
 }
 
@@ -318,9 +321,15 @@ func (m *Master) loseOperations(agent string, state mesos.OperationState) {
 }
 
 // dropOperations forgets the operations of a framework that was removed. It tells the agents that nobody will acknowledge
-// them.
+// them. Pending ones only lose their ID: they still count for maxPending, or a tenant could pile up any number of them.
 func (m *Master) dropOperations(framework string) {
 	m.operationsOf.each(framework, func(o *Operation) {
+		if o.State == mesos.OperationState_OPERATION_PENDING && !o.reported {
+			unnamed := *o
+			unnamed.ID = ""
+			m.operations.put(&unnamed)
+			return
+		}
 		if a := m.agents.get(o.Agent); a != nil && o.StatusUUID != [16]byte{} {
 			m.tell(a, operationAcknowledgement(o.UUID[:], o.StatusUUID[:]))
 		}

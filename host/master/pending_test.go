@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -33,5 +34,25 @@ func TestPendingOperationsAreWeighed(t *testing.T) {
 	}
 	if len(r.m.pendingBytes) > 0 {
 		t.Errorf("operations that have ended still count: %v", r.m.pendingBytes)
+	}
+}
+
+// A principal gets no more room for pending operations by replacing its framework.
+func TestPendingOperationsOutliveTheirFramework(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	for range 2 {
+		stream, id := r.subscribe(tenant("alice"))
+		r.backAndForth(id, stream, agent, reservedFor("cpus:1", "alice", "eng/web"), maxPending/2)
+		r.call(id, stream, &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()})
+	}
+	ops := r.ordered(conn)
+	if len(ops) != maxPending {
+		t.Fatalf("%d operations wait for the agent, want %d", len(ops), maxPending)
+	}
+	r.say(conn, operationEnded(ops[0], finished, 1))
+	if last := r.links[conn][len(r.links[conn])-1]; last.GetAcknowledgeOperation() == nil || r.m.operations.len() != maxPending-1 {
+		t.Errorf("after an operation has ended, %d are left, and the agent is told %v", r.m.operations.len(), last)
 	}
 }
