@@ -57,7 +57,7 @@ func (a *Agent) forgetOperation(key string) {
 	a.view.operations, _, _ = a.view.operations.Delete([]byte(key))
 }
 
-// maxOperations is how many operations are saved at once, at most.
+// maxOperations is how many operations are saved at once, at most. Acknowledgements take less time, and can fill the rest of the step.
 const maxOperations = 40
 
 // operating is a batch of operations and acknowledgements that is being saved.
@@ -85,22 +85,37 @@ func isOperation(msg *linkv1.ToAgent) bool {
 	return msg.GetApplyOperation() != nil || msg.GetAcknowledgeOperation() != nil
 }
 
-// operate handles an operation or an acknowledgement, together with those that follow it directly.
-func (a *Agent) operate(msg *linkv1.ToAgent) {
+// lookAhead is how many waiting messages operate searches for more operations.
+const lookAhead = 1000
+
+// operate handles an operation or an acknowledgement, together with others that wait. If each were saved on its own, a tenant could hold
+// up everybody by putting launches in between. Overtaking a launch is safe: the master allows no operation on the resources of a task
+// until the agent has reported its end.
+func (a *Agent) operate(first *linkv1.ToAgent) {
 	b := a.newBatch()
-	for n := 1; ; n++ {
-		a.budget.Touch()
-		if msg.GetApplyOperation() != nil {
-			b.apply(msg.GetApplyOperation())
+	b.add(first)
+	var skipped []*linkv1.ToAgent
+	held, n := a.link.held, 0
+	for taken := 1; n < min(len(held), lookAhead) && len(b.changed) < maxOperations && (taken < maxOperations || !a.budget.Full()); n++ {
+		if isOperation(held[n]) {
+			b.add(held[n])
+			taken++
 		} else {
-			b.acknowledge(msg.GetAcknowledgeOperation())
+			skipped = append(skipped, held[n])
 		}
-		if n == maxOperations || len(a.link.held) == 0 || !isOperation(a.link.held[0]) {
-			break
-		}
-		msg, a.link.held = a.link.held[0], a.link.held[1:]
 	}
+	a.link.held = held[n-len(skipped):]
+	copy(a.link.held, skipped)
 	b.save()
+}
+
+func (b *operating) add(msg *linkv1.ToAgent) {
+	b.a.budget.Touch()
+	if msg.GetApplyOperation() != nil {
+		b.apply(msg.GetApplyOperation())
+	} else {
+		b.acknowledge(msg.GetAcknowledgeOperation())
+	}
 }
 
 func (b *operating) save() {

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -140,5 +142,44 @@ func TestOperationsAreDropped(t *testing.T) {
 	r.step(ResourcesChanged{Total: parse(t, "cpus:4;mem:4096")})
 	if got := r.a.State().Total.DynamicallyReserved(); !got.Equal(dynamic(t, "cpus:1", "eng")) {
 		t.Errorf("the reservation came back as %s", got)
+	}
+}
+
+// Operations and acknowledgements are saved together, even with other messages in between. Those stay in order.
+func TestOperationsAreSavedTogether(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	reserve := func(n int) {
+		r.say(reserveMessage(t, fmt.Sprint("op-", n), "op", dynamic(t, "mem:1", "eng"), 1))
+	}
+	const operations = 2 * maxOperations
+	for n := range operations {
+		reserve(n)
+		id, _ := saving(t, r.did)
+		r.step(Synced{ID: id})
+	}
+	reserve(operations)
+	id, _ := saving(t, r.did)
+	for n, key := range sortedKeys(r.a.operations) {
+		if n < 2 {
+			r.say(runMessage("f1", fmt.Sprint("t", n)))
+			reserve(operations + 1 + n)
+		}
+		r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_AcknowledgeOperation{AcknowledgeOperation: &linkv1.AcknowledgeOperation{
+			OperationUuid: r.a.operations[key].UUID, StatusUuid: r.a.operations[key].Status,
+		}}})
+	}
+	r.step(Synced{ID: id})
+	id, saved := saving(t, r.did)
+	if len(saved.Changes) != operations+2 {
+		t.Fatalf("%d changes are saved together, want %d", len(saved.Changes), operations+2)
+	}
+	if did := describeAll(r.did); !slices.Contains(did, "launch t0") || slices.Contains(did, "launch t1") {
+		t.Errorf("before they are saved: %v", did)
+	}
+	r.step(Synced{ID: id})
+	if did := describeAll(r.did); !slices.Contains(did, "launch t1") {
+		t.Errorf("afterwards: %v", did)
 	}
 }
