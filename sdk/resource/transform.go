@@ -91,6 +91,18 @@ func (r Resources) NonShared() Resources {
 	return r.filter(func(x *Resource) bool { return !x.Shared })
 }
 
+// SharedOnce returns the collection with only one copy of each shared volume.
+func (r Resources) SharedOnce() Resources {
+	if !r.any(func(x *Resource) bool { return x.Shared }) {
+		return r
+	}
+	items := slices.Clone(r.items)
+	for i := range items {
+		items[i].copies = items[i].counted()
+	}
+	return Resources{items: items}
+}
+
 // PersistentVolumes returns the volumes that outlive the tasks that use them.
 func (r Resources) PersistentVolumes() Resources { return r.filter((*Resource).IsPersistentVolume) }
 

@@ -68,8 +68,8 @@ func (v *Viewer) FrameworkMessage(f *master.Framework, usage *Usage) *operator.R
 		RegisteredTime:     Time(f.RegisteredTime),
 		ReregisteredTime:   Time(f.ReregisteredTime),
 		UnregisteredTime:   Time(f.UnregisteredTime),
-		AllocatedResources: wire.ToMesos(usage.Used, both),
-		OfferedResources:   wire.ToMesos(usage.Offered, both),
+		AllocatedResources: wire.ToMesos(usage.Used.SharedOnce(), both),
+		OfferedResources:   wire.ToMesos(usage.Offered.SharedOnce(), both),
 		OfferConstraints:   f.Constraints,
 	}
 	for _, o := range usage.InverseOffers {

@@ -159,9 +159,10 @@ func (v *Viewer) Role(ctx context.Context, name string) bool {
 	return ok
 }
 
-// Resources returns the resources that are neither reserved for nor allocated to a hidden role.
+// Resources returns the resources that are neither reserved for nor allocated to a hidden role. It has each shared volume once, however
+// many tasks use it.
 func (v *Viewer) Resources(ctx context.Context, all resource.Resources) resource.Resources {
-	if v.roles.All() {
+	if all = all.SharedOnce(); v.roles.All() {
 		return all
 	}
 	return all.Filter(func(r resource.Resource) bool {
