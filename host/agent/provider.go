@@ -99,10 +99,14 @@ func (p *providers) waitingFor(id string) (all []*operation) {
 func (a *Agent) addProvided() {
 	room := maxProvided
 	for _, id := range sortedKeys(a.providers.subscribed) {
-		more := a.providers.subscribed[id].Total
+		all := a.providers.subscribed[id].Total
+		more := conversion.Unique(all, a.total) // a tenant can take an ID while the provider is away
+		if hidden := all.Minus(more); !hidden.IsEmpty() {
+			a.log(slog.LevelWarn, "volumes of a resource provider ignored: others have their IDs", slog.String("provider", id), slog.Int("volumes", hidden.Len()))
+		}
 		sum, err := a.total.Add(more)
-		if err != nil || more.Size() > room || conversion.CheckUnique(sum) != nil {
-			a.log(slog.LevelError, "resource provider ignored: it has too much, or another's volume IDs", slog.String("provider", id))
+		if err != nil || more.Size() > room {
+			a.log(slog.LevelError, "resource provider ignored: it has too much", slog.String("provider", id))
 			continue
 		}
 		a.total, room = sum, room-more.Size()

@@ -167,6 +167,24 @@ func CheckUnique(sets ...resource.Resources) error {
 	return nil
 }
 
+// Unique returns more without the volumes whose role and ID are taken, in others or earlier in more.
+func Unique(more, others resource.Resources) resource.Resources {
+	seen := map[[2]string]bool{}
+	isNew := func(r resource.Resource) bool {
+		if !r.IsPersistentVolume() {
+			return true
+		}
+		key := [2]string{r.ReservationRole(), r.Disk.Persistence.ID}
+		taken := seen[key]
+		seen[key] = true
+		return !taken
+	}
+	for r := range others.All() {
+		isNew(r)
+	}
+	return more.Filter(isNew)
+}
+
 // CheckUse returns an error if one container can't have all of these resources.
 func CheckUse(sets ...resource.Resources) error {
 	var mounted []resource.Resource

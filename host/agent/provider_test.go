@@ -1,0 +1,38 @@
+package agent
+
+import (
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// A tenant can't hide the disks of others by reusing a volume's ID while their provider is away.
+func TestProviderWithTakenVolumeID(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.step(ResourcesChanged{Total: parse(t, "disk:1000")})
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{
+		Resources: wire.ToMesos(dynamic(t, "disk:1", "eng"), wire.Format{RefinedReservations: true}),
+	}})
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: volumesOf(t, "mallory", 1)}})
+
+	volume := func(role string) resource.Resource {
+		return resource.Resource{
+			Name: "disk", Scalar: 1000, Provider: "p", Reservations: []resource.Reservation{{Type: resource.Dynamic, Role: role}},
+			Disk: &resource.Disk{Persistence: &resource.Persistence{ID: "0"}, Source: &resource.DiskSource{Type: resource.DiskMount, Root: "/mnt", ID: role}},
+		}
+	}
+	provided, err := resource.New(volume("eng"), volume("shop"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.step(ProviderChanged{Provider: Provider{Info: &mesos.ResourceProviderInfo{
+		Id: &mesos.ResourceProviderID{Value: new("p")}, Type: new("test"), Name: new("p"),
+	}, Total: provided}})
+	if got := r.a.State().Total.Intersect(provided); !got.Equal(provided.ReservedTo("shop")) {
+		t.Errorf("the agent has %s of the provider's disks", got)
+	}
+}
