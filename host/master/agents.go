@@ -10,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -236,6 +237,7 @@ func (m *Master) forgetAgent(a *Agent) {
 	m.budget.Then(func() {
 		a := m.agents.remove(id)
 		m.charge(m.agentAccount(a), -a.charged, 0)
+		m.countReserved(new(*a), resource.Resources{})
 		m.cancelTimer(TimerPing, id)
 		m.cancelTimer(TimerReregister, id)
 		m.cancelTimer(TimerDrain, id)

@@ -63,6 +63,8 @@ type Master struct {
 	waiting map[string]int
 	// inherited has the size of the tasks that earlier masters have launched, by principal.
 	inherited map[string]int
+	// excess has the sum of Agent.excess, by principal.
+	excess map[string]int
 	// large counts the amounts that make NearLimit true.
 	large   int
 	pings   map[string]*pings // by connected agent
@@ -106,7 +108,8 @@ func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 		},
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),
-		waiting: map[string]int{}, inherited: map[string]int{}, timers: map[TimerID]time.Duration{}, backlogs: map[subject]*work.Backlog[Event]{},
+		waiting: map[string]int{}, inherited: map[string]int{}, excess: map[string]int{},
+		timers: map[TimerID]time.Duration{}, backlogs: map[subject]*work.Backlog[Event]{},
 	}
 	m.tables.init(m)
 	m.recover(reg)

@@ -125,6 +125,9 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	if err := a.checkRoomFor(principal, c.Unallocate()); err != nil {
 		return err
 	}
+	if err := m.checkReserved(a, principal, c.Unallocate()); err != nil {
+		return err
+	}
 	o := &Operation{
 		ID: op.GetId().GetValue(), Agent: a.ID, Type: op.GetType(), Encoded: encode(c.Normalize(op)),
 		State: mesos.OperationState_OPERATION_PENDING, provider: c.Provider(),
@@ -147,6 +150,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	m.nextOperation++
 	o.UUID = m.operationUUID(sha256.Sum256(fmt.Appendf(nil, "%s-operation-%d", m.cfg.ID, m.nextOperation)), a.ID, o.Framework, o.Encoded)
 	a.convert(o.Framework, c)
+	m.countReserved(a, a.reported)
 	m.operations.put(o)
 	if c.To.IsEmpty() { // the agent will report what its resource provider has made
 		m.updateAllocator(allocator.Recovered{Framework: o.Framework, Agent: a.ID, Resources: c.From})

@@ -260,6 +260,7 @@ func (m *Master) excludeOrphans(a *Agent) {
 		a.Total = a.reported.Minus(o.held)
 	}
 	a.updateFree()
+	m.countReserved(a, a.reported)
 	m.chargeAgent(a)
 }
 

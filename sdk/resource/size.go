@@ -14,16 +14,20 @@ const (
 func (r Resources) Size() int {
 	size := 0
 	for i := range r.items {
-		x := &r.items[i]
-		one := resourceSize + len(x.Name) + len(x.Role) + len(x.Provider) + rangeSize*len(x.Ranges) + x.Disk.size()
-		for _, s := range x.Set {
-			one += itemSize + len(s)
-		}
-		for j := range x.Reservations {
-			v := &x.Reservations[j]
-			one += reservationSize + len(v.Role) + len(v.Principal) + labelsSize(v.Labels)
-		}
-		size += one * x.copies
+		size += r.items[i].Size() * r.items[i].copies
+	}
+	return size
+}
+
+// Size is like Resources.Size for one resource.
+func (r *Resource) Size() int {
+	size := resourceSize + len(r.Name) + len(r.Role) + len(r.Provider) + rangeSize*len(r.Ranges) + r.Disk.size()
+	for _, s := range r.Set {
+		size += itemSize + len(s)
+	}
+	for j := range r.Reservations {
+		v := &r.Reservations[j]
+		size += reservationSize + len(v.Role) + len(v.Principal) + labelsSize(v.Labels)
 	}
 	return size
 }
