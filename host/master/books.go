@@ -50,6 +50,7 @@ func (a *Agent) convert(framework string, c conversion.Conversion) {
 	if framework != "" {
 		u := a.editUse(framework)
 		u.Offered = replace(u.Offered, c)
+		a.tidy(framework) // CREATE_DISK may have taken all of it
 	} else {
 		a.Free = replace(a.Free, plain)
 	}

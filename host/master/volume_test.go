@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -43,5 +44,17 @@ func TestImpossibleTotals(t *testing.T) {
 	r.changes(conn, "x:{"+strings.Join(items, ",")+"}")
 	if total := r.m.State().Agent(agent).Total; total.Size() > maxTotal {
 		t.Error("the master calculates with a huge set")
+	}
+}
+
+// A drain waits until no framework uses the agent. So an operation that takes all of an offer must leave no entry behind.
+func TestOperationTakesWholeOffer(t *testing.T) {
+	t.Parallel()
+	disk := reservedFor("disk:100", "", "eng/web")
+	a := &Agent{Total: disk, Free: disk, reported: disk}
+	a.offer("f", disk.Allocate("eng/web"))
+	a.convert("f", conversion.Conversion{From: disk.Allocate("eng/web")})
+	if len(a.Uses) > 0 {
+		t.Errorf("the agent still has %v", a.Uses)
 	}
 }
