@@ -192,11 +192,11 @@ func (m *Master) adoptTasks(agent string, r *registration, back *[]taskRef) {
 		switch {
 		case t != nil && t.Agent == agent:
 		case f == nil || f.leaving || !m.isOwners(r, f):
-			m.adoptOrphan(agent, rt, true)
+			m.adoptOrphan(agent, r, ref, rt.uses(), true)
 		case m.disputed(ref, agent):
 			m.warn("task is already on another agent", slog.String("agent", agent), slog.String("framework", ref.framework),
 				slog.String("task", ref.task))
-			m.adoptOrphan(agent, rt, false)
+			m.adoptOrphan(agent, r, ref, rt.uses(), false)
 		case t != nil || m.completed(ref) != nil || m.awayElsewhere(ref, agent):
 			m.stopEndedTask(m.editAgent(agent), rt)
 		default:

@@ -83,7 +83,7 @@ type Use struct {
 	// Used is held by tasks, Offered by outstanding offers. Both are allocated to the framework's roles.
 	Used    resource.Resources
 	Offered resource.Resources
-	// Ending is the part of Used that is held by tasks and executors of a removed framework. The id may be somebody else's by now.
+	// Ending is the part of Used that is held by orphans, such as the tasks of a removed framework. The id may be somebody else's by now.
 	Ending resource.Resources
 
 	principal string // of the framework

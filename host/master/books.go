@@ -128,17 +128,6 @@ func onlyScalars(r resource.Resources) bool {
 	return true
 }
 
-// orphan removes used resources from the agent's total, so that they are neither free nor used by a framework.
-func (a *Agent) orphan(framework string, r resource.Resources) {
-	u := a.editUse(framework)
-	u.Used = subtract(u.Used, r)
-	a.tidy(framework)
-	a.Total = a.Total.Minus(r.Unallocate())
-	if a.overcommitted || !r.Shared().IsEmpty() {
-		a.updateFree()
-	}
-}
-
 // free turns used resources into free ones.
 func (a *Agent) free(framework string, r resource.Resources) {
 	u := a.editUse(framework)

@@ -114,8 +114,8 @@ func TestEventsDuringEviction(t *testing.T) {
 						t.Fatalf("after %d steps: the owner has task %s on host %s", after, task.ID, host)
 					}
 				}
-				if a := s.Agent(agent); a != nil && a.Total.Amount("cpus") != 8000-tasks {
-					t.Fatalf("after %d steps: agent h1 has %s", after, a.Total)
+				if a := s.Agent(agent); a != nil && a.Free.Amount("cpus") != 8000-tasks {
+					t.Fatalf("after %d steps: agent h1 has %s free", after, a.Free)
 				}
 				if over {
 					break

@@ -103,11 +103,11 @@ func (m *Master) dropExecutor(e *Executor) {
 	m.freeUsed(e.Framework, e.Agent, e.Resources)
 }
 
-// orphanExecutors turns an evicted framework's executors into orphans. It may take several steps.
+// orphanExecutors turns the executors of a removed or evicted framework into orphans. It may take several steps.
 func (m *Master) orphanExecutors(framework string) {
 	m.executorsOf.each(framework, func(e *Executor) {
-		m.dropExecutor(e)
-		m.leaveOrphan(executorRef(framework, e.ID), e.Agent, orphan{holds: e.Resources, executor: e})
+		m.executors.remove(e.key())
+		m.leaveOrphan(executorRef(framework, e.ID), e.Agent, orphan{ending: e.Resources, foreign: true, executor: e})
 	})
 }
 
@@ -173,7 +173,7 @@ func (m *Master) reconcileExecutors(agent string, r *registration) {
 		switch {
 		case m.executors.get(e.key()) != nil:
 		case foreign || m.executorsAt.size(taskKey(e.Framework, agent)) >= maxExecutors:
-			m.orphansOn(agent).put(executorRef(e.Framework, e.ID), orphan{holds: e.Resources, foreign: foreign})
+			m.adoptOrphan(agent, r, executorRef(e.Framework, e.ID), e.Resources, foreign)
 		default:
 			a := m.editAgent(agent)
 			e.account, e.Resources = m.agentAccount(a), m.adoptUsed(a, e.Framework, e.Resources)

@@ -18,8 +18,9 @@ import (
 // the master can't know who is right. Orphans keep running. Until they end, the master doesn't offer their
 // resources, and acknowledges their updates itself. It keeps no more of them than the agent reports.
 //
-// What orphans use is subtracted from the agent's total, unless this master is ending them because it has removed their
-// framework. Those still count for their roles. Otherwise a tenant could exceed its quota by removing one framework after another.
+// What orphans use still counts for their roles. Otherwise a tenant could exceed its quota by removing one framework after another, or by
+// giving up a framework's id while an agent is away. Only if an agent doesn't describe an orphan's framework are its resources subtracted
+// from the agent's total instead.
 
 // Orphan is what the master knows about a task that belongs to no framework.
 type Orphan struct {
@@ -172,13 +173,17 @@ func (m *Master) isOwners(r *registration, f *Framework) bool {
 	return o != nil && o.Principal == f.Principal && (!told || principal == f.Principal)
 }
 
-// adoptOrphan adds a returning agent's task as an orphan.
-func (m *Master) adoptOrphan(agent string, rt *reportedTask, foreign bool) {
-	t := orphan{foreign: foreign}
-	if !Terminal(rt.state) {
-		t.holds = rt.resources
+// adoptOrphan adds a task or an executor of a returning agent as an orphan.
+func (m *Master) adoptOrphan(agent string, r *registration, ref taskRef, uses resource.Resources, foreign bool) {
+	o, t := m.orphansOn(agent), orphan{holds: uses, foreign: foreign}
+	if _, described := r.principals[ref.framework]; described && !uses.IsEmpty() {
+		a := m.editAgent(agent)
+		t.holds, t.ending = resource.Resources{}, m.adoptUsed(a, ref.framework, uses)
+		u := a.editUse(ref.framework)
+		u.Ending, u.principal = sumOf(u.Ending, t.ending), r.principals[ref.framework]
+		a.tidy(ref.framework)
 	}
-	m.orphansOn(agent).put(rt.taskRef, t)
+	o.put(ref, t)
 }
 
 // disputed reports whether the master knows a task only because another agent has reported it. An agent that was taken
@@ -205,33 +210,20 @@ func (m *Master) orphanTasks(framework string) {
 // its id.
 func (m *Master) orphanTask(t *Task, foreign bool) {
 	m.editFramework(t.Framework).TasksByState[t.State]--
-	a := m.editAgent(t.Agent)
-	if a == nil { // the agent is being removed, and its orphans are already forgotten
-		m.dropTask(t)
-		return
-	}
-	var holds resource.Resources
+	o := orphan{foreign: foreign}
 	if !t.freed {
-		holds = t.Resources
-		m.weighUse(a, t.Framework)
-		a.orphan(t.Framework, holds)
+		o.ending = t.Resources
 	}
-	m.orphansOn(a.ID).put(t.ref(), orphan{holds: holds, foreign: foreign})
 	m.dropTask(t)
-	if !holds.IsEmpty() && !a.joining {
-		m.updateAllocator(allocator.Recovered{Framework: t.Framework, Agent: a.ID, Resources: holds})
-		m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
-	}
+	m.leaveOrphan(t.ref(), t.Agent, o)
 }
 
-// leaveOrphan adds a task as an orphan after its framework was removed or evicted. The caller must have freed t.holds, but not
-// t.ending.
+// leaveOrphan adds an orphan for a task or an executor that the master has removed from its framework without freeing t.ending.
 func (m *Master) leaveOrphan(ref taskRef, agent string, t orphan) {
 	a := m.editAgent(agent)
-	if a == nil {
+	if a == nil { // the agent is being removed, and its orphans are already forgotten
 		return
 	}
-	t.foreign = true
 	m.orphansOn(agent).put(ref, t)
 	if !t.ending.IsEmpty() {
 		m.weighUse(a, ref.framework)

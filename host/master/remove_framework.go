@@ -22,10 +22,7 @@ func (m *Master) removeFramework(f *Framework) {
 		}
 		return t == nil
 	})
-	m.executorsOf.each(id, func(e *Executor) {
-		m.executors.remove(e.key())
-		m.leaveOrphan(executorRef(id, e.ID), e.Agent, orphan{ending: e.Resources, executor: e})
-	})
+	m.orphanExecutors(id)
 	m.dropOperations(id)
 	m.budget.Then(func() {
 		f := m.editFramework(id)
@@ -63,7 +60,7 @@ func (m *Master) dropFramework(f *Framework) {
 // id next doesn't hear of it.
 func (m *Master) killForRemoval(t *Task) {
 	if !t.freed {
-		defer m.leaveOrphan(t.ref(), t.Agent, orphan{ending: t.Resources, task: t})
+		defer m.leaveOrphan(t.ref(), t.Agent, orphan{ending: t.Resources, foreign: true, task: t})
 		s := m.ownStatus(t.ID, t.Agent, mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_FRAMEWORK_REMOVED,
 			"Framework "+t.Framework+" removed")
 		t.appendStatus(s)

@@ -236,6 +236,14 @@ type reportedTask struct {
 	updateUUID  []byte
 }
 
+// uses returns the task's resources, or none if it has ended.
+func (t *reportedTask) uses() resource.Resources {
+	if Terminal(t.state) {
+		return resource.Resources{}
+	}
+	return t.resources
+}
+
 func readReport(chunk *linkv1.Register) (*report, error) {
 	r := &report{}
 	if len(chunk.GetAgentInfo()) > 0 {

@@ -44,7 +44,8 @@ func TestReportedRolesAreValid(t *testing.T) {
 		r.say(r.connect("i"), registering(agentInfo("S1", "h1"), tasks, good, bad))
 		r.settle()
 		got := r.m.State().AllocatorSnapshot().Updates
-		if a, _ := got[len(got)-1].(allocator.AgentAdded); len(got) != 2 || len(a.Uses) != 1 || a.Uses[0].Resources.String() != "cpus(allocated: *):1" {
+		a, _ := got[len(got)-1].(allocator.AgentAdded)
+		if len(got) != 2 || len(a.Uses) != 2 || a.Uses[0].Resources.String() != "cpus(allocated: *):1" || !a.Uses[1].Resources.Equal(a.Uses[0].Resources) {
 			t.Errorf("role %q: the allocator gets %+v", role, got)
 		}
 	}

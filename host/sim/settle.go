@@ -145,8 +145,9 @@ func (m *machine) unsettled(l *leader) string {
 			return fmt.Sprintf("container %s of task %s is running on %s, but the task has ended", c.id, c.spec.Task, m.name)
 		}
 	}
-	if a := l.state.Agent(s.AgentID); !a.Total.Equal(rest) {
-		return fmt.Sprintf("%s has %s for tasks that belong to frameworks, but %s counts %s", p.name, rest, l.name, a.Total)
+	a := l.state.Agent(s.AgentID)
+	if total := a.Total.Minus(resource.Sum(a.Uses, func(u *master.Use) resource.Resources { return u.Ending.Unallocate() })); !total.Equal(rest) {
+		return fmt.Sprintf("%s has %s for tasks that belong to frameworks, but %s counts %s", p.name, rest, l.name, total)
 	}
 	if !s.Used.Equal(held) {
 		return fmt.Sprintf("%s counts %s as used, but containers use %s", p.name, s.Used, held)

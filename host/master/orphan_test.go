@@ -1,0 +1,63 @@
+package master
+
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// reportOf returns the registration of an agent that runs everything that it was sent on a connection.
+func (r *rig) reportOf(conn ConnID, agent, host string, info *mesos.FrameworkInfo) *linkv1.Register {
+	reg, id := registering(agentInfo(agent, host), nil, info), info.GetId().GetValue()
+	for _, msg := range r.links[conn] {
+		for _, run := range append(msg.GetRunGroup().GetTasks(), msg.GetRunTask()) {
+			if run == nil {
+				continue
+			}
+			reg.Tasks = append(reg.Tasks, &linkv1.Task{
+				FrameworkId: id, TaskInfo: run.GetTaskInfo(), Proof: run.GetProof(), LatestState: int32(mesos.TaskState_TASK_RUNNING),
+			})
+			if task := (&Task{Encoded: run.GetTaskInfo()}).Info(); run.GetLaunchExecutor() {
+				reg.Executors = append(reg.Executors, &linkv1.Executor{FrameworkId: id, ExecutorInfo: encode(task.GetExecutor())})
+			}
+		}
+	}
+	return reg
+}
+
+// While an agent is away, a tenant removes its framework and lets somebody else have the ID. Its tasks keep running.
+func TestOrphansOfAReturningAgentCountForTheirRole(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.MaxCompletedFrameworks = 1 })
+	r.advance(r.m.cfg.ReregisterTimeout + r.m.cfg.RegistryInterval) // from now on, claims are final
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(of("mallory", "chosen"))
+	r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "*", agent, "cpus:4;mem:64;disk:1")}, grouping("e", command("t", agent, "cpus:3"))))
+	report := r.reportOf(conn, agent, "h1", of("mallory", id))
+	r.step(AgentGone{Conn: conn})
+	r.step(Teardown{Framework: id})
+	_, next := r.subscribe(of("mallory", ""))
+	r.step(Teardown{Framework: next})
+	if _, got := r.subscribe(of("other", id)); got != id {
+		t.Fatal("the ID isn't free")
+	}
+	expect := func(when string, want float64) {
+		t.Helper()
+		allocated, shown := r.mirror.uses[agent+"/"+id].Amount("cpus").Float(), r.m.State().RoleUsage().Roles["*"].Consumed.Get("cpus").Float()
+		if free := r.m.State().Agent(agent).Free.Amount("cpus").Float(); allocated != want || shown != want || free != 8-want {
+			t.Errorf("%s, the allocator counts %v cpus, the role has %v, and %v are free; want %v in use", when, allocated, shown, free, want)
+		}
+	}
+	for _, when := range []string{"after the agent's return", "after its second return", "after a failover"} {
+		if when == "after a failover" {
+			r.elect()
+		}
+		conn = r.connect("instance-h1")
+		r.say(conn, report)
+		expect(when, 3.1)
+	}
+	r.say(conn, update(id, agent, "t", 1, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_KILLED))
+	r.say(conn, &linkv1.ExecutorExited{FrameworkId: id, ExecutorId: "e"})
+	expect("after they have ended", 0)
+}
