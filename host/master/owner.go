@@ -41,6 +41,10 @@ func (m *Master) checkOwner(id, principal string) error {
 	if m.completedFramework(id) || o == nil && m.issued(id) {
 		return mesosErrorf("Framework has been removed")
 	}
+	// Otherwise, a tenant could leave tasks on agents under an ID that a new framework is about to get, which would get no offers there.
+	if o == nil && strings.HasPrefix(id, m.cfg.ID+"-") {
+		return mesosErrorf("Framework IDs that begin with the master's ID are reserved: choose another one, or subscribe without an ID")
+	}
 	if o != nil && o.Principal != principal {
 		return mesosErrorf("Updating 'FrameworkInfo.principal' is unsupported; the framework belongs to another principal")
 	}

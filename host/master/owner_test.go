@@ -109,6 +109,7 @@ func TestAbandonedFrameworksAreForgotten(t *testing.T) {
 	long := of("web", "")
 	long.FailoverTimeout = proto.Float64(7200)
 	_, kept := r.subscribe(long)
+	r.cfg.ID = "next"
 	r.elect()
 	r.advance(time.Hour)
 	if _, there := r.reg.Frameworks[short]; there || len(r.reg.Frameworks) != 1 {
@@ -242,9 +243,8 @@ func TestForgottenIDIsNotGivenAway(t *testing.T) {
 			t.Errorf("%s: %s", principal, r.refused(stream))
 		}
 	}
-	future := r.m.cfg.ID + "-0002"
-	if _, got := r.subscribe(of("web", future)); got != future {
-		t.Errorf("%s can't be claimed, although it was never issued", future)
+	if stream, _ := r.subscribe(of("web", r.m.cfg.ID+"-0002")); !strings.Contains(r.refused(stream), "reserved") {
+		t.Errorf("the ID of the next framework: %s", r.refused(stream))
 	}
 }
 

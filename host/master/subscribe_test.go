@@ -38,7 +38,7 @@ func TestSubscribe(t *testing.T) {
 	}
 }
 
-// TestFrameworkIDsAreUnique lets frameworks choose the id that the master would create next.
+// TestFrameworkIDsAreUnique lets an agent report frameworks with the ids that the master would create next.
 func TestFrameworkIDsAreUnique(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -47,7 +47,7 @@ func TestFrameworkIDsAreUnique(t *testing.T) {
 		info.Id = &mesos.FrameworkID{Value: proto.String(id)}
 		return info
 	}
-	r.subscribe(named(testMaster + "-0000"))
+	r.say(r.connect("i"), registering(agentInfo("", "h1"), nil, named(testMaster+"-0000"), named(testMaster+"-0001")))
 	stream, removed := r.subscribe(named(testMaster + "-0001"))
 	r.call(removed, stream, &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()})
 	if _, id := r.subscribe(framework("new")); id != testMaster+"-0002" {
