@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -40,68 +39,6 @@ type AgentMessage struct {
 
 // Size estimates how much memory the message takes.
 func (ev AgentMessage) Size() int { return ev.size }
-
-// An agent's messages wait while the master is still working on its earlier ones. The master closes the connection if more than
-// maxWaiting bytes are waiting, or more than ownWaiting if the peer has no room left. Messages that are safe to drop can fill only half
-// of either limit.
-const (
-	// messageOverhead includes the usualParts of a status.
-	messageOverhead, usualParts = 1024, 16
-	maxWaiting, ownWaiting      = 32 << 20, 64 << 10
-)
-
-// toWait returns the event to queue for a message that has to wait, or nil to drop it. If too many messages are waiting already, it
-// closes the connection.
-func (m *Master) toWait(ev AgentMessage) Event {
-	c := m.conns[ev.Conn]
-	if c == nil || c.flooded {
-		return nil
-	}
-	switch {
-	case !m.overfills(c, ev.size, 2):
-	case m.mayLose(c, ev):
-		m.count(countDroppedMessages)
-		return nil
-	case ev.status != nil && ev.invalid == nil && len(ev.status.GetTaskId().GetValue()) <= maxIDLength:
-		ev = ev.bare()
-	}
-	if m.overfills(c, ev.size, 1) {
-		m.warn("agent sends messages faster than the master can handle them; closing the connection", slog.String("agent", c.agent))
-		m.emit(CloseAgent{Conn: c.id})
-		c.flooded = true
-		return nil
-	}
-	c.waiting += ev.size
-	addTo(m.waiting, c.peer, ev.size)
-	return ev
-}
-
-// overfills reports whether another message would fill more than 1/parts of the room for waiting messages.
-func (m *Master) overfills(c *conn, size, parts int) bool {
-	most := m.cfg.MaxAgentBytes + m.cfg.MaxAgentBytes/waitingShare/parts
-	return c.waiting+size > maxWaiting/parts ||
-		c.waiting+size > ownWaiting/parts && c.peer != "" && m.usedBy(c.peer)+m.waiting[c.peer]+size > most
-}
-
-// mayLose reports whether a message is safe to drop: it's from an executor, or it's an update that the agent will repeat. Tenants control
-// the number and size of these, and an agent that has just registered sends all its updates at once. The agent doesn't repeat updates for
-// removed frameworks. It doesn't repeat its answer about an unknown task either, but another KILL gets the same answer.
-func (m *Master) mayLose(c *conn, ev AgentMessage) bool {
-	if ev.status == nil {
-		return ev.Msg.GetMessage() != nil || len(ev.Msg.GetOperationUpdate().GetStatus().GetUuid()) > 0
-	}
-	f := m.frameworks.get(ev.Msg.GetUpdate().GetFrameworkId())
-	return f != nil && !f.leaving && !m.hasOrphans(c.agent, f.ID)
-}
-
-// bare returns an update with only the IDs and the states. That's all the master needs for a task of a removed framework.
-func (ev AgentMessage) bare() AgentMessage {
-	u := ev.Msg.GetUpdate()
-	return ReadAgentMessage(ev.Conn, ev.Epoch, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
-		FrameworkId: u.GetFrameworkId(), Uuid: u.GetUuid(), LatestState: u.GetLatestState(), NextLaunch: u.GetNextLaunch(),
-		Status: encode(&mesos.TaskStatus{TaskId: ev.status.GetTaskId(), State: ev.status.GetState().Enum()}),
-	}}})
-}
 
 func (ev AgentMessage) subject(m *Master) subject { return m.agentOf(ev.Conn) }
 func (ev AgentMessage) handle(m *Master) {

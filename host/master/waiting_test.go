@@ -95,3 +95,19 @@ func encodePartial(t *testing.T, m proto.Message) []byte {
 	}
 	return data
 }
+
+// An agent sends up to three updates for each task of a framework that is removed while the master is busy with the agent.
+func TestRemovedFrameworkDoesNotDisconnectAReturningAgent(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent, _, _ := r.returningAgent()
+	id := strings.Repeat("x", maxIDLength)
+	u := update(id, agent, id, 1, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_KILLED)
+	ev := ReadAgentMessage(conn, r.cfg.Epoch, toMaster(u))
+	for range 3 * maxTenantTasks {
+		r.stepOn(ev)
+	}
+	if r.cut[conn] {
+		t.Fatal("the agent was disconnected")
+	}
+}
