@@ -359,3 +359,18 @@ func TestExecutorReportsNestedContainer(t *testing.T) {
 		}
 	}
 }
+
+// Another tenant can make an executor's first attempts to subscribe fail.
+func TestExecutorHasTimeForManyAttemptsAfterRestart(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor()
+	r.report(c, 1, mesos.TaskState_TASK_RUNNING, nil)
+	r.start(containerizer.Recovered{ID: c, State: containerizer.Running, Pid: 42})
+	for i, want := range []ExecutorState{ExecutorRegistering, ExecutorTerminating} {
+		r.pass(defaultRegistration - time.Second)
+		if got := r.a.State().Framework("f1").Executor("e").State; got != want {
+			t.Fatalf("after about %d minutes, the executor is %v, want %v", i+1, got, want)
+		}
+	}
+}

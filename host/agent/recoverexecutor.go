@@ -138,7 +138,8 @@ func (a *Agent) resumeRunningExecutor(e *executor) {
 	})
 	switch e.stop {
 	case 0:
-		a.awaitSubscription(e, a.cfg.ReregistrationTimeout)
+		// It needs time for many attempts: any task can make some of them fail, by flooding the agent with connections.
+		a.awaitSubscription(e, max(a.cfg.RegistrationTimeout, a.cfg.ReregistrationTimeout))
 	case stopShutdown:
 		a.shutDown(e)
 	default:
