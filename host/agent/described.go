@@ -31,8 +31,9 @@ type described struct {
 	grace        time.Duration      // for a shutdown; negative if not set
 	asked        *mesos.ContainerInfo
 	tokenKey     []byte
-	size         int // the memory that its principal is charged for, without tasks
-	history      int // the same for its completed tasks
+	proof        []byte // of the master that launched it
+	size         int    // the memory that its principal is charged for, without tasks
+	history      int    // the same for its completed tasks
 
 	first   *mesos.TaskInfo // describes its container, with secrets, until that is launched
 	allowed bool            // to be launched
@@ -224,6 +225,7 @@ func (a *Agent) settle(e *executor) {
 func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 	f, t, ti := x.framework, x.tasks[0], x.infos[0]
 	e := a.addExecutor(f, a.newExecutorKey(ti.GetExecutor().GetExecutorId().GetValue()), ti.GetExecutor(), stageAlive)
+	e.proof = first.ExecutorProof
 	c := a.addContainer(e, nil)
 	if e.allowed = !a.cfg.AuthorizeTasks; !e.allowed {
 		a.emit(Authorize{Container: c.id, Principal: f.principal, Framework: first.FrameworkInfo, Task: encode(runas.Judged(ti)), Caller: first.Caller})

@@ -63,7 +63,7 @@ func (a *Agent) recordExecutor(e *executor) {
 		written = record.Executor{
 			Info: e.info, Agent: a.agentID, User: e.user, Role: e.role, TokenKey: e.tokenKey, Stop: uint64(e.stop), Stage: uint64(e.stage),
 			GPUs: uint64(e.gpus), Status: uint64(e.status + 1), //nolint:gosec // neither is negative
-			Used: uint64(flag(e.used)), Evicted: e.evicted,
+			Used: uint64(flag(e.used)), Evicted: e.evicted, Proof: e.proof,
 		}
 	}
 	if c := e.container; c != nil && c.phase != phaseAuthorizing {

@@ -374,3 +374,36 @@ func TestExecutorHasTimeForManyAttemptsAfterRestart(t *testing.T) {
 		}
 	}
 }
+
+// The next master needs proofs for executors and for refused tasks, even if the agent has restarted.
+func TestProofsAreReturned(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	first := inExecutor("t1", true)
+	first.GetRunTask().ExecutorProof = []byte("executor")
+	r.say(first)
+	c := r.subscribeExecutor("e")
+	r.step(RoomChanged{Lacking: "no room"})
+	for _, m := range []*linkv1.ToAgent{inExecutor("t2", false), runMessage("f1", "t3")} {
+		m.GetRunTask().Proof, m.GetRunTask().ShrunkProof = []byte("whole"), []byte("shrunk")
+		r.say(m)
+	}
+	r.start(containerizer.Recovered{ID: c, State: containerizer.Running, Pid: 42})
+	r.connect()
+	var got []string
+	for _, e := range r.log {
+		if m, ok := e.(SendMaster); ok && m.Msg.GetRegister() != nil {
+			got = nil
+			for _, e := range m.Msg.GetRegister().GetExecutors() {
+				got = append(got, string(e.GetProof()))
+			}
+			for _, task := range m.Msg.GetRegister().GetTasks() {
+				got = append(got, string(task.GetProof()))
+			}
+		}
+	}
+	if want := []string{"executor", "", "shrunk", "shrunk"}; !slices.Equal(got, want) {
+		t.Errorf("the proofs are %q, want %q", got, want)
+	}
+}

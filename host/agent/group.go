@@ -59,6 +59,7 @@ type arrival struct {
 	framework *framework
 	user      string            // the framework's, when the master authorized the launch
 	infos     []*mesos.TaskInfo // of group.tasks
+	proofs    [][]byte          // for their shrunk forms
 	info      *mesos.ExecutorInfo
 	fresh     bool  // the master counts a new executor
 	repeated  bool  // tasks were left out, because the agent has their ids
@@ -116,7 +117,7 @@ func (x *arrival) add(m *linkv1.RunTask, ti *mesos.TaskInfo, agentUser string) {
 	if err != nil && x.invalid == nil {
 		x.invalid = fmt.Errorf("task %q: %w", t.id, err)
 	}
-	x.tasks, x.infos = append(x.tasks, t), append(x.infos, ti)
+	x.tasks, x.infos, x.proofs = append(x.tasks, t), append(x.infos, ti), append(x.proofs, m.ShrunkProof)
 }
 
 // refusal returns the status for all tasks of a launch that the agent can't accept, or nil.
@@ -208,7 +209,7 @@ func (a *Agent) refuseArrival(x *arrival, status *mesos.TaskStatus) {
 	x.executor, x.ending = a.addExecutor(x.framework, a.newExecutorKey(id.GetValue()), &mesos.ExecutorInfo{ExecutorId: id}, s), true
 	a.recordExecutor(x.executor)
 	for i, t := range x.tasks {
-		t.shrink(x.infos[i])
+		t.shrink(x.infos[i], x.proofs[i])
 	}
 	a.eachLiveTask(x.tasks, func(t *task) {
 		a.addTask(x.executor, t)

@@ -37,7 +37,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 	t.facts, err = readFacts(ti)
 	a.addTask(f.addCommandExecutor(ti, t.facts.role()), t)
 	if lacking := a.lacks(f, 0); lacking != "" {
-		a.refuseForRoom(t, ti, lacking)
+		a.refuseForRoom(t, ti, m.ShrunkProof, lacking)
 		return
 	}
 	if err == nil {

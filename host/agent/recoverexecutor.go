@@ -62,7 +62,7 @@ func (a *Agent) recoverExecutor(id record.ExecutorID, r recordedExecutor, rec Re
 	}
 	e := a.addExecutor(a.recoverFramework(r.framework, rec.Contents.Frameworks[id.Framework].Info), id.ID, r.info, stage(r.Stage))
 	e.user, e.role, e.tokenKey, e.stop, e.used = r.User, r.Role, r.TokenKey, stop(r.Stop), r.Used != 0
-	e.evicted, e.recovered = r.Evicted, true
+	e.evicted, e.proof, e.recovered = r.Evicted, r.Proof, true
 	e.gpus, e.status = resource.Scalar(r.GPUs), int(r.Status)-1 //nolint:gosec // both are small
 	if r.Container != "" {
 		c := &container{id: r.Container, executor: e, directory: rec.Contents.Containers[r.Container].Directory, phase: phaseLaunching}

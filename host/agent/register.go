@@ -30,7 +30,7 @@ func (a *Agent) register() {
 			c.FrameworkInfos = append(c.FrameworkInfos, f.info)
 		})
 		work.Each(a.budget, sortedKeys(f.current), func(id string) {
-			m := &linkv1.Executor{FrameworkId: f.id, ExecutorInfo: f.current[id].info}
+			m := &linkv1.Executor{FrameworkId: f.id, ExecutorInfo: f.current[id].info, Proof: f.current[id].proof}
 			c := r.room(proto.Size(m))
 			c.Executors = append(c.Executors, m)
 		})

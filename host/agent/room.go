@@ -3,8 +3,7 @@ package agent
 import (
 	"log/slog"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -23,8 +22,8 @@ func (a *Agent) roomChanged(lacking string) {
 
 // refuseForRoom refuses a task because disk space or memory is lacking. It keeps little more than the task's id, because there
 // might be no room for a large task, or for many.
-func (a *Agent) refuseForRoom(t *task, ti *mesos.TaskInfo, lacking string) {
-	t.shrink(ti)
+func (a *Agent) refuseForRoom(t *task, ti *mesos.TaskInfo, proof []byte, lacking string) {
+	t.shrink(ti, proof)
 	t.executor.labels = nil
 	size := sizeOf(t.info)
 	a.charge(t.framework(), size-t.size)
@@ -36,7 +35,7 @@ func noRoom(lacking string) *mesos.TaskStatus {
 	return launchFailed("the agent refuses new tasks: " + lacking)
 }
 
-func (t *task) shrink(ti *mesos.TaskInfo) {
-	t.info = encode(&mesos.TaskInfo{Name: proto.String(t.id), TaskId: ti.TaskId, AgentId: ti.AgentId})
+func (t *task) shrink(ti *mesos.TaskInfo, proof []byte) {
+	t.info, t.proof = encode(linkv1.Shrunk(ti)), proof
 	t.facts, t.secrets = facts{name: t.id, resources: t.facts.resources}, nil
 }

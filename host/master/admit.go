@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"log/slog"
 	"slices"
-	"unique"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -223,10 +222,7 @@ func (m *Master) adoptTask(a *Agent, f *Framework, rt *reportedTask) *Task {
 	t := &Task{
 		Framework: f.ID, ID: rt.task, Agent: a.ID, Encoded: rt.encoded, account: m.agentAccount(a),
 		State: forFramework(f, rt.state), UpdateState: mesos.TaskState_TASK_STAGING, Resources: m.intern(rt.resources),
-		reported: true, proven: rt.proven,
-	}
-	if t.proven {
-		t.inheritedBy = unique.Make(f.Principal)
+		reported: true, proven: rt.proven, inheritedBy: inheritedBy(f, a),
 	}
 	t.freed = Terminal(t.State)
 	if !t.freed {

@@ -1,6 +1,7 @@
 package master
 
 import (
+	"crypto/hmac"
 	"errors"
 	"iter"
 
@@ -24,6 +25,15 @@ type Executor struct {
 
 	account *account
 	tenancy tenancy
+	// inheritedBy and proven are as in Task.
+	inheritedBy tenancy
+	proven      bool
+}
+
+// reportedExecutor is an executor that an agent has.
+type reportedExecutor struct {
+	Executor
+	proof []byte
 }
 
 // maxExecutors is how many executors a framework can have on one agent. Each offer lists them.
@@ -49,8 +59,10 @@ func (e *Executor) size() int {
 	if e.account.kind == anAgent {
 		return reportedSize(e.Encoded, e.Resources)
 	}
-	return taskOverhead + len(e.Encoded) + excessOf(e.Resources)
+	return e.launchedSize()
 }
+
+func (e *Executor) launchedSize() int { return taskOverhead + len(e.Encoded) + excessOf(e.Resources) }
 
 // executorPrefix tells executors from tasks among an agent's orphans. The ids of tasks have no slashes.
 const executorPrefix = "executor/"
@@ -62,6 +74,7 @@ func (t *tables) initExecutors(m *Master) {
 	t.executors = newTable(m, (*Executor).key)
 	t.executors.count = func(e *Executor, n int) {
 		m.chargeReported(e.account, e.size(), n)
+		m.countInherited(e.inheritedBy, e.proven, e.launchedSize(), e.Resources, n)
 		m.launched.count(e.tenancy, e.Encoded, e.Resources, n)
 		m.countFramework(presence{e.Framework, e.Agent}, e.tenancy, e.account, n)
 	}
@@ -147,7 +160,11 @@ func (r *report) readExecutors(all []*linkv1.Executor) error {
 			continue
 		}
 		e.Resources = readUsed(info.GetResources())
-		r.executors = append(r.executors, e)
+		re := reportedExecutor{Executor: e}
+		if len(le.GetProof()) == proofSize {
+			re.proof = le.GetProof()
+		}
+		r.executors = append(r.executors, re)
 		r.size += reportedSize(e.Encoded, e.Resources)
 		if err := r.addExcess(e.Resources); err != nil {
 			return err
@@ -159,14 +176,15 @@ func (r *report) readExecutors(all []*linkv1.Executor) error {
 // reconcileExecutors makes the master's executors on a returning agent those that the agent reports.
 func (m *Master) reconcileExecutors(agent string, r *registration) {
 	reported := make(map[string]bool, len(r.executors))
-	work.Each(m.budget, r.executors, func(e Executor) { reported[executorKey(e.Framework, agent, e.ID)] = true })
+	work.Each(m.budget, r.executors, func(e reportedExecutor) { reported[executorKey(e.Framework, agent, e.ID)] = true })
 	m.executorsOn.each(agent, func(e *Executor) {
 		if !reported[e.key()] || !m.isOwners(r, m.frameworks.get(e.Framework)) {
 			m.dropExecutor(e)
 			m.executorFailure(m.agents.get(agent), e.Framework, e.ID, -1)
 		}
 	})
-	work.Each(m.budget, r.executors, func(e Executor) {
+	work.Each(m.budget, r.executors, func(re reportedExecutor) {
+		e := re.Executor
 		e.Agent = agent
 		f := m.frameworks.get(e.Framework)
 		foreign := f == nil || f.leaving || !m.isOwners(r, f)
@@ -177,6 +195,7 @@ func (m *Master) reconcileExecutors(agent string, r *registration) {
 		default:
 			a := m.editAgent(agent)
 			e.account, e.Resources = m.agentAccount(a), m.adoptUsed(a, e.Framework, e.Resources)
+			e.inheritedBy, e.proven = inheritedBy(f, a), re.proof != nil && hmac.Equal(re.proof, m.executorProof(&e))
 			m.executors.put(&e)
 		}
 	})

@@ -78,7 +78,9 @@ func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resou
 		t.extra += maxStatuses
 	}
 	l.tasks = append(l.tasks, t)
-	l.runs = append(l.runs, &linkv1.RunTask{TaskInfo: t.Encoded, Secrets: secrets, Proof: x.m.proofOf(t.Framework, t.Encoded)})
+	l.runs = append(l.runs, &linkv1.RunTask{
+		TaskInfo: t.Encoded, Secrets: secrets, Proof: x.m.proofOf(t.Framework, t.Encoded), ShrunkProof: x.m.proofOf(t.Framework, encode(linkv1.Shrunk(info))),
+	})
 }
 
 // launch puts all tasks and their executor into the books, or nothing. The caller sends l.runs to the agent.
@@ -97,6 +99,7 @@ func (x *acceptance) launch(l *launching) error {
 	if l.executor != nil {
 		x.use(l.executor.Resources)
 		x.m.executors.put(l.executor)
+		l.runs[0].ExecutorProof = x.m.executorProof(l.executor)
 	}
 	x.m.nextLaunch++
 	l.runs[0].Number = x.m.nextLaunch

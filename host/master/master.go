@@ -61,7 +61,7 @@ type Master struct {
 	incoming map[string]int
 	// waiting has the size of the messages that wait in backlogs, by peer.
 	waiting map[string]int
-	// inherited has the size of the tasks that earlier masters have launched, by principal.
+	// inherited has the size of the tasks and executors that earlier masters have launched, by principal.
 	inherited map[string]int
 	// excess has the sum of Agent.excess, by principal.
 	excess map[string]int

@@ -19,7 +19,7 @@ func (r *rig) reportOf(conn ConnID, agent, host string, info *mesos.FrameworkInf
 				FrameworkId: id, TaskInfo: run.GetTaskInfo(), Proof: run.GetProof(), LatestState: int32(mesos.TaskState_TASK_RUNNING),
 			})
 			if task := (&Task{Encoded: run.GetTaskInfo()}).Info(); run.GetLaunchExecutor() {
-				reg.Executors = append(reg.Executors, &linkv1.Executor{FrameworkId: id, ExecutorInfo: encode(task.GetExecutor())})
+				reg.Executors = append(reg.Executors, &linkv1.Executor{FrameworkId: id, ExecutorInfo: encode(task.GetExecutor()), Proof: run.GetExecutorProof()})
 			}
 		}
 	}

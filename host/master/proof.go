@@ -49,6 +49,12 @@ func (m *Master) proofOf(framework string, task []byte) []byte {
 	return m.sign(framework+"\x00", task)[:proofSize] // ids never contain a zero byte
 }
 
+// executorProof is proofOf for an executor, whose description doesn't name the agent. It can't be taken for that of a task, because IDs have
+// no slashes.
+func (m *Master) executorProof(e *Executor) []byte {
+	return m.proofOf(e.Framework+"/"+e.Agent, e.Encoded)
+}
+
 func (m *Master) sign(prefix string, data []byte) []byte {
 	h := hmac.New(sha256.New, m.secret)
 	h.Write([]byte(prefix))

@@ -167,3 +167,36 @@ func TestInheritedTasksCount(t *testing.T) {
 		t.Errorf("the old task still counts: %v", r.lastStatus(stream))
 	}
 }
+
+// Nor does it make room for more executors, refused tasks, roles, or tasks on one agent.
+func TestEverythingInheritedCounts(t *testing.T) {
+	t.Parallel()
+	for _, proven := range []bool{true, false} {
+		r := newRig(t, func(c *Config) { c.Secret = []byte("secret") })
+		conn, agent := r.agent("h1")
+		stream, id := r.subscribe(of("web", ""))
+		task := command("refused", agent, "cpus:1")
+		r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "*", agent, "cpus:2;mem:32;disk:1")}, grouping("e", task)))
+		report := r.reportOf(conn, agent, "h1", of("web", id))
+		report.Tasks[0] = &linkv1.Task{
+			FrameworkId: id, TaskInfo: encode(linkv1.Shrunk(task)), LatestState: int32(mesos.TaskState_TASK_FAILED),
+			Proof: r.links[conn][len(r.links[conn])-1].GetRunGroup().GetTasks()[0].GetShrunkProof(),
+		}
+		bytes, roles := 2*taskOverhead+len(report.Tasks[0].GetTaskInfo())+len(report.Executors[0].GetExecutorInfo()), 1
+		if !proven {
+			report.Tasks[0].Proof[0]++
+			report.Executors[0].Proof[0]++
+			bytes, roles = 0, 0
+		}
+		r.elect()
+		r.say(r.connect("instance-h1"), report)
+		full := r.m.checkTaskCount(occupant{principal: "web", agent: agent}, maxTenantTasks-1) != nil
+		if l := r.m.launched; r.m.inherited["web"] != bytes || len(l.roles["web"]) != roles || !full {
+			t.Errorf("proven: %t; the master counts %v bytes, the roles %v and the tasks %v", proven, r.m.inherited, l.roles, l.onAgent)
+		}
+		r.markGone(agent, 1)
+		if l := r.m.launched; len(r.m.inherited)+len(l.roles)+len(l.onAgent) > 0 {
+			t.Errorf("without the agent, the master still counts %v and %v", r.m.inherited, l)
+		}
+	}
+}

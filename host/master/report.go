@@ -130,7 +130,7 @@ type report struct {
 
 	frameworks []*reportedFramework
 	tasks      []*reportedTask
-	executors  []Executor
+	executors  []reportedExecutor
 	operations []*reportedOperation
 	// malformed counts the frameworks, tasks and operations that were left out because they are malformed.
 	malformed int

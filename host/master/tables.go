@@ -109,9 +109,7 @@ func (t *tables) initTasks(m *Master) {
 	byAgent := func(t *Task) place { return place{group: t.Agent} }
 	charge := func(t *Task, n int) {
 		m.chargeReported(t.account, t.size(), n)
-		if t.proven {
-			addTo(m.inherited, t.inheritedBy.Value(), n*t.launchedSize())
-		}
+		m.countInherited(t.inheritedBy, t.proven, t.launchedSize(), t.Resources, n)
 		m.launched.count(t.tenancy, t.Encoded, t.Resources, n)
 		m.countFramework(presence{t.Framework, t.Agent}, t.tenancy, t.account, n)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"time"
-	"unique"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -55,8 +54,8 @@ type Task struct {
 	reported bool
 	// proven is set if the agent that reported the task has proved that a master launched it there.
 	proven bool
-	// inheritedBy is the principal of a proven task. Its agent pays for it, but it still counts when the principal launches more.
-	inheritedBy unique.Handle[string]
+	// inheritedBy is set for a reported task. Its agent pays for it, but it still counts when the principal launches more.
+	inheritedBy tenancy
 	// account is the account of the framework's principal.
 	account *account
 	// past sorts a framework's completed tasks, and its unreachable ones.

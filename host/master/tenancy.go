@@ -55,10 +55,33 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 	}
 	t, size := of.Value(), n*reportedSize(encoded, r)
 	l.countRole(t.principal, r, n)
+	l.countOnAgent(t, n)
+	l.add(t, size)
+}
+
+func (l launchedBytes) countOnAgent(t occupant, n int) {
 	if l.onAgent[t] += n; l.onAgent[t] == 0 {
 		delete(l.onAgent, t)
 	}
-	l.add(t, size)
+}
+
+// inheritedBy returns whose limits a task or an executor counts against if an agent has reported it.
+func inheritedBy(f *Framework, a *Agent) tenancy {
+	return unique.Make(occupant{f.Principal, a.peer, a.ID})
+}
+
+// countInherited is like launchedBytes.count for a task or an executor that an agent has reported. Otherwise, each failover would give a
+// principal its limits again. Without a proof, it counts only on that agent, so an agent that was taken over can't stop launches on others.
+func (m *Master) countInherited(of tenancy, proven bool, size int, r resource.Resources, n int) {
+	if of == (tenancy{}) {
+		return
+	}
+	t := of.Value()
+	m.launched.countOnAgent(t, n)
+	if proven {
+		addTo(m.inherited, t.principal, n*size)
+		m.launched.countRole(t.principal, r, n)
+	}
 }
 
 // add counts bytes against a tenant's limit. An agent on the master's machine can report any amount.

@@ -38,18 +38,20 @@ type Executor struct {
 	Used uint64
 	// Evicted is why the agent shuts it down, if nobody has asked for that.
 	Evicted string
+	// Proof is what the agent returns to the master with the executor.
+	Proof []byte
 }
 
 // Encode returns the value.
 func (e Executor) Encode() []byte {
 	return newWriter().text(1, e.Container).bytes(2, e.Info).text(3, e.Agent).text(4, e.User).text(5, e.Role).bytes(6, e.TokenKey).
-		number(7, e.GPUs).number(8, e.Stop).number(9, e.Stage).number(10, e.Status).number(11, e.Used).text(12, e.Evicted)
+		number(7, e.GPUs).number(8, e.Stop).number(9, e.Stage).number(10, e.Status).number(11, e.Used).text(12, e.Evicted).bytes(13, e.Proof)
 }
 
 func (e *Executor) fields() map[protowire.Number]any {
 	return map[protowire.Number]any{
 		1: &e.Container, 2: &e.Info, 3: &e.Agent, 4: &e.User, 5: &e.Role, 6: &e.TokenKey, 7: &e.GPUs, 8: &e.Stop, 9: &e.Stage, 10: &e.Status,
-		11: &e.Used, 12: &e.Evicted,
+		11: &e.Used, 12: &e.Evicted, 13: &e.Proof,
 	}
 }
 

@@ -1,6 +1,15 @@
 package linkv1
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// Shrunk returns what an agent keeps of a task that it has no room for.
+func Shrunk(t *mesos.TaskInfo) *mesos.TaskInfo {
+	return &mesos.TaskInfo{Name: new(t.GetTaskId().GetValue()), TaskId: t.GetTaskId(), AgentId: t.GetAgentId()}
+}
 
 // Launches returns the IDs of the tasks that a message launches, if any, and those of their framework and executor. Command tasks
 // have no executor.

@@ -896,8 +896,10 @@ type Executor struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
 	// An encoded mesos.v1.ExecutorInfo.
-	ExecutorInfo  []byte `protobuf:"bytes,2,opt,name=executor_info,json=executorInfo,proto3" json:"executor_info,omitempty"`
-	ContainerId   string `protobuf:"bytes,3,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
+	ExecutorInfo []byte `protobuf:"bytes,2,opt,name=executor_info,json=executorInfo,proto3" json:"executor_info,omitempty"`
+	ContainerId  string `protobuf:"bytes,3,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
+	// The proof that came with the executor. Empty if a master of an earlier release launched it.
+	Proof         []byte `protobuf:"bytes,4,opt,name=proof,proto3" json:"proof,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -951,6 +953,13 @@ func (x *Executor) GetContainerId() string {
 		return x.ContainerId
 	}
 	return ""
+}
+
+func (x *Executor) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
 }
 
 // Task is a task on an agent that hasn't ended, or whose end isn't acknowledged.
@@ -1810,7 +1819,11 @@ type RunTask struct {
 	// The groups and claims of the framework's principal as JSON, for the agent's authorizer. Empty if it has none.
 	Caller []byte `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`
 	// Greater than that of all earlier launches on this connection. Older masters leave it 0.
-	Number        uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
+	Number uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
+	// The proof for the task's executor, if launch_executor is set.
+	ExecutorProof []byte `protobuf:"bytes,8,opt,name=executor_proof,json=executorProof,proto3" json:"executor_proof,omitempty"`
+	// Replaces proof if the agent refuses the task and keeps only its IDs; see Shrunk.
+	ShrunkProof   []byte `protobuf:"bytes,9,opt,name=shrunk_proof,json=shrunkProof,proto3" json:"shrunk_proof,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1894,10 +1907,24 @@ func (x *RunTask) GetNumber() uint64 {
 	return 0
 }
 
+func (x *RunTask) GetExecutorProof() []byte {
+	if x != nil {
+		return x.ExecutorProof
+	}
+	return nil
+}
+
+func (x *RunTask) GetShrunkProof() []byte {
+	if x != nil {
+		return x.ShrunkProof
+	}
+	return nil
+}
+
 // RunGroup launches a task group: all of its tasks, or none.
 type RunGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each task_info has the group's executor. Only the first task has framework_info, launch_executor, caller and number.
+	// Each task_info has the group's executor. Only the first task has framework_info, launch_executor, executor_proof, caller and number.
 	Tasks         []*RunTask `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2577,11 +2604,12 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\ftotal_number\x18\x15 \x01(\x04R\vtotalNumber\x128\n" +
 	"\n" +
 	"operations\x18\x16 \x03(\v2\x18.mezzo.link.v1.OperationR\n" +
-	"operations\"u\n" +
+	"operations\"\x8b\x01\n" +
 	"\bExecutor\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12#\n" +
 	"\rexecutor_info\x18\x02 \x01(\fR\fexecutorInfo\x12!\n" +
-	"\fcontainer_id\x18\x03 \x01(\tR\vcontainerId\"\x9a\x02\n" +
+	"\fcontainer_id\x18\x03 \x01(\tR\vcontainerId\x12\x14\n" +
+	"\x05proof\x18\x04 \x01(\fR\x05proof\"\x9a\x02\n" +
 	"\x04Task\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1b\n" +
 	"\ttask_info\x18\x02 \x01(\fR\btaskInfo\x12\x1f\n" +
@@ -2641,7 +2669,7 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x04uuid\x18\x04 \x01(\fR\x04uuid\x12!\n" +
 	"\flatest_state\x18\x05 \x01(\x05R\vlatestState\x12\x1f\n" +
 	"\vnext_launch\x18\x06 \x01(\x04R\n" +
-	"nextLaunch\"\xd6\x01\n" +
+	"nextLaunch\"\xa0\x02\n" +
 	"\aRunTask\x12%\n" +
 	"\x0eframework_info\x18\x01 \x01(\fR\rframeworkInfo\x12\x1b\n" +
 	"\ttask_info\x18\x02 \x01(\fR\btaskInfo\x12\x14\n" +
@@ -2649,7 +2677,9 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\asecrets\x18\x04 \x03(\fR\asecrets\x12'\n" +
 	"\x0flaunch_executor\x18\x05 \x01(\bR\x0elaunchExecutor\x12\x16\n" +
 	"\x06caller\x18\x06 \x01(\fR\x06caller\x12\x16\n" +
-	"\x06number\x18\a \x01(\x04R\x06number\"8\n" +
+	"\x06number\x18\a \x01(\x04R\x06number\x12%\n" +
+	"\x0eexecutor_proof\x18\b \x01(\fR\rexecutorProof\x12!\n" +
+	"\fshrunk_proof\x18\t \x01(\fR\vshrunkProof\"8\n" +
 	"\bRunGroup\x12,\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x16.mezzo.link.v1.RunTaskR\x05tasks\"\x84\x01\n" +
 	"\bKillTask\x12!\n" +
