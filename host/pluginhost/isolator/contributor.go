@@ -180,10 +180,7 @@ func (i *Isolator) started(ctx context.Context, conn grpc.ClientConnInterface, d
 	}
 	i.mu.Lock()
 	recovered := i.recovered
-	known := make([]contract.Container, 0, len(i.known))
-	for _, c := range i.known {
-		known = append(known, c)
-	}
+	known := i.known.list()
 	i.mu.Unlock()
 	if !recovered {
 		return nil // the agent will call Recover

@@ -40,7 +40,7 @@ type Isolator struct {
 	recovered bool
 	instance  string
 	// known has the containers that a new process of the plugin must be told about.
-	known map[string]contract.Container
+	known known
 }
 
 // New returns a client for a plugin of kind isolator. Call Recover first.
@@ -51,7 +51,6 @@ func New(p *pluginhost.Plugin, logger *slog.Logger) *Isolator {
 		client:   isolatorv1.NewIsolatorServiceClient(p.WaitingConn()),
 		ask:      isolatorv1.NewIsolatorServiceClient(p.Conn()),
 		launcher: isolatorv1.NewLauncherServiceClient(p.WaitingConn()),
-		known:    map[string]contract.Container{},
 	}
 	p.OnStart(i.started)
 	return i
@@ -78,7 +77,7 @@ func (i *Isolator) Recover(ctx context.Context, r contract.RecoverRequest) ([]co
 	i.mu.Lock()
 	i.instance, i.recovered = r.Instance, true
 	for _, c := range r.Containers {
-		i.known[c.ID] = c
+		i.known.put(c, "")
 	}
 	i.mu.Unlock()
 	return unknown, nil
@@ -128,7 +127,9 @@ func (i *Isolator) restarted(ctx context.Context, client isolatorv1.IsolatorServ
 
 // Prepare lets the plugin prepare a container, and returns its plan for it.
 func (i *Isolator) Prepare(ctx context.Context, s contract.Spec) (contract.Plan, error) {
-	i.remember(s.Container)
+	if err := i.remember(s); err != nil {
+		return contract.Plan{}, err
+	}
 	response, err := i.client.Prepare(ctx, &isolatorv1.PrepareRequest{OperationId: operation(), Spec: isolatorconv.SpecToProto(s)})
 	if err != nil {
 		return contract.Plan{}, i.plugin.Wrap(err)
@@ -146,14 +147,22 @@ func (i *Isolator) Prepare(ctx context.Context, s contract.Spec) (contract.Plan,
 		plan.Handle.Plugin, plan.Handle.Version = d.Name, d.Version
 	}
 	s.Container.Handle = plan.Handle
-	i.remember(s.Container)
+	if err := i.remember(s); err != nil {
+		return contract.Plan{}, err // the plugin gets no handle for Cleanup, as if the agent had died during Prepare
+	}
 	return plan, nil
 }
 
-func (i *Isolator) remember(c contract.Container) {
+// remember adds a container or its handle to the known ones, unless there is no room.
+func (i *Isolator) remember(s contract.Spec) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.known[c.ID] = c
+	if !i.known.fits(s.Container, s.Principal) {
+		return sdk.Errorf(sdk.FailedPrecondition, "its notes on the containers of principal %q would be too large to recover after a restart: "+
+			"use shorter IDs and fewer image volumes, or other agents", s.Principal)
+	}
+	i.known.put(s.Container, s.Principal)
+	return nil
 }
 
 // Isolate passes the container's first process to the plugin, before the command runs.
@@ -234,7 +243,7 @@ func (i *Isolator) Cleanup(ctx context.Context, r contract.CleanupRequest) error
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	delete(i.known, r.Container.ID)
+	i.known.remove(r.Container.ID)
 	return nil
 }
 

@@ -5,6 +5,7 @@ package isolator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -139,7 +140,7 @@ func TestRestart(t *testing.T) {
 		}
 	}
 	f.mu.Lock()
-	delete(f.known, "gone") // as if the agent had never heard of it
+	f.known.remove("gone") // as if the agent had never heard of it
 	f.mu.Unlock()
 	f.restart()
 	if got := f.files(); !slices.Equal(got, []string{"kept"}) {
@@ -295,5 +296,30 @@ func TestCheckPlan(t *testing.T) {
 		if change(&p); checkPlan(p) == nil {
 			t.Errorf("%s: the plan was accepted", name)
 		}
+	}
+}
+
+// However large a tenant makes its containers' descriptions, the plugin can start again, and others can launch.
+func TestKnownContainersFitIntoRecover(t *testing.T) {
+	t.Parallel()
+	f, ctx := start(t, "good"), t.Context()
+	if _, err := f.Recover(ctx, contract.RecoverRequest{Instance: "agent-1"}); err != nil {
+		t.Fatal(err)
+	}
+	prepare := func(principal string, n int) error {
+		c := container(fmt.Sprint(principal, n))
+		c.Parent = strings.Repeat("x", 1<<20)
+		_, err := f.Prepare(ctx, contract.Spec{Container: c, Principal: principal})
+		return err
+	}
+	for n := range 20 {
+		_ = prepare("mallory", n)
+	}
+	if _, err := f.Recover(ctx, contract.RecoverRequest{Instance: "agent-1", Containers: f.known.list()}); err != nil {
+		t.Fatal(err)
+	}
+	f.restart()
+	if err := prepare("shop", 0); err != nil {
+		t.Error(err)
 	}
 }
