@@ -17,21 +17,27 @@ type memoryGrace struct {
 	// Both are on the monotonic clock.
 	end    time.Duration // 0 unless the executor is too large
 	earned time.Duration // when it has all of its time again
+
+	size resource.Scalar // the least memory that it has been too large for since the clock started
 }
 
-func (g *memoryGrace) start(now time.Duration) {
-	g.end = now + max(longestGrace-max(g.earned-now, 0), shortestGrace)
-}
-
-// stop notes that the executor fits, either because it has a new task or because it has freed the memory.
-func (g *memoryGrace) stop(now time.Duration, newTask bool) {
-	switch {
-	case g.end == 0:
-	case newTask:
-		*g = memoryGrace{earned: now + longestGrace - max(g.end-now, 0)}
-	default:
-		*g = memoryGrace{}
+// tooLarge notes that the executor uses more than size. It reports whether that has started the clock.
+func (g *memoryGrace) tooLarge(now time.Duration, size resource.Scalar) (started bool) {
+	if g.end != 0 {
+		g.size = min(g.size, size)
+		return false
 	}
+	g.end, g.size = now+max(longestGrace-max(g.earned-now, 0), shortestGrace), size
+	return true
+}
+
+// fits notes that the executor fits into size. If it has freed the memory, the wait costs it nothing. If it only has more room, it has to earn
+// the time back, even if the new task is gone already.
+func (g *memoryGrace) fits(now time.Duration, size resource.Scalar) {
+	if g.end != 0 && size > g.size {
+		g.earned = now + longestGrace - max(g.end-now, 0)
+	}
+	g.end = 0
 }
 
 // taskMemory is the memory that custom executors have for their tasks.

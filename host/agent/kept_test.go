@@ -165,3 +165,23 @@ func TestMemoryKeptBetweenShortTasks(t *testing.T) {
 		})
 	}
 }
+
+// A task that is killed before it reaches the executor doesn't give it all of its time back.
+func TestMemoryKeptBetweenKilledTasks(t *testing.T) {
+	t.Parallel()
+	h := newHeaps(t)
+	h.launch("a")
+	h.finish("a")
+	e := h.a.containers[h.containers["a"]].executor
+	for i := 0; i < 32 && e.evicted == ""; i++ {
+		if h.pass(time.Second); i%8 == 7 {
+			id := fmt.Sprint("killed", i)
+			h.say(inExecutor(id, false, with(func(ti *mesos.TaskInfo) { ti.Executor.ExecutorId.Value = new("a") })))
+			h.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: "f1", TaskId: id}}})
+		}
+		h.answer()
+	}
+	if e.evicted == "" {
+		t.Error("the executor still has the memory")
+	}
+}

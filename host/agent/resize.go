@@ -162,14 +162,13 @@ func (a *Agent) resized(ev Resized) {
 	e := c.executor
 	e.sized, e.sizing, e.overdrawn = *e.sizing, nil, ev.Overdrawn
 	a.unsettle(e)
-	switch {
+	switch size := e.sized.resources.Amount("mem"); {
 	case ev.Err == "":
-		e.memoryGrace.stop(a.now.Mono, len(e.queue) > 0)
-		e.granted = e.sized.resources.Amount("mem") - e.resources.Amount("mem")
+		e.memoryGrace.fits(a.now.Mono, size)
+		e.granted = size - e.resources.Amount("mem")
 		a.cancelTimer(e.timer(TimerResize)) // or the next Resize would wait for it
 	case !ev.Overdrawn:
-	case e.memoryGrace.end == 0:
-		e.memoryGrace.start(a.now.Mono)
+	case e.memoryGrace.tooLarge(a.now.Mono, size):
 	case a.countKept(e) != nil && e.memory.kept > 0:
 		a.destroyKeeper(e)
 		return
