@@ -176,6 +176,7 @@ func (m *Master) isOwners(r *registration, f *Framework) bool {
 // adoptOrphan adds a task or an executor of a returning agent as an orphan.
 func (m *Master) adoptOrphan(agent string, r *registration, ref taskRef, uses resource.Resources, foreign bool) {
 	o, t := m.orphansOn(agent), orphan{holds: uses, foreign: foreign}
+	o.drop(ref) // its framework may have been removed just now, and its ports can't be counted twice
 	if _, described := r.principals[ref.framework]; described && !uses.IsEmpty() {
 		a := m.editAgent(agent)
 		t.holds, t.ending = resource.Resources{}, m.adoptUsed(a, ref.framework, uses)

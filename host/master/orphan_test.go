@@ -61,3 +61,21 @@ func TestOrphansOfAReturningAgentCountForTheirRole(t *testing.T) {
 	r.say(conn, &linkv1.ExecutorExited{FrameworkId: id, ExecutorId: "e"})
 	expect("after they have ended", 0)
 }
+
+// A framework can be removed while its agent's tasks are adopted. Then a task is an orphan already when its turn comes.
+func TestOrphanThatIsAdoptedAgainKeepsItsPorts(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(of("web", ""))
+	const uses = "cpus:1;ports:[31000-31000]"
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, uses)}, command("t", agent, uses)))
+	report := r.reportOf(conn, agent, "h1", of("web", id))
+	report.Tasks = append(report.Tasks, report.Tasks...) // this has the same effect
+	r.step(AgentGone{Conn: conn})
+	r.step(Teardown{Framework: id})
+	r.say(r.connect("instance-h1"), report)
+	if used := r.m.State().Agent(agent).Used(); used.Amount("cpus").Float() != 1 || used.Amount("ports").Float() != 1 {
+		t.Errorf("the orphan uses %s", used)
+	}
+}
