@@ -158,8 +158,8 @@ func (i *Isolator) remember(s contract.Spec) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if !i.known.fits(s.Container, s.Principal) {
-		return sdk.Errorf(sdk.FailedPrecondition, "its notes on the containers of principal %q would be too large to recover after a restart: "+
-			"use shorter IDs and fewer image volumes, or other agents", s.Principal)
+		return sdk.Errorf(sdk.FailedPrecondition, "%s: its notes on the containers of principal %q would be too large to recover after a restart: "+
+			"use shorter IDs and fewer image volumes, or other agents", i.plugin, s.Principal)
 	}
 	i.known.put(s.Container, s.Principal)
 	return nil

@@ -315,6 +315,9 @@ func TestKnownContainersFitIntoRecover(t *testing.T) {
 	for n := range 20 {
 		_ = prepare("mallory", n)
 	}
+	if err := prepare("mallory", 20); err == nil || !strings.HasPrefix(err.Error(), f.plugin.String()) {
+		t.Errorf("got %v, want an error that names the plugin", err)
+	}
 	if _, err := f.Recover(ctx, contract.RecoverRequest{Instance: "agent-1", Containers: f.known.list()}); err != nil {
 		t.Fatal(err)
 	}
