@@ -14,6 +14,27 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
+// Root can enter all folders of a volume, also if it gets the group for shared volumes.
+func TestWorkingDirectoryOfRoot(t *testing.T) {
+	t.Parallel()
+	folder, registry := t.TempDir(), serveRegistry(t, nil)
+	if err := errors.Join(os.MkdirAll(folder+"/db/data", 0o700), os.Chown(folder+"/db", 999, 999)); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.Start(t, cluster.Site{Agent: "volume_gid = 54321"})
+	f := cluster.Subscribe(t, c)
+	name := push(t, registry+"/db", busybox(t, v1.Config{Env: []string{"PATH=/bin"}, WorkingDir: "/volume/db/data"}))
+	f.Launch(cluster.Shell("db", "id -G | grep 54321 && touch started", inImage(name), cluster.User("root"), func(ti *mesos.TaskInfo) {
+		ti.Container.Volumes = []*mesos.Volume{{Mode: mesos.Volume_RW.Enum(), ContainerPath: new("/volume"), HostPath: &folder}}
+		ti.Executor = &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("db")}, Command: ti.Command, Container: ti.Container}
+		ti.Command, ti.Container = nil, nil
+	}))
+	last := f.AwaitStatus("db", "ends", func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) })
+	if !cluster.Exists(folder + "/db/data/started") {
+		t.Errorf("the executor hasn't run: %s", last.GetMessage())
+	}
+}
+
 // Root enters an image's working directory. That must not lead the task past a folder of a volume that is closed to its user.
 func TestWorkingDirectoryInVolume(t *testing.T) {
 	t.Parallel()

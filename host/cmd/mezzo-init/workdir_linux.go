@@ -64,7 +64,7 @@ func (r root) workingFolder(plan *initproto.Plan, path string) (int, error) {
 
 // checkAsUser checks a folder while this thread has only the rights to files that the command's user has.
 func (r root) checkAsUser(plan *initproto.Plan, folder int, check func(root, folder int) error) error {
-	if !plan.SwitchUser || workdir.SameMount(int(r), folder) {
+	if plan.UID == 0 || workdir.SameMount(int(r), folder) { // root has SwitchUser, too, if it gets more groups
 		return nil
 	}
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
