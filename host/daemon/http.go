@@ -53,7 +53,8 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	s := &webServer{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, failed: make(chan error, 1)}
 	spare := newSpareConns(s.server, mostSpare)
 	showConn(s.server)
-	l = &limitedListener{Listener: unsentListener{l}, most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
+	l = strangers.CloseAbandoned(unsentListener{l})
+	l = &limitedListener{Listener: l, most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
 	if settings != nil {
 		l = pacedListener{strangers.Limit(l, strangers.Handshakes(20<<20)), newPacer()}
 	}

@@ -1,10 +1,12 @@
 package daemon
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,5 +39,31 @@ func TestUnreadResponsesTakeLittleKernelMemory(t *testing.T) {
 	_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if n := <-written; n > 512<<10 {
 		t.Errorf("the kernel has taken %d KiB", n>>10)
+	}
+}
+
+// Bytes behind a long request don't stay in the kernel after their client has hung up. They could keep its pages in use.
+func TestAbandonedConnectionIsClosed(t *testing.T) {
+	t.Parallel()
+	l, err := listen("127.0.0.1:0", "a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := serveHTTP(l, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }),
+		metrics.NewHTTP(), secured{}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.stop()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, _ = conn.Write(append([]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), make([]byte, 8<<10)...))
+	_ = conn.(*net.TCPConn).CloseWrite() //nolint:forcetypeassert // it's TCP
+	_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("got %v, want a reset", err)
 	}
 }

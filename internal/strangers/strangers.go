@@ -1,4 +1,5 @@
-// Package strangers limits the memory that clients take before they have shown credentials. It imports only the standard library.
+// Package strangers limits the memory that clients take before they have shown credentials, and after they have hung up. It imports only
+// the standard library and x/sys.
 package strangers
 
 import (

@@ -139,7 +139,7 @@ func listen(ctx context.Context, address string, b strangers.Budget) (net.Listen
 	if err != nil {
 		return nil, fmt.Errorf("%w; is another scheduler running?", err)
 	}
-	l = strangers.Limit(netutil.LimitListener(l, maxConnections), b)
+	l = strangers.Limit(netutil.LimitListener(strangers.CloseAbandoned(l), maxConnections), b)
 	context.AfterFunc(ctx, func() { l.Close() })
 	return l, nil
 }

@@ -1,0 +1,93 @@
+package strangers
+
+import (
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+// hangupCheck is how often CloseAbandoned looks at the connections.
+const hangupCheck = 5 * time.Second
+
+// CloseAbandoned returns a listener that closes each connection 5 to 10 seconds after its client has hung up. It needs the kernel's
+// connections, without layers on top. It works only on Linux.
+//
+// During a request, a server doesn't read what follows it, so it doesn't notice the end. With splice, each of those bytes can keep a huge
+// page of a task in use after the task has ended. Clients that are still there can wait as long as they like.
+func CloseAbandoned(l net.Listener) net.Listener {
+	return &watchingListener{Listener: l, conns: map[*watchedConn]bool{}}
+}
+
+type watchingListener struct {
+	net.Listener
+
+	mu       sync.Mutex
+	conns    map[*watchedConn]bool
+	checking bool // a check is due
+}
+
+// Accept implements net.Listener.
+func (l *watchingListener) Accept() (net.Conn, error) {
+	raw, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	c := &watchedConn{Conn: raw, of: l}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.conns[c] = true; !l.checking {
+		l.checking = true
+		time.AfterFunc(hangupCheck, l.check)
+	}
+	return c, nil
+}
+
+func (l *watchingListener) check() {
+	l.mu.Lock()
+	conns := slices.Collect(maps.Keys(l.conns))
+	l.checking = len(conns) > 0
+	l.mu.Unlock()
+	if len(conns) == 0 {
+		return
+	}
+	closing := closingClients(addrPort(l.Addr()).Port())
+	for _, c := range conns {
+		if !c.gone {
+			c.gone = hasHungUp(c.Conn) || closing[ends{addrPort(c.RemoteAddr()), addrPort(c.LocalAddr())}]
+			continue
+		}
+		if tcp, ok := c.Conn.(*net.TCPConn); ok {
+			_ = tcp.SetLinger(0) // a reset also frees what the client's socket hasn't sent
+		}
+		_ = c.Close()
+	}
+	time.AfterFunc(hangupCheck, l.check)
+}
+
+// ends identifies a TCP connection.
+type ends struct{ client, server netip.AddrPort }
+
+// addrPort returns the zero value for other addresses than TCP's.
+func addrPort(a net.Addr) netip.AddrPort {
+	tcp, _ := a.(*net.TCPAddr)
+	at := tcp.AddrPort()
+	return netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port())
+}
+
+type watchedConn struct {
+	net.Conn
+
+	of   *watchingListener
+	gone bool // the client had hung up at the last check
+}
+
+// Close implements net.Conn.
+func (c *watchedConn) Close() error {
+	c.of.mu.Lock()
+	delete(c.of.conns, c)
+	c.of.mu.Unlock()
+	return c.Conn.Close()
+}

@@ -1,0 +1,84 @@
+package strangers
+
+import (
+	"encoding/binary"
+	"net"
+	"net/netip"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// hasHungUp reports whether the other end has stopped sending for good, even if there are unread bytes.
+func hasHungUp(c net.Conn) (gone bool) {
+	socket, ok := c.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			asked := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}} //nolint:gosec // a descriptor
+			_, _ = unix.Poll(asked, 0)                                      // if it's interrupted, the next check asks again
+			gone = asked[0].Revents&(unix.POLLRDHUP|unix.POLLHUP) != 0
+		})
+	}
+	return gone
+}
+
+// closingClients returns the connections to a port whose clients are on this machine and have hung up, but still have bytes to send. The
+// server can't tell, because the end comes after those bytes. It returns nothing if the kernel doesn't say; see sock_diag(7).
+func closingClients(port uint16) map[ends]bool {
+	if port == 0 {
+		return nil
+	}
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return nil
+	}
+	defer unix.Close(fd) //nolint:errcheck // it has only asked
+	found := map[ends]bool{}
+	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
+		if _, err := unix.Write(fd, closingRequest(family, port)); err == nil {
+			readClosing(fd, found)
+		}
+	}
+	return found
+}
+
+// closingRequest returns a struct nlmsghdr with a struct inet_diag_req_v2.
+func closingRequest(family byte, port uint16) []byte {
+	const size, finWait1 = unix.SizeofNlMsghdr + 56, 4
+	b := make([]byte, size)
+	binary.NativeEndian.PutUint32(b, size)
+	binary.NativeEndian.PutUint16(b[4:], unix.SOCK_DIAG_BY_FAMILY)
+	binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_REQUEST|unix.NLM_F_DUMP)
+	request := b[unix.SizeofNlMsghdr:]
+	request[0], request[1] = family, unix.IPPROTO_TCP
+	binary.NativeEndian.PutUint32(request[4:], 1<<finWait1)
+	binary.BigEndian.PutUint16(request[10:], port)
+	return b
+}
+
+// readClosing reads the answers to a closingRequest. Each is a struct inet_diag_msg.
+func readClosing(fd int, found map[ends]bool) {
+	for b := make([]byte, 32<<10); ; {
+		n, _, err := unix.Recvfrom(fd, b, unix.MSG_DONTWAIT) // the kernel answers during the calls
+		if err != nil {
+			return
+		}
+		messages, _ := syscall.ParseNetlinkMessage(b[:n])
+		for _, m := range messages {
+			if m.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
+				return
+			}
+			end := func(address, port int) netip.AddrPort {
+				ip := netip.AddrFrom16([16]byte(m.Data[address:])).Unmap()
+				if m.Data[0] == unix.AF_INET {
+					ip = netip.AddrFrom4([4]byte(m.Data[address:]))
+				}
+				return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(m.Data[port:]))
+			}
+			found[ends{end(8, 4), end(24, 6)}] = true
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package strangers
+
+import (
+	"errors"
+	"net"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Unread bytes stay as long as their client does, and not much longer. That's true even if the client's end is stuck behind them.
+func TestCloseAbandoned(t *testing.T) {
+	t.Parallel()
+	for network, address := range map[string]string{"unix": filepath.Join(t.TempDir(), "s"), "tcp4": "127.0.0.1:0", "tcp": ":0"} {
+		l, err := net.Listen(network, address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		client, err := net.Dial(network, l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		raw, _ := client.(syscall.Conn).SyscallConn() //nolint:forcetypeassert // it's a socket
+		_ = raw.Control(func(fd uintptr) {
+			for b := make([]byte, 64<<10); err == nil; {
+				_, err = syscall.Write(int(fd), b) // until the buffers are full
+			}
+		})
+		synctest.Test(t, func(t *testing.T) {
+			conn, err := CloseAbandoned(l).Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			closedAfter := func(wait time.Duration) bool {
+				time.Sleep(wait)
+				synctest.Wait()
+				return errors.Is(conn.SetDeadline(time.Time{}), net.ErrClosed)
+			}
+			if closedAfter(10 * hangupCheck) {
+				t.Errorf("%s: closed while the client waits", network)
+			}
+			_ = client.Close()
+			if closedAfter(hangupCheck) || !closedAfter(hangupCheck) {
+				t.Errorf("%s: not closed at the second check after the client has hung up", network)
+			}
+			_ = conn.Close()
+		})
+		_ = l.Close()
+	}
+}
