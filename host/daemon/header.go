@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"runtime"
 	"slices"
 	"time"
 
@@ -84,22 +83,10 @@ type headerConn struct {
 	lines       int
 	empty, body bool
 	text        bool // the request has begun: clients may send empty lines before it
-	unyielded   int  // bytes since the connection last let others run
-	written     int  // the same for writes
 }
 
 // begin must be called before the next request.
 func (c *headerConn) begin() { c.lines, c.empty, c.text, c.body = 0, false, false, false }
-
-// Go lets a goroutine run for 10 ms unless it has to wait, and a client can send so fast that it never has to. A few hundred such
-// connections would delay each step of other requests by a second. So a connection lets others run after each request, and after
-// reading readSlice or writing writeSlice bytes. Each read counts as readCost more, because TLS records can be tiny.
-const readSlice, writeSlice, readCost = 4 << 10, 64 << 10, 128
-
-func (c *headerConn) yield() {
-	c.unyielded = 0
-	runtime.Gosched()
-}
 
 // Read implements net.Conn.
 func (c *headerConn) Read(b []byte) (int, error) {
@@ -110,27 +97,14 @@ func (c *headerConn) Read(b []byte) (int, error) {
 		c.handshake = nil
 		c.meter.delivered()
 	}
-	if c.unyielded >= readSlice {
-		c.yield()
-	}
 	n, err := c.Conn.Read(b)
-	if c.unyielded += n + readCost; n > 0 {
+	if n > 0 {
 		c.meter.delivered()
 	}
 	if c.count(b[:n]); c.lines > mostLines {
 		return 0, errManyLines
 	}
 	return n, err
-}
-
-// Write implements net.Conn.
-func (c *headerConn) Write(b []byte) (int, error) {
-	if c.written >= writeSlice {
-		c.written = 0
-		runtime.Gosched()
-	}
-	c.written += len(b)
-	return c.Conn.Write(b)
 }
 
 // count counts lines up to the end of the header, which is an empty line.

@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/metrics"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // drainTime is how long a stopping daemon waits for open requests.
@@ -53,7 +54,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	s := &webServer{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, failed: make(chan error, 1)}
 	spare := newSpareConns(s.server, mostSpare)
 	showConn(s.server)
-	l = strangers.CloseAbandoned(unsentListener{l})
+	l = turn.Listener{Listener: strangers.CloseAbandoned(unsentListener{l}), TLS: settings != nil}
 	l = &limitedListener{Listener: l, most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
 	if settings != nil {
 		l = pacedListener{strangers.Limit(l, strangers.Handshakes(20<<20)), newPacer()}

@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 const (
@@ -197,9 +198,7 @@ func (c *spareConns) changed(conn net.Conn, state http.ConnState) {
 			h.begin()
 		}
 		c.add(conn)
-		if h, ok := conn.(*headerConn); ok && state == http.StateIdle {
-			h.yield() // the next request may have been read already
-		}
+		turn.AfterRequest(conn, state)
 	case http.StateActive:
 		if h, ok := conn.(*headerConn); ok {
 			h.body = true // the header is complete, even if it arrived with the request before

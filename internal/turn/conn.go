@@ -1,0 +1,72 @@
+package turn
+
+import (
+	"net"
+	"net/http"
+	"runtime"
+)
+
+// Go lets a goroutine run for 10 ms unless it has to wait, and a client can send so fast that it never has to. A few hundred such
+// connections would delay each step of other requests by a second. So a connection lets others run after reading readSlice or writing
+// writeSlice bytes. Each call counts as a bit more, because it can be tiny.
+const (
+	readSlice, readCost   = 4 << 10, 128
+	writeSlice, writeCost = 64 << 10, 2 << 10
+)
+
+// Listener accepts connections that take turns on the CPUs. It belongs below TLS, which can be kept busy with messages that have no data.
+// An HTTP server also needs AfterRequest.
+type Listener struct {
+	net.Listener
+
+	// TLS says that TLS reads from the connections. It works through all that it has read, so it gets only one slice at a time.
+	TLS bool
+}
+
+// Accept implements net.Listener.
+func (l Listener) Accept() (net.Conn, error) {
+	raw, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &conn{Conn: raw, tls: l.TLS}, nil
+}
+
+// conn allows one reader and one writer at a time.
+type conn struct {
+	net.Conn
+
+	tls           bool
+	read, written int // since the connection last let others run
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(b []byte) (int, error) {
+	if c.read >= readSlice {
+		c.read = 0
+		runtime.Gosched()
+	}
+	if c.tls {
+		b = b[:min(len(b), readSlice)]
+	}
+	n, err := c.Conn.Read(b)
+	c.read += n + readCost
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	if c.written >= writeSlice {
+		c.written = 0
+		runtime.Gosched()
+	}
+	c.written += len(b) + writeCost
+	return c.Conn.Write(b)
+}
+
+// AfterRequest is for http.Server.ConnState. It lets others run between the requests of a connection, which may have been read at once.
+func AfterRequest(_ net.Conn, state http.ConnState) {
+	if state == http.StateIdle {
+		runtime.Gosched()
+	}
+}
