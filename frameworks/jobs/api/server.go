@@ -97,7 +97,7 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error { return reply(w, s.Store.Members(r.Context()), nil) }))
 	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
 	mux.Handle("/", handler(s.serveTeam))
-	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	guarded := http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if fieldsIn(r.Header) > maxFields {
 			http.Error(w, fmt.Sprintf("a request's header can have %d fields", maxFields), http.StatusRequestHeaderFieldsTooLarge)
 			return
@@ -108,6 +108,17 @@ func (s *Server) Handler() http.Handler {
 		}
 		mux.ServeHTTP(w, r)
 	}))
+	// Strangers need a new connection for each request. On one, they could have thousands in a row answered while others wait.
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
+		guarded.ServeHTTP(w, r)
+	})
+}
+
+// trust lifts the limits for strangers from a request's connection. Call doubt after the response.
+func trust(w http.ResponseWriter, r *http.Request) (doubt func()) {
+	w.Header().Del("Connection")
+	return strangers.TrustRequest(r.Context())
 }
 
 func fieldsIn(h http.Header) (n int) {
@@ -135,7 +146,7 @@ func (s *Server) forAdmins(next handler) handler {
 		if !open && !who.in(s.Admins) {
 			return refusal{http.StatusForbidden, "only the admins in the scheduler's configuration may do this"}
 		}
-		defer strangers.TrustRequest(r.Context())()
+		defer trust(w, r)()
 		return next(w, r)
 	}
 }
@@ -171,7 +182,7 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	default:
 		return refusal{http.StatusTooManyRequests, fmt.Sprintf("a team can have %d requests at once", maxOpen)}
 	}
-	defer strangers.TrustRequest(r.Context())()
+	defer trust(w, r)()
 	if isStream(r) {
 		ctx, cancel := s.whileAdmitted(r, t)
 		defer cancel()

@@ -25,6 +25,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -134,18 +135,19 @@ func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.
 }
 
 // listen returns a listener that is closed when ctx ends.
-func listen(ctx context.Context, address string, b strangers.Budget) (net.Listener, error) {
+func listen(ctx context.Context, address string, b strangers.Budget, secure bool) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("%w; is another scheduler running?", err)
 	}
-	l = strangers.Limit(netutil.LimitListener(strangers.CloseAbandoned(l), maxConnections), b)
+	l = turn.Listener{Listener: strangers.CloseAbandoned(l), TLS: secure}
+	l = strangers.Limit(netutil.LimitListener(l, maxConnections), b)
 	context.AfterFunc(ctx, func() { l.Close() })
 	return l, nil
 }
 
 func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {
-	l, err := listen(ctx, c.Listen, httpStrangers)
+	l, err := listen(ctx, c.Listen, httpStrangers, c.CertFile != "")
 	if err != nil {
 		return err
 	}
@@ -156,12 +158,18 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		}
 		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{certificate}})
 	}
-	server := &http.Server{
-		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnContext: strangers.ConnContext,
-	}
+	server := newHTTPServer(s, log)
 	group.Go(func() error { return errors.Join(server.Serve(l), server.Close()) })
 	return nil
+}
+
+func newHTTPServer(s *api.Server, log *slog.Logger) *http.Server {
+	return &http.Server{
+		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10,
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnContext: strangers.ConnContext, ConnState: turn.AfterRequest,
+
+		DisableGeneralOptionsHandler: true, // it would keep a stranger's connection open
+	}
 }
 
 func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Server) error {
@@ -174,7 +182,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Ser
 			handler.Teams[t.Name] = s.Teams[n].Directory
 		}
 	}
-	streams, err := listen(ctx, c.DNSListen, dnsStrangers)
+	streams, err := listen(ctx, c.DNSListen, dnsStrangers, false)
 	if err != nil {
 		return err
 	}
