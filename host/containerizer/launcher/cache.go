@@ -20,6 +20,7 @@ type cache struct {
 	folder string
 	size   int64 // the most that it may keep, in bytes
 	counts *fetcher.Counts
+	remove func(path string) error
 
 	mu      sync.Mutex
 	entries map[cacheKey]*cached
@@ -60,7 +61,7 @@ func openCache(folder string, size int64, counts *fetcher.Counts) (*cache, error
 	if err != nil {
 		return nil, fmt.Errorf("empty the fetcher's cache: %w", err)
 	}
-	return &cache{folder: folder, size: size, counts: counts, entries: map[cacheKey]*cached{}}, nil
+	return &cache{folder: folder, size: size, counts: counts, remove: os.Remove, entries: map[cacheKey]*cached{}}, nil
 }
 
 // open returns a URI's content. If nobody has it, open calls download, which puts the file "content" into a folder. Others who want the
@@ -113,6 +114,14 @@ var errGivenUp = errors.New("the download was given up")
 
 func (c *cache) fill(key cacheKey, e *cached, download func(string) error) (*os.File, error) {
 	file, size, err := c.download(key, download)
+	for _, path := range c.finish(key, e, file, size, err) { // without the lock, because deleting a large file can take seconds
+		_ = c.remove(path) // at worst, the next start does it
+	}
+	return file, err
+}
+
+// finish records the end of a download, and returns the files to delete. Those who have one open can still read it.
+func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err error) (unwanted []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(e.done)
@@ -120,16 +129,16 @@ func (c *cache) fill(key cacheKey, e *cached, download func(string) error) (*os.
 	e.err, e.size, e.last = err, size, c.clock
 	if err != nil {
 		delete(c.entries, key)
-		return nil, err
+		return nil
 	}
 	e.path = file.Name()
-	if c.makeRoom(size, e); size > c.size {
+	if size > c.size {
 		delete(c.entries, key)
-		err = os.Remove(e.path) // the caller has it open
-	} else {
-		c.counts.CacheUsed.Add(size)
+		return []string{e.path}
 	}
-	return file, err
+	unwanted = c.makeRoom(size, e)
+	c.counts.CacheUsed.Add(size)
+	return unwanted
 }
 
 // download fetches a file as the task's user, and moves it to a folder that only the agent can enter.
@@ -181,9 +190,9 @@ func openDownloaded(path string, uid uint32) (*os.File, int64, error) {
 // cachedName is the name of a file while it's downloaded.
 const cachedName = "content"
 
-// makeRoom removes the files that haven't been used for the longest time. Those who have one open can still read it.
-func (c *cache) makeRoom(size int64, but *cached) {
-	for size <= c.size && (c.counts.CacheUsed.Load()+size > c.size || len(c.entries) > maxCached) {
+// makeRoom forgets the files that haven't been used for the longest time, and returns their paths.
+func (c *cache) makeRoom(size int64, but *cached) (unwanted []string) {
+	for c.counts.CacheUsed.Load()+size > c.size || len(c.entries) > maxCached {
 		var oldest cacheKey
 		var found *cached
 		for key, e := range c.entries {
@@ -192,10 +201,11 @@ func (c *cache) makeRoom(size int64, but *cached) {
 			}
 		}
 		if found == nil {
-			return
+			break
 		}
 		delete(c.entries, oldest)
-		_ = os.Remove(found.path) // at worst, the next start does it
+		unwanted = append(unwanted, found.path)
 		c.counts.CacheUsed.Add(-found.size)
 	}
+	return unwanted
 }

@@ -166,3 +166,28 @@ func TestCacheOfTinyFiles(t *testing.T) {
 		t.Errorf("the cache has %d files", len(c.entries))
 	}
 }
+
+// Deleting a large file takes long. Other tasks can use the cache in the meantime.
+func TestCacheDeletesWithoutItsLock(t *testing.T) {
+	t.Parallel()
+	opened, err := openCache(t.TempDir(), 10, &fetcher.Counts{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, free := &testCache{t: t, cache: opened, downloads: map[string]int{}}, 0
+	c.remove = func(path string) error {
+		if c.mu.TryLock() {
+			free++
+			c.mu.Unlock()
+		}
+		return os.Remove(path)
+	}
+	for _, uri := range []string{"the first", "the second", "too large to keep"} {
+		if _, err := c.read(uri); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if free != 2 {
+		t.Errorf("%d files were deleted without the lock, want 2", free)
+	}
+}
