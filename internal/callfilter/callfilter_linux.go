@@ -31,6 +31,8 @@ const (
 	// Counters is the call that opens performance events. No cgroup counts their buffers: each process can have as much as its
 	// RLIMIT_MEMLOCK, which a task can choose.
 	Counters
+	// Delegations is the call that takes a delegation on a file or folder. The agent would wait 45 seconds to delete or move each of them.
+	Delegations
 )
 
 // Available reports whether the kernel has filters.
@@ -51,14 +53,14 @@ func Forbid(calls Calls) error {
 }
 
 // numbers are the numbers of system calls on one architecture. Newer calls have the same on all of them.
-type numbers struct{ setns, addKey, requestKey, keyctl, clone, unshare, ioctl, otherIoctl, perf uint32 }
+type numbers struct{ setns, addKey, requestKey, keyctl, clone, unshare, ioctl, otherIoctl, perf, fcntl, otherFcntl uint32 }
 
 // Program returns the filter in BPF. It also covers the system calls of the machine's 32-bit architecture, which have other numbers and
 // are available to every process.
 func Program(calls Calls) []unix.SockFilter {
 	native := numbers{
 		unix.SYS_SETNS, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_KEYCTL, unix.SYS_CLONE, unix.SYS_UNSHARE, unix.SYS_IOCTL, unix.SYS_IOCTL,
-		unix.SYS_PERF_EVENT_OPEN,
+		unix.SYS_PERF_EVENT_OPEN, unix.SYS_FCNTL, unix.SYS_FCNTL,
 	}
 	var arch uint32
 	var short numbers
@@ -71,6 +73,7 @@ func Program(calls Calls) []unix.SockFilter {
 	default:
 		return refuse(native, calls)
 	}
+	short.fcntl, short.otherFcntl = 55, 221 // on both
 	own := refuse(native, calls)
 	const archOffset = 4 // in the kernel's struct seccomp_data
 	return append([]unix.SockFilter{
@@ -107,6 +110,9 @@ func refuse(n numbers, calls Calls) []unix.SockFilter {
 	}
 	if calls&Counters != 0 {
 		always(unix.EPERM, n.perf)
+	}
+	if calls&Delegations != 0 {
+		when(n.fcntl, n.otherFcntl, second, equal, unix.F_SETDELEG)
 	}
 	if calls&Projects != 0 {
 		const setAttributes, setFlags, setFlags32 = 0x401c5820, 0x40086602, 0x40046602 // FS_IOC_FSSETXATTR, FS_IOC_SETFLAGS

@@ -3,6 +3,7 @@
 package linux_test
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -115,4 +116,16 @@ func TestLongListOfGroups(t *testing.T) {
 	s := r.shell("long", "true")
 	s.User, s.Idle = "mezzo-stranger", true
 	mustRefuse(t, r, s, "/etc/group is not a file of at most 256 KiB")
+}
+
+// A delegation would make the agent wait 45 seconds for each file that it deletes.
+func TestTasksCannotHoldDelegations(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	// The descriptor is invalid, so the calls that get past the filter fail with EBADF.
+	s := r.shell("task", fmt.Sprintf(`perl -e 'for $c (%d, %d) { syscall(%d, -1, $c + 0, 0); print $!+0, " " }'`, unix.F_SETDELEG, unix.F_SETLEASE, unix.SYS_FCNTL))
+	s.User = "nobody"
+	if _, stdout, stderr := r.runToEnd(s); stdout != fmt.Sprintf("%d %d ", unix.EPERM, unix.EBADF) {
+		t.Errorf("got the errors %q, %q", stdout, stderr)
+	}
 }
