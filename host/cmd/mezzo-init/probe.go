@@ -81,7 +81,11 @@ func (p *prober) start(command initproto.Hook, conn *os.File) error {
 		root := *plan.Root
 		root.Start, plan.Root = nil, &root
 	}
-	pid, err := spawn(&plan, []uintptr{0, 2, 2}) // everything that probes print goes to stderr, as in Mesos
+	start := spawn
+	if plan.Namespaces { // only the stage closes our descriptors before exec, and those of guests lead to hidden sandboxes
+		start = spawnStage
+	}
+	pid, err := start(&plan, []uintptr{0, 2, 2}) // everything that probes print goes to stderr, as in Mesos
 	if err != nil {
 		return err
 	}

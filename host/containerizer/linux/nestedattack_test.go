@@ -90,3 +90,27 @@ func TestVolumeOverSandboxInImage(t *testing.T) {
 		mustRefuse(t, r, s, "would hide the sandbox")
 	}
 }
+
+// mezzo-init holds the sandboxes of nested containers open, as the agent sees them. A check's program can't be a path through those.
+func TestCheckCannotUseDescriptorsOfInit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	victim, parent := r.shell("victim", "cp /bin/echo secret; echo ready; exec sleep 1000"), r.shell("parent", "exec sleep 1000")
+	victim.User, parent.User = "nobody", "nobody"
+	var path []string
+	for fd := range 40 {
+		path = append(path, "/proc/self/fd/"+itoa(fd)+"/../victim")
+	}
+	parent.Probes = []containerizer.Probe{{Kind: containerizer.ProbeCommand, Command: containerizer.Command{
+		Value: "secret", Arguments: []string{"echo"}, Environment: []containerizer.Variable{{Name: "PATH", Value: strings.Join(path, ":")}},
+	}}}
+	r.launch(victim, parent)
+	r.awaitOutput("victim", "ready")
+	child := r.nested("parent", "child", "exec sleep 1000")
+	child.User = "nobody"
+	r.launch(child)
+	r.c.Probe(t.Context(), "parent", parent.Probes[0])
+	if e := want[containerizer.Probed](r, "parent"); e.Outcome == containerizer.ProbeAnswered && e.Status == 0 {
+		t.Error("the check has run a program from another sandbox")
+	}
+}
