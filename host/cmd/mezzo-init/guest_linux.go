@@ -164,18 +164,33 @@ func mountsOf(process string) string { return "/proc/" + process + "/ns/mnt" }
 
 // killMembers kills the processes in a mount namespace, and reports whether there were any.
 func killMembers(mounts int) (found bool) {
-	var wanted, s unix.Stat_t
+	var wanted unix.Stat_t
 	if unix.Fstat(mounts, &wanted) != nil {
 		return false
 	}
 	processes, _ := os.ReadDir("/proc")
 	for _, p := range processes {
-		if name := p.Name(); name[0] <= '9' && unix.Stat(mountsOf(name), &s) == nil && s.Ino == wanted.Ino {
+		if name := p.Name(); name[0] <= '9' && mountsInode(name) == wanted.Ino {
 			killAll([]byte(name + " "))
 			found = true
 		}
 	}
 	return found
+}
+
+// mountsInode identifies the mount namespace of a process, or returns 0. If its first thread has ended, only the others have one.
+func mountsInode(process string) uint64 {
+	var s unix.Stat_t
+	if !errors.Is(unix.Stat(mountsOf(process), &s), unix.ENOENT) {
+		return s.Ino
+	}
+	threads, _ := os.ReadDir("/proc/" + process + "/task")
+	for _, t := range threads {
+		if unix.Stat(mountsOf(process+"/task/"+t.Name()), &s) == nil {
+			break
+		}
+	}
+	return s.Ino
 }
 
 // beGuest sets up a container and becomes its command. It returns only if that fails.

@@ -114,3 +114,19 @@ func TestCheckCannotUseDescriptorsOfInit(t *testing.T) {
 		t.Error("the check has run a program from another sandbox")
 	}
 }
+
+// A process can go on without its first thread. It still ends with its nested container.
+func TestProcessWithoutFirstThreadEnds(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	root := r.launch(r.group("group"))
+	r.exec(r.nested("group", "task", `exec /usr/bin/python3 -Sc '
+import ctypes, os, threading, time
+child = os.fork()
+if child == 0:
+	os.setsid()
+	threading.Thread(target=time.sleep, args=[1000]).start()
+	ctypes.CDLL(None).pthread_exit(0)
+while open(f"/proc/{child}/stat").read().split()[2] != "Z": time.sleep(0.01)'`))
+	awaitPrograms(t, root, "mezzo-init")
+}
