@@ -163,7 +163,11 @@ func (t *Table) Kill(ctx context.Context, id string, signal syscall.Signal) erro
 	t.mu.Lock()
 	c := t.byID[id]
 	t.mu.Unlock()
-	if c != nil && !c.started.reached() {
+	switch {
+	case c == nil:
+	case c.End() != nil: // the containerizer knows it until it's cleaned up, but a client may have seen its end
+		return containerizer.ErrUnknownContainer
+	case !c.started.reached():
 		t.destroy(ctx, c)
 		return nil
 	}

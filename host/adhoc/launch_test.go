@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -83,5 +84,19 @@ func TestLongFailure(t *testing.T) {
 	l.advance(containerizer.Failed{Message: strings.Repeat("x", 64<<10)})
 	if n := len(l.End().Failure); n > maxFailure+100 {
 		t.Errorf("the container keeps %d bytes", n)
+	}
+}
+
+// A client that has seen a container's end can't kill it any more, even if it isn't cleaned up yet.
+func TestKillAfterTheEnd(t *testing.T) {
+	t.Parallel()
+	table, _ := Recover(t.Context(), Config{}, nil, nil)
+	c := &Container{Name: "task.child", ID: idPrefix + "child", Life: newLife()}
+	if err := table.makeRoom(c, &Launch{}); err != nil {
+		t.Fatal(err)
+	}
+	c.advance(containerizer.Exited{})
+	if err := table.Kill(t.Context(), c.ID, syscall.SIGKILL); !errors.Is(err, containerizer.ErrUnknownContainer) {
+		t.Errorf("Kill: %v", err)
 	}
 }
