@@ -287,13 +287,17 @@ func (p *plugin) shutdown() {
 
 // alive returns an error if the process has ended or isn't healthy.
 func (p *plugin) alive() error {
+	err := p.healthy()
+	if status.Code(err) == codes.Unavailable {
+		p.ended() // a process closes its socket a moment before it ends
+	}
 	select {
 	case <-p.exited:
 		p.taken()
 		return fmt.Errorf("the process has ended: %s", p.cmd.ProcessState)
 	default:
+		return err
 	}
-	return p.healthy()
 }
 
 // stillAlive ends the check with a problem if the process has ended or isn't healthy.
