@@ -61,6 +61,9 @@ func TestFaults(t *testing.T) { //nolint:paralleltest // it looks at the whole m
 	c.settle()
 	c.round(none, none)
 	c.awaitClean()
+	for id := range c.tasks { // or the faults would miss most steps
+		c.f.Await(fmt.Sprint("task", id), mesos.TaskState_TASK_RUNNING)
+	}
 	var first, second [2]func() *fault.Fault // for ordinary containers, and for those of an OCI runtime
 	for kind, agent := range []int{0, last} {
 		steps := c.watchers[agent].Steps()
@@ -114,6 +117,10 @@ func newCrew(t *testing.T, agents int) *crew {
 	s := newSite(t)
 	s.bridge("faulty", 210)
 	saveImage(t, s.dir)
+	// Tasks fetch from this folder. They run in an image, so it must be world-readable.
+	if err := errors.Join(os.Chmod(filepath.Dir(s.dir), 0o755), os.Chmod(s.dir, 0o755)); err != nil {
+		t.Fatal(err)
+	}
 	c := &crew{T: t, site: s, driver: volumedriver.Start(t), launched: make([]int, agents)}
 	c.cluster = cluster.New(t, cluster.Site{
 		Agents: agents, Agent: fmt.Sprintf("  gc_delay = \"0s\"\n  images {\n    registry = %q\n  }", s.dir),
