@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,7 +32,9 @@ func makeFile(t testing.TB, size int, path ...string) string {
 
 func measured(t testing.TB, folder string) uint64 {
 	t.Helper()
-	n, err := newWorker().measure(t.Context(), folder, math.MaxUint64)
+	w := newWorker()
+	defer close(w) // it has a thread
+	n, err := w.measure(t.Context(), folder, math.MaxUint64)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,8 +149,10 @@ func TestMovingFiles(t *testing.T) {
 	box := filepath.Join(dir, "box")
 	makeFile(t, 0, box, "file")
 	ctx, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	var changing sync.WaitGroup
+	defer changing.Wait() // or the folder can't be removed
 	defer stop()
-	go func() { // a folder becomes a link and back
+	changing.Go(func() { // a folder becomes a link and back
 		x := filepath.Join(box, "x")
 		for ctx.Err() == nil {
 			_ = os.MkdirAll(filepath.Join(x, "y"), 0o755)
@@ -155,7 +160,7 @@ func TestMovingFiles(t *testing.T) {
 			_ = os.Symlink(filepath.Dir(secret), x)
 			_ = os.Remove(x)
 		}
-	}()
+	})
 	for ctx.Err() == nil {
 		if n := measured(t, box); n > 1<<20 {
 			t.Fatalf("measured %d bytes, with files of others", n)
