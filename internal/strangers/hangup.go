@@ -12,11 +12,12 @@ import (
 // hangupCheck is how often CloseAbandoned looks at the connections.
 const hangupCheck = 5 * time.Second
 
-// CloseAbandoned returns a listener that closes each connection 5 to 10 seconds after its client has hung up. It needs the kernel's
-// connections, without layers on top. It works only on Linux.
+// CloseAbandoned returns a listener that closes each connection 5 to 10 seconds after its client has hung up, if it still has unread
+// bytes. It needs the kernel's connections, without layers on top. It works only on Linux.
 //
 // During a request, a server doesn't read what follows it, so it doesn't notice the end. With splice, each of those bytes can keep a huge
-// page of a task in use after the task has ended. Clients that are still there can wait as long as they like.
+// page of a task in use after the task has ended. Clients that are still there can wait as long as they like. So can those that close
+// their half after the request, once that has been read.
 func CloseAbandoned(l net.Listener) net.Listener {
 	return &watchingListener{Listener: l, conns: map[*watchedConn]bool{}}
 }
@@ -55,8 +56,8 @@ func (l *watchingListener) check() {
 	}
 	closing := closingClients(addrPort(l.Addr()).Port())
 	for _, c := range conns {
-		if !c.gone {
-			c.gone = hasHungUp(c.Conn) || closing[ends{addrPort(c.RemoteAddr()), addrPort(c.LocalAddr())}]
+		before := c.gone
+		if c.gone = isAbandoned(c.Conn, closing[ends{addrPort(c.RemoteAddr()), addrPort(c.LocalAddr())}]); !c.gone || !before {
 			continue
 		}
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
@@ -81,7 +82,7 @@ type watchedConn struct {
 	net.Conn
 
 	of   *watchingListener
-	gone bool // the client had hung up at the last check
+	gone bool // it was abandoned at the last check
 }
 
 // Close implements net.Conn.

@@ -9,17 +9,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasHungUp reports whether the other end has stopped sending for good, even if there are unread bytes.
-func hasHungUp(c net.Conn) (gone bool) {
+// isAbandoned reports whether the other end is gone, or has stopped sending for good and left unread bytes. closing says that its end is
+// on the way; see closingClients.
+func isAbandoned(c net.Conn, closing bool) (gone bool) {
 	socket, ok := c.(syscall.Conn)
 	if !ok {
 		return false
 	}
 	if raw, err := socket.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
-			asked := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}} //nolint:gosec // a descriptor
-			_, _ = unix.Poll(asked, 0)                                      // if it's interrupted, the next check asks again
-			gone = asked[0].Revents&(unix.POLLRDHUP|unix.POLLHUP) != 0
+			asked := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP | unix.POLLPRI}} //nolint:gosec // a descriptor
+			_, _ = unix.Poll(asked, 0)                                                     // it's interrupted only if there is nothing to report
+			if asked[0].Revents&unix.POLLRDHUP == 0 {
+				gone = closing
+				return
+			}
+			unread, err := unix.IoctlGetUint32(int(fd), unix.SIOCINQ)                            //nolint:gosec // a descriptor
+			gone = unread > 0 || err != nil || asked[0].Revents&(unix.POLLHUP|unix.POLLPRI) != 0 // the count stops at an urgent byte
 		})
 	}
 	return gone

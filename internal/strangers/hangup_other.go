@@ -4,6 +4,6 @@ package strangers
 
 import "net"
 
-func hasHungUp(net.Conn) bool { return false }
+func isAbandoned(net.Conn, bool) bool { return false }
 
 func closingClients(uint16) map[ends]bool { return nil }
