@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -405,5 +406,21 @@ func TestProofsAreReturned(t *testing.T) {
 	}
 	if want := []string{"executor", "", "shrunk", "shrunk"}; !slices.Equal(got, want) {
 		t.Errorf("the proofs are %q, want %q", got, want)
+	}
+}
+
+// An executor that ends before it's authorized has no container. The step's budget can run out at any point of that.
+func TestExecutorsEndWhileAuthorizing(t *testing.T) {
+	t.Parallel()
+	for room := 1; room <= 20; room++ {
+		r := newRig(t, func(c *Config) { c.AuthorizeTasks, c.StepBudget = true, work.MaxPiece+room })
+		r.register()
+		for _, id := range []string{"a", "b", "c"} {
+			r.say(inExecutor(id, true, with(func(ti *mesos.TaskInfo) { ti.Executor.ExecutorId.Value = &id })))
+		}
+		r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+		if len(r.a.frameworks) > 0 {
+			t.Errorf("with room for %d objects, the framework wasn't removed", room)
+		}
 	}
 }

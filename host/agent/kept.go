@@ -58,7 +58,8 @@ type keepers struct {
 
 // taskMemory returns what an executor adds to its principal's keepers.
 func (a *Agent) taskMemory(e *executor) (m taskMemory) {
-	if !e.custom || e.stage != stageAlive || e.container.phase != phaseRunning || e.stop != 0 && e.stop != stopShutdown {
+	running := e.stage == stageAlive && e.container != nil && e.container.phase == phaseRunning
+	if !e.custom || !running || e.stop != 0 && e.stop != stopShutdown {
 		return m
 	}
 	m.requested = e.ofTasks.Amount("mem")
