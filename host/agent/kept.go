@@ -40,14 +40,14 @@ func (g *memoryGrace) fits(now time.Duration, size resource.Scalar) {
 	g.end = 0
 }
 
-// taskMemory is the memory that custom executors have for their tasks.
+// taskMemory is the memory that executors have for the tasks that share their limits.
 type taskMemory struct {
 	requested resource.Scalar // by the tasks that haven't ended
 	granted   resource.Scalar // the most that the containers may use for tasks, because they haven't shrunk yet
 	kept      resource.Scalar // what is granted but not requested, if an executor can't be made to give it back
 }
 
-// keepers are the custom executors of one principal that have memory for tasks. An executor can keep the memory of an ended task for
+// keepers are the executors of one principal that have memory for tasks. An executor can keep the memory of an ended task for
 // a while, because the next task may need it again. But nobody is charged for that, and one task could visit any number of executors.
 // So together, they can keep only as much as their tasks have requested at one time.
 type keepers struct {
@@ -59,7 +59,7 @@ type keepers struct {
 // taskMemory returns what an executor adds to its principal's keepers.
 func (a *Agent) taskMemory(e *executor) (m taskMemory) {
 	running := e.stage == stageAlive && e.container != nil && e.container.phase == phaseRunning
-	if !e.custom || !running || e.stop != 0 && e.stop != stopShutdown {
+	if !running || e.stop != 0 && e.stop != stopShutdown {
 		return m
 	}
 	m.requested = e.ofTasks.Amount("mem")

@@ -64,7 +64,9 @@ func (h *heaps) answer() {
 			}
 			h.step(answer)
 		case Destroy:
-			h.destroyed = append(h.destroyed, h.a.containers[e.Container].executor.id)
+			if c := h.a.containers[e.Container]; c != nil && c.task == nil {
+				h.destroyed = append(h.destroyed, c.executor.id)
+			}
 		}
 	}
 }
@@ -92,6 +94,29 @@ func TestMemoryKeptInManyExecutors(t *testing.T) {
 	if len(h.a.keepers) > 0 {
 		t.Errorf("still counted: %+v", h.a.keepers)
 	}
+}
+
+// Nor in those of task groups, where a small task can keep what a large one has left.
+func TestMemoryKeptInManyGroups(t *testing.T) {
+	t.Parallel()
+	h := newHeaps(t)
+	for _, id := range []string{"a", "b", "c"} {
+		pod := with(func(ti *mesos.TaskInfo) { inPod(ti); ti.Executor.ExecutorId.Value = &id })
+		small := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
+		h.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_RunGroup{RunGroup: &linkv1.RunGroup{
+			Tasks: []*linkv1.RunTask{inExecutor("small"+id, true, pod, small).GetRunTask(), inExecutor(id, true, pod).GetRunTask()},
+		}}})
+		f := h.a.frameworks["f1"]
+		executor, large := f.current[id].container.id, f.tasks[id].own.id
+		for _, c := range []string{executor, f.tasks["small"+id].own.id, large} {
+			h.container(containerizer.Started{ID: c, Pid: 42})
+		}
+		h.full[executor] = true
+		h.container(containerizer.Exited{ID: large, Known: true})
+		h.container(containerizer.Cleaned{ID: large})
+		h.answer()
+	}
+	h.expectDestroyed("a", "b")
 }
 
 // Nor can it do so in executors that are shutting down.
