@@ -280,6 +280,7 @@ func (l *Launcher) ended(c *container) {
 	// Cleaning up makes isolators report the limits that were reached, so the agent learns what ended the container
 	// before it learns that it ended. An isolator that is down doesn't delay that for long.
 	cleaned := l.cleanUpInBackground(c, isolatorPatience)
+	l.awaitLeftovers(c, cleaned)
 	c.report()
 	l.emit(exited)
 	l.leaveParent(c)

@@ -92,6 +92,9 @@ func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err e
 	}
 	c.mu.Lock()
 	c.record.Heritage, c.record.Guest = h, guest
+	if guest && !c.spec.ShareCgroups && len(m.CgroupPaths) > 0 {
+		c.record.Cgroup = m.CgroupPaths[0]
+	}
 	c.mu.Unlock()
 	p.Note, err = newNote(p, m, &c.spec, guest)
 	if c.spec.ShareCgroups && c.parent != nil && !guest && m.unified != "" {

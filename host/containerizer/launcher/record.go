@@ -63,6 +63,8 @@ type record struct {
 	Guest     bool   `json:"guest,omitempty"`
 	HostPid   int    `json:"host_pid,omitempty"`
 	HostStart uint64 `json:"host_start,omitempty"`
+	// Cgroup is the folder of one of a guest's cgroups, if it has its own.
+	Cgroup string `json:"cgroup,omitempty"`
 	// Job is what only containers in the job objects of Windows have.
 	Job jobRecord `json:"job,omitzero"`
 	// Heritage is empty if an older release started the container.

@@ -1,0 +1,32 @@
+package launcher
+
+import (
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// awaitLeftovers waits until a guest's own cgroup has no processes, so that their memory isn't offered to others. They can survive
+// SIGKILL, for example while another task traces them. Other containers have a pid namespace that ends only after its last process.
+//
+// It also returns when the clean-up has a result: then nobody is killing them any more, or the cgroup has other containers, too.
+func (l *Launcher) awaitLeftovers(c *container, cleaned <-chan error) {
+	cgroup := c.recorded().Cgroup
+	left := func() bool { return cgroup != "" && len(cleaned) == 0 && hasProcesses(cgroup) }
+	if !left() {
+		return
+	}
+	l.log(c).Warn("waiting for the remaining processes of a nested container to end", "cgroup", cgroup)
+	for pause := (backoff.Backoff{First: time.Millisecond, Last: time.Second}); left(); {
+		if pause.Wait(l.ctx) != nil {
+			return
+		}
+	}
+}
+
+func hasProcesses(cgroup string) bool {
+	list, _ := os.ReadFile(filepath.Join(cgroup, "cgroup.procs")) // it has usually been removed
+	return len(list) > 0
+}
