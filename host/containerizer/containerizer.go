@@ -82,6 +82,12 @@ type Isolator interface {
 	isolator.UsageReader
 }
 
+// Accountant is an Isolator that limits what it keeps for each principal.
+type Accountant interface {
+	// Charge says whose a container is. It's called after Recover, which doesn't say that.
+	Charge(container, principal string)
+}
+
 // VolumePlugin is a volume plugin from the agent's configuration.
 type VolumePlugin struct {
 	Name string // as in the configuration

@@ -24,6 +24,8 @@ type agentIsolator struct {
 	same bool
 }
 
+var _ containerizer.Accountant = (*pluginisolator.Isolator)(nil)
+
 // savedFacts are the saved facts about an isolator. The agent uses them if the plugin is down at the start.
 type savedFacts struct {
 	contribution

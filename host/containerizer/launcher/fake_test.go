@@ -31,6 +31,7 @@ type fake struct {
 	// isolated is the plan of the last Isolate.
 	isolated isolator.Plan
 	bugs     []string
+	charged  sync.Map // the principal of each recovered container
 	ends     map[string]chan isolator.ExitStatus
 	gone     chan struct{} // closed by Cleanup if late is set
 }
@@ -88,6 +89,8 @@ func (f *fake) end(id string) chan isolator.ExitStatus {
 	}
 	return f.ends[id]
 }
+
+func (f *fake) Charge(container, principal string) { f.charged.Store(container, principal) }
 
 func (f *fake) Recover(context.Context, isolator.RecoverRequest) ([]isolator.Container, error) {
 	return nil, f.note("Recover", "")

@@ -324,6 +324,7 @@ func (l *Launcher) recoverIsolator(i *isolatorState) {
 	for {
 		unknown, err := i.Isolator.Recover(l.ctx, isolator.RecoverRequest{Instance: l.config.Instance, Containers: l.known(i)})
 		if err == nil {
+			l.chargeRecovered(i)
 			close(i.ready)
 			l.cleanUnknown(i, unknown)
 			return
@@ -335,6 +336,19 @@ func (l *Launcher) recoverIsolator(i *isolatorState) {
 		if pause.Wait(l.ctx) != nil {
 			return
 		}
+	}
+}
+
+// chargeRecovered tells an isolator whose the containers are, if it wants to know.
+func (l *Launcher) chargeRecovered(i *isolatorState) {
+	accountant, ok := i.Isolator.(containerizer.Accountant)
+	if !ok {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, c := range l.containers {
+		accountant.Charge(id, c.recorded().Principal)
 	}
 }
 

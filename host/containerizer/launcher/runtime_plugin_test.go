@@ -411,6 +411,24 @@ func TestPluginRecovers(t *testing.T) {
 	r.eventually("the container is forgotten", func() bool { return r.store.record("c1") == "" })
 }
 
+func TestIsolatorLearnsWhoseContainersItRecovered(t *testing.T) {
+	t.Parallel()
+	f := newFake("one")
+	r := newRig(t, f)
+	spec := containerizer.Spec{ID: "c1", Principal: "shop", Sandbox: filepath.Join(r.dir, "c1"), Command: containerizer.Command{Shell: true, Value: "exit 0"}}
+	if err := r.l.Launch(t.Context(), spec); err != nil {
+		t.Fatal(err)
+	}
+	next[containerizer.Started](r)
+	r.close()
+	f.charged.Clear()
+	r.start()
+	r.eventually("the isolator knows the principal", func() bool {
+		principal, _ := f.charged.Load("c1")
+		return principal == "shop"
+	})
+}
+
 // Recovery fails if the isolator that has started a container is no longer configured.
 func TestPluginGone(t *testing.T) {
 	t.Parallel()

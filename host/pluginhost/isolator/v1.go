@@ -83,6 +83,15 @@ func (i *Isolator) Recover(ctx context.Context, r contract.RecoverRequest) ([]co
 	return unknown, nil
 }
 
+// Charge counts a recovered container toward its principal's share. It ignores unknown containers.
+func (i *Isolator) Charge(container, principal string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if c, found := i.known.byID[container]; found {
+		i.known.put(c.Container, principal)
+	}
+}
+
 func (i *Isolator) recover(ctx context.Context, client isolatorv1.IsolatorServiceClient, r contract.RecoverRequest) ([]contract.Container, error) {
 	response, err := client.Recover(ctx, isolatorconv.RecoverRequestToProto(operation(), r))
 	if err != nil {

@@ -326,3 +326,21 @@ func TestKnownContainersFitIntoRecover(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A principal doesn't get a new share when the agent restarts.
+func TestRecoveredContainersCount(t *testing.T) {
+	t.Parallel()
+	f, ctx := start(t, "good"), t.Context()
+	old, more := container("old"), container("more")
+	old.Parent, more.Parent = strings.Repeat("x", maxKnown/4*3-1<<10), strings.Repeat("x", 2<<10)
+	if _, err := f.Recover(ctx, contract.RecoverRequest{Instance: "agent-1", Containers: []contract.Container{old}}); err != nil {
+		t.Fatal(err)
+	}
+	f.Charge(old.ID, "mallory")
+	if _, err := f.Prepare(ctx, contract.Spec{Container: more, Principal: "mallory"}); err == nil {
+		t.Error("the principal got more than its share")
+	}
+	if _, err := f.Prepare(ctx, contract.Spec{Container: more, Principal: "shop"}); err != nil {
+		t.Error(err)
+	}
+}
