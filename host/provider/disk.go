@@ -15,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/persistent"
 	"github.com/mezzo-cluster/mezzo/host/trash"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -117,12 +118,20 @@ func (s *storage) merge(found volume.Storage) (resource.Resources, error) {
 	return total, err
 }
 
+// usualRounding is the size of an extent in LVM.
+const usualRounding = 4 << 20
+
+// createDisk creates a disk, which counts with the size that was asked for. So it fails if the driver makes the disk much larger.
 func (s *storage) createDisk(ctx context.Context, name string, r resource.Resource, op *mesos.Offer_Operation_CreateDisk,
 ) (made resource.Resources, _ volume.Disk, _ error) {
 	profile, block := cmp.Or(r.Disk.Source.Profile, op.GetTargetProfile()), op.GetTargetType() == mesos.Resource_DiskInfo_Source_BLOCK
 	d, err := s.disks.CreateDisk(ctx, volume.CreateDiskRequest{Driver: driverOf(s.Info), Name: name, Profile: profile, Block: block, Disk: diskOf(r)})
 	if err != nil {
 		return made, d, err
+	}
+	if asked := diskOf(r); asked.ID == "" && d.SizeBytes > 2*asked.SizeBytes+usualRounding {
+		tooLarge := sdk.Errorf(sdk.FailedPrecondition, "the driver rounds a disk of %s MB up to %d MB: ask for that much", r.Scalar, d.SizeBytes>>20)
+		return made, d, cmp.Or(s.disks.DeleteDisk(ctx, volume.DeleteDiskRequest{Driver: driverOf(s.Info), ID: d.ID}), tooLarge)
 	}
 	r.Disk = s.raw(profile, d).Disk
 	if r.Disk.Source.Type = resource.DiskBlock; !block {

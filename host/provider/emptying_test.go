@@ -33,6 +33,7 @@ type rig struct {
 	provider agent.Provider
 	statuses map[string]agent.ProviderStatus
 	space    uint64
+	smallest uint64 // the driver rounds disks up to this size
 	created  []volume.Disk
 }
 
@@ -72,6 +73,7 @@ func (r *rig) ListStorage(ctx context.Context, _ volume.ListStorageRequest) (vol
 func (r *rig) CreateDisk(ctx context.Context, c volume.CreateDiskRequest) (volume.Disk, error) {
 	c.Disk.ID = c.Name
 	r.mu.Lock()
+	c.Disk.SizeBytes = max(c.Disk.SizeBytes, r.smallest)
 	r.created = append(r.created, c.Disk)
 	r.mu.Unlock()
 	return c.Disk, r.pass(ctx, "create")

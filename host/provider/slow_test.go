@@ -102,6 +102,28 @@ func TestDisksInTheMakingSurviveRestarts(t *testing.T) {
 	})
 }
 
+// A tenant can't get large disks by asking for tiny ones.
+func TestDiskThatIsRoundedUpTooFarIsDeleted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		create := func(smallest uint64) string {
+			r.mu.Lock()
+			r.smallest = smallest
+			r.mu.Unlock()
+			return r.operate(mesos.Offer_Operation_CREATE_DISK, r.pool())
+		}
+		r.expect(mesos.OperationState_OPERATION_FINISHED, create(4<<20))
+		created := r.hold("create")
+		tooLarge := create(1 << 30)
+		deleted := r.hold("delete " + diskName(tooLarge))
+		created()
+		r.expect(0, tooLarge) // no status yet
+		deleted()
+		r.expect(mesos.OperationState_OPERATION_FAILED, tooLarge)
+	})
+}
+
 func diskName(operation string) string {
 	return "mezzo-" + keyOf(&resourceprovider.Event_ApplyOperation{OperationUuid: &mesos.UUID{Value: []byte(operation)}})
 }
