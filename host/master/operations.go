@@ -95,13 +95,17 @@ func (o *Operation) queue() string { return o.Agent + "/" + cmp.Or(o.principal, 
 
 func (t *tables) initOperations(m *Master) {
 	t.operations = newTable(m, (*Operation).key)
-	t.pendingBytes = map[string]int{}
+	t.pendingBytes, t.makingDisks = map[string]int{}, map[string]int{}
 	t.operations.rev = func(o *Operation) *uint64 { return &o.rev }
 	t.operations.count = func(o *Operation, n int) {
 		m.charge(o.account, n*o.size(), 0)
 		m.launched.add(occupant{principal: o.principal, peer: o.peer}, n*o.reportSize)
 		if o.State == mesos.OperationState_OPERATION_PENDING {
 			addTo(t.pendingBytes, o.queue(), n*len(o.Encoded))
+		}
+		if o.Type == mesos.Offer_Operation_CREATE_DISK && conversion.Waits(o.State) {
+			addTo(t.makingDisks, o.Agent, n*o.diskRoom())
+			addTo(t.makingDisks, o.queue(), n*o.diskRoom())
 		}
 	}
 	t.operationsOn = newIndex(&t.operations, func(o *Operation) place { return place{group: o.Agent} })
@@ -143,7 +147,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	if n := m.operationsPending.size(o.queue()); n >= maxPending || m.pendingBytes[o.queue()] >= maxPendingBytes {
 		return mesosErrorf("%d operations are already waiting for agent %s: try again when they have ended", n, a.ID)
 	}
-	if err := m.checkOperationTenancy(a, o); err != nil {
+	if err := cmp.Or(m.checkOperationTenancy(a, o), m.checkDiskRoom(a, o, c)); err != nil {
 		return err
 	}
 	o.account = m.accountOf(principal)

@@ -54,6 +54,7 @@ type tables struct {
 	operationsPending *index[Operation] // by agent and principal
 	operationsOn      *index[Operation] // by agent
 	operationsOf      *index[Operation] // by framework and the id that it has given them; not those without one
+	makingDisks       map[string]int    // the room for the results of CREATE_DISK, by agent, and by Operation.queue
 	pendingBytes      map[string]int    // the size of each group in operationsPending
 
 	offers   table[Offer]

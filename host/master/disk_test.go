@@ -1,0 +1,64 @@
+package master
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/conversion"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// providedDisk returns a provider's disk that is reserved for a role. Without an ID, it's space for new disks.
+func providedDisk(t *testing.T, provider, role, id string, mb int) resource.Resources {
+	t.Helper()
+	source := &resource.DiskSource{Type: resource.DiskRaw, Profile: "fast"}
+	if id != "" {
+		source.Type, source.ID = resource.DiskBlock, id
+	}
+	all, err := resource.New(resource.Resource{
+		Name: "disk", Scalar: resource.Scalar(mb * 1000), Provider: provider, Disk: &resource.Disk{Source: source},
+		Reservations: []resource.Reservation{{Type: resource.Static, Role: role}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// A role's disks leave room for those of others, whichever providers have them, and whether they are finished or not.
+func TestRoomForDisks(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ idBytes, least, most int }{
+		"in the making": {1, 30, 48},
+		"finished":      {maxReserved / 4 * 3, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			_, agent := r.agent("h1")
+			a := r.m.editAgent(agent)
+			a.Total = sumOf(providedDisk(t, "one", "mallory", strings.Repeat("x", c.idBytes), 1),
+				sumOf(providedDisk(t, "two", "mallory", "", 1000), providedDisk(t, "two", "shop", "", 1000)))
+			a.Free, a.reported = a.Total, a.Total
+			create := func(tenant string) error {
+				source := providedDisk(t, "two", tenant, "", 1)
+				r.m.budget.Begin()
+				return r.m.operate(a, nil, tenant, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE_DISK.Enum(), CreateDisk: &mesos.Offer_Operation_CreateDisk{
+					Source: wire.ToMesos(source, refined)[0], TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum(),
+				}}, conversion.Conversion{From: source})
+			}
+			made, err := 0, create("mallory")
+			for ; err == nil; err = create("mallory") {
+				made++
+			}
+			if made < c.least || made > c.most || !strings.Contains(err.Error(), "no room for more disks") {
+				t.Errorf("after %d disks: %v", made, err)
+			}
+			if err := create("shop"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
