@@ -3,6 +3,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/volumeconv"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	volumev1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/volume/v1"
 	contract "github.com/mezzo-cluster/mezzo/sdk/volume"
 )
@@ -67,8 +69,9 @@ func (d *Driver) started(ctx context.Context, conn grpc.ClientConnInterface, _ *
 
 func (d *Driver) recover(ctx context.Context, client volumev1.VolumeServiceClient) error {
 	d.mu.Lock()
-	request := contract.RecoverRequest{Instance: d.instance, Volumes: slices.Sorted(maps.Keys(d.used))}
+	instance, used := d.instance, maps.Clone(d.used)
 	d.mu.Unlock()
+	request := contract.RecoverRequest{Instance: instance, Volumes: fitting(used)}
 	response, err := client.Recover(ctx, volumeconv.RecoverRequestToProto(rand.Text(), request))
 	if err != nil {
 		return d.plugin.Wrap(err)
@@ -82,12 +85,31 @@ func (d *Driver) recover(ctx context.Context, client volumev1.VolumeServiceClien
 		if slices.Contains(request.Volumes, name) {
 			return d.plugin.Bug("it says that volume %q is unused, but a container uses it", name)
 		}
+		if used[name] {
+			continue // it didn't fit into the request
+		}
 		d.logger.Warn("unmounting a volume that no container uses", "volume", name)
 		if err := d.unmount(ctx, client, name); err != nil {
 			d.logger.Error("volume was not unmounted", "volume", name, "error", err)
 		}
 	}
 	return nil
+}
+
+// fitting returns as many names as fit into one call, sorted. It leaves out the longest. Otherwise, a tenant whose tasks name thousands of
+// volumes could keep the plugin from ever starting again.
+func fitting(used map[string]bool) []string {
+	const tags = 4
+	names := slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Compare(len(a), len(b)) })
+	room := handshake.MaxMessage - 1<<20
+	for n, name := range names {
+		if room -= tags + len(name); room < 0 {
+			names = names[:n]
+			break
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // unusedTimeout is how long unmounting all unused volumes may delay the plugin's start. The next Recover tries again.

@@ -3,6 +3,7 @@
 package volume
 
 import (
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -86,5 +87,26 @@ func TestWrongPathIsABug(t *testing.T) {
 	d, _ := start(t, "lies")
 	if _, err := d.Mount(t.Context(), contract.MountRequest{Volume: "v"}); err == nil || !strings.Contains(err.Error(), `volume "test": the plugin breaks its contract: volume "v": invalid path "somewhere"`) {
 		t.Errorf("Mount: got error %v", err)
+	}
+}
+
+// Tasks hold their volumes' names before they are mounted. However many those are, the plugin recovers, and nothing in use is unmounted.
+func TestRecoverWithMoreNamesThanFit(t *testing.T) {
+	t.Parallel()
+	d, dir := start(t, "good")
+	d.instance = "agent-1" // as an earlier agent
+	longest := strings.Repeat("z", 255)
+	used := []string{longest, "short"}
+	for _, name := range append(used, "unused") {
+		if _, err := d.Mount(t.Context(), contract.MountRequest{Volume: name}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	clear(d.used)
+	for n := range 70_000 {
+		used = append(used, fmt.Sprintf("%0250d", n))
+	}
+	if err := d.Recover(t.Context(), "agent-1", used); err != nil || names(t, dir) != "short "+longest {
+		t.Errorf("Recover: %v; mounted: %s", err, names(t, dir))
 	}
 }
