@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -47,16 +48,41 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 		return s.run(ctx, op)
 	}
 	finished, err := s.end(op, c, refusal)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !finished && !needsDriver(op):
-		return s.report()
-	case s.awaitsEmptying(keyOf(op)):
-		s.startEmptying(ctx)
+	}
+	if finished || needsDriver(op) {
+		s.unsaved = append(s.unsaved, keyOf(op))
 		return nil
 	}
-	return s.postEnd(keyOf(op))
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	if err := s.save(); err != nil {
+		return err
+	}
+	return s.report() // the agent has relied on the result, so it needs the total
+}
+
+// flush saves the operations that have ended, and then reports them or starts to empty their disks.
+func (s *storage) flush(ctx context.Context) error {
+	keys := s.unsaved
+	if len(keys) == 0 {
+		return nil
+	}
+	s.unsaved = nil
+	if err := s.save(); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(keys, s.awaitsEmptying) {
+		s.startEmptying(ctx)
+	}
+	for _, key := range slices.DeleteFunc(keys, s.awaitsEmptying) {
+		if err := s.postEnd(key); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // check returns how an operation changes the provider's resources, or an error if it can't be applied to them.
@@ -107,10 +133,9 @@ func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOpera
 			} else if refusal == nil {
 				delete(s.state.Capabilities, destroyed(op))
 			}
-			if _, err := s.end(op, c, refusal); err != nil {
-				return err
-			}
-			return s.postEnd(keyOf(op))
+			s.unsaved = append(s.unsaved, keyOf(op))
+			_, err := s.end(op, c, refusal)
+			return err
 		}
 	})
 	return nil
@@ -129,7 +154,7 @@ func (s *storage) callDriver(ctx context.Context, op *resourceprovider.Event_App
 	return to, made, err
 }
 
-// end applies an operation's conversion to the total, unless the operation failed, and saves its final status.
+// end applies an operation's conversion to the total, unless the operation failed, and notes its final status. The caller must save that.
 func (s *storage) end(op *resourceprovider.Event_ApplyOperation, c conversion.Conversion, failure error) (finished bool, err error) {
 	key, status := keyOf(op), &mesos.OperationStatus{State: mesos.OperationState_OPERATION_FINISHED.Enum(), Uuid: newUUID()}
 	total, overflow := c.Unallocate().Apply(s.total)
@@ -150,7 +175,7 @@ func (s *storage) end(op *resourceprovider.Event_ApplyOperation, c conversion.Co
 	if !s.awaitsEmptying(key) {
 		s.count(op, status.GetState())
 	}
-	return failure == nil, s.save()
+	return failure == nil, nil
 }
 
 func (s *storage) count(op *resourceprovider.Event_ApplyOperation, end mesos.OperationState) {

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// storage is a running storage provider. It handles one event at a time.
+// storage is a running storage provider. One goroutine handles its events.
 type storage struct {
 	*Subscription
 	disks   Disks
@@ -27,6 +27,7 @@ type storage struct {
 	total   resource.Resources
 	version []byte
 	workers workers
+	unsaved []string // the operations that have ended since the last flush
 }
 
 // storageState is what a storage provider has on disk. Messages are encoded, and operations are found by their UUIDs in hex.
@@ -108,7 +109,9 @@ func (s *storage) repeat(ctx context.Context) error {
 			err = s.run(ctx, op)
 		} else if err == nil {
 			c, refusal := s.check(op)
-			_, err = s.end(op, c, refusal)
+			if _, err = s.end(op, c, refusal); err == nil {
+				err = s.save()
+			}
 		}
 		if err != nil {
 			return err
@@ -142,12 +145,14 @@ func (s *storage) serve(ctx context.Context) error {
 			s.refresh(ctx)
 			look.Reset(interval)
 		case then := <-s.workers.results:
-			err = then()
+			if err = then(); err == nil {
+				err = s.flush(ctx)
+			}
 		case e, open := <-s.Events:
 			if !open {
 				return errors.New("too many events were waiting for it")
 			}
-			err = s.handle(ctx, e)
+			err = s.handleWaiting(ctx, e)
 		}
 	}
 	return err
@@ -200,12 +205,33 @@ func keyOf(op *resourceprovider.Event_ApplyOperation) string {
 	return hex.EncodeToString(op.GetOperationUuid().GetValue())
 }
 
+// handleWaiting handles an event and those that wait behind it, and saves their operations together. If each were saved on its own, a
+// tenant could hold up the launches of others.
+func (s *storage) handleWaiting(ctx context.Context, first *resourceprovider.Event) error {
+	events := []*resourceprovider.Event{first}
+	for range len(s.Events) {
+		events = append(events, <-s.Events)
+	}
+	for _, e := range events {
+		if err := s.handle(ctx, e); err != nil {
+			return err
+		}
+	}
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	for _, e := range events { // a task must not use a volume that a crash would undo
+		if e.GetType() == resourceprovider.Event_PUBLISH_RESOURCES {
+			s.queuePublish(ctx, e.GetPublishResources())
+		}
+	}
+	return nil
+}
+
 func (s *storage) handle(ctx context.Context, e *resourceprovider.Event) error {
 	switch e.GetType() {
 	case resourceprovider.Event_APPLY_OPERATION:
 		return s.apply(ctx, e.GetApplyOperation())
-	case resourceprovider.Event_PUBLISH_RESOURCES:
-		s.queuePublish(ctx, e.GetPublishResources())
 	case resourceprovider.Event_ACKNOWLEDGE_OPERATION_STATUS: // saved with the next change: a repeat does no harm
 		delete(s.state.Ended, hex.EncodeToString(e.GetAcknowledgeOperationStatus().GetOperationUuid().GetValue()))
 	case resourceprovider.Event_RECONCILE_OPERATIONS: // the agent has been told of all that have ended, and ignores later statuses
