@@ -211,6 +211,14 @@ deny contains "your team may not reserve resources; an administrator can allow i
 	not data.teams[input.subject.principal].reserve
 }
 
+# A volume keeps its data when it shrinks, so a team could fill the same space again and again, until the disk is full. Give teams that don't
+# trust each other "shrink": false.
+deny contains "your team may not shrink volumes; an administrator can do it, or allow it with \"shrink\": true in data.json" if {
+	input.action == "resize_volume"
+	input.object.resize == "shrink"
+	data.teams[input.subject.principal].shrink == false
+}
+
 # Many capabilities let a task become root on its machine, so teams get only those that data.json lists for them, such as CAP_NET_RAW.
 deny contains sprintf("your team may not use %s; an administrator can list it as one of the team's capabilities in data.json", [capability]) if {
 	input.action == "run_task"

@@ -12,7 +12,7 @@ nobody := {"authenticated": false, "claims": {}}
 teams := {
 	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "limits": ["cpus"], "reserve": true},
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
-	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"]},
+	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"], "shrink": false},
 }
 
 # allowed is true if a subject may do something. The tests use their own data instead of data.json.
@@ -223,6 +223,15 @@ test_teams_have_their_own_volumes if {
 	not allowed(web, "create_mount_disk", {"name": "disk", "role": "*"})
 	allowed(web, "destroy_volume", {"name": "disk", "role": "eng/web", "volume_principal": "web"})
 	not allowed(web, "resize_volume", {"name": "disk", "role": "eng/web", "volume_principal": "batch"})
+}
+
+test_teams_may_shrink_volumes_unless_it_is_turned_off if {
+	research := {"principal": "research", "authenticated": true}
+	volume := {"name": "disk", "role": "research", "volume_principal": "research"}
+	allowed(research, "resize_volume", object.union(volume, {"resize": "grow"}))
+	not allowed(research, "resize_volume", object.union(volume, {"resize": "shrink"}))
+	allowed(operator, "resize_volume", object.union(volume, {"resize": "shrink"}))
+	allowed(web, "resize_volume", {"name": "disk", "role": "eng/web", "volume_principal": "web", "resize": "shrink"})
 }
 
 test_only_some_teams_may_reserve if {

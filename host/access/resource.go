@@ -11,7 +11,9 @@ import (
 type Resource struct {
 	resource.Resource
 
-	Agent string
+	// Resize is "grow" or "shrink" if the operation changes a volume's size.
+	Resize string
+	Agent  string
 	// Framework wants the operation. It's nil if an operator does.
 	Framework *Framework
 }
@@ -46,6 +48,8 @@ func (r *Resource) Field(name string) authorizer.Value {
 		return text(volume.ID)
 	case "volume_principal":
 		return text(volume.Principal)
+	case "resize":
+		return text(r.Resize)
 	case "agent_id":
 		return text(r.Agent)
 	case "framework":
@@ -58,7 +62,7 @@ func (r *Resource) Field(name string) authorizer.Value {
 
 // Each implements authorizer.FieldSource.
 func (r *Resource) Each(yield func(string, authorizer.Value) bool) {
-	each(r, []string{"name", "role", "principal", "labels", "volume_id", "volume_principal", "agent_id", "framework"}, yield)
+	each(r, []string{"name", "role", "principal", "labels", "volume_id", "volume_principal", "resize", "agent_id", "framework"}, yield)
 }
 
 // Provider is a resource provider, for policies.

@@ -131,6 +131,7 @@ var kinds = []KindInfo{
 		labels("labels", "the reservation's labels by key"),
 		text("volume_id", "the persistent volume's ID"),
 		text("volume_principal", "the principal that created the volume"),
+		text("resize", "grow or shrink; set only for resize_volume"),
 		text("agent_id", "the agent it is on"),
 		object("framework", FrameworkKind, "the framework that requests the operation; not set for operators"),
 	}},

@@ -23,6 +23,9 @@ type Permission struct {
 	Objects []access.Object
 }
 
+// resizes has the values of access.Resource.Resize.
+var resizes = map[mesos.Offer_Operation_Type]string{mesos.Offer_Operation_GROW_VOLUME: "grow", mesos.Offer_Operation_SHRINK_VOLUME: "shrink"}
+
 // Permissions returns what somebody needs to be allowed for an operation on an agent. The framework is nil for an operator.
 // An invalid operation needs nothing, because it does nothing.
 func Permissions(op *mesos.Offer_Operation, agent string, f *access.Framework) []Permission {
@@ -34,7 +37,7 @@ func Permissions(op *mesos.Offer_Operation, agent string, f *access.Framework) [
 	need := func(action authorizer.Action, resources []resource.Resource) {
 		p := Permission{Action: action}
 		for _, r := range resources {
-			p.Objects = append(p.Objects, &access.Resource{Resource: r, Agent: agent, Framework: f})
+			p.Objects = append(p.Objects, &access.Resource{Resource: r, Resize: resizes[op.GetType()], Agent: agent, Framework: f})
 		}
 		if len(resources) > 0 {
 			out = append(out, p)
