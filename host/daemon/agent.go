@@ -191,7 +191,7 @@ func (a *agentDaemon) run(ctx context.Context, h *pluginhost.Host, end ending) (
 	if err := a.drive(watching, machine); err != nil {
 		return err
 	}
-	go a.sweepRelays(watching)
+	go a.sweepSockets(watching)
 	a.Log.Info("agent started", "http", a.listener.Addr().String(), "version", version.Mezzo(), "instance", a.durable.Instance(),
 		"work_dir", a.conf.WorkDir, "masters", a.masters())
 	return a.wait(ctx, end)
@@ -271,7 +271,7 @@ func (a *agentDaemon) close() error {
 	} else if a.listener != nil {
 		_ = a.listener.Close()
 	}
-	a.closeExecutorSocket()
+	a.closeSockets()
 	if a.ports != nil {
 		a.ports.close()
 	}

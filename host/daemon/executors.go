@@ -2,10 +2,7 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
-	"os"
 	"path/filepath"
 	"sync"
 
@@ -17,12 +14,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// executorService is the agent's executor API with its Unix socket.
+// executorService is the agent's executor API with its Unix sockets.
 type executorService struct {
 	api      *executorapi.API
-	socket   string // empty without one
+	socket   string // the shared socket, which relayedContainers replaces; empty without sockets
 	web      *webServer
-	relays   *relay.Set // nil if executors connect to the agent itself
+	sockets  *relay.Set // nil without sockets
 	messages waitingMessages
 	calls    *endpoint.Calls // shared with the operator API
 }
@@ -84,9 +81,9 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 	}, httpConnections()/4, a.budget)
 }
 
-// listenForExecutors serves the executor API on a Unix socket. Containers that can't reach the agent's port can connect to it, so
-// it always needs a token.
-func (a *agentDaemon) listenForExecutors() error {
+// listenForExecutors serves the executor API on Unix sockets. Containers that can't reach the agent's port can connect to them, so
+// they always need a token.
+func (a *agentDaemon) listenForExecutors() (err error) {
 	a.executors.calls = endpoint.NewCalls()
 	a.executors.calls.Budget = a.budget
 	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)
@@ -94,53 +91,14 @@ func (a *agentDaemon) listenForExecutors() error {
 		return nil
 	}
 	path := filepath.Join(a.runtimeDir(), a.durable.Instance()+".executors", "agent.sock")
-	l, err := a.listenBehindRelays(filepath.Dir(path))
-	if l == nil && err == nil {
-		l, err = listenForAll(path)
-	}
-	if err != nil {
+	if a.executors.sockets, err = a.openSockets(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("listen for executors: %w (use a shorter runtime_dir, or set http_executor_domain_sockets = false)", err)
 	}
 	a.executors.socket = path
+	l := a.executors.sockets.Listener()
 	handler := a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4, a.budget)
 	a.executors.web, err = serveHTTP(l, handler, a.measured, secured{}, a.Log)
 	return err
-}
-
-// listenForAll listens on a Unix socket that every user can connect to. It replaces the socket of an agent that was killed.
-func listenForAll(path string) (net.Listener, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o711); err != nil {
-		return nil, err
-	}
-	_ = os.Remove(path)
-	l, err := (&net.ListenConfig{Control: refuseFiles}).Listen(context.Background(), "unix", path)
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(os.Chmod(filepath.Dir(path), 0o711), os.Chmod(path, 0o666)); err != nil { //nolint:gosec // tokens protect it
-		return nil, errors.Join(err, l.Close())
-	}
-	return l, nil
-}
-
-// closeExecutorSocket closes the socket. Its folder stays as long as containers may have it mounted.
-func (a *agentDaemon) closeExecutorSocket() {
-	if a.executors.web == nil {
-		return
-	}
-	a.executors.web.stop()
-	if a.executors.relays != nil {
-		a.closeRelays()
-		return
-	}
-	_ = os.Remove(a.executors.socket) // a server that had no time to start leaves it
-	mounted := len(a.contents.Checkpoints) > 0
-	if s := a.State(); s != nil {
-		mounted = len(executorPrincipals(s)) > 0
-	}
-	if !mounted {
-		_ = os.Remove(filepath.Dir(a.executors.socket))
-	}
 }
 
 // resizePort changes the size of executors' containers.

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,54 +13,44 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/relay"
 )
 
-// listenBehindRelays listens on a private socket that only relays can reach, and starts the relays. It returns nil if the agent doesn't use
-// relays, because it isn't root or the kernel can refuse descriptors. shared is the folder of the socket that is used without relays.
-func (a *agentDaemon) listenBehindRelays(shared string) (net.Listener, error) {
-	c := relay.Config{Folder: filepath.Join(a.runtimeDir(), a.durable.Instance()+".relays"), Shared: shared, Log: a.Log}
-	if _, err := os.Stat(c.Folder); err != nil && (!isRoot() || canRefuseFiles()) { // if the folder exists, executors may still use it
-		return nil, nil //nolint:nilnil // see above
+// openSockets opens the sockets for executors. shared is the folder of the socket that earlier releases used. Relays are needed only
+// if the kernel can't refuse descriptors, and help only if tasks run as other users.
+func (a *agentDaemon) openSockets(shared string) (*relay.Set, error) {
+	c := relay.Config{Folder: filepath.Join(a.runtimeDir(), a.durable.Instance()+".relays"), Shared: shared, Control: refuseFiles, Log: a.Log}
+	if isRoot() && !canRefuseFiles() {
+		self, err := os.Executable()
+		if err != nil {
+			return nil, err
+		}
+		c.InitPath = config.Program(filepath.Dir(self), "mezzo-init")
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	c.InitPath = config.Program(filepath.Dir(self), "mezzo-init")
-	path, err := c.Upstream()
-	if err != nil {
-		return nil, err
-	}
-	_ = os.Remove(path)
-	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", path)
-	if err != nil {
-		return nil, err
-	}
-	if a.executors.relays, err = relay.Open(c); err != nil {
-		_ = l.Close()
-		return nil, err
-	}
-	return l, nil
+	return relay.Open(c)
 }
 
-// sweepRelays periodically stops the relays of principals that have no executors, until ctx ends.
-func (a *agentDaemon) sweepRelays(ctx context.Context) {
-	for a.executors.relays != nil {
+// sweepSockets periodically closes the sockets of principals that have no executors, until ctx ends.
+func (a *agentDaemon) sweepSockets(ctx context.Context) {
+	for a.executors.sockets != nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(time.Minute):
-			a.executors.relays.Sweep(executorPrincipals(a.State()))
+			a.executors.sockets.Sweep(executorPrincipals(a.State()))
 		}
 	}
 }
 
-// closeRelays stops the relays. It keeps the folders that executors may still use.
-func (a *agentDaemon) closeRelays() {
+// closeSockets closes the sockets for executors. It keeps the folders that executors may still use.
+func (a *agentDaemon) closeSockets() {
+	if a.executors.web == nil {
+		return
+	}
+	a.executors.web.stop()
 	if s := a.State(); s != nil || len(a.contents.Checkpoints) == 0 {
-		for range 2 { // the first sweep skips recently requested relays
-			a.executors.relays.Sweep(executorPrincipals(s))
+		for range 2 { // the first sweep skips recently requested sockets
+			a.executors.sockets.Sweep(executorPrincipals(s))
 		}
 	}
-	a.executors.relays.Close()
+	a.executors.sockets.Close()
 }
 
 // executorPrincipals returns the principal of each executor that may use a socket. s may be nil.
@@ -77,7 +66,7 @@ func executorPrincipals(s *agent.State) (principals []string) {
 	return principals
 }
 
-// relayedContainers gives each executor its principal's socket, if the agent uses relays.
+// relayedContainers gives each executor its principal's socket.
 type relayedContainers struct {
 	effect.Containers
 
@@ -85,8 +74,8 @@ type relayedContainers struct {
 }
 
 func (c relayedContainers) Launch(ctx context.Context, s containerizer.Spec) (err error) {
-	if relays := c.daemon.executors.relays; relays != nil && s.Socket != "" {
-		if s.Socket, err = relays.Socket(s.Principal); err != nil {
+	if s.Socket != "" {
+		if s.Socket, err = c.daemon.executors.sockets.Socket(s.Principal); err != nil {
 			c.daemon.Post(agent.ContainerEvent{Event: containerizer.Failed{ID: s.ID, Message: err.Error()}})
 			return err
 		}

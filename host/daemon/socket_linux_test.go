@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/config"
+	"github.com/mezzo-cluster/mezzo/host/relay"
 )
 
 // asStranger runs something on a thread that belongs to another user, and ends that thread.
@@ -125,15 +126,20 @@ func TestStrangersCannotPoseAsMasters(t *testing.T) {
 // The agent would have to close what a task sends, and closing a locked pipe takes as long as the task likes.
 func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	t.Parallel()
-	l, err := listenForAll(filepath.Join(t.TempDir(), "socket"))
+	c := relay.Config{Folder: t.TempDir(), Shared: filepath.Join(t.TempDir(), "s"), Control: refuseFiles, Log: slog.New(slog.DiscardHandler)}
+	sockets, err := relay.Open(c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	defer sockets.Close()
+	path, err := sockets.Socket("mallory")
+	if err != nil {
+		t.Fatal(err)
+	}
 	task, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err == nil {
 		defer syscall.Close(task)
-		err = syscall.Connect(task, &syscall.SockaddrUnix{Name: l.Addr().String()})
+		err = syscall.Connect(task, &syscall.SockaddrUnix{Name: path})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +157,7 @@ func TestExecutorSocketTakesNoFiles(t *testing.T) {
 		}
 	}
 	send("before")
-	conn, err := l.Accept()
+	conn, err := sockets.Listener().Accept()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,14 +1,15 @@
-// Package relay gives each principal its own socket for executors. A separate process, the relay, serves each socket.
+// Package relay gives each principal its own socket for executors, and passes the connections on to the agent. A task can flood or block
+// only its own principal's socket. It can't find the others, because their folders have random names.
 //
 // Before Linux 6.16, nothing keeps the client of a Unix socket from sending descriptors. The kernel closes them in the thread that reads
-// from the socket. If one is a locked pipe or a lingering socket, that thread blocks, and its process may be unable to exit. So the agent
-// reads only from relays, and a task can block only its own principal's relay. It can't find the others, because their folders have random
-// names.
+// from the socket. If one is a locked pipe or a lingering socket, that thread blocks, and its process may be unable to exit. So on those
+// kernels, a separate process, the relay, serves each socket, and the agent reads only from relays.
 //
 // The package imports no other part of the agent except initproto.
 package relay
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
@@ -20,6 +21,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -38,64 +40,91 @@ const (
 	restartPause = 200 * time.Millisecond
 )
 
-// Config describes an agent's relays.
+// Config describes an agent's sockets.
 type Config struct {
 	// Folder contains a subfolder for each principal, named with a hash of the principal, a dash, and a random suffix.
 	Folder string
-	// Shared is the folder of the socket that is used without relays. If it exists, it gets a relay too, since executors may still use it.
+	// Shared is the folder of the socket that earlier releases gave to all executors. It's served if it exists, or if Folder is too long.
 	Shared string
-	// InitPath is the path of mezzo-init.
+	// InitPath is the path of mezzo-init. If it's empty, there are no relays.
 	InitPath string
-	Log      *slog.Logger
+	// Control is for net.ListenConfig.
+	Control func(network, address string, c syscall.RawConn) error
+	Log     *slog.Logger
 }
 
-// Set manages an agent's relays. Its methods are safe for concurrent use.
+// Set manages an agent's sockets. Its methods are safe for concurrent use.
 type Set struct {
-	config Config
+	config   Config
+	listener listener
+	tooLong  bool // the path of a principal's socket would be too long
 
-	mu     sync.Mutex
-	closed bool
-	relays map[string]*relay // by key
+	mu      sync.Mutex
+	closed  bool
+	sockets map[string]*socket // by key
 }
 
-// relay is a socket and its process.
-type relay struct {
-	folder string
-	input  io.Closer // closing it stops the process; nil if there is no process
-	wanted bool      // false once it's told to stop
-	recent bool      // Socket has returned it since the last Sweep
-}
-
-// Upstream returns the path at which the agent must listen, and makes its folder.
-func (c Config) Upstream() (string, error) {
-	folder := filepath.Join(c.Folder, private)
-	if err := os.MkdirAll(c.Folder, 0o711); err != nil {
-		return "", err
-	}
-	return filepath.Join(folder, socketName), errors.Join(os.Chmod(c.Folder, 0o711), os.MkdirAll(folder, 0o700)) //nolint:gosec // it can't be listed
+// socket is a principal's socket, or the shared one.
+type socket struct {
+	key, folder string
+	listener    *net.UnixListener // where the agent accepts: the socket itself, or a private one for its relay; nil if it isn't open
+	input       io.Closer         // closing it stops the relay; nil if there is none
+	wanted      bool              // false once it's told to stop
+	recent      bool              // Socket has returned it since the last Sweep
 }
 
 // Open returns a Set that serves the sockets left by the previous agent.
 func Open(c Config) (*Set, error) {
+	if tooLong(c.Shared) {
+		return nil, fmt.Errorf("a path in %s would be too long for a socket", c.Shared)
+	}
+	if err := makeHidden(c.Folder); err != nil {
+		return nil, err
+	}
 	entries, err := os.ReadDir(c.Folder)
 	if err != nil {
 		return nil, err
 	}
-	s := &Set{config: c, relays: map[string]*relay{}}
+	s := &Set{
+		config: c, sockets: map[string]*socket{}, tooLong: tooLong(c.newFolder(keyOf(""))),
+		listener: listener{address: &net.UnixAddr{Net: "unix", Name: c.Folder}, next: make(chan accepted), done: make(chan struct{})},
+	}
+	if s.tooLong {
+		c.Log.Warn("all executors share one socket, which any task can block: use a shorter runtime_dir", "folder", c.Folder)
+	}
 	for _, e := range entries {
 		if key, _, ok := strings.Cut(e.Name(), "-"); ok {
-			s.relays[key] = &relay{folder: filepath.Join(c.Folder, e.Name()), wanted: true}
+			s.sockets[key] = &socket{key: key, folder: filepath.Join(c.Folder, e.Name()), wanted: true}
 		}
 	}
 	if _, err := os.Stat(c.Shared); err == nil {
-		s.relays[everybody] = &relay{folder: c.Shared, wanted: true}
+		s.sockets[everybody] = &socket{key: everybody, folder: c.Shared, wanted: true}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, r := range s.relays {
+	for _, r := range s.sockets {
 		s.start(r)
 	}
 	return s, nil
+}
+
+// Listener returns the connections to all sockets. The host in a connection's RemoteAddr stands for its principal.
+func (s *Set) Listener() net.Listener { return &s.listener }
+
+func (c Config) newFolder(key string) string {
+	return filepath.Join(c.Folder, key+"-"+rand.Text()[:14]) // the paths of sockets must be short
+}
+
+func tooLong(folder string) bool {
+	return len(filepath.Join(folder, socketName)) >= len(syscall.RawSockaddrUnix{}.Path)
+}
+
+// makeHidden makes a folder that everybody can enter, but that only its owner can list.
+func makeHidden(folder string) error {
+	if err := os.MkdirAll(folder, 0o711); err != nil {
+		return err
+	}
+	return os.Chmod(folder, 0o711) //nolint:gosec // see above
 }
 
 func keyOf(principal string) string {
@@ -103,43 +132,84 @@ func keyOf(principal string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Socket returns the path of a principal's socket, and starts its relay if necessary.
+// Socket returns the path of a principal's socket, and opens it if necessary. After Close, it only makes the folder, and the next
+// agent opens the socket.
 func (s *Set) Socket(principal string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := keyOf(principal)
-	r := s.relays[key]
+	folder := s.config.newFolder(key)
+	if s.tooLong {
+		key, folder = everybody, s.config.Shared
+	}
+	r := s.sockets[key]
 	if r == nil {
-		r = &relay{folder: filepath.Join(s.config.Folder, key+"-"+rand.Text()[:14])} // the paths of sockets must be short
-		s.relays[key] = r
+		r = &socket{key: key, folder: folder}
+		s.sockets[key] = r
 	}
 	r.wanted, r.recent = true, true
-	if r.input == nil {
-		if err := s.spawn(r); err != nil {
-			return "", fmt.Errorf("serve a socket for executors: %w", err)
-		}
+	if err := errors.Join(makeHidden(r.folder), s.serve(r)); err != nil {
+		return "", fmt.Errorf("serve a socket for executors: %w", err)
 	}
 	return filepath.Join(r.folder, socketName), nil
 }
 
-// start starts a relay's process if it needs one. If that fails, Sweep tries again. The caller holds s.mu.
-func (s *Set) start(r *relay) {
-	if s.closed || !r.wanted || r.input != nil {
-		return
-	}
-	if err := s.spawn(r); err != nil {
+// start is like serve, but logs the error. Sweep tries again.
+func (s *Set) start(r *socket) {
+	if err := s.serve(r); err != nil {
 		s.config.Log.Error("socket for executors not served", "error", err)
 	}
 }
 
-func (s *Set) spawn(r *relay) error {
-	listener, err := s.listen(r.folder)
+// serve opens a socket and starts its relay, as far as necessary. The caller holds s.mu.
+func (s *Set) serve(r *socket) error {
+	if s.closed || !r.wanted {
+		return nil
+	}
+	relayed := s.config.InitPath != ""
+	if r.listener == nil {
+		listen, at := s.listenIn, r.folder
+		if relayed {
+			listen, at = s.listenPrivately, r.key
+		}
+		l, err := listen(at)
+		if err != nil {
+			return err
+		}
+		r.listener = l
+		go s.listener.feed(r.key, l)
+	}
+	if relayed && r.input == nil {
+		return s.spawn(r)
+	}
+	return nil
+}
+
+// stop closes a socket, and tells its relay to exit. The caller holds s.mu.
+func (r *socket) stop() {
+	if r.listener != nil {
+		_ = r.listener.Close()
+		r.listener = nil
+	}
+	if r.input != nil {
+		_ = r.input.Close()
+	}
+}
+
+func (s *Set) spawn(r *socket) error {
+	l, err := s.listenIn(r.folder)
 	if err != nil {
 		return err
 	}
-	defer listener.Close()                                                                                          //nolint:errcheck // the relay has its own
-	cmd := exec.Command(s.config.InitPath, initproto.RelayArg, filepath.Join(s.config.Folder, private, socketName)) //nolint:gosec,noctx // ours
-	cmd.Env, cmd.Dir, cmd.ExtraFiles = []string{"GOMAXPROCS=2"}, "/", []*os.File{listener}
+	file, err := l.File()
+	_ = l.Close() // the file keeps the socket open
+	if err != nil {
+		return err
+	}
+	defer file.Close()                                                                     //nolint:errcheck // the relay has its own
+	file.Fd()                                                                              // sets blocking mode
+	cmd := exec.Command(s.config.InitPath, initproto.RelayArg, r.listener.Addr().String()) //nolint:gosec,noctx // ours
+	cmd.Env, cmd.Dir, cmd.ExtraFiles = []string{"GOMAXPROCS=2"}, "/", []*os.File{file}
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -160,30 +230,41 @@ func (s *Set) spawn(r *relay) error {
 	return nil
 }
 
-// listen creates or replaces the socket in a folder. It binds the socket to a different path and then renames it, because anybody can see
-// the bound path in /proc/net/unix.
-func (s *Set) listen(folder string) (*os.File, error) {
-	path, first := filepath.Join(folder, socketName), filepath.Join(s.config.Folder, private, "new")
-	if len(path) >= len(syscall.RawSockaddrUnix{}.Path) {
-		return nil, fmt.Errorf("a path in %s would be too long for a socket: use a shorter runtime_dir", s.config.Folder)
-	}
-	_ = os.Remove(first)
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: first})
+// listenAt creates or replaces a socket.
+func (s *Set) listenAt(path string) (*net.UnixListener, error) {
+	_ = os.Remove(path)
+	l, err := (&net.ListenConfig{Control: s.config.Control}).Listen(context.Background(), "unix", path)
 	if err != nil {
 		return nil, err
 	}
-	defer l.Close() //nolint:errcheck // the file keeps the socket open
-	if err := os.MkdirAll(folder, 0o711); err != nil {
+	return l.(*net.UnixListener), nil //nolint:forcetypeassert // it's one for this network
+}
+
+// listenPrivately creates or replaces a socket that only the agent's user can reach.
+func (s *Set) listenPrivately(name string) (*net.UnixListener, error) {
+	folder := filepath.Join(s.config.Folder, private)
+	if err := os.MkdirAll(folder, 0o700); err != nil { // each time, because it's often empty and may be in a temporary folder
 		return nil, err
 	}
-	if err := errors.Join(os.Chmod(folder, 0o711), os.Chmod(first, 0o666), os.Rename(first, path)); err != nil { //nolint:gosec // tokens protect it
+	return s.listenAt(filepath.Join(folder, name))
+}
+
+// listenIn creates or replaces the socket in a folder. It binds the socket to a different path and then renames it, because anybody can see
+// the bound path in /proc/net/unix.
+func (s *Set) listenIn(folder string) (*net.UnixListener, error) {
+	path := filepath.Join(folder, socketName)
+	if runtime.GOOS == "windows" {
+		return s.listenAt(path)
+	}
+	l, err := s.listenPrivately("new")
+	if err != nil {
 		return nil, err
 	}
-	f, err := l.File()
-	if err == nil {
-		f.Fd() // sets blocking mode
+	first := l.Addr().String()
+	if err := errors.Join(os.Chmod(first, 0o666), os.Rename(first, path)); err != nil { //nolint:gosec // tokens protect it
+		return nil, errors.Join(err, l.Close())
 	}
-	return f, err
+	return l, nil
 }
 
 // Sweep removes unused sockets and stops their relays. It keeps the sockets of the given principals, and those that Socket has returned
@@ -195,7 +276,7 @@ func (s *Set) Sweep(principals []string) {
 	for _, p := range principals {
 		used[keyOf(p)] = true
 	}
-	for key, r := range s.relays {
+	for key, r := range s.sockets {
 		if used[key] || r.recent {
 			r.recent = false
 			s.start(r)
@@ -203,23 +284,20 @@ func (s *Set) Sweep(principals []string) {
 		}
 		r.wanted = false
 		_ = os.RemoveAll(r.folder)
-		if r.input == nil {
-			delete(s.relays, key)
-		} else {
-			_ = r.input.Close()
+		if r.stop(); r.input == nil {
+			delete(s.sockets, key)
 		}
 	}
 }
 
-// Close stops all relays, but doesn't wait for them. The folders stay for the next agent, unless Sweep has removed them.
+// Close closes all sockets, but doesn't wait for relays. The folders stay for the next agent, unless Sweep has removed them.
 func (s *Set) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	for _, r := range s.relays {
-		if r.input != nil {
-			_ = r.input.Close()
-		}
+	_ = s.listener.Close()
+	for _, r := range s.sockets {
+		r.stop()
 	}
 	_ = os.RemoveAll(filepath.Join(s.config.Folder, private))
 	_ = os.Remove(s.config.Folder)

@@ -77,7 +77,7 @@ func TestExecutors(t *testing.T) {
 		}
 	}
 	f.StepAside()
-	fillSocket(t, a, p.Token)
+	fillSocket(t, socketOf(t, a, mallory), p.Token)
 	b.framework.StepBack()
 	b.framework.LaunchIn(exampleExecutor("honest"), cluster.Shell("honest", "true"))
 	b.framework.End("honest", "RUNNING FINISHED")
@@ -122,13 +122,11 @@ func hoardMemory(f *cluster.Framework) {
 	f.LaunchIn(e, cluster.Shell("hoarder", "head -c 50000000 /dev/zero >/dev/shm/mine", cluster.Resources(cluster.Scalar("mem", 200))))
 }
 
-// fillSocket begins more requests on the executors' socket than the agent can open files, half of them with a valid token.
-func fillSocket(t *testing.T, a *cluster.Agent, token string) {
+// fillSocket begins more requests on a socket for executors than the agent can open files, half of them with a valid token.
+func fillSocket(t *testing.T, socket, token string) {
 	t.Helper()
-	sockets, _ := filepath.Glob("/run/mezzo/" + a.Instance() + ".relays/*-*/agent.sock") // only before Linux 6.16
-	sockets = append(sockets, "/run/mezzo/"+a.Instance()+".executors/agent.sock")
 	for i := range agentFiles + 100 {
-		conn, err := net.Dial("unix", sockets[0])
+		conn, err := net.Dial("unix", socket)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -52,7 +52,7 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 		f.LaunchIn(exampleExecutor(executor), cluster.Shell(task, `printf %s $MESOS_DOMAIN_SOCKET >socket`))
 		f.End(task, "RUNNING FINISHED")
 	}
-	f.LaunchIn(exampleExecutor("old"), cluster.Shell("survivor", "exec sleep 1000")) // on a new kernel, it uses the shared socket
+	f.LaunchIn(exampleExecutor("old"), cluster.Shell("survivor", "exec sleep 1000")) // on a new kernel, it has no relay at first
 	f.Await("survivor", mesos.TaskState_TASK_RUNNING)
 	f.StepAside()
 	a.End(syscall.SIGTERM)
@@ -77,10 +77,7 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 	a.End(syscall.SIGTERM)
 	c.Restart(a)
 	for _, task := range []string{"survivor", "stays"} {
-		f.Kill(task, 0)
-		if s := f.Await(task, mesos.TaskState_TASK_KILLED); s.GetSource() != mesos.TaskStatus_SOURCE_EXECUTOR {
-			t.Errorf("its executor didn't return: %v", s)
-		}
+		mustReturn(t, f, task)
 	}
 }
 

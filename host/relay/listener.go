@@ -1,0 +1,73 @@
+package relay
+
+import (
+	"errors"
+	"net"
+	"sync"
+)
+
+// listener merges the sockets of all principals. They take turns: each offers one connection at a time, and a channel serves its senders
+// in order. So a flood fills only the queue of its own socket.
+type listener struct {
+	address net.Addr
+	next    chan accepted
+	done    chan struct{}
+	once    sync.Once
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+// feed offers the connections of a socket until either is closed. key names the socket.
+func (l *listener) feed(key string, socket *net.UnixListener) {
+	from := &net.UnixAddr{Net: "unix", Name: net.JoinHostPort(key, "0")}
+	for {
+		conn, err := socket.AcceptUnix()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		next := accepted{err: err}
+		if err == nil {
+			next.conn = keyedConn{conn, from}
+		}
+		select {
+		case l.next <- next:
+		case <-l.done:
+			if err == nil {
+				_ = conn.Close()
+			}
+			return
+		}
+	}
+}
+
+// Accept implements net.Listener.
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case a := <-l.next:
+		return a.conn, a.err
+	case <-l.done:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener.
+func (l *listener) Close() error {
+	l.once.Do(func() { close(l.done) })
+	return nil
+}
+
+// Addr implements net.Listener.
+func (l *listener) Addr() net.Addr { return l.address }
+
+// keyedConn has its socket's key as the remote host, so that limits for each host apply to each principal.
+type keyedConn struct {
+	*net.UnixConn // the server needs its descriptor to see that a client has hung up
+
+	from net.Addr
+}
+
+// RemoteAddr implements net.Conn.
+func (c keyedConn) RemoteAddr() net.Addr { return c.from }
