@@ -43,10 +43,13 @@ agent {
   work_dir    = "$PWD/work"
   runtime_dir = "$PWD/run"
   launcher    = "posix"
+
+  http_executor_domain_sockets = false # the path would be too long
 }
 END
 timeout 10 $BIN/mezzo agent agent.hcl >log 2>&1
 grep 'registered with master' log && echo harm: registered
+grep -q 'agent started' log || echo harm: the agent did not even try
 tail -n 3 log`
 
 func TestTasks(t *testing.T) {
