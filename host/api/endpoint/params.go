@@ -36,8 +36,10 @@ func (c *Calls) Form(r *http.Request, who access.Principal) (form url.Values, do
 }
 
 func params(r *http.Request, longest int64) (url.Values, error) {
-	if r.Method == http.MethodPost && r.Form == nil {
+	if r.Form == nil { // ParseForm also reads the body of a PUT or a PATCH
 		r.Body = http.MaxBytesReader(nil, r.Body, longest)
+	}
+	if r.Method == http.MethodPost {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as in Mesos, whatever the client says
 	}
 	err := r.ParseForm()
