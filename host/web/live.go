@@ -115,7 +115,14 @@ func (s *stream) run(ctx context.Context) {
 	}
 }
 
+// update sends what has changed. Until it returns, c and the page's views keep old tasks in memory, and it may have to wait for the
+// authorizer. So it gives up if too many tasks change.
 func (s *stream) update(ctx context.Context, c *census.Census) error {
+	ctx, release, err := s.Feed.Hold(ctx, s.who.Name)
+	if err != nil {
+		return nil //nolint:nilerr // this master is no longer the leader; run notices that next
+	}
+	defer release()
 	s.checkPermissions(ctx)
 	var all []event
 	for i, one := range s.slots {
@@ -173,7 +180,7 @@ func (s *stream) latest(ctx context.Context, one *slot, c *census.Census) *frame
 		s.shared.leave(one.view)
 		one.view = s.shared.watch(key, one.kind, one.params)
 	}
-	return one.view.latest(s.who, c)
+	return one.view.latest(ctx, s.who, c)
 }
 
 // event has the fields of a JSON object, in pieces.

@@ -70,7 +70,7 @@ const (
 )
 
 // latest returns the view's latest frame. It renders one if that is due.
-func (v *sharedView) latest(who access.Principal, c *census.Census) *frame {
+func (v *sharedView) latest(ctx context.Context, who access.Principal, c *census.Census) *frame {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.of.Value() == c || time.Now().Before(v.due) {
@@ -82,7 +82,9 @@ func (v *sharedView) latest(who access.Principal, c *census.Census) *frame {
 		err = v.key.sight.Read(v.ctx, func() { f = v.renderCluster() })
 	} else {
 		var p parts
-		p, err = v.kind.ask(v.ctx, who, c.State, v.params)
+		if p, err = v.kind.ask(ctx, who, c.State, v.params); ctx.Err() != nil {
+			return failed(ctx.Err()) // only for this viewer
+		}
 		f, v.due = v.shown.frame.next(p), time.Now().Add(v.kind.interval)
 	}
 	if err != nil {

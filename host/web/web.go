@@ -46,11 +46,13 @@ type UI struct {
 	limits limits
 	// opening lets each principal open one view at a time, because that can mean a visit to every task.
 	opening *access.Shares
+	// asking lets each principal ask about one button at a time, because the question can have a whole decoded task.
+	asking *access.Shares
 }
 
 // New returns a UI, which shows nothing until it runs.
 func New(c Config) *UI {
-	u := &UI{Config: c, index: census.NewIndex(c.Control), opening: access.NewShares(1)}
+	u := &UI{Config: c, index: census.NewIndex(c.Control), opening: access.NewShares(1), asking: access.NewShares(1)}
 	u.kinds, u.shared.memory.budget = u.table(), c.Budget
 	return u
 }
