@@ -165,7 +165,7 @@ func (t *Table) Kill(ctx context.Context, id string, signal syscall.Signal) erro
 	t.mu.Unlock()
 	switch {
 	case c == nil:
-	case c.End() != nil: // the containerizer knows it until it's cleaned up, but a client may have seen its end
+	case c.End() != nil: // the containerizer still knows it until it's cleaned up, but a client may have seen it end
 		return containerizer.ErrUnknownContainer
 	case !c.started.reached():
 		t.destroy(ctx, c)

@@ -44,7 +44,7 @@ type Config struct {
 	// shuts down. Zero means 5 s, and a negative value means no time at all.
 	ShutdownGrace time.Duration
 	// RegistrationTimeout is how long a custom executor may be without a subscription. Zero means a minute.
-	// ReregistrationTimeout takes its place after a restart of the agent, if it's longer. Zero means 2 s.
+	// ReregistrationTimeout applies instead after the agent restarts, if it's longer. Zero means 2 s.
 	RegistrationTimeout, ReregistrationTimeout time.Duration
 	// ExecutorSocket is the path of the Unix socket with the executor API. It's empty if there is none.
 	ExecutorSocket string

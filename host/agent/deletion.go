@@ -3,15 +3,15 @@ package agent
 import "slices"
 
 // The data of destroyed volumes is deleted in the background, and a tenant can destroy volumes much faster than that. So while too many of
-// a principal's volumes wait, the agent doesn't report that it has destroyed more. The master then counts those operations as pending,
-// and refuses further ones.
+// a principal's volumes wait to be deleted, the agent holds back the results of its DESTROY operations. The master then counts those as
+// pending, and refuses further ones.
 
 // VolumesDeleted reports that the data of all volumes that a Sync has destroyed is gone.
 type VolumesDeleted struct{ Sync uint64 }
 
 func (VolumesDeleted) event() {}
 
-// maxUndeleted is how many of a principal's volumes can wait for their deletion before its operations have to wait, too.
+// maxUndeleted is how many of a principal's volumes can wait to be deleted before its operations have to wait, too.
 const maxUndeleted = 1000
 
 // deletions tracks the volumes whose data is being deleted.

@@ -52,9 +52,9 @@ type described struct {
 	evicted     string // why; see evict
 	unpaid      bool   // see countUnpaid
 
-	overdrawn bool            // the last Resize has found it too large; limitKept resets this
+	overdrawn bool            // the last Resize found that it uses too much; limitKept resets this
 	granted   resource.Scalar // see taskMemory
-	memory    taskMemory      // as its principal's keepers count it
+	memory    taskMemory      // what it adds to its principal's keepers
 
 	stream     CallID // 0 without a subscription
 	recovered  bool   // an earlier agent has launched it

@@ -59,7 +59,7 @@ type SaveOperations struct {
 	// Changes are to the operations whose end isn't acknowledged. Keys are UUIDs, and values encoded record.Operations.
 	Changes []record.Op
 	// Volumes are those that were created and destroyed, in order. The data of a destroyed one must be deleted even after a crash,
-	// and before its folder is used again. VolumesDeleted follows then.
+	// and before its folder is used again. VolumesDeleted reports when that's done.
 	Volumes []persistent.Change
 }
 

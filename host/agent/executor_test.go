@@ -339,7 +339,7 @@ func TestUnusedExecutorShrinks(t *testing.T) {
 	r.destroysSoon()
 }
 
-// The JSON decoder of clients refuses a whole response if one ID in it is nested too deeply.
+// A client's JSON decoder refuses a whole response if one ID in it is nested too deeply.
 func TestExecutorReportsNestedContainer(t *testing.T) {
 	t.Parallel()
 	for levels, kept := range map[int]bool{containerizer.MaxDepth: true, containerizer.MaxDepth + 1: false} {
@@ -409,7 +409,7 @@ func TestProofsAreReturned(t *testing.T) {
 	}
 }
 
-// An executor that ends before it's authorized has no container. The step's budget can run out at any point of that.
+// An executor that ends before it's authorized has no container. The step's budget can run out at any point while it ends.
 func TestExecutorsEndWhileAuthorizing(t *testing.T) {
 	t.Parallel()
 	for room := 1; room <= 20; room++ {

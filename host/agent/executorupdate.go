@@ -65,7 +65,7 @@ func (a *Agent) hasRoomFor(t *task, status *mesos.TaskStatus) bool {
 }
 
 // completeStatus adds what the agent knows about the container. As in Mesos, an executor may report other addresses, and a
-// container that is nested in its own. An ID with too many levels is ignored: clients couldn't decode the responses that have it.
+// container that is nested in its own. An ID with too many levels is ignored: clients couldn't decode responses that contain it.
 func (a *Agent) completeStatus(t *task, status *mesos.TaskStatus) *mesos.TaskStatus {
 	c, told := t.executor.container, status.GetContainerStatus()
 	status.ContainerStatus = a.containerStatus(c)

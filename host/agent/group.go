@@ -59,7 +59,7 @@ type arrival struct {
 	framework *framework
 	user      string            // the framework's, when the master authorized the launch
 	infos     []*mesos.TaskInfo // of group.tasks
-	proofs    [][]byte          // for their shrunk forms
+	proofs    [][]byte          // for the shrunk forms of infos; see linkv1.Shrunk
 	info      *mesos.ExecutorInfo
 	fresh     bool  // the master counts a new executor
 	repeated  bool  // tasks were left out, because the agent has their ids

@@ -14,7 +14,7 @@ import (
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
-// heaps plays custom executors that keep the memory of their tasks. All tasks have the same size.
+// heaps simulates custom executors that keep the memory of their tasks. All tasks have the same size.
 type heaps struct {
 	*rig
 
@@ -96,7 +96,7 @@ func TestMemoryKeptInManyExecutors(t *testing.T) {
 	}
 }
 
-// Nor in those of task groups, where a small task can keep what a large one has left.
+// A task can't leave its memory in the executors of many task groups, where a small task can keep what a large one has left.
 func TestMemoryKeptInManyGroups(t *testing.T) {
 	t.Parallel()
 	h := newHeaps(t)
@@ -119,7 +119,7 @@ func TestMemoryKeptInManyGroups(t *testing.T) {
 	h.expectDestroyed("a", "b")
 }
 
-// Nor can it do so in executors that are shutting down.
+// A task can't leave its memory in many executors that are shutting down.
 func TestMemoryKeptDuringShutdown(t *testing.T) {
 	t.Parallel()
 	h := newHeaps(t)
@@ -191,7 +191,7 @@ func TestMemoryKeptBetweenShortTasks(t *testing.T) {
 	}
 }
 
-// A task that is killed before it reaches the executor doesn't give it all of its time back.
+// A task that is killed before it reaches the executor doesn't give the executor its whole grace period back.
 func TestMemoryKeptBetweenKilledTasks(t *testing.T) {
 	t.Parallel()
 	h := newHeaps(t)

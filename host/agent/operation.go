@@ -57,7 +57,7 @@ func (a *Agent) forgetOperation(key string) {
 	a.view.operations, _, _ = a.view.operations.Delete([]byte(key))
 }
 
-// maxOperations is how many operations are saved at once, at most. Acknowledgements take less time, and can fill the rest of the step.
+// maxOperations is the most operations that are saved at once. Acknowledgements take less time, so they can fill the rest of the step.
 const maxOperations = 40
 
 // operating is a batch of operations and acknowledgements that is being saved.
@@ -88,8 +88,8 @@ func isOperation(msg *linkv1.ToAgent) bool {
 // lookAhead is how many waiting messages operate searches for more operations.
 const lookAhead = 1000
 
-// operate handles an operation or an acknowledgement, together with others that wait. If each were saved on its own, a tenant could hold
-// up everybody by putting launches in between. Overtaking a launch is safe: the master allows no operation on the resources of a task
+// operate handles an operation or an acknowledgement, together with others that are waiting. If each were saved on its own, a tenant could hold
+// up everybody by alternating them with launches. Overtaking a launch is safe: the master allows no operation on the resources of a task
 // until the agent has reported its end.
 func (a *Agent) operate(first *linkv1.ToAgent) {
 	b := a.newBatch()

@@ -106,7 +106,7 @@ func (a *Agent) addProvided() {
 		}
 		sum, err := a.total.Add(more)
 		if err != nil || more.Size() > room {
-			a.log(slog.LevelError, "resource provider ignored: it has too much", slog.String("provider", id))
+			a.log(slog.LevelError, "resource provider ignored: it has too many resources", slog.String("provider", id))
 			continue
 		}
 		a.total, room = sum, room-more.Size()

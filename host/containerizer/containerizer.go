@@ -84,7 +84,7 @@ type Isolator interface {
 
 // Accountant is an Isolator that limits what it keeps for each principal.
 type Accountant interface {
-	// Charge says whose a container is. It's called after Recover, which doesn't say that.
+	// Charge says which principal owns a container. It's called after Recover, whose request doesn't name principals.
 	Charge(container, principal string)
 }
 

@@ -42,7 +42,7 @@ func TestUnreadResponsesTakeLittleKernelMemory(t *testing.T) {
 	}
 }
 
-// Bytes behind a long request don't stay in the kernel after their client has hung up. They could keep its pages in use.
+// Bytes that follow a long request don't stay in the kernel after their client has hung up. They could keep the client's pages in use.
 func TestAbandonedConnectionIsClosed(t *testing.T) {
 	t.Parallel()
 	l, err := listen("127.0.0.1:0", "a test")

@@ -89,7 +89,7 @@ func limitHandshakes(limited *limitedListener, budget strangers.Budget) net.List
 	return pacedListener{handshakes, newPacer()}
 }
 
-// connectionsOn returns the limit of an HTTP listener. An agent's sockets for executors come on top of its port, so they get less.
+// connectionsOn returns the limit of an HTTP listener. An agent serves the sockets for executors in addition to its port, so they get less.
 func connectionsOn(l net.Listener) int {
 	if l.Addr().Network() == "unix" {
 		return httpConnections() / 2
@@ -209,7 +209,7 @@ func (c *spareConns) changed(conn net.Conn, state http.ConnState) {
 }
 
 func (c *spareConns) add(conn net.Conn) {
-	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // on the sockets for executors, it stands for the principal
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // on the sockets for executors, the host identifies the principal
 	c.mu.Lock()
 	c.forget(conn)
 	if c.byHost[host] == nil {

@@ -38,7 +38,7 @@ func (a *agentDaemon) openFolders(ctx context.Context, total resource.Resources)
 	return nil
 }
 
-// changeFolders starts to make and delete the folders of a Sync, and tells the agent when the deletions are done.
+// changeFolders starts creating and deleting the folders of a Sync, and tells the agent when the deletions are done.
 func (a *agentDaemon) changeFolders(ctx context.Context, sync uint64, changes []persistent.Change) {
 	var deletions []<-chan struct{}
 	for _, c := range changes {

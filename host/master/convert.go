@@ -169,7 +169,7 @@ const maxOperations = 10_000
 // later messages, also those of others.
 const maxPending = 400
 
-// maxPendingBytes limits the size of those operations, because one of them can create or destroy hundreds of volumes.
+// maxPendingBytes limits the total size of those operations, because one of them can create or destroy hundreds of volumes.
 const maxPendingBytes = 256 << 10
 
 // checkOperationID checks the id that a framework has given to an operation, if any.

@@ -27,7 +27,7 @@ func providedDisk(t *testing.T, provider, role, id string, mb int) resource.Reso
 	return all
 }
 
-// A role's disks leave room for those of others, whichever providers have them, and whether they are finished or not.
+// A role's disks leave room for other roles' disks, no matter which providers have them or whether they're finished.
 func TestRoomForDisks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ idBytes, least, most int }{

@@ -63,7 +63,7 @@ type Master struct {
 	waiting map[string]int
 	// inherited has the size of the tasks and executors that earlier masters have launched, by principal.
 	inherited map[string]int
-	// excess has the sum of Agent.excess, by principal.
+	// excess is the sum of Agent.excess, by principal.
 	excess map[string]int
 	// large counts the amounts that make NearLimit true.
 	large   int

@@ -329,7 +329,7 @@ func (m *Master) loseOperations(agent string, state mesos.OperationState) {
 }
 
 // dropOperations forgets the operations of a framework that was removed. It tells the agents that nobody will acknowledge
-// them. Pending ones only lose their ID: they still count for maxPending, or a tenant could pile up any number of them.
+// them. Pending ones only lose their ID: they still count toward maxPending, or a tenant could pile up any number of them.
 func (m *Master) dropOperations(framework string) {
 	m.operationsOf.each(framework, func(o *Operation) {
 		if o.State == mesos.OperationState_OPERATION_PENDING && !o.reported {

@@ -19,8 +19,8 @@ import (
 // resources, and acknowledges their updates itself. It keeps no more of them than the agent reports.
 //
 // What orphans use still counts for their roles. Otherwise a tenant could exceed its quota by removing one framework after another, or by
-// giving up a framework's id while an agent is away. Only if an agent doesn't describe an orphan's framework are its resources subtracted
-// from the agent's total instead.
+// giving up a framework's id while an agent is away. But if an agent doesn't describe an orphan's framework, the orphan's resources are
+// subtracted from the agent's total instead.
 
 // Orphan is what the master knows about a task that belongs to no framework.
 type Orphan struct {

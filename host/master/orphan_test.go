@@ -71,7 +71,7 @@ func TestOrphanThatIsAdoptedAgainKeepsItsPorts(t *testing.T) {
 	const uses = "cpus:1;ports:[31000-31000]"
 	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, uses)}, command("t", agent, uses)))
 	report := r.reportOf(conn, agent, "h1", of("web", id))
-	report.Tasks = append(report.Tasks, report.Tasks...) // this has the same effect
+	report.Tasks = append(report.Tasks, report.Tasks...) // reporting the task twice also adopts it twice
 	r.step(AgentGone{Conn: conn})
 	r.step(Teardown{Framework: id})
 	r.say(r.connect("instance-h1"), report)

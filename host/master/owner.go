@@ -41,7 +41,7 @@ func (m *Master) checkOwner(id, principal string) error {
 	if m.completedFramework(id) || o == nil && m.issued(id) {
 		return mesosErrorf("Framework has been removed")
 	}
-	// Otherwise, a tenant could leave tasks on agents under an ID that a new framework is about to get, which would get no offers there.
+	// Otherwise, a tenant could leave tasks on agents under the next framework's ID, and that framework would get no offers there.
 	if o == nil && strings.HasPrefix(id, m.cfg.ID+"-") {
 		return mesosErrorf("Framework IDs that begin with the master's ID are reserved: choose another one, or subscribe without an ID")
 	}

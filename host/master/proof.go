@@ -49,8 +49,8 @@ func (m *Master) proofOf(framework string, task []byte) []byte {
 	return m.sign(framework+"\x00", task)[:proofSize] // ids never contain a zero byte
 }
 
-// executorProof is proofOf for an executor, whose description doesn't name the agent. It can't be taken for that of a task, because IDs have
-// no slashes.
+// executorProof is proofOf for an executor, whose description doesn't name the agent. It can't be mistaken for a task's proof, because IDs
+// have no slashes.
 func (m *Master) executorProof(e *Executor) []byte {
 	return m.proofOf(e.Framework+"/"+e.Agent, e.Encoded)
 }

@@ -168,7 +168,7 @@ func TestInheritedTasksCount(t *testing.T) {
 	}
 }
 
-// Nor does it make room for more executors, refused tasks, roles, or tasks on one agent.
+// A failover doesn't make room for more executors, refused tasks, roles, or tasks on one agent.
 func TestEverythingInheritedCounts(t *testing.T) {
 	t.Parallel()
 	for _, proven := range []bool{true, false} {

@@ -5,11 +5,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Reservations and volumes take about five times the size of their descriptions in the master's memory. Agents pay for that, but in a large
-// cluster, it adds up. So all that a principal has beyond usualReserved on each agent has a limit, too.
+// Reservations and volumes take about five times the size of their descriptions in the master's memory. That's charged to agents, but in a
+// large cluster, it adds up. So whatever a principal has beyond usualReserved on each agent counts toward a limit for the whole cluster.
 const (
 	usualReserved = 4 << 10
-	// reservedShare is how many bytes of max_principal_memory allow one byte of these descriptions.
+	// That limit is max_principal_memory divided by reservedShare.
 	reservedShare = 8
 )
 
@@ -24,7 +24,7 @@ func (m *Master) countReserved(a *Agent, total resource.Resources) {
 	}
 }
 
-// excessReserved returns by how many bytes the reservations and volumes of principals exceed usualReserved.
+// excessReserved returns how many bytes each principal's reservations and volumes take beyond usualReserved.
 func excessReserved(total resource.Resources) map[string]int {
 	if total.Size() <= usualReserved {
 		return nil

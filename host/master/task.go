@@ -54,7 +54,7 @@ type Task struct {
 	reported bool
 	// proven is set if the agent that reported the task has proved that a master launched it there.
 	proven bool
-	// inheritedBy is set for a reported task. Its agent pays for it, but it still counts when the principal launches more.
+	// inheritedBy is set for a reported task. The task is charged to its agent, but still counts when the principal launches more.
 	inheritedBy tenancy
 	// account is the account of the framework's principal.
 	account *account

@@ -65,13 +65,13 @@ func (l launchedBytes) countOnAgent(t occupant, n int) {
 	}
 }
 
-// inheritedBy returns whose limits a task or an executor counts against if an agent has reported it.
+// inheritedBy returns the tenancy that a reported task or executor counts toward.
 func inheritedBy(f *Framework, a *Agent) tenancy {
 	return unique.Make(occupant{f.Principal, a.peer, a.ID})
 }
 
-// countInherited is like launchedBytes.count for a task or an executor that an agent has reported. Otherwise, each failover would give a
-// principal its limits again. Without a proof, it counts only on that agent, so an agent that was taken over can't stop launches on others.
+// countInherited is like launchedBytes.count for a task or an executor that an agent has reported. Otherwise, each failover would reset a
+// principal's usage. One without a proof counts only on that agent, so an agent that was taken over can't stop launches on others.
 func (m *Master) countInherited(of tenancy, proven bool, size int, r resource.Resources, n int) {
 	if of == (tenancy{}) {
 		return

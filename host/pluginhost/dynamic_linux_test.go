@@ -69,7 +69,7 @@ func TestDynamicUser(t *testing.T) {
 	}
 }
 
-// Plugins whose names lead to the same ID get different ones, also in different hosts. One that has had the ID keeps its files.
+// Plugins whose names hash to the same ID get different IDs, even in different hosts. A plugin whose ID changes keeps its files.
 func TestDynamicUsersDiffer(t *testing.T) {
 	t.Parallel()
 	hosts, shared := []*Host{newFixture(t).Host, newFixture(t).Host}, testbinary.ShortDir(t)

@@ -49,7 +49,7 @@ func (h *Host) Start(ctx context.Context, specs []Spec, mode Mode) (err error) {
 		return err
 	}
 	for _, s := range specs {
-		// Claim them in order, so that each plugin gets the same ID every time. An error comes again when the plugin starts.
+		// Claim them in order, so that each plugin gets the same ID every time. Any error comes up again when the plugin starts.
 		_, _ = h.options.users.claim(h.options, s)
 	}
 	errs := make([]error, len(h.plugins))

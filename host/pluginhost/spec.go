@@ -74,7 +74,7 @@ type Options struct {
 	// RuntimeDir has the plugins' sockets. Only one host can use it at a time, and Start removes everything in it. The
 	// path must be short, since a socket's path can have only 107 bytes.
 	RuntimeDir string
-	// UsersDir is where hosts claim dynamic users. All hosts of a machine should have the same one. The default is RuntimeDir.
+	// UsersDir is where hosts claim dynamic users. All hosts on a machine should use the same one. The default is RuntimeDir.
 	UsersDir string
 	// DataDir has a folder for each plugin's own data.
 	DataDir string

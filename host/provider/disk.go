@@ -121,7 +121,7 @@ func (s *storage) merge(found volume.Storage) (resource.Resources, error) {
 // usualRounding is the size of an extent in LVM.
 const usualRounding = 4 << 20
 
-// createDisk creates a disk, which counts with the size that was asked for. So it fails if the driver makes the disk much larger.
+// createDisk creates a disk, which counts as the requested size. So it fails if the driver makes the disk much larger.
 func (s *storage) createDisk(ctx context.Context, name string, r resource.Resource, op *mesos.Offer_Operation_CreateDisk,
 ) (made resource.Resources, _ volume.Disk, _ error) {
 	profile, block := cmp.Or(r.Disk.Source.Profile, op.GetTargetProfile()), op.GetTargetType() == mesos.Resource_DiskInfo_Source_BLOCK

@@ -61,7 +61,7 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 	if err := s.save(); err != nil {
 		return err
 	}
-	return s.report() // the agent has relied on the result, so it needs the total
+	return s.report() // the agent assumed that the operation would succeed, so it needs the real total
 }
 
 // flush saves the operations that have ended, and then reports them or starts to empty their disks.

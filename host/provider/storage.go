@@ -205,7 +205,7 @@ func keyOf(op *resourceprovider.Event_ApplyOperation) string {
 	return hex.EncodeToString(op.GetOperationUuid().GetValue())
 }
 
-// handleWaiting handles an event and those that wait behind it, and saves their operations together. If each were saved on its own, a
+// handleWaiting handles an event and those queued behind it, and saves their operations together. If each were saved on its own, a
 // tenant could hold up the launches of others.
 func (s *storage) handleWaiting(ctx context.Context, first *resourceprovider.Event) error {
 	events := []*resourceprovider.Event{first}

@@ -20,7 +20,7 @@ type accepted struct {
 	err  error
 }
 
-// feed offers the connections of a socket until either is closed. key names the socket.
+// feed passes a socket's connections to l, until the socket or l is closed. key names the socket.
 func (l *listener) feed(key string, socket *net.UnixListener) {
 	from := &net.UnixAddr{Net: "unix", Name: net.JoinHostPort(key, "0")}
 	for {

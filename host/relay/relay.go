@@ -108,7 +108,7 @@ func Open(c Config) (*Set, error) {
 	return s, nil
 }
 
-// Listener returns the connections to all sockets. The host in a connection's RemoteAddr stands for its principal.
+// Listener returns one listener for all sockets. The host in a connection's RemoteAddr identifies its principal.
 func (s *Set) Listener() net.Listener { return &s.listener }
 
 func (c Config) newFolder(key string) string {
@@ -161,7 +161,7 @@ func (s *Set) start(r *socket) {
 	}
 }
 
-// serve opens a socket and starts its relay, as far as necessary. The caller holds s.mu.
+// serve opens a socket and starts its relay, if needed. The caller holds s.mu.
 func (s *Set) serve(r *socket) error {
 	if s.closed || !r.wanted {
 		return nil
@@ -237,13 +237,13 @@ func (s *Set) listenAt(path string) (*net.UnixListener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.(*net.UnixListener), nil //nolint:forcetypeassert // it's one for this network
+	return l.(*net.UnixListener), nil //nolint:forcetypeassert // always, for "unix"
 }
 
 // listenPrivately creates or replaces a socket that only the agent's user can reach.
 func (s *Set) listenPrivately(name string) (*net.UnixListener, error) {
 	folder := filepath.Join(s.config.Folder, private)
-	if err := os.MkdirAll(folder, 0o700); err != nil { // each time, because it's often empty and may be in a temporary folder
+	if err := os.MkdirAll(folder, 0o700); err != nil { // each time: an empty folder in a temporary location may get deleted
 		return nil, err
 	}
 	return s.listenAt(filepath.Join(folder, name))

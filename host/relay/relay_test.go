@@ -59,7 +59,7 @@ func TestSocketsLastWhileUsed(t *testing.T) {
 	}
 }
 
-// openIn returns a Set without relays, in a new folder that has the shared socket's folder.
+// openIn returns a Set without relays, in a new folder that contains the shared socket's folder.
 func openIn(t *testing.T, folder string) *Set {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "relay") // a short path
@@ -79,7 +79,7 @@ func openIn(t *testing.T, folder string) *Set {
 	return s
 }
 
-// A principal whose queue is full keeps out neither another one nor the executors of an earlier release. The agent can tell them apart.
+// A principal whose queue is full doesn't block other principals, or the executors of an earlier release. The agent can tell them apart.
 func TestFullSocket(t *testing.T) {
 	t.Parallel()
 	s := openIn(t, "all")

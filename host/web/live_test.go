@@ -80,7 +80,7 @@ func (busy) Authorize(ctx context.Context, _ authorizer.Request) (authorizer.Ans
 	return authorizer.Answer{}, os.ErrDeadlineExceeded
 }
 
-// Neither can a page that waits for the authorizer. Its principal can make that take long.
+// A page that waits for the authorizer can't keep old tasks in memory. Its principal can make that wait long.
 func TestWaitingPageEndsWhenTasksChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestWaitingPageEndsWhenTasksChange(t *testing.T) {
 	})
 }
 
-// A question about a button can have a whole decoded task, so a principal's next one isn't even prepared until that is answered.
+// A question about a button can contain a whole decoded task, so a principal's next question isn't prepared until the first is answered.
 func TestOneQuestionAtATime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

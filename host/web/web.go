@@ -46,7 +46,7 @@ type UI struct {
 	limits limits
 	// opening lets each principal open one view at a time, because that can mean a visit to every task.
 	opening *access.Shares
-	// asking lets each principal ask about one button at a time, because the question can have a whole decoded task.
+	// asking lets each principal ask about one button at a time, because the question can contain a whole decoded task.
 	asking *access.Shares
 }
 

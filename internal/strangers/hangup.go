@@ -13,11 +13,11 @@ import (
 const hangupCheck = 5 * time.Second
 
 // CloseAbandoned returns a listener that closes each connection 5 to 10 seconds after its client has hung up, if it still has unread
-// bytes. It needs the kernel's connections, without layers on top. It works only on Linux.
+// bytes. l must return raw connections, without wrappers. It works only on Linux.
 //
-// During a request, a server doesn't read what follows it, so it doesn't notice the end. With splice, each of those bytes can keep a huge
-// page of a task in use after the task has ended. Clients that are still there can wait as long as they like. So can those that close
-// their half after the request, once that has been read.
+// While a server handles a request, it doesn't read the bytes that follow, so it doesn't notice a hangup. With splice, each of those bytes can
+// keep a task's huge page in use after the task has ended. Clients that are still connected can wait as long as they like. So can those that
+// half-close the connection, once their request has been read.
 func CloseAbandoned(l net.Listener) net.Listener {
 	return &watchingListener{Listener: l, conns: map[*watchedConn]bool{}}
 }
@@ -71,7 +71,7 @@ func (l *watchingListener) check() {
 // ends identifies a TCP connection.
 type ends struct{ client, server netip.AddrPort }
 
-// addrPort returns the zero value for other addresses than TCP's.
+// addrPort returns the zero value if a isn't a TCP address.
 func addrPort(a net.Addr) netip.AddrPort {
 	tcp, _ := a.(*net.TCPAddr)
 	at := tcp.AddrPort()

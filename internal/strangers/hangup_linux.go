@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isAbandoned reports whether the other end is gone, or has stopped sending for good and left unread bytes. closing says that its end is
-// on the way; see closingClients.
+// isAbandoned reports whether the other end is gone, or has stopped sending for good and left unread bytes. closing says that the client
+// has hung up, but the hangup hasn't arrived yet; see closingClients.
 func isAbandoned(c net.Conn, closing bool) (gone bool) {
 	socket, ok := c.(syscall.Conn)
 	if !ok {
@@ -32,7 +32,7 @@ func isAbandoned(c net.Conn, closing bool) (gone bool) {
 }
 
 // closingClients returns the connections to a port whose clients are on this machine and have hung up, but still have bytes to send. The
-// server can't tell, because the end comes after those bytes. It returns nothing if the kernel doesn't say; see sock_diag(7).
+// server can't tell, because the hangup comes after those bytes. It returns nothing if the kernel doesn't say; see sock_diag(7).
 func closingClients(port uint16) map[ends]bool {
 	if port == 0 {
 		return nil
@@ -41,7 +41,7 @@ func closingClients(port uint16) map[ends]bool {
 	if err != nil {
 		return nil
 	}
-	defer unix.Close(fd) //nolint:errcheck // it has only asked
+	defer unix.Close(fd) //nolint:errcheck // only used for queries
 	found := map[ends]bool{}
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
 		if _, err := unix.Write(fd, closingRequest(family, port)); err == nil {

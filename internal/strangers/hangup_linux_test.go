@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Unread bytes stay as long as their client does, and not much longer. That's true even if the client's end is stuck behind them.
+// Unread bytes stay as long as their client does, and not much longer. That's true even if the client's hangup is stuck behind them.
 func TestCloseAbandoned(t *testing.T) {
 	t.Parallel()
 	for network, address := range map[string]string{"unix": filepath.Join(t.TempDir(), "s"), "tcp4": "127.0.0.1:0", "tcp": ":0"} {
@@ -51,7 +51,7 @@ func TestCloseAbandoned(t *testing.T) {
 	}
 }
 
-// Some clients close their half after the request, and then read a long response. The server has read everything, so they keep no pages.
+// Some clients half-close the connection after the request, and then read a long response. The server has read everything, so they keep no pages.
 func TestHalfClosedConnectionStays(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

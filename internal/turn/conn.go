@@ -8,18 +8,18 @@ import (
 
 // Go lets a goroutine run for 10 ms unless it has to wait, and a client can send so fast that it never has to. A few hundred such
 // connections would delay each step of other requests by a second. So a connection lets others run after reading readSlice or writing
-// writeSlice bytes. Each call counts as a bit more, because it can be tiny.
+// writeSlice bytes. Each call also counts as readCost or writeCost extra bytes, so that tiny calls add up, too.
 const (
 	readSlice, readCost   = 4 << 10, 128
 	writeSlice, writeCost = 64 << 10, 2 << 10
 )
 
-// Listener accepts connections that take turns on the CPUs. It belongs below TLS, which can be kept busy with messages that have no data.
+// Listener accepts connections that take turns on the CPUs. Put it below TLS, because a client can keep TLS busy with messages that have no data.
 // An HTTP server also needs AfterRequest.
 type Listener struct {
 	net.Listener
 
-	// TLS says that TLS reads from the connections. It works through all that it has read, so it gets only one slice at a time.
+	// TLS says that TLS reads from the connections. TLS processes everything that it has read without a pause, so Read returns one slice at a time.
 	TLS bool
 }
 
@@ -64,7 +64,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// AfterRequest is for http.Server.ConnState. It lets others run between the requests of a connection, which may have been read at once.
+// AfterRequest is for http.Server.ConnState. It lets others run between a connection's requests, because one read may have returned many of them.
 func AfterRequest(_ net.Conn, state http.ConnState) {
 	if state == http.StateIdle {
 		runtime.Gosched()

@@ -1,6 +1,6 @@
-// Package workdir checks a container's working directory. Root enters it for the command, and passes folders that are closed to the
-// command's user. That's harmless in the container's own root filesystem, but a volume may have the files of others. The package imports
-// nothing of ours.
+// Package workdir checks a container's working directory. Root enters it for the command, and so can pass through folders that the
+// command's user can't enter. That's harmless in the container's own root filesystem, but a volume may contain other users' files. The package
+// imports no other part of Mezzo.
 package workdir
 
 import (
@@ -12,7 +12,8 @@ import (
 // ErrClosed means that the user couldn't have reached a folder.
 var ErrClosed = errors.New("it's in a folder of a volume that the task's user can't enter")
 
-// Check returns an error unless this thread may enter a folder and all those above it, up to the mount that root is on. Both are descriptors.
+// Check returns an error unless this thread may enter a folder and all those above it, up to the mount that root is on. Both arguments
+// are descriptors.
 func Check(root, folder int) error {
 	const deepest = 2048 // as in the longest path
 	for range deepest {
@@ -39,7 +40,7 @@ func SameMount(a, b int) bool {
 	return err == nil && first.Mnt_id == second.Mnt_id
 }
 
-// CheckEntered is like Check, but accepts a folder that is closed itself: a command can reach nothing from there.
+// CheckEntered is like Check, but succeeds if this thread can't enter the folder itself: a command can't reach anything from there.
 func CheckEntered(root, folder int) error {
 	self, err := unix.Openat(folder, ".", unix.O_PATH|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.EACCES) {

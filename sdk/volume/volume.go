@@ -24,7 +24,7 @@ type Driver interface {
 	// called after a failed Mount. It returns nil if the volume isn't mounted. It keeps the volume's contents.
 	Unmount(ctx context.Context, r UnmountRequest) error
 	// Recover returns volumes that are mounted for this agent but aren't in r.Volumes. It doesn't unmount them: the agent calls
-	// Unmount. If the names take more than 15 MiB, r.Volumes lacks the longest, so don't clean up anything just because it isn't listed.
+	// Unmount. If the names take more than 15 MiB, r.Volumes leaves out the longest, so don't clean up anything just because it isn't listed.
 	Recover(ctx context.Context, r RecoverRequest) (unused []string, err error)
 }
 

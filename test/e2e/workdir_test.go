@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Root can enter all folders of a volume, also if it gets the group for shared volumes.
+// Root can enter all folders of a volume, even if it gets the group for shared volumes.
 func TestWorkingDirectoryOfRoot(t *testing.T) {
 	t.Parallel()
 	folder, registry := t.TempDir(), serveRegistry(t, nil)
@@ -35,7 +35,7 @@ func TestWorkingDirectoryOfRoot(t *testing.T) {
 	}
 }
 
-// Root enters an image's working directory. That must not lead the task past a folder of a volume that is closed to its user.
+// Root enters an image's working directory. That must not lead the task through a volume's folder that its user can't enter.
 func TestWorkingDirectoryInVolume(t *testing.T) {
 	t.Parallel()
 	folder, registry := t.TempDir(), serveRegistry(t, nil)

@@ -108,7 +108,7 @@ func (s *Server) Handler() http.Handler {
 		}
 		mux.ServeHTTP(w, r)
 	}))
-	// Strangers need a new connection for each request. On one, they could have thousands in a row answered while others wait.
+	// Strangers need a new connection for each request. Otherwise, they could get thousands of answers in a row while others wait.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		guarded.ServeHTTP(w, r)

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Only those who are admitted can send several requests on one connection.
+// Only admitted clients can send several requests on one connection.
 func TestStrangersNeedNewConnections(t *testing.T) {
 	t.Parallel()
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -38,7 +38,7 @@ type Executor struct {
 	Used uint64
 	// Evicted is why the agent shuts it down, if nobody has asked for that.
 	Evicted string
-	// Proof is what the agent returns to the master with the executor.
+	// Proof shows that a master launched the executor. The agent sends it back when it registers.
 	Proof []byte
 }
 

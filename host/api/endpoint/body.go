@@ -203,7 +203,7 @@ func decodeCall(media Media, body []byte, call proto.Message) error {
 }
 
 // turn waits until no other large body is being checked or decoded. Otherwise, a few of them keep all processors busy, and small
-// calls wait for hundreds of milliseconds. Each principal has only one place in the line. turn waits for up to maxWait. The error is
+// calls wait for hundreds of milliseconds. Each principal has only one place in line. turn waits for up to maxWait. The error is
 // an *Error, or ctx's.
 func (c *Calls) turn(ctx context.Context, who access.Principal, body []byte) (end func(), err error) {
 	if len(body) < longBody {
@@ -250,7 +250,7 @@ func decode(media Media, body []byte, m proto.Message) error {
 const (
 	// maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
 	maxExtremes = 8
-	// maxFloats is how many floats a call may have. One such as 9007199254740993 takes about 1 µs. An ACCEPT with as many resources
+	// maxFloats is how many floats a call may have. A slow one, such as 9007199254740993, takes about 1 µs. An ACCEPT with that many resources
 	// exceeds maxDecoded anyway.
 	maxFloats = 100_000
 )

@@ -83,7 +83,7 @@ func TestNumbersThatAreSlowToParseAreLimited(t *testing.T) {
 	}
 }
 
-// A number that is halfway between two doubles takes ten times as long as others, and a repeated name lets a call have 700,000 of them.
+// A number that is halfway between two doubles takes ten times as long as others, and a duplicate key lets a call have 700,000 of them.
 func TestFloatsAreLimited(t *testing.T) {
 	t.Parallel()
 	for n, accepted := range map[int]bool{100_000: true, 100_001: false} {

@@ -80,7 +80,7 @@ func TestWaitingQuestionsDelayOnlyTheirPrincipal(t *testing.T) {
 	}
 }
 
-// A hostile agent can't make the master decode what takes megabytes of stack, or seconds.
+// A hostile agent can't make the master decode a question that takes seconds, or megabytes of stack.
 func TestCostlyQuestionsAreRefused(t *testing.T) {
 	t.Parallel()
 	var r *rig

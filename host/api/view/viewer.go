@@ -159,8 +159,8 @@ func (v *Viewer) Role(ctx context.Context, name string) bool {
 	return ok
 }
 
-// Resources returns the resources that are neither reserved for nor allocated to a hidden role. It has each shared volume once, however
-// many tasks use it.
+// Resources returns the resources that are neither reserved for nor allocated to a hidden role. It lists each shared volume once, no matter
+// how many tasks use it.
 func (v *Viewer) Resources(ctx context.Context, all resource.Resources) resource.Resources {
 	if all = all.SharedOnce(); v.roles.All() {
 		return all

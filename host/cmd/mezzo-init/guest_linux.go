@@ -178,7 +178,7 @@ func killMembers(mounts int) (found bool) {
 	return found
 }
 
-// mountsInode identifies the mount namespace of a process, or returns 0. If its first thread has ended, only the others have one.
+// mountsInode identifies the mount namespace of a process, or returns 0. If its first thread has ended, it looks at the other threads.
 func mountsInode(process string) uint64 {
 	var s unix.Stat_t
 	if !errors.Is(unix.Stat(mountsOf(process), &s), unix.ENOENT) {

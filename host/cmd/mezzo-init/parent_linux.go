@@ -118,7 +118,7 @@ func visit(plan *initproto.Plan) (err error) {
 			_ = unix.Close(dir)
 		}
 	}
-	if err != nil { // it's gone, or the task has replaced it with a link past a closed folder
+	if err != nil { // it's gone, or the task has replaced it with a link into a folder that its user can't enter
 		dir = int(top)
 	}
 	return errors.Join(checkIDs(plan), unix.Fchdir(dir))

@@ -82,7 +82,7 @@ func (p *prober) start(command initproto.Hook, conn *os.File) error {
 		root.Start, plan.Root = nil, &root
 	}
 	start := spawn
-	if plan.Namespaces { // only the stage closes our descriptors before exec, and those of guests lead to hidden sandboxes
+	if plan.Namespaces { // only the stage closes our descriptors before exec, and the ones we hold for guests lead to hidden sandboxes
 		start = spawnStage
 	}
 	pid, err := start(&plan, []uintptr{0, 2, 2}) // everything that probes print goes to stderr, as in Mesos

@@ -62,8 +62,8 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 	}
 	go s.serve()
 	if plan.Outside() {
-		// A client can keep us here long after the command's end, and its ID is one of the machine's. So neither we nor the agent may use
-		// the ID once the command is reaped: it may be another task's by then.
+		// A client can keep us here long after the command has ended, and the command's process ID is in the machine's pid namespace. So neither
+		// we nor the agent may use the ID once the command is reaped: it may be another task's by then.
 		awaitExit(pid)
 		command.end()
 		record(status, initproto.Spawned, 0)
@@ -77,7 +77,7 @@ type group struct {
 	leader int // 0 after end
 }
 
-// signal sends a signal to the group. It's no error if the group has ended.
+// signal sends a signal to the group. It isn't an error if the group has ended.
 func (g *group) signal(signal syscall.Signal) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -118,7 +118,7 @@ func (s *signer) ask(request uintptr, argument unsafe.Pointer) unix.Errno {
 // serve lets each call go on once its socket has the key. Otherwise, the call fails.
 func (s *signer) serve() {
 	defer closeAll(int(s.calls)) //nolint:gosec // a descriptor
-	const collectEvery = 1024    // the collector is off
+	const collectEvery = 1024    // automatic garbage collection is off
 	for n := 1; ; n++ {
 		if n%collectEvery == 0 {
 			runtime.GC()

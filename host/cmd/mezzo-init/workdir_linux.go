@@ -11,7 +11,7 @@ import (
 )
 
 // enterFolder changes to a folder, and makes it if it's missing. The path can't lead to a descriptor of this process, which may be open
-// outside of the container. Nor can it lead past a folder of a volume that is closed to the command's user.
+// outside of the container. In a volume, it can't lead through a folder that the command's user can't enter.
 func enterFolder(plan *initproto.Plan, path string) error {
 	top, err := openRoot("/")
 	if err != nil {
@@ -62,9 +62,9 @@ func (r root) workingFolder(plan *initproto.Plan, path string) (int, error) {
 	return fd, nil
 }
 
-// checkAsUser checks a folder while this thread has only the rights to files that the command's user has.
+// checkAsUser checks a folder while this thread has only the file permissions of the command's user.
 func (r root) checkAsUser(plan *initproto.Plan, folder int, check func(root, folder int) error) error {
-	if plan.UID == 0 || workdir.SameMount(int(r), folder) { // root has SwitchUser, too, if it gets more groups
+	if plan.UID == 0 || workdir.SameMount(int(r), folder) { // not SwitchUser, which is also set for root with extra groups
 		return nil
 	}
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
@@ -85,5 +85,5 @@ func (r root) checkAsUser(plan *initproto.Plan, folder int, check func(root, fol
 		err = check(int(r), folder)
 	}
 	return errors.Join(err, unix.Capset(&header, &had[0]), unix.Setgroups(hadGroups), unix.Setfsgid(hadGID), unix.Setfsuid(hadUID),
-		unix.Capset(&header, &had[0]), unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)) // new IDs change both
+		unix.Capset(&header, &had[0]), unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)) // changing IDs affects both the capabilities and this flag
 }

@@ -16,7 +16,7 @@ const (
 	// Released says that mezzo-init has read Go and is about to start the command. Its value isn't used.
 	Released Kind = 1
 	// Spawned says that the command was started. The value is its process id in mezzo-init's pid namespace. A visitor writes
-	// it again with 0 before the id becomes free.
+	// it again with 0 before the id can be reused.
 	Spawned Kind = 2
 	// Exited says that the command has ended. The value is its raw wait status, or on Windows its exit code.
 	Exited Kind = 3

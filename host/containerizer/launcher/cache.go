@@ -120,7 +120,7 @@ func (c *cache) fill(key cacheKey, e *cached, download func(string) error) (*os.
 	return file, err
 }
 
-// finish records the end of a download, and returns the files to delete. Those who have one open can still read it.
+// finish records the end of a download, and returns the files to delete. Anyone who has one open can still read it.
 func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err error) (unwanted []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -167,7 +167,7 @@ func TestCacheOfTinyFiles(t *testing.T) {
 	}
 }
 
-// Deleting a large file takes long. Other tasks can use the cache in the meantime.
+// Deleting a large file is slow. Other tasks can use the cache in the meantime.
 func TestCacheDeletesWithoutItsLock(t *testing.T) {
 	t.Parallel()
 	opened, err := openCache(t.TempDir(), 10, &fetcher.Counts{})

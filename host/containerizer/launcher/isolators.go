@@ -339,7 +339,7 @@ func (l *Launcher) recoverIsolator(i *isolatorState) {
 	}
 }
 
-// chargeRecovered tells an isolator whose the containers are, if it wants to know.
+// chargeRecovered tells an isolator which principal owns each container, if it's an Accountant.
 func (l *Launcher) chargeRecovered(i *isolatorState) {
 	accountant, ok := i.Isolator.(containerizer.Accountant)
 	if !ok {

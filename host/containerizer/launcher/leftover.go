@@ -11,7 +11,7 @@ import (
 // awaitLeftovers waits until a guest's own cgroup has no processes, so that their memory isn't offered to others. They can survive
 // SIGKILL, for example while another task traces them. Other containers have a pid namespace that ends only after its last process.
 //
-// It also returns when the clean-up has a result: then nobody is killing them any more, or the cgroup has other containers, too.
+// It also returns when the clean-up ends. By then, either nobody is killing the processes any more, or other containers share the cgroup.
 func (l *Launcher) awaitLeftovers(c *container, cleaned <-chan error) {
 	cgroup := c.recorded().Cgroup
 	left := func() bool { return cgroup != "" && len(cleaned) == 0 && hasProcesses(cgroup) }

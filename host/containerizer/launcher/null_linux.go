@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openNull opens the null device that commands without input get. If the agent may make mounts, that's a copy on a read-only file system.
-// Otherwise, root in an image could change the mode of the machine's /dev/null through its descriptor.
+// openNull opens the null device for commands without input. If the agent may make mounts, that's a copy on a read-only file system,
+// so that root in an image can't change the mode of the machine's /dev/null through its descriptor.
 func openNull() (*os.File, error) {
 	if fd, err := openOwnNull(); err == nil {
 		return os.NewFile(uintptr(fd), os.DevNull), nil
@@ -30,7 +30,7 @@ func openOwnNull() (int, error) {
 		return -1, err
 	}
 	defer unix.Close(top)                     //nolint:errcheck // as above
-	const path, number = "dev/null", 1<<8 | 3 // with the folder, it has its usual name in /proc
+	const path, number = "dev/null", 1<<8 | 3 // the folder gives it its usual name in /proc
 	err = errors.Join(unix.Mkdirat(top, "dev", 0o755), unix.Mknodat(top, path, unix.S_IFCHR, number), unix.Fchmodat(top, path, 0o666, 0),
 		unix.MountSetattr(top, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}))
 	if err != nil {

@@ -91,7 +91,7 @@ func TestVolumeOverSandboxInImage(t *testing.T) {
 	}
 }
 
-// mezzo-init holds the sandboxes of nested containers open, as the agent sees them. A check's program can't be a path through those.
+// mezzo-init holds descriptors for the sandboxes of nested containers, as the agent sees them. A check can't run a program through those.
 func TestCheckCannotUseDescriptorsOfInit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -38,7 +38,7 @@ func TestSignedConnections(t *testing.T) {
 	r.end("server")
 }
 
-// The collector of mezzo-init is off, and a command can make any number of calls.
+// mezzo-init's garbage collector is off, and a command can make any number of calls.
 func TestSigningKeepsNoMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

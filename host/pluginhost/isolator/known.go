@@ -6,7 +6,7 @@ import (
 )
 
 // maxKnown limits the size of all containers with their handles, in bytes. They must fit into one Recover call, or the plugin could never
-// start again. Tenants can make handles large, because these often contain paths.
+// start again. Tenants can make handles large, because handles often contain paths.
 const maxKnown = handshake.MaxMessage - 1<<20
 
 // known is a set of containers that tracks how large they are in a Recover call. The zero value is empty.
@@ -27,7 +27,7 @@ func sizeOf(c contract.Container) int {
 	return tags + len(c.ID) + len(c.Parent) + len(c.Instance) + len(c.Handle.Plugin) + len(c.Handle.Version) + len(c.Handle.Data)
 }
 
-// fits reports whether there is room to put a container. A principal can have three quarters of the room that others leave.
+// fits reports whether there is room to add or replace a container. A principal can have three quarters of the room that others leave.
 func (k *known) fits(c contract.Container, principal string) bool {
 	more := sizeOf(c)
 	if old, found := k.byID[c.ID]; found {

@@ -17,7 +17,7 @@ const (
 // HasDynamicUsers reports whether this process can change users. If not, a plugin with a Dynamic user runs as its host's user.
 func HasDynamicUsers() bool { return os.Geteuid() == 0 }
 
-// DynamicIDs returns the user IDs for plugins that no account has. The order is the same for the same seed, so that a plugin
+// DynamicIDs returns the dynamic user IDs that no account has. The order is the same for the same seed, so that a plugin
 // usually keeps its ID after a restart.
 func DynamicIDs(seed string) iter.Seq[int] {
 	h := fnv.New32a()

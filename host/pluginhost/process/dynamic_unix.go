@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// takeOver gives a plugin the files in its folder if it has had another dynamic user before.
+// takeOver gives a plugin the files in its folder if it ran as a different dynamic user before.
 func (c *credentials) takeOver(dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -21,7 +21,7 @@ func (c *credentials) takeOver(dir string) error {
 		return err
 	}
 	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || name == "." { // own changes it last, in case this is interrupted
+		if err != nil || name == "." { // own changes the folder itself last, in case the walk is interrupted
 			return err
 		}
 		owner, err := ownerOf(root, name)

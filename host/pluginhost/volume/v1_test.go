@@ -90,7 +90,7 @@ func TestWrongPathIsABug(t *testing.T) {
 	}
 }
 
-// Tasks hold their volumes' names before they are mounted. However many those are, the plugin recovers, and nothing in use is unmounted.
+// Volumes count as used before they are mounted. No matter how many there are, the plugin recovers, and nothing in use is unmounted.
 func TestRecoverWithMoreNamesThanFit(t *testing.T) {
 	t.Parallel()
 	d, dir := start(t, "good")

@@ -49,8 +49,8 @@ type Limits struct {
 	// Extremes limits how many numbers can be slow to parse: nonzero ones below 1e-30, and those above 1e30 with many digits. By default,
 	// there is no limit, because one response can contain numbers from many calls.
 	Extremes int
-	// Floats limits how many numbers are parsed as floats, including those that a repeated name replaces. Even ordinary ones can take ten
-	// times as long as usual. By default, there is no limit.
+	// Floats limits how many numbers are parsed as floats, including those that a duplicate key overwrites. Even one that looks ordinary can
+	// take ten times as long as usual. By default, there is no limit.
 	Floats int
 }
 

@@ -38,8 +38,8 @@ func (r *Room) tooLarge() error {
 	return fmt.Errorf("the image brings more than %d new bytes when unpacked, the limit of this agent's images.max_size", r.maxBytes)
 }
 
-// Limit returns a reader that fails if a layer is too long to fit. It takes no room. It's for the bytes that never reach the disk, such as those
-// after the end of an archive.
+// Limit returns a reader that fails if a layer is too long to fit. Reading from it doesn't use up room. It limits bytes that never reach the
+// disk, such as those after the end of an archive.
 func (r *Room) Limit(layer io.Reader) io.Reader { return &limited{layer: layer, room: r} }
 
 type limited struct {
