@@ -261,7 +261,7 @@ func (a *Agent) timerFired(id TimerID) {
 		a.cleanupLate(id.Key)
 	case TimerExit:
 		a.exitLate()
-	case TimerExecutor, TimerResize:
+	case TimerExecutor, TimerResize, TimerHold:
 		a.executorTimer(id)
 	case TimerOperation:
 		a.resendOperation(id.Key)

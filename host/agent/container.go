@@ -208,6 +208,8 @@ func (a *Agent) containerEnded(c *container) {
 		a.cancelTimer(c.task.timer(TimerKill))
 		a.cancelTimer(c.task.timer(TimerCompletion))
 		a.stopChecks(c.task)
+	} else {
+		a.unsettle(c.executor) // its memory is free; see keepers
 	}
 	a.setTimer(c.cleanupTimer(), a.cfg.CleanupTimeout)
 }

@@ -207,7 +207,7 @@ func (a *Agent) settle(e *executor) {
 		a.resize(e)
 	case e.stop != 0:
 	case e.container.phase == phaseAuthorizing:
-		if e.allowed && e.next() != nil {
+		if e.allowed && e.next() != nil && !a.holdBack(e) {
 			a.launchExecutor(e)
 		}
 	case e.container.phase == phaseLaunching:

@@ -132,13 +132,15 @@ const (
 	TimerExecutor
 	// TimerResize fires when it's time to repeat a Resize that has failed. Key: the container's id.
 	TimerResize
+	// TimerHold fires when an executor's tasks have waited too long for other executors to end. Key: its container's id.
+	TimerHold
 )
 
 var timerNames = []string{
 	TimerPing: "ping", TimerRegister: "register", TimerUpdate: "update", TimerKill: "kill",
 	TimerCompletion: "completion", TimerCleanup: "cleanup", TimerSandbox: "sandbox", TimerExit: "exit",
 	TimerWork: "work", TimerOperation: "operation", TimerCheck: "check", TimerHealth: "health", TimerReport: "report",
-	TimerExecutor: "executor", TimerResize: "resize",
+	TimerExecutor: "executor", TimerResize: "resize", TimerHold: "hold",
 }
 
 // String returns the kind's name.

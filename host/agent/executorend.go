@@ -137,6 +137,8 @@ func (a *Agent) executorTimer(id TimerID) {
 	switch e := c.executor; {
 	case id.Kind == TimerResize:
 		a.unsettle(e)
+	case id.Kind == TimerHold:
+		a.holdTimedOut(e)
 	case !e.custom:
 		if e.idle() {
 			a.destroyExecutor(e, stopIdle)
@@ -186,6 +188,7 @@ func (a *Agent) finishExecutor(e *executor, status *mesos.TaskStatus) {
 	if c := e.container; c != nil {
 		a.cancelTimer(e.timer(TimerExecutor))
 		a.cancelTimer(e.timer(TimerResize))
+		a.endHold(e)
 		switch {
 		case c.phase == phaseAuthorizing:
 			delete(a.containers, c.id)

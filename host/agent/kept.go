@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -45,26 +46,32 @@ type taskMemory struct {
 	requested resource.Scalar // by the tasks that haven't ended
 	granted   resource.Scalar // the most that the containers may use for tasks, because they haven't shrunk yet
 	kept      resource.Scalar // what is granted but not requested, if an executor can't be made to give it back
+	ending    resource.Scalar // the same, if the agent can only wait for the executor's end
 }
 
 // keepers are the executors of one principal that have memory for tasks. An executor can keep the memory of an ended task for
 // a while, because the next task may need it again. But nobody is charged for that, and one task could visit any number of executors.
 // So together, they can keep only as much as their tasks have requested at one time.
+//
+// An executor can survive SIGKILL, so the same limit applies again to those that are ending. Beyond it, the others get no more memory.
 type keepers struct {
 	taskMemory
 	peak    resource.Scalar // of requested
 	keeping []*executor     // those that keep some, oldest first
+	waiting []*executor     // see holdBack
 }
 
 // taskMemory returns what an executor adds to its principal's keepers.
 func (a *Agent) taskMemory(e *executor) (m taskMemory) {
-	running := e.stage == stageAlive && e.container != nil && e.container.phase == phaseRunning
-	if !running || e.stop != 0 && e.stop != stopShutdown {
+	if e.stage != stageAlive || e.container == nil || e.container.phase != phaseRunning {
 		return m
 	}
 	m.requested = e.ofTasks.Amount("mem")
 	m.granted = max(e.granted, m.requested)
-	if e.overdrawn || a.keepsSize(e) {
+	switch {
+	case e.stop != 0 && e.stop != stopShutdown:
+		m.ending = m.granted - m.requested
+	case e.overdrawn || a.keepsSize(e):
 		m.kept = m.granted - m.requested
 	}
 	return m
@@ -88,12 +95,20 @@ func (a *Agent) countKept(e *executor) *keepers {
 	k.requested += is.requested - was.requested
 	k.granted += is.granted - was.granted
 	k.kept += is.kept - was.kept
+	k.ending += is.ending - was.ending
 	k.peak = max(k.peak, k.requested)
 	switch {
 	case was.kept == 0 && is.kept > 0:
 		k.keeping = append(k.keeping, e)
 	case was.kept > 0 && is.kept == 0:
 		k.keeping = slices.DeleteFunc(k.keeping, func(other *executor) bool { return other == e })
+	}
+	if waiting := k.waiting; len(waiting) > 0 && k.ending <= k.peak {
+		k.waiting = nil
+		work.Each(a.budget, waiting, func(e *executor) {
+			a.cancelTimer(e.timer(TimerHold))
+			a.unsettle(e)
+		})
 	}
 	if k.granted == 0 {
 		delete(a.keepers, principal)
@@ -127,4 +142,34 @@ func (a *Agent) destroyKeeper(e *executor) {
 		a.noteEviction(e, "its principal's executors keep too much memory of tasks that have ended")
 		a.destroyExecutor(e, stopOverdrawn)
 	}
+}
+
+// holdBack reports whether an executor has to wait before it starts or grows, because its principal has too much memory in executors
+// that are ending. They usually end within milliseconds. One that hangs is never too much by itself.
+func (a *Agent) holdBack(e *executor) bool {
+	k := a.keepers[e.framework.principal]
+	if k == nil || k.ending <= k.peak || len(e.queue) == 0 {
+		return false
+	}
+	if _, set := a.timers[e.timer(TimerHold)]; !set {
+		k.waiting = append(k.waiting, e)
+		a.setTimer(e.timer(TimerHold), a.cfg.ShutdownGrace+longestGrace)
+	}
+	return true
+}
+
+// endHold undoes holdBack.
+func (a *Agent) endHold(e *executor) {
+	a.cancelTimer(e.timer(TimerHold))
+	if k := a.keepers[e.framework.principal]; k != nil {
+		k.waiting = slices.DeleteFunc(k.waiting, func(other *executor) bool { return other == e })
+	}
+}
+
+// holdTimedOut refuses the tasks of an executor that has been held back for too long.
+func (a *Agent) holdTimedOut(e *executor) {
+	a.endHold(e)
+	work.Each(a.budget, slices.Clone(e.queue), func(g *group) {
+		a.refuseGroup(g, noRoom("this principal has executors that were killed but haven't exited, and they keep too much memory"))
+	})
 }

@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -129,6 +130,63 @@ func TestMemoryKeptDuringShutdown(t *testing.T) {
 		h.finish(id)
 	}
 	h.expectDestroyed("a", "b")
+}
+
+// survive leaves the memory of one task in each executor. All but the last are destroyed, and don't exit.
+func (h *heaps) survive(executors ...string) {
+	for _, id := range executors {
+		h.launch(id)
+		h.finish(id)
+	}
+	h.expectDestroyed(executors[:len(executors)-1]...)
+}
+
+// getsMemory sends a task to an executor, and reports whether that starts or grows at once.
+func (h *heaps) getsMemory(task, executor string) bool {
+	from := len(h.log)
+	h.say(inExecutor(task, h.containers[executor] == "", with(func(ti *mesos.TaskInfo) { ti.Executor.ExecutorId.Value = &executor })))
+	return h.gaveMemory(from)
+}
+
+func (h *heaps) gaveMemory(from int) bool {
+	return slices.ContainsFunc(h.log[from:], func(e Effect) bool {
+		_, launch := e.(Launch)
+		resize, _ := e.(Resize)
+		return launch || !resize.Resources.IsEmpty()
+	})
+}
+
+// A principal can't keep more and more memory in executors that survive SIGKILL.
+func TestMemoryKeptInSurvivors(t *testing.T) {
+	t.Parallel()
+	for name, executor := range map[string]string{"new executor": "d", "running executor": "c"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newHeaps(t)
+			h.survive("a", "b", "c")
+			h.full[h.containers["c"]] = false
+			h.pass(longestGrace)
+			h.answer()
+			if h.getsMemory("refused", executor) {
+				t.Fatal("the executor got more memory")
+			}
+			h.run("command")
+			h.pass(h.a.cfg.ShutdownGrace + longestGrace)
+			if s := h.lastUpdate("refused"); s.GetState() != mesos.TaskState_TASK_FAILED || !strings.Contains(s.GetMessage(), "haven't exited") {
+				t.Fatalf("after the timeout: %v", s)
+			}
+			if k := h.a.keepers[""]; len(k.waiting) > 0 {
+				t.Errorf("%d executors still wait", len(k.waiting))
+			}
+			if h.getsMemory("late", executor) {
+				t.Fatal("the executor got more memory at the second attempt")
+			}
+			from := len(h.log)
+			if h.container(containerizer.Exited{ID: h.containers["a"]}); !h.gaveMemory(from) {
+				t.Error("the task still waits, although only one executor hangs")
+			}
+		})
+	}
 }
 
 // Executors that have been busy at the same time can all keep their heaps until their next tasks.

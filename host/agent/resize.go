@@ -146,6 +146,7 @@ func (a *Agent) resize(e *executor) (right bool) {
 	case e.sizing != nil || failed && len(e.queue) == 0:
 	case e.sized.equal(want):
 		return true
+	case want.resources.Amount("mem") > e.sized.resources.Amount("mem") && a.holdBack(e):
 	default:
 		e.sizing = &want
 		a.emit(Resize{Container: e.container.id, Resources: want.resources, Limits: want.limits})
