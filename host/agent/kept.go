@@ -69,7 +69,7 @@ func (a *Agent) taskMemory(e *executor) (m taskMemory) {
 	m.requested = e.ofTasks.Amount("mem")
 	m.granted = max(e.granted, m.requested)
 	switch {
-	case e.stop != 0 && e.stop != stopShutdown:
+	case a.keepsSize(e) && (e.stop != stopShutdown || !e.custom): // a group has usually freed it, so its tasks keep their grace period
 		m.ending = m.granted - m.requested
 	case e.overdrawn || a.keepsSize(e):
 		m.kept = m.granted - m.requested

@@ -44,6 +44,21 @@ func (h *heaps) launch(executors ...string) {
 	}
 }
 
+// runGroup starts a default executor with a small task and a large one. It returns the containers of the executor and the large task.
+func (h *heaps) runGroup(id string) (executor, large string) {
+	pod := with(func(ti *mesos.TaskInfo) { inPod(ti); ti.Executor.ExecutorId.Value = &id })
+	small := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
+	h.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_RunGroup{RunGroup: &linkv1.RunGroup{
+		Tasks: []*linkv1.RunTask{inExecutor("small"+id, true, pod, small).GetRunTask(), inExecutor(id, true, pod).GetRunTask()},
+	}}})
+	f := h.a.frameworks["f1"]
+	executor, large = f.current[id].container.id, f.tasks[id].own.id
+	for _, c := range []string{executor, f.tasks["small"+id].own.id, large} {
+		h.container(containerizer.Started{ID: c, Pid: 42})
+	}
+	return executor, large
+}
+
 func (h *heaps) finish(executors ...string) {
 	for _, id := range executors {
 		h.step(ExecutorCall{ID: 2, Container: h.containers[id], Call: &executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{
@@ -102,16 +117,7 @@ func TestMemoryKeptInManyGroups(t *testing.T) {
 	t.Parallel()
 	h := newHeaps(t)
 	for _, id := range []string{"a", "b", "c"} {
-		pod := with(func(ti *mesos.TaskInfo) { inPod(ti); ti.Executor.ExecutorId.Value = &id })
-		small := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
-		h.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_RunGroup{RunGroup: &linkv1.RunGroup{
-			Tasks: []*linkv1.RunTask{inExecutor("small"+id, true, pod, small).GetRunTask(), inExecutor(id, true, pod).GetRunTask()},
-		}}})
-		f := h.a.frameworks["f1"]
-		executor, large := f.current[id].container.id, f.tasks[id].own.id
-		for _, c := range []string{executor, f.tasks["small"+id].own.id, large} {
-			h.container(containerizer.Started{ID: c, Pid: 42})
-		}
+		executor, large := h.runGroup(id)
 		h.full[executor] = true
 		h.container(containerizer.Exited{ID: large, Known: true})
 		h.container(containerizer.Cleaned{ID: large})
@@ -130,6 +136,22 @@ func TestMemoryKeptDuringShutdown(t *testing.T) {
 		h.finish(id)
 	}
 	h.expectDestroyed("a", "b")
+}
+
+// The tasks of groups that are shut down one after another keep their grace period.
+func TestGroupsShutDownInTurn(t *testing.T) {
+	t.Parallel()
+	h := newHeaps(t)
+	for _, id := range []string{"a", "b"} {
+		_, large := h.runGroup(id)
+		h.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{FrameworkId: "f1", ExecutorId: id}}})
+		h.exited(large, 0)
+		h.answer()
+	}
+	h.expectDestroyed()
+	if h.getsMemory("next", "c") {
+		t.Error("the memory that they may still have doesn't count")
+	}
 }
 
 // survive leaves the memory of one task in each executor. All but the last are destroyed, and don't exit.
