@@ -35,6 +35,7 @@ type Agent struct {
 	loans      work.Loans
 	refusals   work.Complaints
 	sandboxes  map[string][]*Sandbox // of ended tasks, by principal, oldest first
+	undeleted  map[string]int        // by principal: those, and the ones that are being removed
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
 	unpaid     map[string]int        // by principal; see countUnpaid
@@ -83,7 +84,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 		agentID:    rec.AgentID,
 		epoch:      rec.Contents.Epoch,
 		frameworks: map[string]*framework{},
-		memory:     map[string]int{}, sandboxes: map[string][]*Sandbox{},
+		memory:     map[string]int{}, sandboxes: map[string][]*Sandbox{}, undeleted: map[string]int{},
 		containers: map[string]*container{},
 		undecided:  map[string]*group{}, unpaid: map[string]int{}, keepers: map[string]*keepers{},
 		operations: map[string]*operation{},

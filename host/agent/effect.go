@@ -163,7 +163,7 @@ type CancelTimer struct{ ID TimerID }
 
 // RemoveSandbox deletes a sandbox, and then its parents up to the work directory, as long as they're empty.
 // SandboxRemoved answers it.
-type RemoveSandbox struct{ Directory string }
+type RemoveSandbox struct{ Principal, Directory string }
 
 // Exit ends the agent's process. It's the last effect of an Agent.
 type Exit struct {

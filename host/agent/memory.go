@@ -14,6 +14,8 @@ const (
 	MaxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20
+	// removalBytes estimates the memory for a sandbox that waits to be removed.
+	removalBytes = 8 << 10
 )
 
 // sizeOf estimates the memory that a task's description takes. The agent keeps it encoded, and much of it decoded as well.
@@ -49,11 +51,18 @@ func (a *Agent) ReportMemory(report func(principal string, bytes int)) { a.loans
 
 // lacks returns why the agent has no room for what a framework has added and for more bytes, or "" if it has.
 func (a *Agent) lacks(f *framework, more int) string {
-	if a.lacking == "" && a.memory[f.principal]+more > MaxPrincipalBytes {
+	room := MaxPrincipalBytes - a.memory[f.principal] - more
+	// A task can make the removal of a sandbox take any time, and others then pile up behind it.
+	switch excess := a.undeleted[f.principal] - a.cfg.MaxSandboxes; {
+	case a.lacking != "":
+		return a.lacking
+	case room < 0:
 		return fmt.Sprintf("this principal's task descriptions and open requests would take more than %d MiB of the agent's memory; "+
 			"pass large data by URI", MaxPrincipalBytes>>20)
+	case excess > room/removalBytes:
+		return fmt.Sprintf("%d sandboxes of this principal wait to be deleted; try again later", excess)
 	}
-	return a.lacking
+	return ""
 }
 
 // size returns the memory that a completed executor takes.

@@ -22,6 +22,7 @@ func (a *Agent) keepSandbox(c record.Container) {
 func (a *Agent) scheduleRemoval(c record.Container) {
 	s := &Sandbox{Framework: c.Framework, Executor: c.Executor, Container: c.ID, Directory: c.Directory, Ended: c.Ended, principal: c.Principal}
 	a.counts.removals++
+	a.undeleted[s.principal]++
 	a.view.addSandbox(s)
 	a.setTimer(TimerID{Kind: TimerSandbox, Key: s.Directory}, s.Ended.Add(a.cfg.GCDelay).Sub(a.now.Wall))
 	kept := a.sandboxes[s.principal]
@@ -34,11 +35,11 @@ func (a *Agent) scheduleRemoval(c record.Container) {
 
 // removeSandbox starts to remove a sandbox. From then on, it doesn't count against MaxSandboxes.
 func (a *Agent) removeSandbox(directory string) {
-	a.emit(RemoveSandbox{Directory: directory})
 	s, ok := a.view.sandboxes.Get([]byte(directory))
 	if !ok {
 		return
 	}
+	a.emit(RemoveSandbox{Principal: s.principal, Directory: directory})
 	if i := slices.Index(a.sandboxes[s.principal], s); i >= 0 {
 		a.sandboxes[s.principal] = slices.Delete(a.sandboxes[s.principal], i, i+1)
 	}
@@ -60,6 +61,9 @@ func (a *Agent) sandboxRemoved(e SandboxRemoved) {
 		return
 	}
 	if s := a.view.removeSandbox(e.Directory); s != nil {
+		if a.undeleted[s.principal]--; a.undeleted[s.principal] == 0 {
+			delete(a.undeleted, s.principal)
+		}
 		a.counts.removals--
 		a.counts.removalsSucceeded++
 		a.write(record.ContainerKey(s.Container), nil)

@@ -78,3 +78,45 @@ func TestTooManySandboxes(t *testing.T) {
 		t.Errorf("removed %q", removed)
 	}
 }
+
+// If a principal's sandboxes aren't deleted, it can't add more without limit. Others can still launch tasks.
+func TestSandboxesDontPileUp(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.MaxSandboxes = 2 })
+	r.register()
+	const room = 100
+	r.step(Borrowed{Principal: "batch", Bytes: MaxPrincipalBytes - room*removalBytes})
+	var waiting []RemoveSandbox
+	launch := func(principal string) (launched bool) {
+		r.log = nil
+		r.say(runMessage("f1", "t1", func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) { fi.Principal = &principal }))
+		if c := r.a.task("f1", "t1").own; c != nil {
+			launched = true
+			r.container(containerizer.Failed{ID: c.id})
+		}
+		r.ack("t1")
+		for _, e := range r.log {
+			if e, ok := e.(RemoveSandbox); ok {
+				waiting = append(waiting, e)
+			}
+		}
+		return launched
+	}
+	for launch("batch") {
+		if len(waiting) > room {
+			t.Fatalf("%d sandboxes wait to be deleted", len(waiting))
+		}
+	}
+	if why := r.lastUpdate("t1").GetMessage(); len(waiting) < room-1 || waiting[0].Principal != "batch" || !strings.Contains(why, "wait to be deleted") {
+		t.Fatalf("with %d waiting: %s", len(waiting), why)
+	}
+	if !launch("web") {
+		t.Error("another principal's task was refused")
+	}
+	for _, e := range waiting {
+		r.step(SandboxRemoved{Directory: e.Directory})
+	}
+	if !launch("batch") {
+		t.Error("a task was refused after the sandboxes were deleted")
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/tracing"
 	"github.com/mezzo-cluster/mezzo/host/trash"
 	"github.com/mezzo-cluster/mezzo/host/version"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -109,26 +110,29 @@ func (a *agentDaemon) fail(err error) {
 
 // sandboxPort deletes sandboxes.
 type sandboxPort struct {
-	daemon *agentDaemon
-	// slots limits how many are deleted at the same time. There can be many after a start, and one with millions of
-	// files shouldn't block all others.
-	slots chan struct{}
+	remove func(dir string) error
+	post   func(agent.Event)
+	turns  turn.Lines
 }
 
-func newSandboxPort(a *agentDaemon) sandboxPort {
-	const atOnce = 4
-	return sandboxPort{a, make(chan struct{}, atOnce)}
+// removalsAtOnce is how many sandboxes of one principal are deleted at a time. Principals don't wait for each other, because a task can
+// make a removal take any time: it can keep a folder of the sandbox open, and make new ones below it.
+const removalsAtOnce = 4
+
+func newSandboxPort(a *agentDaemon) *sandboxPort {
+	return &sandboxPort{
+		remove: func(dir string) error { return trash.Remove(a.conf.WorkDir, dir) },
+		post:   func(e agent.Event) { a.loop.Post(e) },
+	}
 }
 
-func (p sandboxPort) Remove(dir string) {
+func (p *sandboxPort) Remove(principal, dir string) {
 	go func() {
-		p.slots <- struct{}{}
-		defer func() { <-p.slots }()
 		removed := agent.SandboxRemoved{Directory: dir}
-		if err := trash.Remove(p.daemon.conf.WorkDir, dir); err != nil {
+		if err := p.turns.Do(context.Background(), principal, removalsAtOnce, func() error { return p.remove(dir) }); err != nil {
 			removed.Err = err.Error()
 		}
-		p.daemon.loop.Post(removed)
+		p.post(removed)
 	}()
 }
 

@@ -80,8 +80,8 @@ type Resizer interface {
 
 // Sandboxes deletes sandboxes.
 type Sandboxes interface {
-	// Remove starts deleting a directory. agent.SandboxRemoved follows.
-	Remove(directory string)
+	// Remove starts deleting a principal's directory. agent.SandboxRemoved follows.
+	Remove(principal, directory string)
 }
 
 // AgentTimers sends agent.TimerFired events.
@@ -160,7 +160,7 @@ func (x *AgentExecutor) do(ctx context.Context, effect agent.Effect) error {
 	case agent.CancelTimer:
 		p.Timers.Cancel(e.ID)
 	case agent.RemoveSandbox:
-		p.Sandboxes.Remove(e.Directory)
+		p.Sandboxes.Remove(e.Principal, e.Directory)
 	case agent.Exit:
 		p.Process.Exit(e)
 	case agent.Log:

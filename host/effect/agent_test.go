@@ -43,7 +43,7 @@ func (w *agentWorld) Probe(_ context.Context, id string, _ containerizer.Probe) 
 }
 
 func (w *agentWorld) Destroy(_ context.Context, id string) { w.note("destroy %s", id) }
-func (w *agentWorld) Remove(directory string)              { w.note("remove %s", directory) }
+func (w *agentWorld) Remove(whose, dir string)             { w.note("remove %s of %s", dir, whose) }
 func (w *agentWorld) Set(id agent.TimerID, d time.Duration) {
 	w.note("set %d %s %s", id.Kind, id.Key, d)
 }
@@ -88,7 +88,7 @@ func TestAgentEffects(t *testing.T) {
 		{agent.Probe{Container: "x"}, "probe x"},
 		{agent.SetTimer{ID: timer, After: time.Second}, fmt.Sprintf("set %d f/t 1s", agent.TimerKill)},
 		{agent.CancelTimer{ID: timer}, fmt.Sprintf("cancel %d", agent.TimerKill)},
-		{agent.RemoveSandbox{Directory: "/d"}, "remove /d"},
+		{agent.RemoveSandbox{Principal: "p", Directory: "/d"}, "remove /d of p"},
 		{agent.Exit{Reason: "over"}, "exit over"},
 	}
 	var w agentWorld

@@ -149,7 +149,7 @@ func (c *containerPort) Destroy(_ context.Context, id string) {
 }
 
 // Remove removes a sandbox.
-func (s *sandboxPort) Remove(directory string) {
+func (s *sandboxPort) Remove(_, directory string) {
 	p := (*process)(s)
 	if !p.alive() {
 		return
