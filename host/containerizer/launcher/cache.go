@@ -18,7 +18,8 @@ import (
 // read the folder. mezzo-fetch, which runs as the task's user, gets open files.
 type cache struct {
 	folder string
-	size   int64 // the most that it may keep, in bytes
+	kept   string // the folder in it with the files; each start has its own
+	size   int64  // the most that it may keep, in bytes
 	counts *fetcher.Counts
 	remove func(path string) error
 
@@ -52,16 +53,24 @@ type cached struct {
 	last int // the clock when it was last used
 }
 
-// openCache empties the folder: after a restart, nobody knows what is complete.
+// openCache returns an empty cache: after a restart, nobody knows what is complete. It deletes what is in the folder in the background,
+// because a task that has found one of its downloads can make that take any time.
 func openCache(folder string, size int64, counts *fetcher.Counts) (*cache, error) {
 	if folder == "" || size <= 0 {
 		return nil, nil //nolint:nilnil // there is no cache
 	}
-	err := errors.Join(trash.Remove(filepath.Dir(folder), folder), os.MkdirAll(folder, 0o711), os.Mkdir(filepath.Join(folder, "kept"), 0o700)) //nolint:gosec // see download
-	if err != nil {
-		return nil, fmt.Errorf("empty the fetcher's cache: %w", err)
+	if err := os.MkdirAll(folder, 0o711); err != nil { //nolint:gosec // see download
+		return nil, fmt.Errorf("make the fetcher's cache: %w", err)
 	}
-	return &cache{folder: folder, size: size, counts: counts, remove: os.Remove, entries: map[cacheKey]*cached{}}, nil
+	old, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, fmt.Errorf("read the fetcher's cache: %w", err)
+	}
+	for _, e := range old {
+		go trash.Remove(folder, filepath.Join(folder, e.Name())) //nolint:errcheck // at worst, the next start does it
+	}
+	kept := filepath.Join(folder, "kept-"+rand.Text())
+	return &cache{folder: folder, kept: kept, size: size, counts: counts, remove: os.Remove, entries: map[cacheKey]*cached{}}, nil
 }
 
 // open returns a URI's content. If nobody has it, open calls download, which puts the file "content" into a folder. Others who want the
@@ -145,11 +154,14 @@ func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err e
 func (c *cache) download(key cacheKey, download func(string) error) (*os.File, int64, error) {
 	c.mu.Lock()
 	c.made++
-	kept := filepath.Join(c.folder, "kept", fmt.Sprint(c.made))
+	kept := filepath.Join(c.kept, fmt.Sprint(c.made))
 	c.mu.Unlock()
 	// Other tasks of the user can't list the folder above, so they don't find this one.
 	folder := filepath.Join(c.folder, rand.Text())
-	err := os.Mkdir(folder, 0o700)
+	err := os.MkdirAll(c.kept, 0o700) // not at the start, when the disk may be full
+	if err == nil {
+		err = os.Mkdir(folder, 0o700)
+	}
 	if err != nil {
 		return nil, 0, err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 )
@@ -76,6 +77,27 @@ func TestCache(t *testing.T) {
 	if got, err := c.read("aaaa"); err != nil || got != "aaaa" {
 		t.Errorf("after the file was removed: %q, %v", got, err)
 	}
+}
+
+// A new cache deletes the files of the last one in the background, and keeps its own apart from them.
+func TestCacheAfterRestart(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		for _, uri := range []string{"old", "new"} {
+			opened, err := openCache(folder, 10, &fetcher.Counts{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := (&testCache{t: t, cache: opened, downloads: map[string]int{}}).read(uri); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if files, _ := filepath.Glob(filepath.Join(folder, "*", "*")); len(files) != 1 || filepath.Dir(files[0]) != opened.kept {
+				t.Errorf("the %s cache has the files %v", uri, files)
+			}
+		}
+	})
 }
 
 // Tasks that want the same file wait for one download. If its task is killed, another one downloads the file.
@@ -145,7 +167,7 @@ func TestReplacedDownload(t *testing.T) {
 	if file, _, err := openDownloaded(secret, own+1); err == nil {
 		t.Errorf("%s belongs to somebody else", file.Name())
 	}
-	if left, _ := filepath.Glob(filepath.Join(folder, "kept", "*")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(c.kept, "*")); len(left) > 0 {
 		t.Errorf("the cache has the files %v", left)
 	}
 }
