@@ -20,7 +20,11 @@ import (
 // as many, and says why. But it sees only complete ones, and a line of four bytes takes 150 in memory.
 const mostLines = 200
 
-var errManyLines = errors.New("the request's header has too many lines")
+// mostCommas limits the commas in the field Trailer. The server makes a map of the names in it before the API sees the request, and
+// thousands take milliseconds. For simplicity, all fields that begin with T count; of the usual ones, Tracestate has the most, up to 31.
+const mostCommas = 64
+
+var errManyLines = errors.New("the request's header has too many lines or trailer names")
 
 // headerListener accepts connections for an HTTP server, and limits the lines in the headers of their requests.
 type headerListener struct {
@@ -83,10 +87,15 @@ type headerConn struct {
 	lines       int
 	empty, body bool
 	text        bool // the request has begun: clients may send empty lines before it
+	trailer     bool // the current field may be Trailer
+	commas      int  // in such fields
 }
 
 // begin must be called before the next request.
-func (c *headerConn) begin() { c.lines, c.empty, c.text, c.body = 0, false, false, false }
+func (c *headerConn) begin() {
+	c.lines, c.empty, c.text, c.body = 0, false, false, false
+	c.trailer, c.commas = false, 0
+}
 
 // Read implements net.Conn.
 func (c *headerConn) Read(b []byte) (int, error) {
@@ -101,13 +110,13 @@ func (c *headerConn) Read(b []byte) (int, error) {
 	if n > 0 {
 		c.meter.delivered()
 	}
-	if c.count(b[:n]); c.lines > mostLines {
+	if c.count(b[:n]); c.lines > mostLines || c.commas > mostCommas {
 		return 0, errManyLines
 	}
 	return n, err
 }
 
-// count counts lines up to the end of the header, which is an empty line.
+// count counts lines and commas up to the end of the header, which is an empty line.
 func (c *headerConn) count(data []byte) {
 	for _, x := range data {
 		switch {
@@ -117,6 +126,12 @@ func (c *headerConn) count(data []byte) {
 			c.lines++
 			c.body, c.empty = c.empty && c.text, true
 		case x != '\r':
+			if c.empty && x != ' ' && x != '\t' { // an indented line continues a field
+				c.trailer = x == 'T' || x == 't'
+			}
+			if c.trailer && x == ',' {
+				c.commas++
+			}
 			c.empty, c.text = false, true
 		}
 	}

@@ -24,6 +24,9 @@ func TestHeaderLines(t *testing.T) {
 		{head + "\n" + body, io.EOF},
 		{head + strings.Repeat("a:\r\n", mostLines) + "\r\n", errManyLines},
 		{head + strings.Repeat("a:\n", mostLines), errManyLines},
+		{head + "Trailer: " + strings.Repeat("a,", mostCommas+1), errManyLines},
+		{head + "trailer: a,\r\n " + strings.Repeat("a,", mostCommas), errManyLines},
+		{head + "Te: a\r\nGroups: " + strings.Repeat("a,", 2*mostCommas) + "\r\n\r\nT" + strings.Repeat(",", 2*mostCommas), io.EOF},
 	} {
 		for _, size := range []int{1, 7, 4096} {
 			ours, theirs := net.Pipe()

@@ -111,6 +111,7 @@ func (s *Server) Handler() http.Handler {
 	// Strangers need a new connection for each request. Otherwise, they could get thousands of answers in a row while others wait.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
+		r.Trailer = nil // nothing reads it, and the names that a header announces take 20 times their length in memory
 		guarded.ServeHTTP(w, r)
 	})
 }

@@ -57,3 +57,13 @@ func TestStrangersNeedNewConnections(t *testing.T) {
 		_ = conn.Close()
 	}
 }
+
+// The names of a trailer would stay in memory for as long as their request waits.
+func TestTrailersAreDropped(t *testing.T) {
+	t.Parallel()
+	r := httptest.NewRequest(http.MethodGet, "/a/../b", nil)
+	r.Trailer = http.Header{"A": nil}
+	if (&api.Server{}).Handler().ServeHTTP(httptest.NewRecorder(), r); r.Trailer != nil {
+		t.Errorf("the request still has the trailer %v", r.Trailer)
+	}
+}
