@@ -51,6 +51,7 @@ func params(r *http.Request, longest int64) (url.Values, error) {
 		count += len(values)
 	}
 	if count > maxParams {
+		r.Form, r.PostForm = nil, nil // the client can keep the request in memory by not reading the answer
 		return nil, BadRequest("The request has %d parameters; the limit is %d", count, maxParams)
 	}
 	return r.Form, nil

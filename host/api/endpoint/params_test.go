@@ -36,3 +36,22 @@ func TestErrorsAreShort(t *testing.T) {
 		t.Errorf("the text has %d bytes", n)
 	}
 }
+
+// A client can keep a refused request in memory, by not sending its body or not reading the answer.
+func TestRefusedParamsAreNotKept(t *testing.T) {
+	t.Parallel()
+	many := strings.Repeat("a&", maxParams) + "a"
+	for _, r := range []*http.Request{
+		httptest.NewRequest(http.MethodPost, "/state?"+many, strings.NewReader(strings.Repeat("x", 2*shortForm))),
+		httptest.NewRequest(http.MethodPost, "/state", strings.NewReader(many)),
+	} {
+		w := httptest.NewRecorder()
+		Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, err := Params(r)
+			Fail(w, err)
+		}), DefaultLimits(), false).ServeHTTP(w, r)
+		if kept := len(r.Form["a"]) + len(r.PostForm["a"]); w.Code != http.StatusBadRequest || kept > 0 {
+			t.Errorf("%.10s: got status %d, and %d parameters are kept", r.URL, w.Code, kept)
+		}
+	}
+}

@@ -105,6 +105,10 @@ func limitBody(next http.Handler, limits Limits) http.Handler {
 			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request's header has more than %d fields", maxFields)
 			return
 		}
+		if strings.Count(r.URL.RawQuery, "&") >= maxParams {
+			refuse(w, http.StatusBadRequest, "The request's query has more than %d parameters", maxParams)
+			return
+		}
 		next.ServeHTTP(w, r)
 	})
 }
