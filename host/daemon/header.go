@@ -41,7 +41,7 @@ func (l headerListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &headerConn{Conn: stream.Conn{Conn: raw}, raw: raw}
+	c := &headerConn{Conn: stream.Conn{Conn: raw}, raw: raw, cancel: func() {}}
 	if l.tls != nil {
 		c.meter = &meteredConn{Conn: raw}
 		secure := tls.Server(c.meter, l.tls)
@@ -83,6 +83,7 @@ type headerConn struct {
 	meter     *meteredConn         // nil without TLS
 	handshake func() error         // nil without TLS, and after the handshake
 	state     *tls.ConnectionState // nil without TLS, and before the handshake
+	cancel    func()               // ends the context of the connection's requests
 	// lines counts the lines of the header so far, and empty is set at the beginning of each.
 	lines       int
 	empty, body bool
@@ -95,6 +96,19 @@ type headerConn struct {
 func (c *headerConn) begin() {
 	c.lines, c.empty, c.text, c.body = 0, false, false, false
 	c.trailer, c.commas = false, 0
+}
+
+// Close implements net.Conn.
+func (c *headerConn) Close() error {
+	c.cancel()
+	return c.Conn.Close()
+}
+
+// abort closes the connection without TLS's closing message, because the client may not be reading. It also ends the request. The server
+// doesn't notice a closed connection while a body is unread, so handlers that wait for something would pile up.
+func (c *headerConn) abort() {
+	c.cancel()
+	_ = c.raw.Close()
 }
 
 // Read implements net.Conn.
@@ -144,7 +158,7 @@ func showConn(s *http.Server) {
 	connContext, next := s.ConnContext, s.Handler
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		if h, ok := conn.(*headerConn); ok {
-			ctx = context.WithValue(stream.WithConn(ctx, &h.Conn), key{}, h)
+			ctx, h.cancel = context.WithCancel(context.WithValue(stream.WithConn(ctx, &h.Conn), key{}, h))
 			if h.meter != nil {
 				ctx = endpoint.WithTLSBuffers(ctx, &h.meter.buffers)
 			}

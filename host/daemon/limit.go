@@ -267,8 +267,9 @@ func (c *spareConns) closeOne() bool {
 	c.forget(conn)
 	c.mu.Unlock()
 	if h, ok := conn.(*headerConn); ok {
-		conn = h.raw // skip TLS's closing message: the client may not be reading
+		h.abort()
+	} else {
+		_ = conn.Close()
 	}
-	_ = conn.Close()
 	return true
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -196,6 +197,24 @@ func TestFewStrangersAtATime(t *testing.T) {
 	dialTCP(t, l)
 	dialTCP(t, l)
 	refusedConn(t, first)
+}
+
+// A stranger's request ends with its connection, even if its body is unread. Otherwise, any number of them could wait for a sign-in.
+func TestClosedStrangersDontWait(t *testing.T) {
+	t.Parallel()
+	l, requests := tcpListener(t), make(chan context.Context)
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { //nolint:gosec // needs no timeouts
+		requests <- r.Context()
+		<-t.Context().Done()
+	})}
+	spare := newSpareConns(server, 10)
+	showConn(server)
+	go server.Serve(headerListener{Listener: l})
+	defer server.Close()
+	say(t, dialTCP(t, l), "GET / HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n")
+	if ctx := <-requests; !spare.closeOne() || ctx.Err() == nil {
+		t.Error("the request goes on")
+	}
 }
 
 // A stranger who keeps connecting doesn't close the connection of a client whose request is still on its way.
