@@ -80,7 +80,7 @@ func (a *API) start(w http.ResponseWriter, r *http.Request) (string, error) {
 
 func (a *API) callback(w http.ResponseWriter, r *http.Request) (string, error) {
 	query := r.URL.Query()
-	kept, _ := url.ParseQuery(attemptCookie.get(r))
+	kept := keptAttempt(r)
 	attempt := bearer.Attempt{State: kept.Get("state"), Nonce: kept.Get("nonce"), Verifier: kept.Get("verifier")}
 	if attempt.State == "" || attempt.State != query.Get("state") {
 		return "", errors.New("this sign-in took too long or began in another browser; try again")
@@ -102,6 +102,18 @@ func (a *API) callback(w http.ResponseWriter, r *http.Request) (string, error) {
 	who.Expires = time.Time{} // like a password, this token proves only who is signing in now
 	_, err = a.begin(w, r, who.WithPrefix(p.Prefix))
 	return local(kept.Get("next")), err
+}
+
+// keptAttempt returns what start has put into the cookie, or nothing. Anybody can make one up, and thousands of short values would take
+// 20 times their length in memory while the request waits for the provider.
+func keptAttempt(r *http.Request) url.Values {
+	const mostValues = 10
+	text := attemptCookie.get(r)
+	if strings.Count(text, "&") >= mostValues {
+		return nil
+	}
+	kept, _ := url.ParseQuery(text)
+	return kept
 }
 
 // local returns next if it's a page of this server, and otherwise the first page. Browsers read a backslash as a slash, and

@@ -70,3 +70,14 @@ func TestStrangersDontTakeAllConnections(t *testing.T) {
 		strangers.Wait()
 	}
 }
+
+// A made-up cookie would stay in memory while its request waits for the provider.
+func TestCookiesWithManyValues(t *testing.T) {
+	t.Parallel()
+	a := withProvider(t, func(string) { t.Error("the provider was asked") })
+	r := httptest.NewRequest(http.MethodGet, callbackPath+"?state=x&code=x", nil)
+	r.AddCookie(&http.Cookie{Name: attemptCookie.name(r), Value: "provider=0&state=x" + strings.Repeat("&a", 1000)})
+	if _, err := a.callback(httptest.NewRecorder(), r); err == nil {
+		t.Error("the cookie is accepted")
+	}
+}
