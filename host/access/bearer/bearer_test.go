@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -93,6 +94,7 @@ func TestBadTokens(t *testing.T) {
 		"nameless":             {with("sub", nil), "no principal"},
 		"line break":           {with("sub", "a\nb"), "control"},
 		"large":                {with("x", strings.Repeat("x", 9000)), "limit"},
+		"many parts":           {sign(t, other.SigningMethodEdDSA, stranger, other.MapClaims{"x": make([]int, maxClaimParts)}), "list items"},
 		"odd groups":           {with("realm.roles", 1), "groups"},
 		"odd expiry":           {with("exp", "soon"), "malformed"},
 		"expiry in capitals":   {sign(t, other.SigningMethodEdDSA, key, other.MapClaims{"exp": nil, "EXP": 1 << 33}), "claim exp"},
@@ -244,4 +246,59 @@ func TestWeakSources(t *testing.T) {
 			t.Errorf("%s is accepted", address)
 		}
 	}
+}
+
+// Strangers' requests must not pile up while the issuer is slow. A request that ends doesn't revoke its token, either.
+func TestEndedRequestsDontWaitForKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		key, public := newKey()
+		j := &JWT{Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
+			time.Sleep(time.Second)
+			return publicKeys([]byte(public))
+		}}}
+		token := sign(t, other.SigningMethodEdDSA, key, nil)
+		who, err := present(j, token)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(refreshAfter)
+		ended, end := context.WithTimeout(t.Context(), time.Millisecond)
+		defer end()
+		began := time.Now()
+		_, _, err = j.verify(ended, "", token)
+		if revoked := who.Revoked(ended); !errors.Is(err, access.ErrCantAuthenticate) || revoked || time.Since(began) > time.Millisecond {
+			t.Errorf("got %v after %v; revoked: %t", err, time.Since(began), revoked)
+		}
+		if who.Revoked(t.Context()) {
+			t.Error("the token is revoked")
+		}
+	})
+}
+
+// A flood of tokens from one address leaves CPUs to others, and doesn't get ahead of tokens from other addresses.
+func TestTokensTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k, step, began := &Keys{}, make(chan struct{}), make(chan string, 1000)
+		send := func(from string) {
+			_ = k.inTurn(t.Context(), from, func() error { began <- from; <-step; return nil })
+		}
+		defer close(step)
+		for range 500 {
+			go send("192.0.2.1:1")
+		}
+		synctest.Wait()
+		if len(began) > max(1, runtime.GOMAXPROCS(0)/2) {
+			t.Errorf("%d tokens are checked at once", len(began))
+		}
+		for len(began) > 0 {
+			<-began
+		}
+		go send("192.0.2.2:1")
+		synctest.Wait()
+		if step <- struct{}{}; <-began != "192.0.2.2:1" {
+			t.Error("the flood goes first")
+		}
+	})
 }

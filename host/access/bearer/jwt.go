@@ -1,6 +1,6 @@
 // Package bearer authenticates requests with JSON Web Tokens, and gets such tokens from OpenID Connect providers.
 //
-// It may import host/access, and knows nothing about endpoints or the configuration.
+// It may import host/access and internal/turn, and knows nothing about endpoints or the configuration.
 package bearer
 
 import (
@@ -34,6 +34,12 @@ type JWT struct {
 // clockSkew is how far the issuer's clock may be ahead.
 const clockSkew = time.Minute
 
+// maxClaimParts limits the fields and list items in a token's claims, because some are decoded before the signature is checked. Few
+// more would fit into a principal.
+const maxClaimParts = 1000
+
+var errMalformed = errors.New("the token is malformed")
+
 // Challenge implements access.Authenticator.
 func (*JWT) Challenge(realm string) string { return fmt.Sprintf("Bearer realm=%q", realm) }
 
@@ -43,40 +49,58 @@ func (j *JWT) Authenticate(r *http.Request) (access.Principal, error) {
 	if !ok {
 		return access.Anonymous, access.ErrNoCredentials
 	}
-	who, _, err := j.verify(r.Context(), text)
+	remote := r.RemoteAddr
+	who, _, err := j.verify(r.Context(), remote, text)
 	if err != nil {
 		return access.Anonymous, err
 	}
-	who.Revoked = func(ctx context.Context) bool { return j.Keys.verify(ctx, text) != nil }
+	who.Revoked = func(ctx context.Context) bool { return j.Keys.verify(ctx, remote, text) != nil && ctx.Err() == nil }
 	return who, nil
 }
 
 // verify checks a token. It looks at the claims before the signature, so that the tokens of one issuer don't wait for the
-// keys of another.
-func (j *JWT) verify(ctx context.Context, text string) (access.Principal, claims, error) {
-	parts := strings.Split(text, ".")
-	if len(parts) != 3 {
-		return access.Anonymous, nil, errors.New("the token isn't a signed JWT")
+// keys of another. remote is the client's address.
+func (j *JWT) verify(ctx context.Context, remote, text string) (access.Principal, claims, error) {
+	var payload []byte
+	var expires time.Time
+	err := j.Keys.inTurn(ctx, remote, func() (err error) {
+		payload, expires, err = j.checkClaims(text)
+		return err
+	})
+	if err == nil {
+		err = j.Keys.verify(ctx, remote, text)
 	}
-	var all claims
+	if err != nil {
+		return access.Anonymous, nil, err
+	}
+	var all claims // only now, so that forged tokens cost less
+	if json.Unmarshal(payload, &all) != nil {
+		return access.Anonymous, nil, errMalformed
+	}
+	who, err := j.principal(all)
+	who.Expires = expires
+	return who, all, err
+}
+
+// checkClaims checks whom a token is for, and when. It returns all claims as JSON.
+func (j *JWT) checkClaims(text string) (payload []byte, expires time.Time, err error) {
+	parts := strings.SplitN(text, ".", 4)
+	if len(parts) != 3 {
+		return nil, expires, errors.New("the token isn't a signed JWT")
+	}
 	var token struct { // encoding/json would take EXP for exp
 		jwt.Claims
 		Audience audience `json:"aud"`
 	}
-	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil || json.Unmarshal(payload, &all) != nil || exactjson.Unmarshal(payload, &token) != nil {
-		return access.Anonymous, nil, errors.New("the token is malformed")
+	payload, err = base64.RawURLEncoding.DecodeString(parts[1])
+	if partsIn(payload) > maxClaimParts {
+		return nil, expires, fmt.Errorf("the token's claims have more than %d fields and list items", maxClaimParts)
+	}
+	if err != nil || exactjson.Unmarshal(payload, &token) != nil {
+		return nil, expires, errMalformed
 	}
 	token.Claims.Audience = jwt.Audience(token.Audience)
-	if err := j.validate(token.Claims); err != nil {
-		return access.Anonymous, nil, err
-	}
-	if err := j.Keys.verify(ctx, text); err != nil {
-		return access.Anonymous, nil, err
-	}
-	who, err := j.principal(all)
-	who.Expires = token.Expiry.Time()
-	return who, all, err
+	return payload, token.Expiry.Time(), j.validate(token.Claims)
 }
 
 // audience is the aud claim. The library would decode whatever an unauthenticated client puts there before checking its type. Nested

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 	exactjson "github.com/go-jose/go-jose/v4/json"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 const (
@@ -45,6 +47,8 @@ const (
 type Keys struct {
 	read func(context.Context) (*jose.JSONWebKeySet, error)
 	log  *slog.Logger
+	// See inTurn for these.
+	sources, cpus turn.Lines
 
 	mu            sync.Mutex
 	set           *jose.JSONWebKeySet
@@ -126,7 +130,7 @@ func checkHeader(token string) error {
 	}
 	encoded, _, _ := strings.Cut(token, ".")
 	text, err := base64.RawURLEncoding.DecodeString(encoded)
-	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > maxHeaderParts {
+	if partsIn(text) > maxHeaderParts {
 		return fmt.Errorf("the token's header has more than %d fields and list items", maxHeaderParts)
 	}
 	if err != nil || exactjson.Unmarshal(text, &header) != nil { // use the library's parser, so we see the same header
@@ -136,6 +140,11 @@ func checkHeader(token string) error {
 		return errors.New("the token's header has a private key (jwk)")
 	}
 	return nil
+}
+
+// partsIn returns the most fields and list items that some JSON can have.
+func partsIn(text []byte) int {
+	return bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
 }
 
 // signedBy reports whether a token has the signature of one of the keys.
@@ -154,8 +163,8 @@ func signedBy(set *jose.JSONWebKeySet, token string) bool {
 }
 
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
-func (k *Keys) verify(ctx context.Context, token string) error {
-	if err := checkHeader(token); err != nil {
+func (k *Keys) verify(ctx context.Context, remote, token string) error {
+	if err := k.inTurn(ctx, remote, func() error { return checkHeader(token) }); err != nil {
 		return err
 	}
 	var tried *jose.JSONWebKeySet
@@ -168,11 +177,23 @@ func (k *Keys) verify(ctx context.Context, token string) error {
 			break
 		}
 		tried = set
-		if signedBy(set, token) {
-			return nil
+		signed := false
+		if err := k.inTurn(ctx, remote, func() error { signed = signedBy(set, token); return nil }); err != nil || signed {
+			return err
 		}
 	}
 	return errors.New("the token isn't signed with a trusted key")
+}
+
+// inTurn calls check, which must not wait for anything. Anybody can send tokens, and each can take a millisecond. So they get only half of
+// the CPUs, and each source waits in its own line.
+func (k *Keys) inTurn(ctx context.Context, remote string, check func() error) error {
+	atOnce := max(1, runtime.GOMAXPROCS(0)/2)
+	err := k.sources.Do(ctx, turn.Source(remote), atOnce, func() error { return k.cpus.Do(ctx, "", atOnce, check) })
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", access.ErrCantAuthenticate, ctx.Err())
+	}
+	return err
 }
 
 // current returns the keys, and first reads them again if the last attempt is older than age. While reading fails, it doesn't
@@ -190,8 +211,13 @@ func (k *Keys) current(ctx context.Context, age time.Duration) (*jose.JSONWebKey
 		}
 		if reading := k.reading; k.set == nil || !k.failing {
 			k.mu.Unlock()
-			<-reading
-			k.mu.Lock()
+			select {
+			case <-reading:
+			case <-ctx.Done():
+			}
+			if k.mu.Lock(); ctx.Err() != nil {
+				return nil, fmt.Errorf("%w: %w", access.ErrCantAuthenticate, ctx.Err())
+			}
 		}
 	}
 	if k.set == nil {

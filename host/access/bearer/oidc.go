@@ -107,14 +107,14 @@ func (p *Provider) SignInURL(ctx context.Context, a Attempt, callback string) (s
 func (p *Provider) Exchange(ctx context.Context, remote string, a Attempt, callback, code string) (who access.Principal, err error) {
 	err = p.sources.Do(ctx, turn.Source(remote), maxPerSource, func() error {
 		return p.connections.Do(ctx, "", maxConnections, func() (err error) {
-			who, err = p.exchange(context.WithoutCancel(ctx), a, callback, code) // each request has a timeout
+			who, err = p.exchange(context.WithoutCancel(ctx), remote, a, callback, code) // each request has a timeout
 			return err
 		})
 	})
 	return who, err
 }
 
-func (p *Provider) exchange(ctx context.Context, a Attempt, callback, code string) (access.Principal, error) {
+func (p *Provider) exchange(ctx context.Context, remote string, a Attempt, callback, code string) (access.Principal, error) {
 	flow, err := p.flow(ctx, callback)
 	if err != nil {
 		return access.Anonymous, err
@@ -127,7 +127,7 @@ func (p *Provider) exchange(ctx context.Context, a Attempt, callback, code strin
 		return access.Anonymous, fmt.Errorf("ask the provider for a token: %w", err)
 	}
 	text, _ := tokens.Extra("id_token").(string)
-	who, all, err := p.verify(ctx, text)
+	who, all, err := p.verify(ctx, remote, text)
 	if err == nil && (a.Nonce == "" || all.text("nonce") != a.Nonce || all["azp"] != nil && all.text("azp") != p.Audience) {
 		return access.Anonymous, errors.New("the provider's token is for another sign-in")
 	}
