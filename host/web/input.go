@@ -18,6 +18,9 @@ import (
 // messages become the body of one ATTACH_CONTAINER_INPUT call to the agent in the parameter `agent`, which decides about it
 // as usual. If the call fails, the only message back says why.
 func (u *UI) input(w http.ResponseWriter, r *http.Request, who access.Principal) error {
+	if err := checkHandshake(r); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	socket, err := websocket.Accept(w, r, nil) // refuses other origins
@@ -36,6 +39,23 @@ func (u *UI) input(w http.ResponseWriter, r *http.Request, who access.Principal)
 	}()
 	if refusal := u.attach(ctx, who, r, body); refusal != "" {
 		_ = socket.Write(ctx, websocket.MessageText, []byte(strings.ToValidUTF8(refusal, "")))
+	}
+	return nil
+}
+
+// maxHandshakeField limits each header field of a WebSocket's handshake, in bytes. There is room for the longest host name.
+const maxHandshakeField = 300
+
+// checkHandshake refuses long fields. The library would quote them in its response, at up to eight times their length, and keep two copies
+// of that until the client reads it.
+func checkHandshake(r *http.Request) error {
+	if len(r.Host) > maxHandshakeField {
+		return endpoint.BadRequest("The host is longer than %d bytes", maxHandshakeField)
+	}
+	for _, name := range []string{"Connection", "Upgrade", "Origin", "Sec-WebSocket-Version", "Sec-WebSocket-Key"} {
+		if len(r.Header.Get(name)) > maxHandshakeField {
+			return endpoint.BadRequest("The header '%s' is longer than %d bytes", name, maxHandshakeField)
+		}
 	}
 	return nil
 }
