@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -26,7 +27,11 @@ const (
 	// probes use HTTPS at once.
 	maxAnswer = 40 << 10
 	maxSecure = 16
+	// maxLines limits the header of a response without HTTPS. A line of four bytes takes over a hundred in memory.
+	maxLines = 200
 )
+
+var errManyLines = fmt.Errorf("the response's header has more than %d lines", maxLines)
 
 // prober makes the health checks that agents don't. It also connects to every instance with a port: when a machine dies, nothing
 // else tells for over a minute that its instances must get no more requests.
@@ -155,7 +160,7 @@ func (p *prober) try(ctx context.Context, b *probe) error {
 	}
 	client := &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
-			return shortConn{conn, io.LimitReader(conn, maxAnswer)}, nil
+			return &shortConn{Conn: conn, part: io.LimitReader(conn, maxAnswer), plain: !b.HTTPS}, nil
 		},
 		DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // as in the checks of agents
@@ -178,11 +183,20 @@ func (p *prober) try(ctx context.Context, b *probe) error {
 type shortConn struct {
 	net.Conn
 
-	part io.Reader
+	part  io.Reader
+	plain bool // without TLS
+	lines int  // read so far
 }
 
-// Read implements net.Conn.
-func (c shortConn) Read(b []byte) (int, error) { return c.part.Read(b) }
+// Read implements net.Conn. Only the read after the last line fails, because lines of the body can arrive together with the header.
+func (c *shortConn) Read(b []byte) (int, error) {
+	if c.plain && c.lines > maxLines {
+		return 0, errManyLines
+	}
+	n, err := c.part.Read(b)
+	c.lines += bytes.Count(b[:n], []byte("\n"))
+	return n, err
+}
 
 func (p *prober) judge(b *probe) {
 	// With many probes, each is made less often. They drift apart, so that every agent gets one soon.

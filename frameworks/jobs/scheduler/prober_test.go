@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io"
 	"log"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"net/url"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -114,5 +116,31 @@ func TestMemoryOfSecureProbes(t *testing.T) {
 	runtime.GC()
 	if runtime.ReadMemStats(&m); m.HeapAlloc > 100<<20 {
 		t.Errorf("%d probes keep %d MB", probes, m.HeapAlloc>>20)
+	}
+}
+
+// While a probe waits for the rest of a header, each line takes over a hundred bytes of memory.
+func TestProbeLimitsHeaderLines(t *testing.T) {
+	t.Parallel()
+	const ok = "HTTP/1.1 200 OK\r\n"
+	for answer, want := range map[string]error{
+		ok + strings.Repeat("a: b\r\n", maxLines-1) + "\r\n" + strings.Repeat("\n", 10_000): nil,
+		ok + strings.Repeat("a: b\r\n", maxLines):                                           errManyLines,
+	} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		must(t, err)
+		go func() {
+			defer l.Close()
+			if conn, err := l.Accept(); err == nil {
+				defer conn.Close()
+				_, _ = conn.Read(make([]byte, 1))
+				_, _ = io.WriteString(conn, answer)
+				_, _ = io.Copy(io.Discard, conn)
+			}
+		}()
+		err = newProber(nil).try(t.Context(), &probe{Check: job.Check{Path: "/", Timeout: "20s"}, address: l.Addr().String()})
+		if !errors.Is(err, want) {
+			t.Errorf("response of %d bytes: got %v, want %v", len(answer), err, want)
+		}
 	}
 }
