@@ -98,6 +98,16 @@ func (c *headerConn) begin() {
 	c.trailer, c.commas = false, 0
 }
 
+// Write implements net.Conn. If it fails, the server closes the connection before the handler can return and free its memory. TLS would
+// then wait five seconds for the client to read the closing message.
+func (c *headerConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if err != nil {
+		_ = c.raw.Close()
+	}
+	return n, err
+}
+
 // Close implements net.Conn.
 func (c *headerConn) Close() error {
 	c.cancel()

@@ -11,10 +11,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/metrics"
+	"github.com/mezzo-cluster/mezzo/host/api/stream"
 )
 
 // everybodyIsA authenticates all callers as the same principal.
@@ -79,4 +82,33 @@ func TestTLSWithoutDataIsLimited(t *testing.T) {
 	if n, err := io.Copy(io.Discard, c); !errors.Is(err, errNoText) || n > mostWithoutText+mostAhead {
 		t.Errorf("got %v after %d bytes", err, n)
 	}
+}
+
+// After a failed write, the server closes the connection before the handler goes on. That must not wait for the client.
+func TestCloseAfterFailedWrite(t *testing.T) {
+	t.Parallel()
+	files := tlsOf(t, "master1")
+	own, err := tls.LoadX509KeyPair(files.CertFile, files.KeyFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := &tls.Config{Certificates: []tls.Certificate{own}}
+	synctest.Test(t, func(t *testing.T) {
+		raw, other := net.Pipe()
+		defer other.Close()
+		client, server := tls.Client(other, &tls.Config{InsecureSkipVerify: true}), tls.Server(raw, settings) //nolint:gosec // it's ours
+		go client.Read(make([]byte, 1))                                                                       //nolint:errcheck // it reads only the first byte
+		c := &headerConn{Conn: stream.Conn{Conn: server}, raw: raw, cancel: func() {}}
+		if _, err := c.Write([]byte("a")); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		_ = c.SetWriteDeadline(began)
+		if _, err := c.Write([]byte("b")); err == nil {
+			t.Fatal("a write succeeded after its deadline")
+		}
+		if _ = c.Close(); time.Since(began) > 0 {
+			t.Errorf("Close waited for %v", time.Since(began))
+		}
+	})
 }
