@@ -112,7 +112,7 @@ func TestMemoryKeptInManyExecutors(t *testing.T) {
 	}
 }
 
-// A task can't leave its memory in the executors of many task groups, where a small task can keep what a large one has left.
+// In a task group, a small task can keep the memory of a large one that has ended. A principal can't repeat that in many groups.
 func TestMemoryKeptInManyGroups(t *testing.T) {
 	t.Parallel()
 	h := newHeaps(t)
@@ -163,7 +163,7 @@ func (h *heaps) survive(executors ...string) {
 	h.expectDestroyed(executors[:len(executors)-1]...)
 }
 
-// getsMemory sends a task to an executor, and reports whether that starts or grows at once.
+// getsMemory sends a task to an executor, and reports whether the executor starts or grows at once.
 func (h *heaps) getsMemory(task, executor string) bool {
 	from := len(h.log)
 	h.say(inExecutor(task, h.containers[executor] == "", with(func(ti *mesos.TaskInfo) { ti.Executor.ExecutorId.Value = &executor })))

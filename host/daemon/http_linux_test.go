@@ -16,26 +16,13 @@ import (
 // The kernel doesn't keep megabytes for each client that doesn't read.
 func TestUnreadResponsesTakeLittleKernelMemory(t *testing.T) {
 	t.Parallel()
-	l, err := listen("127.0.0.1:0", "a test")
-	if err != nil {
-		t.Fatal(err)
-	}
 	written := make(chan int)
-	s, err := serveHTTP(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	conn := connectTo(t, func(w http.ResponseWriter, _ *http.Request) {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
 		n, _ := w.Write(make([]byte, 8<<20))
 		written <- n
-	}), metrics.NewHTTP(), secured{}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.stop()
-	conn, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_ = conn.(*net.TCPConn).SetReadBuffer(4096) //nolint:forcetypeassert // it's TCP
+	})
+	_ = conn.SetReadBuffer(4096)
 	_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if n := <-written; n > 512<<10 {
 		t.Errorf("the kernel has taken %d KiB", n>>10)
@@ -45,25 +32,31 @@ func TestUnreadResponsesTakeLittleKernelMemory(t *testing.T) {
 // Bytes that follow a long request don't stay in the kernel after their client has hung up. They could keep the client's pages in use.
 func TestAbandonedConnectionIsClosed(t *testing.T) {
 	t.Parallel()
-	l, err := listen("127.0.0.1:0", "a test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := serveHTTP(l, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }),
-		metrics.NewHTTP(), secured{}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.stop()
-	conn, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := connectTo(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	_, _ = conn.Write(append([]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), make([]byte, 8<<10)...))
-	_ = conn.(*net.TCPConn).CloseWrite() //nolint:forcetypeassert // it's TCP
+	_ = conn.CloseWrite()
 	_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
 	}
+}
+
+// connectTo starts an HTTP server with a handler, and returns a connection to it.
+func connectTo(t *testing.T, handler http.HandlerFunc) *net.TCPConn {
+	t.Helper()
+	l, err := listen("127.0.0.1:0", "a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := serveHTTP(l, handler, metrics.NewHTTP(), secured{}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.stop)
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn.(*net.TCPConn) //nolint:forcetypeassert // it's TCP
 }

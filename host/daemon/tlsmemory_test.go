@@ -84,7 +84,7 @@ func TestTLSWithoutDataIsLimited(t *testing.T) {
 	}
 }
 
-// After a failed write, the server closes the connection before the handler goes on. That must not wait for the client.
+// After a failed write, the server closes the connection before the handler continues. Closing must not wait for the client.
 func TestCloseAfterFailedWrite(t *testing.T) {
 	t.Parallel()
 	files := tlsOf(t, "master1")

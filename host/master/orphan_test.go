@@ -62,7 +62,7 @@ func TestOrphansOfAReturningAgentCountForTheirRole(t *testing.T) {
 	expect("after they have ended", 0)
 }
 
-// A framework can be removed while its agent's tasks are adopted. Then a task is an orphan already when its turn comes.
+// A framework can be removed while its agent's tasks are adopted. Then a task is already an orphan when its turn comes.
 func TestOrphanThatIsAdoptedAgainKeepsItsPorts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -26,7 +26,7 @@ func (l listener) Post(e agent.Event) {
 	l.rig.Post(e)
 }
 
-// Operations that wait are saved together, and before any of them is reported. So the launches behind them don't wait long.
+// Waiting operations are saved together, before any of them is reported. So the launches behind them don't wait long.
 func TestWaitingOperationsAreSavedTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

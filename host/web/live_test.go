@@ -80,7 +80,7 @@ func (busy) Authorize(ctx context.Context, _ authorizer.Request) (authorizer.Ans
 	return authorizer.Answer{}, os.ErrDeadlineExceeded
 }
 
-// A page that waits for the authorizer can't keep old tasks in memory. Its principal can make that wait long.
+// A principal can make its own page wait a long time for the authorizer. The page must not keep old tasks in memory meanwhile.
 func TestWaitingPageEndsWhenTasksChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

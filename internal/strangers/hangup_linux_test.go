@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Unread bytes stay as long as their client does, and not much longer. That's true even if the client's hangup is stuck behind them.
+// Unread bytes are dropped soon after their client hangs up, even if the hangup is stuck behind them.
 func TestCloseAbandoned(t *testing.T) {
 	t.Parallel()
 	for network, address := range map[string]string{"unix": filepath.Join(t.TempDir(), "s"), "tcp4": "127.0.0.1:0", "tcp": ":0"} {

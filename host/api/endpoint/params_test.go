@@ -58,7 +58,7 @@ func TestRefusedParamsAreNotKept(t *testing.T) {
 	}
 }
 
-// A download doesn't need its request's body, and can take forever.
+// A download can take forever, so it must not keep its request's trailer in memory.
 func TestUnreadBodiesLeaveNoTrailer(t *testing.T) {
 	t.Parallel()
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader("GET / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\na: b\r\n\r\n")))

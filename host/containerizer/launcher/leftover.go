@@ -9,7 +9,7 @@ import (
 )
 
 // awaitLeftovers waits until a guest's own cgroup has no processes, so that their memory isn't offered to others. They can survive
-// SIGKILL, for example while another task traces them. Other containers have a pid namespace that ends only after its last process.
+// SIGKILL, for example while another task traces them. Other containers need no such wait: their pid namespace outlives all their processes.
 //
 // It also returns when the clean-up ends. By then, either nobody is killing the processes any more, or other containers share the cgroup.
 func (l *Launcher) awaitLeftovers(c *container, cleaned <-chan error) {

@@ -115,7 +115,7 @@ func TestCheckCannotUseDescriptorsOfInit(t *testing.T) {
 	}
 }
 
-// A process can go on without its first thread. It still ends with its nested container.
+// A process can keep running after its first thread exits. It still ends with its nested container.
 func TestProcessWithoutFirstThreadEnds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
