@@ -264,6 +264,8 @@ func (a *Agent) timerFired(id TimerID) {
 		a.exitLate()
 	case TimerExecutor, TimerResize, TimerHold:
 		a.executorTimer(id)
+	case TimerResume:
+		a.resumeUpdates(a.frameworks[id.Key])
 	case TimerOperation:
 		a.resendOperation(id.Key)
 	default:

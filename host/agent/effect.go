@@ -134,13 +134,15 @@ const (
 	TimerResize
 	// TimerHold fires when an executor's tasks have waited too long for other executors to end. Key: its container's id.
 	TimerHold
+	// TimerResume fires when a framework that has subscribed several times in a row may get its updates again. Key: its id.
+	TimerResume
 )
 
 var timerNames = []string{
 	TimerPing: "ping", TimerRegister: "register", TimerUpdate: "update", TimerKill: "kill",
 	TimerCompletion: "completion", TimerCleanup: "cleanup", TimerSandbox: "sandbox", TimerExit: "exit",
 	TimerWork: "work", TimerOperation: "operation", TimerCheck: "check", TimerHealth: "health", TimerReport: "report",
-	TimerExecutor: "executor", TimerResize: "resize", TimerHold: "hold",
+	TimerExecutor: "executor", TimerResize: "resize", TimerHold: "hold", TimerResume: "resume",
 }
 
 // String returns the kind's name.

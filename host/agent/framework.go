@@ -2,6 +2,7 @@ package agent
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
@@ -20,6 +21,8 @@ type framework struct {
 	killingState   bool
 	terminating    bool // it was shut down, and nobody acknowledges its updates anymore
 	recorded       bool // it's in the run store
+
+	nextResume time.Duration // on the monotonic clock; see resumeUpdates
 
 	executors map[string]*executor // by key
 	current   map[string]*executor // by id: the custom and default executors that the master counts
@@ -69,7 +72,7 @@ func (a *Agent) updateFramework(m *linkv1.UpdateFramework) {
 	if f.recorded {
 		a.write(record.FrameworkKey(f.id), record.Framework{Info: f.info}.Encode())
 	}
-	if m.GetSubscribed() && !f.terminating {
+	if m.GetSubscribed() {
 		a.resumeUpdates(f)
 	}
 }
@@ -104,6 +107,7 @@ func (a *Agent) completeFramework(f *framework) {
 	}
 	delete(a.frameworks, f.id)
 	delete(a.link.launches, f.id)
+	a.cancelTimer(f.resumeTimer())
 	a.charge(f, -len(f.info))
 	a.counts.frameworks--
 	if f.recorded {

@@ -130,11 +130,26 @@ func (a *Agent) sendFirst(t *task) {
 	a.sendUpdate(t)
 }
 
+// resumeEvery is the shortest time between two rounds of resumeUpdates for a framework. It can subscribe hundreds of times per second, and
+// have thousands of tasks.
+const resumeEvery = time.Second
+
 // resumeUpdates sends the oldest unacknowledged update of each of a framework's tasks, because the scheduler has just
 // reconnected.
 func (a *Agent) resumeUpdates(f *framework) {
+	if f.terminating {
+		return
+	}
+	if wait := f.nextResume - a.now.Mono; wait > 0 {
+		a.setTimer(f.resumeTimer(), wait)
+		return
+	}
+	f.nextResume = a.now.Mono + resumeEvery
+	a.cancelTimer(f.resumeTimer())
 	work.Each(a.budget, f.sortedTasks(), a.sendFirst)
 }
+
+func (f *framework) resumeTimer() TimerID { return TimerID{Kind: TimerResume, Key: f.id} }
 
 // resend repeats an update that wasn't acknowledged in time.
 func (a *Agent) resend(t *task) {

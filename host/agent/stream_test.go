@@ -111,6 +111,23 @@ func TestUpdatesAreSentAgainAfterSubscribe(t *testing.T) {
 	r.expect("append", "cancel update", "update t1 TASK_RUNNING", "timer update 10s")
 }
 
+// However often a framework subscribes, its updates are repeated only once per second. Its last stream still gets them.
+func TestManySubscriptions(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.container(containerizer.Started{ID: r.launch("t1"), Pid: 42})
+	r.log = nil
+	for range 100 {
+		r.say(updateFramework("f1", true))
+	}
+	atOnce := len(updates(r.log, "t1"))
+	r.pass(5 * time.Second)
+	if all := len(updates(r.log, "t1")); atOnce != 1 || all != 2 {
+		t.Errorf("the update was repeated %d times at once, and %d times in all", atOnce, all)
+	}
+}
+
 func updateFramework(id string, subscribed bool) *linkv1.ToAgent {
 	info := &mesos.FrameworkInfo{
 		Id: &mesos.FrameworkID{Value: proto.String(id)}, Name: proto.String("f"), User: proto.String("nobody"),

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
@@ -30,7 +32,7 @@ func (r *repeatCheck) stepped(ev agent.Event, effects []agent.Effect) {
 	was, is := r.registered, r.c.p.a.State().Registered
 	r.registered = is
 	r.all = r.all && is || is && !was
-	if f := r.subscribed(ev); f != "" && was && is {
+	if f := r.subscribed(ev); f != "" && was && is && !slices.ContainsFunc(effects, postponesRepeats) {
 		r.back[f] = true
 	}
 	reason := r.mayRepeat(ev)
@@ -48,6 +50,12 @@ func (r *repeatCheck) stepped(ev agent.Event, effects []agent.Effect) {
 		}
 		said[uuid], r.sent[uuid] = true, true
 	}
+}
+
+// postponesRepeats reports whether the agent waits because the framework has only just had its updates.
+func postponesRepeats(e agent.Effect) bool {
+	set, ok := e.(agent.SetTimer)
+	return ok && set.ID.Kind == agent.TimerResume
 }
 
 // subscribed returns the id of the framework that has subscribed again according to the event, or "".
@@ -71,7 +79,7 @@ func (c *agentCheck) heard(ev agent.Event) *linkv1.ToAgent {
 func (r *repeatCheck) mayRepeat(ev agent.Event) bool {
 	switch ev := ev.(type) {
 	case agent.TimerFired:
-		return ev.ID.Kind == agent.TimerUpdate
+		return ev.ID.Kind == agent.TimerUpdate || ev.ID.Kind == agent.TimerResume
 	case agent.Synced:
 		return true // the agent is now registered with a new id
 	case agent.MasterMessage:
