@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// Agent is the state machine. All calls must come from one goroutine, except those of State.
+// Agent is the state machine. All calls must come from one goroutine.
 type Agent struct {
 	cfg Config
 	now clock.Time // when the current event happened
@@ -98,17 +98,22 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 	a.recoverOperations(rec)
 	a.setInfo()
 	a.recover(rec)
-	a.publish()
 	return a
 }
 
-// State returns the state after the last Step. It is safe for concurrent use.
-func (a *Agent) State() *State { return a.view.state.Load() }
+// State returns a snapshot of the state after the last Step. Making one takes milliseconds if an executor with many tasks has changed, so
+// a busy caller should take several steps in between.
+func (a *Agent) State() *State {
+	if a.view.state == nil {
+		a.publish()
+	}
+	return a.view.state
+}
 
-// Step handles an event, publishes the new state, and returns the effects to carry out, in order. The caller owns the
-// slice.
+// Step handles an event, and returns the effects to carry out, in order. The caller owns the slice. It may take several steps in a row,
+// but must publish State before it carries out their effects.
 func (a *Agent) Step(t clock.Time, ev Event) []Effect {
-	a.now = t
+	a.now, a.view.state = t, nil
 	a.budget.Begin()
 	a.take(ev)
 	effects := a.effects
@@ -118,7 +123,6 @@ func (a *Agent) Step(t clock.Time, ev Event) []Effect {
 		effects = append([]Effect{Append{Ops: a.ops}}, effects...)
 	}
 	a.ops, a.written, a.effects = nil, 0, nil
-	a.publish()
 	return effects
 }
 

@@ -39,9 +39,10 @@ func (c Change) Owner() string { return c.Framework.Principal }
 // Changes returns the current state, and what has changed since the last call, in order. The agent only records changes
 // after the first call.
 func (a *Agent) Changes() (*State, []Change) {
+	state := a.State() // first, because it records changes
 	changes := a.view.changes
 	a.view.changes, a.view.recording = nil, true
-	return a.State(), changes
+	return state, changes
 }
 
 func (v *view) record(c Change) {

@@ -80,7 +80,7 @@ func (a *Agent) killGrace(t *task, encoded []byte) time.Duration {
 // the end of all its tasks.
 func (a *Agent) killUnknown(m *linkv1.KillTask) {
 	f := a.frameworks[m.GetFrameworkId()]
-	over := a.exit != nil && a.exit.done || a.view.completedTask(m.GetFrameworkId(), m.GetTaskId())
+	over := a.exit != nil && a.exit.done || a.completedTask(m.GetFrameworkId(), m.GetTaskId())
 	if f != nil && f.terminating || over {
 		return
 	}

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"slices"
-	"sync/atomic"
 	"time"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
@@ -16,9 +15,9 @@ const (
 	maxCompletedExecutors  = 150
 )
 
-// view builds what readers see. Its objects are immutable: after a step, those that have changed are replaced.
+// view builds what readers see. Its objects are immutable: publish replaces those that have changed.
 type view struct {
-	state      atomic.Pointer[State]
+	state      *State        // nil if there has been a step since the last publish
 	fixed      State         // the fields that never change
 	maxAge     time.Duration // of sandboxes
 	frameworks *iradix.Tree[*Framework]
@@ -110,14 +109,22 @@ func (v *view) completeFramework(f *framework) {
 }
 
 // completedTask reports whether a task is one of the completed ones that the agent remembers.
-func (v *view) completedTask(framework, task string) bool {
-	done := func(f *Framework) bool {
-		return f.ID == framework && slices.ContainsFunc(slices.AppendSeq(slices.Clip(f.Completed), f.Executors()), func(e *Executor) bool {
-			return slices.ContainsFunc(e.Completed, func(t *Task) bool { return t.ID == task })
-		})
+// That includes those that aren't published yet.
+func (a *Agent) completedTask(framework, task string) bool {
+	among := func(all []*Task) bool { return slices.ContainsFunc(all, func(t *Task) bool { return t.ID == task }) }
+	ran := func(e *Executor) bool { return among(e.Completed) }
+	if f := a.frameworks[framework]; f != nil {
+		for _, e := range f.executors {
+			if among(e.completed) {
+				return true
+			}
+		}
+		if slices.ContainsFunc(f.view.completed, ran) {
+			return true
+		}
 	}
-	f, live := v.frameworks.Get([]byte(framework))
-	return live && done(f) || slices.ContainsFunc(v.completed, done) || slices.Contains(v.refused, [2]string{framework, task})
+	return slices.Contains(a.view.refused, [2]string{framework, task}) ||
+		slices.ContainsFunc(a.view.completed, func(f *Framework) bool { return f.ID == framework && slices.ContainsFunc(f.Completed, ran) })
 }
 
 func (v *view) addSandbox(s *Sandbox) {
@@ -129,7 +136,7 @@ func (v *view) removeSandbox(directory string) (s *Sandbox) {
 	return s
 }
 
-// publish lets readers see the state after the step.
+// publish lets readers see the state after the last step.
 func (a *Agent) publish() {
 	a.recount()
 	a.trimHistory()
@@ -155,7 +162,7 @@ func (a *Agent) publish() {
 	s.Lacking, s.ShuttingDown = a.lacking, a.exit != nil
 	s.frameworks, s.completed, s.sandboxes = v.frameworks, slices.Clip(v.completed), v.sandboxes
 	s.counts, s.operations = a.counts, v.operations
-	v.state.Store(&s)
+	v.state = &s
 }
 
 // show updates an executor in the view of its framework.

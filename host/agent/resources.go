@@ -34,7 +34,7 @@ func (a *Agent) release(r resource.Resources, held *bool) {
 }
 
 // recount brings used and free up to date. With many roles or ranges, that takes milliseconds, and one event can end thousands of tasks.
-// So it happens only before they are read, and at the end of each step.
+// So it happens only before they are read, and when the state is published.
 func (a *Agent) recount() {
 	if a.stale {
 		a.countFree()

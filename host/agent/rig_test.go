@@ -98,6 +98,7 @@ func (r *rig) step(ev Event) []Effect {
 
 func (r *rig) stepOnce(ev Event) []Effect {
 	r.did = r.a.Step(r.now, ev)
+	r.a.State() // as the loop does
 	if n := r.a.Touched(); n > r.a.cfg.StepBudget {
 		r.t.Fatalf("a step touched %d objects while handling %s", n, EventName(ev))
 	}

@@ -276,7 +276,7 @@ func (w *world) checkResources() {
 			}
 		}
 	}
-	if !w.a.free.Equal(want) {
+	if w.a.recount(); !w.a.free.Equal(want) {
 		w.t.Fatalf("free %v, want %v", w.a.free, want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,6 +39,7 @@ import (
 type machine struct {
 	t      *testing.T
 	agent  *agent.Agent
+	state  atomic.Pointer[agent.State]
 	server *httptest.Server
 	steps  int
 	specs  map[string]containerizer.Spec
@@ -48,7 +50,7 @@ type machine struct {
 }
 
 // State implements agentapi.Agent.
-func (m *machine) State() *agent.State { return m.agent.State() }
+func (m *machine) State() *agent.State { return m.state.Load() }
 
 // Status implements agentapi.Agent. All containers are waiting for the same.
 func (m *machine) Status(_ context.Context, ids []string) (map[string]containerizer.Status, error) {
@@ -132,7 +134,9 @@ func (m *machine) step(events ...agent.Event) {
 		event := events[0]
 		events = events[1:]
 		m.steps++
-		for _, effect := range m.agent.Step(m.clock(), event) {
+		effects := m.agent.Step(m.clock(), event)
+		m.state.Store(m.agent.State())
+		for _, effect := range effects {
 			switch e := effect.(type) {
 			case agent.Sync:
 				events = append(events, agent.Synced{ID: e.ID})
