@@ -45,7 +45,9 @@ func (a *Agent) shutdownExecutor(m *linkv1.ShutdownExecutor) {
 		return
 	}
 	if e := f.current[m.GetExecutorId()]; e != nil {
-		a.shutDown(e)
+		if e.stop == 0 { // a repeat would visit all tasks, and change nothing
+			a.shutDown(e)
+		}
 	} else if t := f.tasks[m.GetExecutorId()]; t != nil && t.group == nil {
 		a.endTask(t, kill{cause: causeShutdown}, a.cfg.ShutdownGrace)
 	}

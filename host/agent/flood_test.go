@@ -36,3 +36,13 @@ func TestStepIgnoresOtherTasks(t *testing.T) {
 		t.Errorf("a KILL takes %g allocations", n)
 	}
 }
+
+func TestRepeatedShutdownIgnoresTasks(t *testing.T) {
+	t.Parallel()
+	r := crowdedRig(t)
+	shutdown := &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{FrameworkId: "f1", ExecutorId: "e"}}}
+	r.say(shutdown)
+	if r.stepOnce(MasterMessage{Conn: testConn, Msg: shutdown}); r.a.Touched() > 10 {
+		t.Errorf("the second SHUTDOWN touched %d objects", r.a.Touched())
+	}
+}
