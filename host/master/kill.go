@@ -12,6 +12,8 @@ import (
 // the framework who asked.
 type KillTask struct {
 	Framework, Task string
+	// Owner is the framework's principal when the request was authorized. If it's set, only a task of that principal is killed.
+	Owner string
 	// Principal is the caller, or empty if unknown.
 	Principal string
 	// Policy overrides the task's own kill policy if it isn't nil.
@@ -31,6 +33,9 @@ func (ev KillTask) handle(m *Master) {
 	switch {
 	case ev.Orphan:
 		m.killOrphan(ev)
+		return
+	case !m.stillOwns(ev.Owner, ev.Framework), ev.Owner != "" && t == nil && m.unreachableTasks.get(key) == nil:
+		m.reply(ev.Reply, ReplyNotFound, NoTask) // an orphan with these ids may be anybody's
 		return
 	case t != nil && !Terminal(t.State):
 		m.info("killing task", slog.String("framework", t.Framework), slog.String("task", t.ID), slog.String("principal", ev.Principal))

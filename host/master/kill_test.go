@@ -77,3 +77,28 @@ func TestKillOrphan(t *testing.T) {
 		t.Errorf("without the agent, the orphans are %v, and those of the earlier state %v", now, then)
 	}
 }
+
+// A request was authorized for the thief's framework. By the time it's handled, the id belongs to somebody else.
+func TestRequestAboutEarlierOwner(t *testing.T) {
+	t.Parallel()
+	r, _, _, _ := stolen(t, 1)
+	r.say(r.connect("instance-h2"), registering(agentInfo("", "h2"), linkTasks("F1", "", 1), of("web", "F1")))
+	owned := slices.Collect(r.m.State().Tasks("F1"))[0]
+	r.step(KillTask{Framework: "F1", Task: owned.ID, Owner: "thief", Reply: 1000})
+	r.step(Teardown{Framework: "F1", Owner: "thief", Reply: 1001})
+	for _, id := range []ReplyID{1000, 1001} {
+		if got := r.replies[id]; got.Code != ReplyNotFound {
+			t.Errorf("request %d: got %+v", id, got)
+		}
+	}
+}
+
+// A principal's own task has ended while its request waited, and somebody else's orphan has the same ids.
+func TestKillDoesNotReachOrphans(t *testing.T) {
+	t.Parallel()
+	r, _, _, _ := stolen(t, 2)
+	r.say(r.connect("instance-h2"), registering(agentInfo("", "h2"), linkTasks("F1", "", 1), of("web", "F1")))
+	if r.step(KillTask{Framework: "F1", Task: "t1", Owner: "web", Reply: 1000}); r.replies[1000].Code != ReplyNotFound {
+		t.Errorf("got %+v", r.replies[1000])
+	}
+}

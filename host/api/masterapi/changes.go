@@ -58,7 +58,7 @@ func teardown(s *master.State, c *operator.Call) (*target, error) {
 	return &target{
 		name: "framework " + access.ID(id), object: view.FrameworkObject(f), unknown: unknown,
 		event: func(principal string, reply master.ReplyID) master.Event {
-			return master.Teardown{Framework: id, Principal: principal, Reply: reply}
+			return master.Teardown{Framework: id, Owner: f.Principal, Principal: principal, Reply: reply}
 		},
 	}, nil
 }
@@ -107,7 +107,9 @@ func killForm(s *master.State, form url.Values) (*target, error) {
 		name: "task " + access.ID(id) + " of framework " + access.ID(framework), object: object, unknown: unknown,
 		mustSee: listed, hidden: !listed,
 		event: func(principal string, reply master.ReplyID) master.Event {
-			return master.KillTask{Framework: framework, Task: id, Principal: principal, Policy: policy, Orphan: !listed, Reply: reply}
+			return master.KillTask{
+				Framework: framework, Task: id, Owner: object.Framework.Principal, Principal: principal, Policy: policy, Orphan: !listed, Reply: reply,
+			}
 		},
 	}, nil
 }
