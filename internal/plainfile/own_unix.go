@@ -18,7 +18,7 @@ func OpenOwn(path string, flags int) (*os.File, error) {
 	info, err := f.Stat()
 	if err == nil {
 		if stat, ok := info.Sys().(*syscall.Stat_t); !info.Mode().IsRegular() || !ok || stat.Nlink != 1 {
-			err = fmt.Errorf("%s is not a regular file with a single name", path)
+			err = fmt.Errorf("open %s: %w with a single name", path, ErrNotRegular)
 		}
 	}
 	if err == nil {

@@ -81,7 +81,7 @@ func nestedCalls(api cluster.AgentAPI, root string) {
 	if got := api.Must(`{"type":"GET_CONTAINERS"}`, 200, root); strings.Contains(got, "child") {
 		api.T.Errorf("without show_nested: %s", got)
 	}
-	api.Must(call("REMOVE_NESTED_CONTAINER", child), 500, "has not terminated yet")
+	api.Must(call("REMOVE_NESTED_CONTAINER", child), 409, "has not terminated yet")
 	api.Must(call("KILL_NESTED_CONTAINER", child), 200, "")
 	api.Must(call("WAIT_NESTED_CONTAINER", child), 200, `{"type":"WAIT_NESTED_CONTAINER","wait_nested_container":{"exit_status":9}}`)
 	api.Must(call("KILL_NESTED_CONTAINER", child), 404, "")
@@ -132,6 +132,13 @@ func streamCalls(api cluster.AgentAPI, root string) {
 	// Neither client reads any more, and the command doesn't wait for them.
 	api.Must(cluster.InputRecords(shell, typing("head -c 8000000 /dev/zero; exit 1\n")), 200, "")
 	api.Must(call("WAIT_CONTAINER", shell), 200, `"exit_status":256`)
+
+	for i, link := range []string{"ln -sf stderr stdout", "ln stderr second"} {
+		name := fmt.Sprint(root, ".link", i)
+		api.Must(launchCall(name, "sleep 1000"), 200, "")
+		api.Must(sessionCall(name+".x", link), 200, "")
+		api.Must(call("ATTACH_CONTAINER_OUTPUT", name), 409, "has replaced its stdout")
+	}
 
 	dropped := api.Open(sessionCall(root+".dropped", "yes"))
 	awaitOutput(api.T, recordio.NewReader(dropped, 1<<20), "y")

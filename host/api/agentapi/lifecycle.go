@@ -131,5 +131,8 @@ func (e *Endpoints) removeContainer(_ http.ResponseWriter, r *http.Request, who 
 	case t.launched == nil:
 		return endpoint.BadRequest("Container %s belongs to a task or an executor; the agent removes it after gc_delay", t.Name)
 	}
-	return e.Agent.Launched().Remove(r.Context(), t.launched)
+	if err = e.Agent.Launched().Remove(r.Context(), t.launched); errors.Is(err, adhoc.ErrRunning) {
+		return endpoint.Errorf(http.StatusConflict, "Container %s has not terminated yet", t.Name)
+	}
+	return err
 }

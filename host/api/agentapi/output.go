@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/adhoc"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -81,6 +82,8 @@ func attachError(name string, err error) error {
 		return endpoint.Errorf(http.StatusConflict, "Another client is attached to container %s", name)
 	case errors.Is(err, containerizer.ErrNoInput):
 		return endpoint.BadRequest("Container %s takes no input: it has no terminal", name)
+	case errors.Is(err, plainfile.ErrNotRegular):
+		return endpoint.Errorf(http.StatusConflict, "Container %s has replaced its stdout or stderr with a link or another special file", name)
 	}
 	return err
 }
