@@ -78,7 +78,7 @@ func (a *Agent) executorCall(ev ExecutorCall) {
 		answer = AnswerUnsubscribed
 	case ev.Call.GetType() == executorv1.Call_UPDATE:
 		answer = a.executorUpdate(c.executor, ev.Call.GetUpdate().GetStatus())
-	case !a.link.registered:
+	case !a.reportsOn(c.executor.framework):
 		a.counts.invalidMessages++
 	default:
 		a.counts.validMessages++

@@ -234,7 +234,7 @@ func (a *Agent) settleEnded(e *executor) {
 		e.stage = stageReported
 		delete(f.current, e.id)
 		a.recordExecutor(e)
-		if a.link.registered {
+		if a.reportsOn(f) {
 			a.sendExited(f.id, e.id, e.status)
 		}
 	}

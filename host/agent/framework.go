@@ -20,6 +20,7 @@ type framework struct {
 	partitionAware bool
 	killingState   bool
 	terminating    bool // it was shut down, and nobody acknowledges its updates anymore
+	unreported     bool // a registration has left it out, because it's terminating
 	recorded       bool // it's in the run store
 
 	nextResume time.Duration // on the monotonic clock; see resumeUpdates
@@ -99,6 +100,10 @@ func (a *Agent) shutdownFramework(id string) {
 	})
 	a.budget.Then(func() { a.completeFramework(f) })
 }
+
+// reportsOn reports whether the master may hear about a framework now. A master that the agent hasn't told about the framework may have
+// given its id to another principal.
+func (a *Agent) reportsOn(f *framework) bool { return a.link.registered && !f.unreported }
 
 // completeFramework removes a framework if it has no executors left.
 func (a *Agent) completeFramework(f *framework) {

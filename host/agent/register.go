@@ -23,6 +23,7 @@ func (a *Agent) register() {
 	r := a.newRegistration()
 	for _, f := range a.sortedFrameworks() {
 		if f.terminating {
+			f.unreported = true
 			continue
 		}
 		a.budget.Then(func() {

@@ -159,7 +159,7 @@ func (a *Agent) resend(t *task) {
 
 func (a *Agent) sendUpdate(t *task) {
 	u := t.stream.first()
-	if u == nil || !a.link.registered {
+	if u == nil || !a.reportsOn(t.framework()) {
 		return
 	}
 	a.sendStatus(t.framework().id, t.executor.id, *u, t.state)

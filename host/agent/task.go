@@ -160,7 +160,7 @@ func (a *Agent) forget(t *task) {
 	if f.tasks[t.id] != t { // it has gone together with its group
 		return
 	}
-	if n := len(t.stream.waiting); n > 1 && f.terminating && a.link.registered {
+	if n := len(t.stream.waiting); n > 1 && f.terminating && a.reportsOn(f) {
 		a.sendStatus(f.id, e.id, t.stream.waiting[n-1], t.state)
 	}
 	a.cancelTimer(t.timer(TimerUpdate))

@@ -83,6 +83,41 @@ func TestRemovedFramework(t *testing.T) {
 	}
 }
 
+// An agent doesn't tell a new master about the tasks of a removed framework, so that master can't know whose they were.
+func TestRemovedFrameworkAfterFailover(t *testing.T) {
+	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "1m"`})
+	old := cluster.Subscribe(t, c, as(shop))
+	old.Run(cluster.Shell("stubborn", "trap 'echo asked' TERM; echo ready; while true; do sleep 0.1; done"))
+	api, container := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: shop.Header()}, old.ContainerOf("stubborn")
+	await := func(text string) {
+		api.Must(cluster.ContainerCall(launchSession, container+"."+text, cluster.Running("until grep "+text+" stdout; do sleep 0.1; done")), 200, "STDOUT")
+	}
+	await("ready")
+	old.Teardown()
+	await("asked")
+	cluster.Subscribe(t, c, as(shop)) // the registry has the removal by now
+	c.Master.Kill()
+	c.Master.Start()
+	c.Wait()
+	thief := cluster.NewFramework(t, c, as(mallory))
+	thief.ID = old.ID
+	thief.MustSubscribe()
+	thief.StepAside()
+	api.Must(cluster.ContainerCall("KILL_CONTAINER", container), 200, "")
+	cluster.Eventually(t, "the agent is done with the task", func() error {
+		var state struct{ Frameworks []any }
+		if err := cluster.GetJSON(api.Address, "/state", &state, api.Header...); err != nil || len(state.Frameworks) == 0 {
+			return err
+		}
+		return errors.New("it still has the framework")
+	})
+	thief.StepBack()
+	thief.Run(cluster.Sleeper("later"))
+	if h := thief.History("stubborn"); len(h) > 0 {
+		t.Errorf("mallory got an update of the task: %v", h)
+	}
+}
+
 // A tenant can't take all machines away from the others for good by reserving them.
 func TestHoard(t *testing.T) {
 	c := start(t, cluster.Site{})
