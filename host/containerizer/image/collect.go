@@ -57,55 +57,68 @@ const maxImages, maxLayers = 1000, 50_000
 func (s *Store) hasPlace(key string, i *Image) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.images) > maxImages || len(s.images) == maxImages && s.images[key] == nil {
+		return false // before the loop, because containers can keep any number of them
+	}
 	layers := len(i.Layers)
 	for k, other := range s.images {
 		if k != key {
 			layers += len(other.Layers)
 		}
 	}
-	return layers <= maxLayers && (len(s.images) < maxImages || s.images[key] != nil)
+	return layers <= maxLayers
 }
 
 // makePlace removes unused images until there is room for one more. Watch removes their layers.
 func (s *Store) makePlace(key string, i *Image) error {
-	for !s.hasPlace(key, i) {
-		if removed, err := s.removeOldest(s.config.Keep); removed == "" {
+	if s.hasPlace(key, i) {
+		return nil
+	}
+	return s.removeUnused(s.config.Keep, func(string) bool { return !s.hasPlace(key, i) })
+}
+
+// Prune removes all images that no container uses, except those in keep and in the configuration.
+func (s *Store) Prune(keep []string) error {
+	err := s.removeUnused(slices.Concat(keep, s.config.Keep), func(name string) bool {
+		s.config.Log.Info("image removed", "image", name)
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	return s.removeLayers()
+}
+
+// removeOldest removes the description of the unused image that was used least recently, and returns its name, or "" if there is
+// none.
+func (s *Store) removeOldest(keep []string) (removed string, err error) {
+	err = s.removeUnused(keep, func(name string) bool { removed = name; return false })
+	return removed, err
+}
+
+// removeUnused removes the descriptions of unused images, beginning with the one that was used least recently. After each, it calls
+// more with the image's name, and stops if that returns false.
+func (s *Store) removeUnused(keep []string, more func(name string) bool) error {
+	for _, u := range s.unused(keep) {
+		if removed, err := s.removeDescription(u); err != nil || removed && !more(u.Name) {
 			return err
 		}
 	}
 	return nil
 }
 
-// Prune removes all images that no container uses, except those in keep and in the configuration.
-func (s *Store) Prune(keep []string) error {
-	keep = slices.Concat(keep, s.config.Keep)
-	for {
-		removed, err := s.removeOldest(keep)
-		if err != nil {
-			return err
-		}
-		if removed == "" {
-			return s.removeLayers()
-		}
-		s.config.Log.Info("image removed", "image", removed)
-	}
-}
-
-// removeOldest removes the description of the unused image that was used least recently, and returns its name, or "" if there is
-// none.
-func (s *Store) removeOldest(keep []string) (string, error) {
+// removeDescription removes an image's description, unless it has been used, replaced or removed meanwhile.
+func (s *Store) removeDescription(u lastUse) (removed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := s.oldest(keep)
-	if key == "" {
-		return "", nil
+	if s.images[u.key] != u.Image {
+		return false, nil
 	}
-	if err := os.Remove(s.description(key)); err != nil {
-		return "", err
+	if err := os.Remove(s.description(u.key)); err != nil {
+		return false, err
 	}
-	name := s.images[key].Name
-	delete(s.images, key)
-	return name, nil
+	delete(s.images, u.key)
+	return true, nil
 }
 
 // removeLayers removes the layers that nobody needs, and everything else that was discarded.
@@ -165,30 +178,39 @@ func (s *Store) addLayers(set map[string]bool, images []*Image) {
 	}
 }
 
-// oldest returns the key of the least recently used image that may be removed, or "". Each set of credentials has its own description of an
-// image. A running container protects only one of those: the most recently used one that isn't protected yet.
-func (s *Store) oldest(keep []string) string {
+// lastUse says when an image was last used.
+type lastUse struct {
+	*Image
+	key string
+	at  time.Time
+}
+
+// unused returns the images that may be removed, least recently used first. Each set of credentials has its own description of an
+// image. A running container protects only one of those: the most recently used one that isn't protected yet. There can be many
+// images, so unused doesn't hold mu during disk operations.
+func (s *Store) unused(keep []string) []lastUse {
+	s.mu.Lock()
+	images, inUse := maps.Clone(s.images), slices.Concat(slices.Collect(maps.Values(s.users))...)
+	s.mu.Unlock()
 	type named struct{ name, digest string }
 	uses := map[named]int{}
-	for _, images := range s.users {
-		for _, i := range images {
-			uses[named{i.Name, i.Digest}]++
-		}
+	for _, i := range inUse {
+		uses[named{i.Name, i.Digest}]++
 	}
-	used := map[string]time.Time{}
-	for key, i := range s.images {
+	var all, free []lastUse
+	for key, i := range images {
 		if info, err := os.Stat(s.description(key)); err == nil && !slices.Contains(keep, i.Name) {
-			used[key] = info.ModTime()
+			all = append(all, lastUse{i, key, info.ModTime()})
 		}
 	}
-	oldest := ""
-	for _, key := range slices.SortedFunc(maps.Keys(used), func(a, b string) int { return used[b].Compare(used[a]) }) {
-		i := s.images[key]
-		if use := (named{i.Name, i.Digest}); uses[use] > 0 {
+	slices.SortFunc(all, func(a, b lastUse) int { return b.at.Compare(a.at) })
+	for _, u := range all {
+		if use := (named{u.Name, u.Digest}); uses[use] > 0 {
 			uses[use]--
-		} else if uses[named{"", i.Digest}] == 0 { // earlier releases recorded no names
-			oldest = key
+		} else if uses[named{"", u.Digest}] == 0 { // earlier releases recorded no names
+			free = append(free, u)
 		}
 	}
-	return oldest
+	slices.Reverse(free)
+	return free
 }

@@ -5,10 +5,12 @@ package image_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -343,5 +345,36 @@ func TestManyLayers(t *testing.T) {
 	}
 	if kept, _ := os.ReadDir(filepath.Join(folder, "images")); len(kept) != 100 || cached(s, "used", "name104") != "ab" {
 		t.Errorf("the store has %d images, among them %q", len(kept), cached(s, "used", "name104"))
+	}
+}
+
+// Containers can keep far more images than the limit. Once they have ended, the next pull must not look at every image again for each
+// one that it removes: it may be another tenant's. The test counts allocations, so it doesn't run in parallel.
+func TestPullAfterTooManyImages(t *testing.T) {
+	const images = 1300
+	folder, layer := t.TempDir(), "sha256:"+strings.Repeat("0", 64)
+	err := errors.Join(os.MkdirAll(image.LayerFolder(folder, layer), 0o700), os.Mkdir(filepath.Join(folder, "images"), 0o700),
+		os.WriteFile(filepath.Join(image.LayerFolder(folder, layer), "synced"), nil, 0o600))
+	for i := range images {
+		description := fmt.Appendf(nil, `{"name": "name%d", "digest": %q, "layers": [%[2]q]}`, i, layer)
+		err = errors.Join(err, os.WriteFile(filepath.Join(folder, "images", fmt.Sprint(i, ".json")), description, 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := open(t, folder, func(c *image.Config) {
+		c.Pull = func(_ context.Context, job image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(&image.Image{Name: job.Name, Digest: layer, Layers: []string{layer}})
+		}
+	})
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	mustPull(t, s, "next")
+	runtime.ReadMemStats(&after)
+	if n := (after.Mallocs - before.Mallocs) / images; n > 50 {
+		t.Errorf("the pull made %d allocations for each image in the store", n)
+	}
+	if kept, _ := os.ReadDir(filepath.Join(folder, "images")); len(kept) != 1000 || cached(s, "next") != "a" {
+		t.Errorf("the store has %d images, among them %q", len(kept), cached(s, "next"))
 	}
 }
