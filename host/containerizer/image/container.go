@@ -80,12 +80,17 @@ func fitsPage(options []string) bool {
 	return len(strings.Join(options, ",")) < page
 }
 
+// HasFiles reports whether Remove has files to remove.
+func (s *Store) HasFiles(container string) bool {
+	_, err := os.Lstat(filepath.Join(s.config.Folder, containersFolder, container))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // Remove removes what a container has written to its images. They may be removed from then on.
 func (s *Store) Remove(container string) error {
 	root := filepath.Join(s.config.Folder, containersFolder)
-	own := filepath.Join(root, container)
-	if _, err := os.Lstat(own); !errors.Is(err, fs.ErrNotExist) {
-		if err := trash.Remove(root, own); err != nil {
+	if s.HasFiles(container) {
+		if err := trash.Remove(root, filepath.Join(root, container)); err != nil {
 			s.config.Counts.Unremovable.Add(1)
 			return fmt.Errorf("remove the container's files: %w", err)
 		}

@@ -149,11 +149,22 @@ func imageCommand(c containerizer.Command, i *image.Image, likeDocker bool) (con
 	return c, nil
 }
 
+// removalsAtOnce is how many containers of one principal may have the files of their images removed at a time. Each removal keeps a
+// thread busy, and takes up to 1 MB.
+const removalsAtOnce = 4
+
 // removeImageFiles removes what the container has written to its images.
 func (l *Launcher) removeImageFiles(c *container) error {
 	used := c.record.Image != nil || len(c.record.VolumeImages) > 0 || c.spec.Image != nil || len(c.spec.ImageVolumes) > 0
 	if l.images == nil || !used {
 		return nil
+	}
+	if l.images.HasFiles(c.id) { // nothing would limit how many failed launches wait here
+		done, err := l.removing.lines.Take(l.ctx, cmp.Or(c.record.Principal, c.record.Framework), removalsAtOnce)
+		if err != nil {
+			return err
+		}
+		defer done()
 	}
 	return l.images.Remove(c.id)
 }

@@ -43,6 +43,7 @@ type Launcher struct {
 	fetching  turns
 	pulling   turns
 	mounting  turns
+	removing  turns
 	borrowing turns
 	looking   turns
 	visiting  turns

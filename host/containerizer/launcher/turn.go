@@ -45,10 +45,19 @@ const largeAtOnce = 32
 // takeRoom waits until the container's launch may load its images and secrets. The caller calls done when the launch is over.
 func (l *Launcher) takeRoom(c *container) (done func(), err error) {
 	s := &c.spec
-	if s.Image == nil && len(s.ImageVolumes) == 0 && len(references(s)) == 0 {
+	images := s.Image != nil || len(s.ImageVolumes) > 0
+	if !images && len(references(s)) == 0 {
 		return func() {}, nil
 	}
-	c.wait("the principal's other launches")
 	defer c.wait("")
+	if images { // or the principal could end containers faster than their files are removed
+		c.wait("the files of the principal's ended containers, to be removed")
+		leave, err := l.removing.take(c.ctx, s, removalsAtOnce)
+		if err != nil {
+			return nil, err
+		}
+		leave()
+	}
+	c.wait("the principal's other launches")
 	return l.holding.take(c.ctx, s, largeAtOnce)
 }
