@@ -470,6 +470,7 @@ func TestFullDisk(t *testing.T) {
 	s := open(t, disk, func(c *image.Config) { c.Backend = "copy" })
 	_, err := pullNow(t, s, image.Request{Name: large})
 	mustFail(t, "a full disk", err, "no space left on device")
+	checkLeftovers(t, s, disk) // a pull cleans up after it has answered
 	mustPull(t, s, small)
 	checkLeftovers(t, s, disk)
 }
