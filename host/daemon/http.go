@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
@@ -54,8 +55,9 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	s := &webServer{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, failed: make(chan error, 1)}
 	spare := newSpareConns(s.server, mostSpare)
 	showConn(s.server)
-	l = turn.Listener{Listener: strangers.CloseAbandoned(unsentListener{l}), TLS: settings != nil}
-	l = &limitedListener{Listener: l, most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
+	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
+	limited.Listener = turn.Listener{Listener: strangers.CloseAbandoned(unsentListener{strangers.Queue(l, limited.unused)}), TLS: settings != nil}
+	l = limited
 	if settings != nil {
 		l = pacedListener{strangers.Limit(l, strangers.Handshakes(20<<20)), newPacer()}
 	}
@@ -85,7 +87,7 @@ type unsentListener struct{ net.Listener }
 // Accept implements net.Listener. Go listens with Multipath TCP, whose connections don't inherit the limit from their listener.
 func (l unsentListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	if tcp, ok := conn.(*net.TCPConn); ok {
+	if tcp, ok := conn.(syscall.Conn); ok && l.Addr().Network() == "tcp" {
 		limitUnsent(tcp, 32<<10)
 	}
 	return conn, err

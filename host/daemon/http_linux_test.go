@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -38,6 +39,32 @@ func TestAbandonedConnectionIsClosed(t *testing.T) {
 	_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
+	}
+}
+
+// A user who keeps connecting doesn't close the connection of another user at the same address.
+func TestUsersCloseTheirOwn(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a socket to another user")
+	}
+	client := connectTo(t, func(http.ResponseWriter, *http.Request) {})
+	nobody := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
+		return withDescriptor(c, func(fd int) error { return syscall.Fchown(fd, 65534, 65534) })
+	}}
+	var flood []net.Conn
+	for range mostSpare + 1 {
+		conn, err := nobody.Dial("tcp", client.RemoteAddr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		flood = append(flood, conn)
+	}
+	refusedConn(t, flood[0])
+	say(t, client, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	if _, err := client.Read(make([]byte, 1)); err != nil {
+		t.Errorf("the client gets no answer: %v", err)
 	}
 }
 

@@ -130,6 +130,9 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	}
 }
 
+// unused returns how many more connections fit.
+func (l *limitedListener) unused() int { return int(l.most - l.open.Load()) }
+
 func (l *limitedListener) warn(msg string, args ...any) {
 	if time.Since(l.said) > sayAgain {
 		l.said = time.Now()
@@ -209,7 +212,7 @@ func (c *spareConns) changed(conn net.Conn, state http.ConnState) {
 }
 
 func (c *spareConns) add(conn net.Conn) {
-	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // on the sockets for executors, the host identifies the principal
+	host := strangers.Source(conn) // on the sockets for executors, the host identifies the principal
 	c.mu.Lock()
 	c.forget(conn)
 	if c.byHost[host] == nil {

@@ -159,7 +159,7 @@ func canRefuseFiles() bool {
 
 // limitUnsent makes writes block once the kernel holds the given number of unsent bytes. It ignores errors, because the connection works
 // without the limit.
-func limitUnsent(conn *net.TCPConn, most int) {
+func limitUnsent(conn syscall.Conn, most int) {
 	if raw, err := conn.SyscallConn(); err == nil {
 		_ = withDescriptor(raw, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most) })
 	}

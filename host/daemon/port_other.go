@@ -20,4 +20,4 @@ func refuseFiles(_, _ string, _ syscall.RawConn) error { return nil }
 
 func canRefuseFiles() bool { return true } // these systems don't isolate tenants anyway
 
-func limitUnsent(*net.TCPConn, int) {}
+func limitUnsent(syscall.Conn, int) {}

@@ -13,7 +13,7 @@ import (
 const hangupCheck = 5 * time.Second
 
 // CloseAbandoned returns a listener that closes each connection 5 to 10 seconds after its client has hung up, if it still has unread
-// bytes. l must return raw connections, without wrappers. It works only on Linux.
+// bytes. l must return raw connections, or be a Queue. It works only on Linux.
 //
 // While a server handles a request, it doesn't read the bytes that follow, so it doesn't notice a hangup. With splice, each of those bytes can
 // keep a task's huge page in use after the task has ended. Clients that are still connected can wait as long as they like. So can those that
@@ -60,7 +60,7 @@ func (l *watchingListener) check() {
 		if c.gone = isAbandoned(c.Conn, closing[ends{addrPort(c.RemoteAddr()), addrPort(c.LocalAddr())}]); !c.gone || !before {
 			continue
 		}
-		if tcp, ok := c.Conn.(*net.TCPConn); ok {
+		if tcp, ok := c.Conn.(interface{ SetLinger(seconds int) error }); ok {
 			_ = tcp.SetLinger(0) // a reset also frees what the client's socket hasn't sent
 		}
 		_ = c.Close()
@@ -73,7 +73,10 @@ type ends struct{ client, server netip.AddrPort }
 
 // addrPort returns the zero value if a isn't a TCP address.
 func addrPort(a net.Addr) netip.AddrPort {
-	tcp, _ := a.(*net.TCPAddr)
+	tcp, ok := a.(interface{ AddrPort() netip.AddrPort })
+	if !ok {
+		return netip.AddrPort{}
+	}
 	at := tcp.AddrPort()
 	return netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port())
 }

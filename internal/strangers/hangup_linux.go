@@ -51,15 +51,22 @@ func closingClients(port uint16) map[ends]bool {
 	return found
 }
 
-// closingRequest returns a struct nlmsghdr with a struct inet_diag_req_v2.
-func closingRequest(family byte, port uint16) []byte {
-	const size, finWait1 = unix.SizeofNlMsghdr + 56, 4
+// diagRequest returns a struct nlmsghdr with a struct inet_diag_req_v2 for TCP.
+func diagRequest(family byte, flags uint16) []byte {
+	const size = unix.SizeofNlMsghdr + 56
 	b := make([]byte, size)
 	binary.NativeEndian.PutUint32(b, size)
 	binary.NativeEndian.PutUint16(b[4:], unix.SOCK_DIAG_BY_FAMILY)
-	binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_REQUEST|unix.NLM_F_DUMP)
+	binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_REQUEST|flags)
+	b[unix.SizeofNlMsghdr], b[unix.SizeofNlMsghdr+1] = family, unix.IPPROTO_TCP
+	return b
+}
+
+// closingRequest asks for all sockets that are connected to a port and have begun to close.
+func closingRequest(family byte, port uint16) []byte {
+	const finWait1 = 4
+	b := diagRequest(family, unix.NLM_F_DUMP)
 	request := b[unix.SizeofNlMsghdr:]
-	request[0], request[1] = family, unix.IPPROTO_TCP
 	binary.NativeEndian.PutUint32(request[4:], 1<<finWait1)
 	binary.BigEndian.PutUint16(request[10:], port)
 	return b

@@ -1,5 +1,5 @@
-// Package strangers limits the memory that clients take before they have shown credentials, and after they have hung up. It imports only
-// the standard library and x/sys.
+// Package strangers limits the memory that clients take before they have shown credentials, and after they have hung up. It also keeps
+// a flood of connections from delaying others. It imports only the standard library and x/sys.
 package strangers
 
 import (
@@ -67,8 +67,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: raw, of: l}
-	c.host, _, _ = net.SplitHostPort(raw.RemoteAddr().String())
+	c := &conn{Conn: raw, of: l, host: Source(raw)}
 	c.doubt()
 	return c, nil
 }

@@ -29,8 +29,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxConnections is for each listener. Clients must not use up the memory, or the descriptors that the store needs.
-const maxConnections = 4000
+// Each listener serves up to maxConnections, and lets maxWaiting more wait. Clients must not use up the memory, or the descriptors that the
+// store needs.
+const maxConnections, maxWaiting = 4000, 4000
 
 // Garbage can grow to gcPercent of the live heap plus the ballast. With Go's default, a team's data would use twice its size in memory.
 // The ballast keeps a small heap from being collected many times a second. Nothing writes to it, so it uses no physical memory.
@@ -140,6 +141,7 @@ func listen(ctx context.Context, address string, b strangers.Budget, secure bool
 	if err != nil {
 		return nil, fmt.Errorf("%w; is another scheduler running?", err)
 	}
+	l = strangers.Queue(l, func() int { return maxWaiting })
 	l = turn.Listener{Listener: strangers.CloseAbandoned(l), TLS: secure}
 	l = strangers.Limit(netutil.LimitListener(l, maxConnections), b)
 	context.AfterFunc(ctx, func() { l.Close() })

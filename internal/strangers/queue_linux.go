@@ -1,0 +1,190 @@
+package strangers
+
+import (
+	"container/list"
+	"net"
+	"os"
+	"runtime"
+	"sync"
+	"syscall"
+)
+
+const (
+	// mostWaiting is as long as the kernel's queue is by default.
+	mostWaiting = 4096
+	// A full queue drops connections only if it has at least leastToDrop, and only those of a source with more than fewWaiting.
+	// Anything less may be an honest burst, which can wait in the kernel.
+	leastToDrop, fewWaiting = 2000, 32
+	// intake is how many connections Accept takes from the kernel at most, so that it returns even if a flood never pauses.
+	intake = 256
+	// batch is how many connections Accept returns from long lines before it lets their goroutines run.
+	batch = 8
+)
+
+// Queue returns a listener whose clients take turns by Source. room says how many file descriptors it may use at the moment. Only
+// one goroutine may call Accept. It works only for TCP on Linux, and returns other listeners as they are.
+//
+// The kernel has one queue for all clients, and drops everybody's new connections while it's full. So Accept first moves them into
+// a line for each source. They wait there as bare descriptors, which take less work to accept and close than a client needs to open them.
+func Queue(l net.Listener, room func() int) net.Listener {
+	tcp, ok := l.(*net.TCPListener)
+	if !ok {
+		return l
+	}
+	socket, err := tcp.SyscallConn()
+	if err != nil {
+		return l
+	}
+	return &queue{Listener: l, socket: socket, room: room, owners: newOwners(), lines: map[string]*line{}, longest: &line{}}
+}
+
+type queue struct {
+	net.Listener
+
+	socket syscall.RawConn
+	room   func() int
+	rushed int // connections from long lines since Accept last let others run
+
+	mu      sync.Mutex
+	owners  *owners
+	lines   map[string]*line // by source, while it has connections
+	turns   list.List        // of lines
+	longest *line            // as of the last time that one grew
+	waiting int
+}
+
+// line has the descriptors of a source's connections, oldest first.
+type line struct {
+	source string
+	fds    []int
+}
+
+// Accept implements net.Listener.
+func (q *queue) Accept() (net.Conn, error) {
+	for {
+		if q.rushed >= batch {
+			q.rushed = 0
+			runtime.Gosched() // otherwise, a flood would just move to Go's queue of goroutines
+		}
+		conn, empty := q.next()
+		if conn != nil {
+			return conn, nil
+		}
+		if empty {
+			return q.await()
+		}
+	}
+}
+
+// await waits for a connection while the lines are empty.
+func (q *queue) await() (net.Conn, error) {
+	conn, err := q.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return withSource(conn, q.owners.source(ends{addrPort(conn.RemoteAddr()), addrPort(conn.LocalAddr())})), nil
+}
+
+// next returns the connection whose turn it is. If there is none, empty says whether the kernel had none either.
+func (q *queue) next() (_ net.Conn, empty bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	taken := 0
+	_ = q.socket.Control(func(fd uintptr) { taken = q.fill(int(fd)) }) //nolint:gosec // a descriptor; await reports errors
+	for q.waiting > 0 {
+		turn := q.turns.Front()
+		own, _ := turn.Value.(*line)
+		fd := own.fds[0]
+		own.fds, q.waiting = own.fds[1:], q.waiting-1
+		if q.turns.MoveToBack(turn); len(own.fds) == 0 {
+			q.turns.Remove(turn)
+			delete(q.lines, own.source)
+		}
+		if conn := open(fd); conn != nil {
+			if len(own.fds) > fewWaiting {
+				q.rushed++
+			}
+			return withSource(conn, own.source), false
+		}
+	}
+	return nil, taken == 0
+}
+
+// fill moves connections from the kernel into the lines, and returns how many it took.
+func (q *queue) fill(listener int) (taken int) {
+	for room := min(q.room(), mostWaiting); taken < intake; taken++ {
+		full := q.waiting >= room
+		if full && (q.waiting < leastToDrop || len(q.longest.fds) <= fewWaiting) {
+			break
+		}
+		fd, _, err := syscall.Accept4(listener, syscall.SOCK_CLOEXEC)
+		if err != nil {
+			break
+		}
+		between, connected := endsOf(fd)
+		if !connected {
+			_ = syscall.Close(fd)
+			continue
+		}
+		if q.push(q.owners.source(between), fd); full {
+			q.dropLast(q.longest)
+		}
+	}
+	return taken
+}
+
+func (q *queue) push(source string, fd int) {
+	own := q.lines[source]
+	if own == nil {
+		own = &line{source: source}
+		q.lines[source] = own
+		q.turns.PushBack(own)
+	}
+	q.waiting++
+	if own.fds = append(own.fds, fd); len(own.fds) > len(q.longest.fds) {
+		q.longest = own
+	}
+}
+
+// dropLast resets the newest connection of a line, so that the kernel keeps nothing of it.
+func (q *queue) dropLast(of *line) {
+	last := len(of.fds) - 1
+	_ = syscall.SetsockoptLinger(of.fds[last], syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1})
+	_ = syscall.Close(of.fds[last])
+	of.fds, q.waiting = of.fds[:last], q.waiting-1
+}
+
+// Close implements net.Listener. Like the kernel, it resets the connections that wait.
+func (q *queue) Close() error {
+	err := q.Listener.Close()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, own := range q.lines {
+		for len(own.fds) > 0 {
+			q.dropLast(own)
+		}
+	}
+	q.owners.close()
+	return err
+}
+
+// open turns a descriptor into a connection. If the client has reset it, open closes it and returns nil.
+func open(fd int) net.Conn {
+	if _, err := syscall.Getpeername(fd); err != nil {
+		_ = syscall.Close(fd)
+		return nil
+	}
+	file := os.NewFile(uintptr(fd), "") //nolint:gosec // a descriptor
+	defer file.Close()                  //nolint:errcheck // the connection has a copy
+	conn, err := net.FileConn(file)
+	if err != nil {
+		return nil
+	}
+	if conn.RemoteAddr() == nil { // it was reset just now
+		_ = conn.Close()
+		return nil
+	}
+	return conn
+}

@@ -1,0 +1,149 @@
+package strangers
+
+import (
+	"errors"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// queued is a Queue with helpers for its clients.
+type queued struct {
+	net.Listener
+
+	t *testing.T
+}
+
+func newQueued(t *testing.T, room int) queued {
+	t.Helper()
+	l, err := net.Listen("tcp", ":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = l.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)) //nolint:forcetypeassert // it's TCP
+	q := queued{Queue(l, func() int { return room }), t}
+	t.Cleanup(func() { _ = q.Close() })
+	return q
+}
+
+// dial connects from a loopback address, as a user. Closing the connection resets it.
+func (q queued) dial(from string, uid int) *net.TCPConn {
+	q.t.Helper()
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) { _ = syscall.Fchown(int(fd), uid, -1) })
+	}}
+	_, port, _ := net.SplitHostPort(q.Addr().String())
+	conn, err := d.Dial("tcp", net.JoinHostPort("127.0.0.1", port))
+	if err != nil {
+		q.t.Fatal(err)
+	}
+	tcp, _ := conn.(*net.TCPConn)
+	_ = errors.Join(tcp.SetLinger(0), tcp.SetDeadline(time.Now().Add(time.Minute)))
+	q.t.Cleanup(func() { _ = tcp.Close() })
+	return tcp
+}
+
+func (q queued) accept() net.Conn {
+	q.t.Helper()
+	conn, err := q.Accept()
+	if err != nil {
+		q.t.Fatal(err)
+	}
+	q.t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// expect checks that the next connection is a client's.
+func (q queued) expect(client net.Conn) {
+	q.t.Helper()
+	if got, want := q.accept().RemoteAddr().String(), client.LocalAddr().String(); got != want {
+		q.t.Fatalf("accepted %s, want %s", got, want)
+	}
+}
+
+// burst opens connections from one address, and accepts one in a hundred. It returns the others.
+func (q queued) burst(n int) (waiting []net.Conn) {
+	q.t.Helper()
+	for i := range n {
+		if waiting = append(waiting, q.dial("127.0.0.3", -1)); i%100 == 99 {
+			q.expect(waiting[0])
+			waiting = waiting[1:]
+		}
+	}
+	return waiting
+}
+
+func mustBeReset(t *testing.T, client net.Conn) {
+	t.Helper()
+	if _, err := client.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("got %v, want a reset", err)
+	}
+}
+
+// A flood loses its newest connections, and others wait for only one of the rest.
+func TestFloodWaitsInItsOwnLine(t *testing.T) {
+	t.Parallel()
+	q := newQueued(t, leastToDrop)
+	flood := q.burst(leastToDrop + 100)
+	client := q.dial("127.0.0.2", -1)
+	q.expect(flood[0])
+	q.expect(client)
+	mustBeReset(t, flood[len(flood)-1])
+	_ = q.Close()
+	mustBeReset(t, flood[1])
+	if _, err := q.Accept(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("a closed queue returns %v", err)
+	}
+}
+
+// With few file descriptors, a burst waits in the kernel.
+func TestShortQueueDropsNothing(t *testing.T) {
+	t.Parallel()
+	for _, room := range []int{0, 2 * fewWaiting} {
+		q := newQueued(t, room)
+		for _, client := range q.burst(100) {
+			q.expect(client)
+		}
+	}
+}
+
+func TestResetConnectionsAreSkipped(t *testing.T) {
+	t.Parallel()
+	q := newQueued(t, mostWaiting)
+	_ = q.dial("127.0.0.1", -1).Close()
+	first, second, third := q.dial("127.0.0.1", -1), q.dial("127.0.0.1", -1), q.dial("127.0.0.1", -1)
+	q.expect(first)
+	_ = second.Close()
+	q.expect(third)
+}
+
+// A user on this machine can't pass for others by choosing an address, or by closing the socket.
+func TestSourceIsTheUser(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a socket to another user")
+	}
+	for _, room := range []int{0, mostWaiting} {
+		q := newQueued(t, room)
+		for _, c := range []struct {
+			from   string
+			uid    int
+			closes bool
+			want   string
+		}{
+			{"127.0.0.1", 0, false, "127.0.0.1"},
+			{"127.0.0.1", 1234, false, "user 1234"},
+			{"127.0.0.2", 1234, false, "user 1234"},
+			{"127.0.0.1", 1234, true, "unknown user"},
+		} {
+			if client := q.dial(c.from, c.uid); c.closes {
+				_ = errors.Join(client.SetLinger(-1), client.Close())
+			}
+			if got := Source(q.accept()); got != c.want {
+				t.Errorf("%+v: got %q", c, got)
+			}
+		}
+	}
+}

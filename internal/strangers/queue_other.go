@@ -1,0 +1,8 @@
+//go:build !linux
+
+package strangers
+
+import "net"
+
+// Queue returns l: clients take turns only on Linux.
+func Queue(l net.Listener, _ func() int) net.Listener { return l }

@@ -1,0 +1,20 @@
+package strangers
+
+import "net"
+
+// Source returns who has opened a connection, as far as a server can tell without credentials. That's the client's host, or what a
+// Queue has found out.
+func Source(c net.Conn) string {
+	if a, ok := c.RemoteAddr().(sourceAddr); ok {
+		return a.source
+	}
+	host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
+	return host
+}
+
+// sourceAddr carries the source, because all wrappers of a connection pass on its address.
+type sourceAddr struct {
+	*net.TCPAddr
+
+	source string
+}

@@ -1,0 +1,109 @@
+package strangers
+
+import (
+	"encoding/binary"
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+type sourceConn struct {
+	*net.TCPConn
+
+	from sourceAddr
+}
+
+// withSource sets the Source of a TCP connection.
+func withSource(c net.Conn, source string) net.Conn {
+	tcp, _ := c.(*net.TCPConn)
+	from, _ := c.RemoteAddr().(*net.TCPAddr)
+	return &sourceConn{tcp, sourceAddr{from, source}}
+}
+
+// RemoteAddr implements net.Conn.
+func (c *sourceConn) RemoteAddr() net.Addr { return c.from }
+
+// endsOf returns the addresses of a connection, or false if it was reset.
+func endsOf(fd int) (_ ends, connected bool) {
+	client, err := syscall.Getpeername(fd)
+	if err != nil {
+		return ends{}, false
+	}
+	server, _ := syscall.Getsockname(fd)
+	convert := func(a syscall.Sockaddr) (at netip.AddrPort) {
+		switch a := a.(type) {
+		case *syscall.SockaddrInet4:
+			at = netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port)) //nolint:gosec // a port
+		case *syscall.SockaddrInet6:
+			at = netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port)) //nolint:gosec // a port
+		}
+		return at
+	}
+	return ends{convert(client), convert(server)}, true
+}
+
+// owners asks the kernel which user a client on this machine runs as; see sock_diag(7).
+type owners struct {
+	fd   int // -1 if the kernel doesn't say
+	self int
+}
+
+func newOwners() *owners {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		fd = -1
+	}
+	return &owners{fd: fd, self: os.Geteuid()}
+}
+
+func (o *owners) close() {
+	if o.fd >= 0 {
+		_ = unix.Close(o.fd)
+		o.fd = -1
+	}
+}
+
+// source returns the Source of a connection. Anybody on this machine can use any of its addresses, so the user counts instead. Root
+// and this process's user have no reason to cheat, so they keep their addresses.
+func (o *owners) source(c ends) string {
+	if ip := c.client.Addr(); ip.IsLoopback() || c.server.Addr().IsLoopback() || ip == c.server.Addr() {
+		uid, ok := o.user(c)
+		if !ok {
+			return "unknown user"
+		}
+		if uid != 0 && uid != o.self {
+			return "user " + strconv.Itoa(uid)
+		}
+	}
+	return c.client.Addr().String()
+}
+
+// user returns the owner of a client's socket. It returns false if the client has closed it.
+func (o *owners) user(c ends) (uid int, ok bool) {
+	family := byte(unix.AF_INET6)
+	if c.client.Addr().Is4() {
+		family = unix.AF_INET
+	}
+	b := diagRequest(family, 0)
+	id := b[unix.SizeofNlMsghdr+8:] // struct inet_diag_sockid
+	binary.BigEndian.PutUint16(id, c.client.Port())
+	binary.BigEndian.PutUint16(id[2:], c.server.Port())
+	copy(id[4:], c.client.Addr().AsSlice())
+	copy(id[20:], c.server.Addr().AsSlice())
+	binary.NativeEndian.PutUint64(id[40:], 1<<64-1) // any cookie
+	if _, err := unix.Write(o.fd, b); err != nil {
+		return 0, false
+	}
+	var answer [unix.SizeofNlMsghdr + 72]byte // the kernel drops what follows struct inet_diag_msg
+	n, _ := unix.Read(o.fd, answer[:])
+	if n < len(answer) || binary.NativeEndian.Uint16(answer[4:]) != unix.SOCK_DIAG_BY_FAMILY {
+		return 0, false
+	}
+	found := answer[unix.SizeofNlMsghdr:]
+	inode := binary.NativeEndian.Uint32(found[68:]) // a closed socket has none, and may seem to be root's
+	return int(binary.NativeEndian.Uint32(found[64:])), inode != 0
+}
