@@ -10,6 +10,7 @@ import (
 
 const (
 	maxSlots   = 10  // views in one stream
+	maxParams  = 20  // of one view
 	maxStreams = 100 // of one principal
 	maxViews   = 64  // different views of one principal
 )

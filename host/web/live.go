@@ -84,6 +84,9 @@ func (u *UI) parse(addresses []string) ([]*slot, error) {
 	var slots []*slot
 	for _, address := range addresses {
 		name, query, _ := strings.Cut(address, "?")
+		if strings.Count(query, "&") >= maxParams {
+			return nil, endpoint.BadRequest("a view can have up to %d parameters", maxParams)
+		}
 		params, err := url.ParseQuery(query)
 		k, known := u.kinds[name]
 		if err != nil || !known {

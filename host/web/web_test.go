@@ -99,6 +99,16 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// A parameter of two bytes takes a hundred in memory for as long as its page is open.
+func TestViewsHaveFewParameters(t *testing.T) {
+	u := &UI{kinds: map[string]kind{"tasks": {}}}
+	for n, valid := range map[int]bool{maxParams: true, maxParams + 1: false} {
+		if _, err := u.parse([]string{"tasks?a" + strings.Repeat("&a", n-1)}); (err == nil) != valid {
+			t.Errorf("%d parameters: %v", n, err)
+		}
+	}
+}
+
 func TestMemory(t *testing.T) {
 	const room = 6 << 20 // for the buffers of a principal without tasks
 	m := memory{budget: endpoint.NewBudget(0)}
