@@ -94,6 +94,7 @@ func TestInvalidSpecs(t *testing.T) {
 		{`"task": {` + port + `, "health": [{}, {"command": "true"}]}`, "only the first"},
 		{`"task": {` + port + `, "health": [{"port": "admin"}]}`, `port "admin" {}`},
 		{`"task": {` + port + `, "health": [{"path": "x"}]}`, "must begin with /"},
+		{`"task": {` + port + `, "health": [{"path": "/` + strings.Repeat("x", 2048) + `"}]}`, "up to 2048 bytes"},
 		{`"task": {` + port + `, "ready": {"grace": "1s"}}`, "only a health check"},
 	} {
 		s := specWith(t, c[0])

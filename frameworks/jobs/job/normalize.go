@@ -164,12 +164,16 @@ func (t *Task) normalize(p *problems) {
 	}
 }
 
+// maxCheckPath limits the path of a check. The scheduler makes hundreds of checks at a time, and each has several copies of it.
+const maxCheckPath = 2 << 10
+
 func (c *Check) normalize(p *problems, t *Task, block string) {
 	p.duration(block+".interval", &c.Interval, "2s")
 	p.duration(block+".timeout", &c.Timeout, "5s")
 	p.require(c.Command == "" || c.Port+c.Path == "", "a %s check has either a command, or a port and a path", block)
 	p.require(c.Command != "" || t.PortIndex(c.Port) >= 0, "the %s check needs a block like: port %.40q {}", block, cmp.Or(c.Port, "http"))
 	p.require(c.Path == "" || c.Path[0] == '/', "%s.path must begin with /", block)
+	p.require(len(c.Path) <= maxCheckPath, "%s.path can have up to %d bytes", block, maxCheckPath)
 }
 
 func (u *Update) normalize(p *problems, t Type) {
