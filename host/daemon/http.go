@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/metrics"
+	"github.com/mezzo-cluster/mezzo/host/api/stream"
+	"github.com/mezzo-cluster/mezzo/host/certificate"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
@@ -53,21 +57,32 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	name, _ := hostname("")
 	handler := endpoint.Guard(measured.Wrap(api), limits, isLoopback(l), name)
 	s := &webServer{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, failed: make(chan error, 1)}
-	spare := newSpareConns(s.server, mostSpare)
-	showConn(s.server)
-	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), room: spare.closeOne, log: log}
+	s.server.ConnContext, s.server.ConnState = stream.ConnContext, turn.AfterRequest
+	httpconn.Configure(s.server)
+	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), log: log}
 	limited.Listener = turn.Listener{Listener: strangers.CloseAbandoned(unsentListener{strangers.Queue(l, limited.unused)}), TLS: settings != nil}
-	l = limited
-	if settings != nil {
-		l = pacedListener{strangers.Limit(l, strangers.Handshakes(20<<20)), newPacer()}
+	spare := httpconn.Spare(limited, spareMemory)
+	if l, limited.room = spare, spare.CloseOne; settings != nil {
+		l = pacedListener{l, newPacer()}
 	}
-	l = headerListener{l, settings, clients, newHandshakeLog(log)}
+	l = stream.Listener{Listener: httpconn.Listener{Listener: l, TLS: settings, Shaken: afterHandshake(clients, newHandshakeLog(log))}}
 	go func() {
 		if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.failed <- fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)
 		}
 	}()
 	return s, nil
+}
+
+// afterHandshake returns a function for httpconn.Listener.Shaken.
+func afterHandshake(clients *certificate.Clients, log *handshakeLog) func(net.Conn, *tls.ConnectionState, error) {
+	return func(raw net.Conn, state *tls.ConnectionState, err error) {
+		if endPacing(raw); err != nil {
+			log.failed(raw.RemoteAddr().String(), nameShown(err), err.Error())
+			return
+		}
+		state.VerifiedChains, _ = clients.Verify(state.PeerCertificates) // the handshake has verified them, but has nowhere to put the chains
+	}
 }
 
 // stop closes the listener, ends all streams, and waits up to drainTime for other requests.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/api/metrics"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 )
 
 // The kernel doesn't keep megabytes for each client that doesn't read.
@@ -53,7 +54,7 @@ func TestUsersCloseTheirOwn(t *testing.T) {
 		return withDescriptor(c, func(fd int) error { return syscall.Fchown(fd, 65534, 65534) })
 	}}
 	var flood []net.Conn
-	for range mostSpare + 1 {
+	for range spareMemory/httpconn.Overhead + 1 {
 		conn, err := nobody.Dial("tcp", client.RemoteAddr().String())
 		if err != nil {
 			t.Fatal(err)

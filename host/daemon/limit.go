@@ -2,20 +2,15 @@ package daemon
 
 import (
 	"cmp"
-	"container/list"
-	"context"
 	"errors"
 	"log/slog"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 const (
@@ -27,9 +22,8 @@ const (
 	mostAgents = 100_000
 	mostHTTP   = 10_000
 	mostRaft   = 4096
-	// mostSpare is how many HTTP connections may be open on which no known client is being answered. A header can take
-	// 300 KB of memory.
-	mostSpare = 1000
+	// spareMemory is for the HTTP connections of a listener on which no known client is being answered.
+	spareMemory = 64 << 20
 	// sayAgain is how long a repeated warning of a listener is held back.
 	sayAgain = 10 * time.Second
 )
@@ -153,126 +147,4 @@ func (c *countedConn) Close() error {
 	err := c.Conn.Close()
 	c.once.Do(c.closed)
 	return err
-}
-
-// spareConns are a server's connections that can be done without: those on which no client who may be here is being
-// answered. The lists begin with the one that has waited longest.
-type spareConns struct {
-	most   int
-	mu     sync.Mutex
-	order  *list.List
-	byHost map[string]*list.List
-	// crowded has the lists in byHost that are longer than fewSpare.
-	crowded map[string]*list.List
-	at      map[net.Conn]spareConn
-}
-
-// spareConn says where a connection is in the lists.
-type spareConn struct {
-	host            string
-	inOrder, inHost *list.Element
-}
-
-// A host with more than fewSpare spare connections loses its own first. If no host has that many, the oldest connection is closed,
-// because an attacker can spread connections over many addresses.
-const fewSpare = 8
-
-// newSpareConns returns the spare connections of a server that is about to start. It keeps at most that many.
-func newSpareConns(s *http.Server, most int) *spareConns {
-	c := &spareConns{
-		most: most, order: list.New(), byHost: map[string]*list.List{}, crowded: map[string]*list.List{}, at: map[net.Conn]spareConn{},
-	}
-	s.ConnState = c.changed
-	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		return endpoint.WithBusy(ctx, func() (done func()) {
-			c.remove(conn)
-			return func() { c.add(conn) }
-		})
-	}
-	return c
-}
-
-// changed is for http.Server.ConnState. A connection that becomes active stays spare: its client may be a stranger who
-// neither sends a body nor reads the answer.
-func (c *spareConns) changed(conn net.Conn, state http.ConnState) {
-	switch state {
-	case http.StateNew, http.StateIdle:
-		if h, ok := conn.(*headerConn); ok {
-			h.begin()
-		}
-		c.add(conn)
-		turn.AfterRequest(conn, state)
-	case http.StateActive:
-		if h, ok := conn.(*headerConn); ok {
-			h.body = true // the header is complete, even if it arrived with the request before
-		}
-	case http.StateClosed, http.StateHijacked:
-		c.remove(conn)
-	}
-}
-
-func (c *spareConns) add(conn net.Conn) {
-	host := strangers.Source(conn) // on the sockets for executors, the host identifies the principal
-	c.mu.Lock()
-	c.forget(conn)
-	if c.byHost[host] == nil {
-		c.byHost[host] = list.New()
-	}
-	c.at[conn] = spareConn{host, c.order.PushBack(conn), c.byHost[host].PushBack(conn)}
-	if c.byHost[host].Len() > fewSpare {
-		c.crowded[host] = c.byHost[host]
-	}
-	tooMany := c.order.Len() > c.most
-	c.mu.Unlock()
-	if tooMany {
-		c.closeOne()
-	}
-}
-
-func (c *spareConns) remove(conn net.Conn) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.forget(conn)
-}
-
-// forget must be called with the lock.
-func (c *spareConns) forget(conn net.Conn) {
-	s, ok := c.at[conn]
-	if !ok {
-		return
-	}
-	delete(c.at, conn)
-	c.order.Remove(s.inOrder)
-	switch c.byHost[s.host].Remove(s.inHost); c.byHost[s.host].Len() {
-	case 0:
-		delete(c.byHost, s.host)
-	case fewSpare:
-		delete(c.crowded, s.host)
-	}
-}
-
-// closeOne closes the oldest connection of the host that has the most, so that no host can lock out the others. It tells whether
-// there was one.
-func (c *spareConns) closeOne() bool {
-	c.mu.Lock()
-	from, most := c.order, fewSpare
-	for _, own := range c.crowded {
-		if own.Len() > most {
-			from, most = own, own.Len()
-		}
-	}
-	first := from.Front()
-	if first == nil {
-		c.mu.Unlock()
-		return false
-	}
-	conn := first.Value.(net.Conn) //nolint:forcetypeassert // the lists hold nothing else
-	c.forget(conn)
-	c.mu.Unlock()
-	if h, ok := conn.(*headerConn); ok {
-		h.abort()
-	} else {
-		_ = conn.Close()
-	}
-	return true
 }

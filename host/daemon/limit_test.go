@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/config"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 )
 
 // failing is a listener that can't accept at first.
@@ -139,8 +140,11 @@ func crowdedServer(t *testing.T, connections, spare int) (l net.Listener, refuse
 		return nil
 	}}, endpoint.Route{Path: "/", Realm: "r", Handler: func(http.ResponseWriter, *http.Request, access.Principal) error { return nil }})
 	server := &http.Server{Handler: mux} //nolint:gosec // without timeouts, only the connections' limits help
-	room := newSpareConns(server, spare).closeOne
-	go server.Serve(&limitedListener{Listener: l, most: int64(connections), room: room, log: slog.New(slog.DiscardHandler)})
+	httpconn.Configure(server)
+	limited := &limitedListener{Listener: l, most: int64(connections), log: slog.New(slog.DiscardHandler)}
+	budget := httpconn.Spare(limited, spare*httpconn.Overhead)
+	limited.room = budget.CloseOne
+	go server.Serve(httpconn.Listener{Listener: budget})
 	t.Cleanup(func() { _ = server.Close() })
 	t.Cleanup(func() { close(release) })
 	return l, strangers
@@ -207,12 +211,12 @@ func TestClosedStrangersDontWait(t *testing.T) {
 		requests <- r.Context()
 		<-t.Context().Done()
 	})}
-	spare := newSpareConns(server, 10)
-	showConn(server)
-	go server.Serve(headerListener{Listener: l})
+	spare := httpconn.Spare(l, spareMemory)
+	httpconn.Configure(server)
+	go server.Serve(httpconn.Listener{Listener: spare})
 	defer server.Close()
 	say(t, dialTCP(t, l), "GET / HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n")
-	if ctx := <-requests; !spare.closeOne() || ctx.Err() == nil {
+	if ctx := <-requests; !spare.CloseOne() || ctx.Err() == nil {
 		t.Error("the request goes on")
 	}
 }
@@ -220,7 +224,7 @@ func TestClosedStrangersDontWait(t *testing.T) {
 // A stranger who keeps connecting doesn't close the connection of a client whose request is still on its way.
 func TestStrangersCloseTheirOwn(t *testing.T) {
 	t.Parallel()
-	const spare = 2 * fewSpare
+	const spare = 16
 	l, _ := crowdedServer(t, 1000, spare)
 	client, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", l.Addr().String())
 	if err != nil {

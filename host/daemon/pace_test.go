@@ -62,7 +62,7 @@ func TestStalledAndFailedHandshakesHoldNoSlot(t *testing.T) {
 			defer conn.Close()
 			_, _ = conn.Write([]byte([]string{"\x16", "this isn't TLS"}[i%2]))
 		}
-		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: handshakeTimeout - time.Second}, "tcp", l.Addr().String(), conf)
+		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: 9 * time.Second}, "tcp", l.Addr().String(), conf)
 		check(err)
 		_ = conn.Close()
 	}

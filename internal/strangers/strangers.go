@@ -150,6 +150,7 @@ type conn struct {
 	used   int
 	read   int // bytes
 	extra  int // what it takes besides used; see Budget.Begun
+	held   int // see Hold
 	closed bool
 	cancel context.CancelFunc
 }
@@ -166,7 +167,7 @@ func (c *conn) doubt() {
 		l.hosts[c.host] = &host{}
 	}
 	c.place, c.age, c.since = l.hosts[c.host].conns.PushBack(c), l.conns.PushBack(c), time.Now()
-	l.charge(c, l.budget.Each)
+	l.charge(c, l.budget.Each+c.held)
 }
 
 // Read implements net.Conn.
@@ -234,6 +235,23 @@ func Trust(c net.Conn) (doubt func()) {
 	found.of.forget(found)
 	found.of.trusted = time.Now()
 	return found.doubt
+}
+
+// Hold says how many bytes a connection takes besides what its budget estimates. They count whenever the connection isn't trusted. Hold
+// ignores connections of other listeners.
+func Hold(c net.Conn, bytes int) {
+	found := find(c)
+	if found == nil {
+		return
+	}
+	l := found.of
+	defer l.trim()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if found.place != nil {
+		l.charge(found, bytes-found.held)
+	}
+	found.held = bytes
 }
 
 type connKey struct{}

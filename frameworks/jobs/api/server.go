@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -25,6 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -43,6 +45,8 @@ const (
 	maxOpen     = 500
 	maxBusy     = 4
 	requestTime = time.Minute
+	// maxOpenMemory is for the headers and connections of a team's requests. Ordinary ones reach maxOpen first.
+	maxOpenMemory = 48 << 20
 	// Requests with a body larger than largeBody are served one at a time, because each uses several times its size in memory.
 	largeBody = 256 << 10
 	// maxBehind is how many bytes a team can store while one of its clients is reading a response. The response keeps the replaced data in
@@ -61,6 +65,7 @@ type Team struct {
 	Routes http.ServeMux
 
 	open, busy, large chan struct{}
+	openMemory        atomic.Int64
 	unread            unread
 }
 
@@ -111,7 +116,6 @@ func (s *Server) Handler() http.Handler {
 	// Strangers need a new connection for each request. Otherwise, they could get thousands of answers in a row while others wait.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
-		r.Trailer = nil // nothing reads it, and the names that a header announces take 20 times their length in memory
 		guarded.ServeHTTP(w, r)
 	})
 }
@@ -177,12 +181,11 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case t.open <- struct{}{}:
-		defer func() { <-t.open }()
-	default:
-		return refusal{http.StatusTooManyRequests, fmt.Sprintf("a team can have %d requests at once", maxOpen)}
+	leave, err := t.enter(r)
+	if err != nil {
+		return err
 	}
+	defer leave()
 	defer trust(w, r)()
 	if isStream(r) {
 		ctx, cancel := s.whileAdmitted(r, t)
@@ -194,6 +197,27 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	return s.onLeader(t.serve)(w, r)
+}
+
+// enter counts a request until leave is called. It refuses the request if the team has reached a limit.
+func (t *Team) enter(r *http.Request) (leave func(), err error) {
+	refund, err := httpconn.Charge(r, 0, func(bytes int) error {
+		if t.openMemory.Add(int64(bytes)) > maxOpenMemory && bytes > 0 {
+			t.openMemory.Add(-int64(bytes))
+			return refusal{http.StatusTooManyRequests, fmt.Sprintf("a team's open requests can take %d MiB of memory", maxOpenMemory>>20)}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case t.open <- struct{}{}:
+		return func() { <-t.open; refund() }, nil
+	default:
+		refund()
+		return nil, refusal{http.StatusTooManyRequests, fmt.Sprintf("a team can have %d requests at once", maxOpen)}
+	}
 }
 
 // isStream reports whether the response to a request has no end.

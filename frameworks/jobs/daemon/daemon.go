@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -40,12 +41,11 @@ const (
 	ballast   = 112 << 20
 )
 
-// These budgets leave room for connections below maxConnections. A header line of five bytes takes over a hundred in memory. Clients
-// of DNS are never trusted, and two bytes make the server set aside 64 KiB.
-var (
-	httpStrangers = strangers.Budget{Each: 16 << 10, PerByte: 25, Total: 40 << 20}
-	dnsStrangers  = strangers.Budget{Each: 96 << 10, Total: 48 << 20}
-)
+// These budgets leave room for connections below maxConnections. Clients of DNS are never trusted, and two bytes make the server set aside
+// 64 KiB.
+const spareMemory = 40 << 20
+
+var dnsStrangers = strangers.Budget{Each: 96 << 10, Total: 48 << 20}
 
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
@@ -136,42 +136,48 @@ func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.
 }
 
 // listen returns a listener that is closed when ctx ends.
-func listen(ctx context.Context, address string, b strangers.Budget, secure bool) (net.Listener, error) {
+func listen(ctx context.Context, address string, secure bool) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("%w; is another scheduler running?", err)
 	}
 	l = strangers.Queue(l, func() int { return maxWaiting })
 	l = turn.Listener{Listener: strangers.CloseAbandoned(l), TLS: secure}
-	l = strangers.Limit(netutil.LimitListener(l, maxConnections), b)
+	l = netutil.LimitListener(l, maxConnections)
 	context.AfterFunc(ctx, func() { l.Close() })
 	return l, nil
 }
 
 func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {
-	l, err := listen(ctx, c.Listen, httpStrangers, c.CertFile != "")
+	l, err := listen(ctx, c.Listen, c.CertFile != "")
 	if err != nil {
 		return err
 	}
+	var settings *tls.Config
 	if c.CertFile != "" {
 		certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
 		if err != nil {
 			return fmt.Errorf("read cert_file and key_file: %w", err)
 		}
-		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{certificate}})
+		settings = &tls.Config{Certificates: []tls.Certificate{certificate}}
 	}
-	server := newHTTPServer(s, log)
+	server, l := newHTTPServer(s, l, settings, log)
 	group.Go(func() error { return errors.Join(server.Serve(l), server.Close()) })
 	return nil
 }
 
-func newHTTPServer(s *api.Server, log *slog.Logger) *http.Server {
-	return &http.Server{
+// newHTTPServer returns a server, and the listener that it must serve instead of l. settings is nil without TLS.
+func newHTTPServer(s *api.Server, l net.Listener, settings *tls.Config, log *slog.Logger) (*http.Server, net.Listener) {
+	server := &http.Server{
 		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnContext: strangers.ConnContext, ConnState: turn.AfterRequest,
-
-		DisableGeneralOptionsHandler: true, // it would keep a stranger's connection open
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnState: turn.AfterRequest,
 	}
+	httpconn.Configure(server)
+	return server, httpconn.Listener{Listener: httpconn.Spare(l, spareMemory), TLS: settings, Shaken: func(raw net.Conn, _ *tls.ConnectionState, err error) {
+		if err != nil {
+			log.Debug("TLS handshake failed", "client", raw.RemoteAddr(), "reason", err)
+		}
+	}}
 }
 
 func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Server) error {
@@ -184,7 +190,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Ser
 			handler.Teams[t.Name] = s.Teams[n].Directory
 		}
 	}
-	streams, err := listen(ctx, c.DNSListen, dnsStrangers, false)
+	streams, err := listen(ctx, c.DNSListen, false)
 	if err != nil {
 		return err
 	}
@@ -193,7 +199,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Ser
 		return err
 	}
 	context.AfterFunc(ctx, func() { packets.Close() })
-	group.Go(func() error { return handler.Serve(streams, nil) })
+	group.Go(func() error { return handler.Serve(strangers.Limit(streams, dnsStrangers), nil) })
 	group.Go(func() error { return handler.Serve(nil, packets) })
 	return nil
 }

@@ -2,6 +2,10 @@ package daemon
 
 import (
 	"bufio"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"log/slog"
 	"net"
@@ -12,31 +16,45 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn/conntest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Only admitted clients can send several requests on one connection.
-func TestStrangersNeedNewConnections(t *testing.T) {
-	t.Parallel()
+// fakeMaster returns the URL of a master that knows one client.
+func fakeMaster(t *testing.T) string {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Authorization") != "right" {
+		w.Header().Set("Connection", "close") // a bubble can't wait for an idle connection
+		if r.Header.Get("Authorization") != conntest.Credentials {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
 		_, _ = io.WriteString(w, `{"principal": "alice"}`)
 	}))
-	defer master.Close()
-	masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
+	t.Cleanup(master.Close)
+	return master.URL
+}
+
+// oneTeam returns an API that passes the requests for endpoints to h.
+func oneTeam(t *testing.T, master string, h http.Handler) *api.Server {
+	masters, err := leader.New(leader.Config{Masters: []string{master}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	team := &api.Team{Team: &scheduler.Team{Name: "team", Principal: "alice"}}
-	team.Routes.HandleFunc("GET /v1/endpoints/web", func(http.ResponseWriter, *http.Request) {})
+	team.Routes.Handle("GET /v1/endpoints/web/", h)
+	team.Routes.Handle("GET /v1/endpoints/web", h)
+	return &api.Server{Masters: masters, Teams: []*api.Team{team}}
+}
+
+// Only admitted clients can send several requests on one connection.
+func TestStrangersNeedNewConnections(t *testing.T) {
+	t.Parallel()
+	master := fakeMaster(t)
 	s := httptest.NewUnstartedServer(nil)
-	s.Config = newHTTPServer(&api.Server{Masters: masters, Teams: []*api.Team{team}}, slog.New(slog.DiscardHandler))
+	s.Config, s.Listener = newHTTPServer(oneTeam(t, master, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), s.Listener, nil, slog.New(slog.DiscardHandler))
 	s.Start()
 	defer s.Close()
-	const member = "GET /v1/endpoints/web HTTP/1.1\r\nAuthorization: right\r\n"
+	const member = "GET /v1/endpoints/web HTTP/1.1\r\nAuthorization: " + conntest.Credentials + "\r\n"
 	for _, request := range []string{
 		member,
 		"OPTIONS * HTTP/1.1\r\n",
@@ -58,12 +76,48 @@ func TestStrangersNeedNewConnections(t *testing.T) {
 	}
 }
 
-// The names of a trailer would stay in memory for as long as their request waits.
-func TestTrailersAreDropped(t *testing.T) {
-	t.Parallel()
-	r := httptest.NewRequest(http.MethodGet, "/a/../b", nil)
-	r.Trailer = http.Header{"A": nil}
-	if (&api.Server{}).Handler().ServeHTTP(httptest.NewRecorder(), r); r.Trailer != nil {
-		t.Errorf("the request still has the trailer %v", r.Trailer)
+func TestMemoryOfConnections(t *testing.T) { //nolint:paralleltest // it measures the process
+	public, key, _ := ed25519.GenerateKey(nil)
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, key)
+	if err != nil {
+		t.Fatal(err)
 	}
+	master := fakeMaster(t)
+	conntest.Check(t, conntest.Server{
+		Method: http.MethodGet, Prefix: "/v1/endpoints/web/",
+		Start: func(t *testing.T, l net.Listener, secure bool, h http.Handler) *http.Server {
+			var settings *tls.Config
+			if secure {
+				settings = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+			}
+			server, l := newHTTPServer(oneTeam(t, master, h), l, settings, slog.New(slog.DiscardHandler))
+			go server.Serve(l)
+			return server
+		},
+	})
+}
+
+// A team can have fewer requests if they take more memory.
+func TestLongRequestsOfATeam(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewUnstartedServer(nil)
+	s.Config, s.Listener = newHTTPServer(oneTeam(t, fakeMaster(t), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})), s.Listener, nil, slog.New(slog.DiscardHandler))
+	s.Start()
+	defer s.Close()
+	for range 200 {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/v1/endpoints/web?"+strings.Repeat("a", 19_000), nil)
+		r.Header.Set("Authorization", conntest.Credentials)
+		resp, err := s.Client().Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close() //nolint:gocritic,revive // all stay open until the end
+		if resp.StatusCode == http.StatusTooManyRequests {
+			return
+		}
+	}
+	t.Error("no request was refused")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // Handler answers a request from the caller who. If it returns an error, the error becomes the response (see Fail), so
@@ -126,7 +127,7 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer leave()
 	if route.Realm != "" {
-		defer busy(r.Context())()
+		defer strangers.TrustRequest(r.Context())()
 		if err := AwaitAudit(r.Context(), m.audit, who); err != nil {
 			return err
 		}

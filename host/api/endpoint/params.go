@@ -2,7 +2,6 @@ package endpoint
 
 import (
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 
@@ -44,10 +43,6 @@ func params(r *http.Request, longest int64) (url.Values, error) {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as in Mesos, whatever the client says
 	}
 	err := r.ParseForm()
-	if r.ContentLength < 0 { // if the server has to read the body itself, it keeps the trailer for as long as the response takes
-		_, rest := io.Copy(io.Discard, r.Body)
-		err = errors.Join(err, rest)
-	}
 	if long := (*http.MaxBytesError)(nil); errors.As(err, &long) {
 		return nil, tooLong(long)
 	}

@@ -1,8 +1,6 @@
 package endpoint
 
 import (
-	"bufio"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -55,20 +53,5 @@ func TestRefusedParamsAreNotKept(t *testing.T) {
 		if kept := len(r.Form["a"]) + len(r.PostForm["a"]); w.Code != http.StatusBadRequest || kept > 0 {
 			t.Errorf("%.10s: got status %d, and %d parameters are kept", r.URL, w.Code, kept)
 		}
-	}
-}
-
-// A download can take forever, so it must not keep its request's trailer in memory.
-func TestUnreadBodiesLeaveNoTrailer(t *testing.T) {
-	t.Parallel()
-	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader("GET / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\na: b\r\n\r\n")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	body := r.Body
-	Guard(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, err = Params(r) }), DefaultLimits(), false).ServeHTTP(httptest.NewRecorder(), r)
-	_, _ = io.Copy(io.Discard, body) // as the server does before it responds
-	if err != nil || r.Trailer != nil {
-		t.Errorf("got the error %v, and the trailer %v", err, r.Trailer)
 	}
 }

@@ -1,12 +1,12 @@
 package endpoint
 
 import (
-	"context"
 	"net/http"
 	"strings"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 )
 
 // quota limits how many requests, including event streams, each principal may have open. Callers without a name can't
@@ -23,13 +23,10 @@ type quota struct {
 // TunnelWindow is how many bytes of a body can wait for its reader in HTTP/2, which only the master's tunnels to agents speak.
 const TunnelWindow = 256 << 10
 
-// requestOverhead is the memory that a request's connection and goroutines use. Stacks make up about half of it.
-const requestOverhead = 40 << 10
-
-// requestSize estimates the memory for what a client has sent.
+// requestSize estimates the memory of a request in a tunnel, where no connection counts it.
 func requestSize(r *http.Request) int {
 	const fieldOverhead = 64
-	size := len(r.Method) + len(r.RequestURI) + len(r.Host)
+	size := httpconn.Overhead + len(r.Method) + len(r.RequestURI) + len(r.Host)
 	for name, values := range r.Header {
 		for _, v := range values {
 			size += fieldOverhead + len(name) + len(v)
@@ -52,7 +49,7 @@ func (q *quota) enter(r *http.Request, who access.Principal) (leave func(), err 
 	if q.open[name] >= q.limit {
 		return nil, Errorf(http.StatusTooManyRequests, "Principal '%s' already has %d open requests, which is the limit", name, q.limit)
 	}
-	refund, err := chargeConn(r, requestOverhead+requestSize(r), func(bytes int) error {
+	refund, err := httpconn.Charge(r, requestSize(r), func(bytes int) error {
 		if !q.budget.addRequest(payer, bytes) {
 			return Errorf(http.StatusTooManyRequests, noMemory, payer)
 		}
@@ -70,20 +67,4 @@ func (q *quota) enter(r *http.Request, who access.Principal) (leave func(), err 
 			delete(q.open, name)
 		}
 	}, nil
-}
-
-// busyKey is the context key for the function that WithBusy adds.
-type busyKey struct{}
-
-// WithBusy returns a context for the requests of a connection. begin is called when a request has been admitted, and
-// done when its handler has returned. Neither is called for requests that aren't authenticated.
-func WithBusy(ctx context.Context, begin func() (done func())) context.Context {
-	return context.WithValue(ctx, busyKey{}, begin)
-}
-
-func busy(ctx context.Context) (done func()) {
-	if begin, ok := ctx.Value(busyKey{}).(func() func()); ok {
-		return begin()
-	}
-	return func() {}
 }

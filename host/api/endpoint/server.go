@@ -88,7 +88,6 @@ func fields(h http.Header) int {
 
 func limitBody(next http.Handler, limits Limits) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Trailer = nil // nothing reads it, and the names that a header announces take 20 times their length in memory
 		if r.ContentLength > limits.Body {
 			refuse(w, http.StatusRequestEntityTooLarge, "The request body is longer than %d bytes", limits.Body)
 			return
@@ -99,7 +98,7 @@ func limitBody(next http.Handler, limits Limits) http.Handler {
 		if r.ContentLength != 0 {
 			control := http.NewResponseController(w)
 			_ = control.SetReadDeadline(time.Now().Add(limits.BodyTimeout))
-			r.Body = limitedBody{&timedBody{r.Body, control, r}, unlimited}
+			r.Body = limitedBody{&timedBody{r.Body, control}, unlimited}
 		}
 		if fields(r.Header) > maxFields {
 			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request's header has more than %d fields", maxFields)
@@ -115,11 +114,10 @@ func limitBody(next http.Handler, limits Limits) http.Handler {
 
 // timedBody removes the connection's read deadline once the body has been read to its end: on a long event stream, the
 // deadline would break the connection. If the body isn't read to its end, the deadline stays until the server is done
-// with the request. timedBody also drops the trailer that follows the body, which no budget counts.
+// with the request.
 type timedBody struct {
 	io.ReadCloser
 	control *http.ResponseController
-	request *http.Request
 }
 
 // Read implements io.Reader.
@@ -127,7 +125,6 @@ func (b *timedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if errors.Is(err, io.EOF) {
 		_ = b.control.SetReadDeadline(time.Time{})
-		b.request.Trailer = nil
 	}
 	return n, err
 }

@@ -74,19 +74,3 @@ func TestEarlyAnswersCloseTheConnection(t *testing.T) {
 		_ = conn.Close()
 	}
 }
-
-// No budget counts a trailer, or its names in the header.
-func TestTrailersAreDropped(t *testing.T) {
-	t.Parallel()
-	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(
-		"POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nTrailer: a\r\n\r\n2\r\n{}\r\n0\r\nb: c\r\n\r\n")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	Guard(http.HandlerFunc(func(_ http.ResponseWriter, seen *http.Request) {
-		announced := len(r.Trailer)
-		if body, err := io.ReadAll(seen.Body); string(body) != "{}" || announced > 0 || r.Trailer != nil {
-			t.Errorf("got %q, %v, with %d names before it and the trailer %v after it", body, err, announced, r.Trailer)
-		}
-	}), DefaultLimits(), false).ServeHTTP(httptest.NewRecorder(), r)
-}

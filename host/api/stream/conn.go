@@ -2,8 +2,21 @@ package stream
 
 import (
 	"context"
+	"errors"
 	"net"
 )
+
+// Listener accepts connections of type *Conn.
+type Listener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l Listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &Conn{Conn: conn}, nil
+}
 
 // Conn is a connection of an HTTP server on which a stream can send several events with one write. The server alone can't: it
 // only ends a chunk when it flushes. Only one goroutine may write at a time.
@@ -31,10 +44,21 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// NetConn returns the connection below.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
+// CloseWrite passes the call on, if the connection below has this method.
+func (c *Conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
 type connKey struct{}
 
-// WithConn returns a context for the requests of a connection.
-func WithConn(ctx context.Context, c *Conn) context.Context {
+// ConnContext is for the http.Server of a Listener.
+func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 

@@ -35,7 +35,7 @@ func TestWaitingEventsShareAWriteButNoChunk(t *testing.T) {
 	near, far := net.Pipe() // each Read gets one Write
 	conn := &Conn{Conn: far}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = s.Serve(WithConn(r.Context(), conn), w, endpoint.JSON)
+		_ = s.Serve(ConnContext(r.Context(), conn), w, endpoint.JSON)
 	}))
 	l := pipeListener{server.Listener, make(chan net.Conn, 1)}
 	l.conns <- conn

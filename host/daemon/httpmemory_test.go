@@ -3,7 +3,7 @@ package daemon
 import (
 	"bufio"
 	"crypto/tls"
-	"errors"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,13 +11,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/metrics"
-	"github.com/mezzo-cluster/mezzo/host/api/stream"
+	"github.com/mezzo-cluster/mezzo/host/config"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn/conntest"
 )
 
 // everybodyIsA authenticates all callers as the same principal.
@@ -69,46 +69,36 @@ func TestTLSBuffersAreCharged(t *testing.T) {
 	}
 }
 
-func TestTLSWithoutDataIsLimited(t *testing.T) {
-	t.Parallel()
-	ours, theirs := net.Pipe()
-	defer ours.Close()
-	go func() {
-		defer theirs.Close()
-		_, _ = theirs.Write(make([]byte, 256<<10))
-	}()
-	c := &meteredConn{Conn: ours}
-	c.delivered()
-	if n, err := io.Copy(io.Discard, c); !errors.Is(err, errNoText) || n > mostWithoutText+mostAhead {
-		t.Errorf("got %v after %d bytes", err, n)
-	}
-}
-
-// After a failed write, the server closes the connection before the handler continues. Closing must not wait for the client.
-func TestCloseAfterFailedWrite(t *testing.T) {
-	t.Parallel()
-	files := tlsOf(t, "master1")
-	own, err := tls.LoadX509KeyPair(files.CertFile, files.KeyFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	settings := &tls.Config{Certificates: []tls.Certificate{own}}
-	synctest.Test(t, func(t *testing.T) {
-		raw, other := net.Pipe()
-		defer other.Close()
-		client, server := tls.Client(other, &tls.Config{InsecureSkipVerify: true}), tls.Server(raw, settings) //nolint:gosec // it's ours
-		go client.Read(make([]byte, 1))                                                                       //nolint:errcheck // it reads only the first byte
-		c := &headerConn{Conn: stream.Conn{Conn: server}, raw: raw, cancel: func() {}}
-		if _, err := c.Write([]byte("a")); err != nil {
-			t.Fatal(err)
+func TestMemoryOfConnections(t *testing.T) { //nolint:paralleltest // it measures the process
+	always := func(c *x509.Certificate) { c.NotBefore = time.Unix(0, 0) } // time starts over in a bubble
+	ca := issue(t, "CA", nil, always)
+	needless := issue(t, "needless", nil, func(c *x509.Certificate) { c.DNSNames = strings.Split(strings.Repeat("a", 9000), "") })
+	policies := issue(t, "policies", nil, func(c *x509.Certificate) {
+		for n := range uint64(4000) {
+			oid, _ := x509.OIDFromInts([]uint64{1, 2, n})
+			c.Policies = append(c.Policies, oid)
 		}
-		began := time.Now()
-		_ = c.SetWriteDeadline(began)
-		if _, err := c.Write([]byte("b")); err == nil {
-			t.Fatal("a write succeeded after its deadline")
-		}
-		if _ = c.Close(); time.Since(began) > 0 {
-			t.Errorf("Close waited for %v", time.Since(began))
-		}
+	})
+	own, files := issue(t, "a", ca, always), trusting(t, ca)
+	certificates := []*config.Authentication{{Scheme: "certificate", CAFile: files.CAFile}}
+	conntest.Check(t, conntest.Server{
+		Method: http.MethodPost, Prefix: "/api/",
+		Clients: map[string]*tls.Config{"certificate": showing(own), "many names": showing(own, needless), "many policies": showing(own, policies)},
+		Start: func(t *testing.T, l net.Listener, secure bool, h http.Handler) *http.Server {
+			mux, conf := endpoint.NewMux(members{refused: make(chan struct{}, 10_000)}), secured{}
+			mux.LimitOpen(1000, endpoint.NewBudget(64<<20))
+			mux.Handle(endpoint.Route{Path: "/api", Realm: "r", Handler: func(w http.ResponseWriter, r *http.Request, _ access.Principal) error {
+				h.ServeHTTP(w, r)
+				return nil
+			}})
+			if secure {
+				conf = secured{tls: files, auth: certificates}
+			}
+			s, err := serveHTTP(l, mux, metrics.NewHTTP(), conf, slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s.server
+		},
 	})
 }
