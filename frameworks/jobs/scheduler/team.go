@@ -163,7 +163,7 @@ func (t *Team) ResetDelay(ctx context.Context, name string) error {
 }
 
 // Events returns changes once they are stored. The channel is closed if ctx ends, the reader is too slow, or this scheduler
-// doesn't lead. All readers share the events.
+// doesn't lead. Unread events are then dropped. All readers share the events.
 func (t *Team) Events(ctx context.Context) <-chan *job.Event {
 	events := make(chan *job.Event, eventBuffer)
 	t.mu.Lock()
@@ -185,6 +185,9 @@ func (t *Team) dropListeners(drop func(chan *job.Event) bool) {
 			return false
 		}
 		close(l)
+		for len(l) > 0 { // its reader can be stuck for a long time, and would keep these in memory
+			<-l
+		}
 		return true
 	})
 }

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 
@@ -42,4 +43,26 @@ func TestLargeSubmissionsAreStoredOneByOne(t *testing.T) {
 	if s.takeWaiting(); len(s.inbox) != 3 {
 		t.Errorf("one step takes %d submissions", 4-len(s.inbox))
 	}
+}
+
+// A listener can be stuck for a long time after it was dropped. Each would keep different events in memory.
+func TestDroppedListenersKeepNoEvents(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		team := &Team{Log: slog.New(slog.DiscardHandler)}
+		team.session.Store(&session{})
+		ctx, hangUp := context.WithCancel(t.Context())
+		slow, gone := team.Events(t.Context()), team.Events(ctx)
+		for range eventBuffer {
+			team.publish(job.Event{})
+		}
+		hangUp()
+		if synctest.Wait(); len(gone) > 0 || len(slow) != eventBuffer {
+			t.Errorf("the listener that has hung up has %d events, and the other %d", len(gone), len(slow))
+		}
+		team.publish(job.Event{})
+		if _, open := <-slow; open {
+			t.Errorf("the listener that was too slow has %d events", 1+len(slow))
+		}
+	})
 }
