@@ -74,7 +74,8 @@ func (f *frame) scan(data []byte) (n int, err error) {
 			skipped := min(f.left, uint64(len(data)-n)) //nolint:gosec // not negative
 			n, f.left = n+int(skipped), f.left-skipped  //nolint:gosec // at most the length
 			if end = f.left == 0 && f.part == body; end {
-				f.part = header
+				// Some clients add a line break. If the server got it only when it reads ahead, it would stop watching for a hangup.
+				f.part, n = header, len(data)-len(bytes.TrimLeft(data[n:], "\r\n"))
 			} else if f.left == 0 {
 				f.part = chunkSize
 			}

@@ -131,3 +131,18 @@ func TestHijack(t *testing.T) {
 		})
 	}
 }
+
+// Some clients send a line break after a body. The server must still notice when they hang up.
+func TestHangupAfterLineBreak(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, open := serve(t, 1<<20, func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		})
+		answers(l.Dial(), "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}\r\n", 4096)
+		if synctest.Wait(); open.Load() != 0 {
+			t.Error("the request is still open")
+		}
+	})
+}
