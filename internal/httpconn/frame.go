@@ -13,6 +13,9 @@ const mostLines = 200
 // thousands take milliseconds. For simplicity, all fields that begin with T count; of the usual ones, Tracestate has the most, up to 31.
 const mostCommas = 64
 
+// mostSkipped is how many carriage returns and line feeds the server skips before a request, in any order.
+const mostSkipped = 4
+
 var errManyLines = errors.New("the request has too many lines in its header and trailer, or too many trailer names")
 
 // part is a part of a request.
@@ -136,12 +139,13 @@ func (f *frame) scanText(text []byte) {
 
 // endLine takes a line feed, and reports whether it ends the header or the trailer.
 func (f *frame) endLine() bool {
-	empty := f.column == 0 || f.column == 1 && f.last == '\r'
+	length := f.column
 	f.column, f.now.lines = 0, f.now.lines+1
-	if !empty {
-		f.now.bytes++
+	if f.now.bytes == 0 && length < mostSkipped { // too short to begin a request
+		return false
 	}
-	if !empty || f.now.bytes == 0 { // clients may send empty lines before a request
+	if length > 1 || length == 1 && f.last != '\r' {
+		f.now.bytes++
 		return false
 	}
 	if f.part == header {

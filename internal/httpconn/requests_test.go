@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 )
 
 // randomBody returns text that looks like parts of requests.
@@ -145,4 +147,37 @@ func TestHangupAfterLineBreak(t *testing.T) {
 			t.Error("the request is still open")
 		}
 	})
+}
+
+// charges returns what each of the requests in text is charged.
+func charges(t *testing.T, text string) (all []int) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := serve(t, 1<<20, func(_ http.ResponseWriter, r *http.Request) {
+			refund, _ := httpconn.Charge(r, 0, func(bytes int) error {
+				if bytes > 0 {
+					all = append(all, bytes)
+				}
+				return nil
+			})
+			refund()
+		})
+		answers(l.Dial(), text, 4096)
+	})
+	return all
+}
+
+const shortRequest = "POST / HTTP/1.1\r\nHost: x\r\n\r\n"
+
+var longRequest = strings.Replace(shortRequest, "/", "/"+strings.Repeat("a", 15<<10), 1)
+
+// The server skips up to four bytes of line breaks after a POST. They must not make the next URL count as a field.
+func TestURLAfterLineBreaks(t *testing.T) {
+	t.Parallel()
+	want := charges(t, longRequest)[0]
+	for _, breaks := range []string{"\r\n", "\r\r\n", "\r\r\r\n", "\r\r\n\n"} {
+		if got := charges(t, shortRequest+breaks+longRequest); len(got) != 2 || got[1] < want {
+			t.Errorf("after %q: got %v, want at least %d for the second request", breaks, got, want)
+		}
+	}
 }
