@@ -16,7 +16,10 @@ const mostCommas = 64
 // mostSkipped is how many carriage returns and line feeds the server skips before a request, in any order.
 const mostSkipped = 4
 
-var errManyLines = errors.New("the request has too many lines in its header and trailer, or too many trailer names")
+var (
+	errManyLines = errors.New("the request has too many lines in its header and trailer, or too many trailer names")
+	errLost      = errors.New("it's unclear where the last request ended")
+)
 
 // part is a part of a request.
 type part int
@@ -42,7 +45,8 @@ type frame struct {
 	names  bool // the current field may be Trailer
 	// now is about the request that is arriving, and before about the one with the last complete header.
 	now, before tally
-	most        int // the largest memory of any request
+	most        int  // the largest memory of a request since the connection was last idle
+	lost        bool // the server's requests have ended elsewhere, for example because of bare line feeds in a trailer
 }
 
 // tally describes a request without its body.
@@ -61,16 +65,20 @@ func (f *frame) expect(length int64) {
 	}
 }
 
-// idle must be called when the server waits for the next request. It reports whether that's what the frame expects. The server reads one
-// byte ahead to notice if the client hangs up.
-func (f *frame) idle() bool {
-	agree := f.part == header && f.headers == 1 && f.now.url+f.now.bytes+f.now.lines <= 1
-	f.headers = 0
-	return agree
+// idle must be called when the server waits for the next request. It may have read one byte of that, to notice if the client hangs up.
+func (f *frame) idle() {
+	if f.part != header || f.headers != 1 || f.now.url+f.now.bytes+f.now.lines > 1 {
+		f.lost = true
+		return
+	}
+	f.headers, f.most, f.before = 0, perByte*f.before.url, tally{} // the server keeps only the first line
 }
 
 // scan returns how many bytes of data the server can have now: up to the end of a header or a request.
 func (f *frame) scan(data []byte) (n int, err error) {
+	if f.lost {
+		return 0, errLost
+	}
 	for end := false; n < len(data) && !end; {
 		switch f.part {
 		case body, chunk:

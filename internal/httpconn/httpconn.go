@@ -173,9 +173,11 @@ func (c *Conn) CloseWrite() error {
 func (c *Conn) changed(state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.hijacked = state == http.StateHijacked; state == http.StateIdle && !c.frame.idle() {
-		c.ahead, c.handshake = nil, func() error { return io.EOF }
-		_ = c.raw.Close() // the client has confused the count, for example with bare line feeds in a trailer
+	if c.hijacked = state == http.StateHijacked; state != http.StateIdle {
+		return
+	}
+	if c.frame.idle(); c.frame.lost || c.settle() != nil {
+		_ = c.raw.Close()
 	}
 }
 

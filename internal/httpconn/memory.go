@@ -82,7 +82,7 @@ func (m meter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// memory must be called with the lock. It counts the largest request and buffers so far, because parts of them stay.
+// memory must be called with the lock. The buffers of TLS never shrink.
 func (c *Conn) memory() int {
 	bytes := Overhead + c.frame.most
 	if c.state != nil {

@@ -181,3 +181,12 @@ func TestURLAfterLineBreaks(t *testing.T) {
 		}
 	}
 }
+
+// A proxy sends the requests of many clients on one connection. They don't pay for each other's long URLs.
+func TestLongRequestIsForgotten(t *testing.T) {
+	t.Parallel()
+	got := charges(t, shortRequest+longRequest+shortRequest+shortRequest)
+	if len(got) != 4 || got[2] > got[1]/3 || got[3] != got[0] {
+		t.Errorf("got %v, want a high charge only for the second request", got)
+	}
+}
