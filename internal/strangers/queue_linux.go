@@ -21,8 +21,9 @@ const (
 	batch = 8
 )
 
-// Queue returns a listener whose clients take turns by Source. room says how many file descriptors it may use at the moment. Only
-// one goroutine may call Accept. It works only for TCP on Linux, and returns other listeners as they are.
+// Queue returns a listener whose clients take turns by Source. room says how many file descriptors it may use at the moment. It never
+// uses more than a quarter of those that the process can have. Only one goroutine may call Accept. It works only for TCP on Linux, and returns
+// other listeners as they are.
 //
 // The kernel has one queue for all clients, and drops everybody's new connections while it's full. So Accept first moves them into
 // a line for each source. They wait there as bare descriptors, which take less work to accept and close than a client needs to open them.
@@ -32,10 +33,12 @@ func Queue(l net.Listener, room func() int) net.Listener {
 		return l
 	}
 	socket, err := tcp.SyscallConn()
-	if err != nil {
+	var files syscall.Rlimit
+	if err != nil || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
 		return l
 	}
-	return &queue{Listener: l, socket: socket, room: room, owners: newOwners(), lines: map[string]*line{}, longest: &line{}}
+	most := int(min(files.Cur/4, mostWaiting)) //nolint:gosec // it's small
+	return &queue{Listener: l, socket: socket, room: room, most: most, owners: newOwners(), lines: map[string]*line{}, longest: &line{}}
 }
 
 type queue struct {
@@ -43,6 +46,7 @@ type queue struct {
 
 	socket syscall.RawConn
 	room   func() int
+	most   int // whatever room says
 	rushed int // connections from long lines since Accept last let others run
 
 	mu      sync.Mutex
@@ -114,7 +118,7 @@ func (q *queue) next() (_ net.Conn, empty bool) {
 
 // fill moves connections from the kernel into the lines, and returns how many it took.
 func (q *queue) fill(listener int) (taken int) {
-	for room := min(q.room(), mostWaiting); taken < intake; taken++ {
+	for room := min(q.room(), q.most); taken < intake; taken++ {
 		full := q.waiting >= room
 		if full && (q.waiting < leastToDrop || len(q.longest.fds) <= fewWaiting) {
 			break

@@ -147,3 +147,20 @@ func TestSourceIsTheUser(t *testing.T) {
 		}
 	}
 }
+
+// Whatever room says, a flood must leave file descriptors for the rest of the process.
+func TestQueueTakesAQuarterOfTheFiles(t *testing.T) { //nolint:paralleltest // it changes a limit of the process
+	var usual syscall.Rlimit
+	if err := errors.Join(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &usual),
+		syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 200, Max: usual.Max})); err != nil {
+		t.Fatal(err)
+	}
+	q := newQueued(t, mostWaiting)
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &usual); err != nil {
+		t.Fatal(err)
+	}
+	q.burst(100)
+	if own, _ := q.Listener.(*queue); own.waiting > 50 {
+		t.Errorf("the queue has %d descriptors", own.waiting)
+	}
+}
