@@ -80,7 +80,13 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 // makeRoom adds a container. If its owner has too many, it removes the nested one that ended first.
 func (t *Table) makeRoom(c *Container, l *Launch) error {
 	for {
-		oldest, err := t.add(c, l)
+		var oldest *Container
+		err := t.adding.Do(context.Background(), c.Root(), 1, func() (err error) {
+			if err = t.checkResources(c, l); err == nil {
+				oldest, err = t.add(c)
+			}
+			return err
+		})
 		if oldest == nil {
 			return err
 		}
@@ -90,21 +96,48 @@ func (t *Table) makeRoom(c *Container, l *Launch) error {
 	}
 }
 
-// add adds a container, or returns one that has to be removed first.
-func (t *Table) add(c *Container, l *Launch) (oldest *Container, err error) {
+// checkResources returns an error if a nested container doesn't fit into its root. That can take many milliseconds, so it works without
+// the lock. The caller has the root's turn, which keeps others from adding containers there.
+func (t *Table) checkResources(c *Container, l *Launch) (err error) {
+	if !c.Nested() || c.Resources.IsEmpty() {
+		return nil
+	}
+	if t.Get(c.Name) != nil {
+		return ErrExists
+	}
+	asked, mapped := c.Resources, mappedPorts(&l.Spec)
+	for _, other := range t.runningIn(c.Root()) {
+		if port, ok := holdsOneOf(other, mapped); ok {
+			return fmt.Errorf("host_port %d can't be mapped: container %s has it among its resources", port, other.Name)
+		}
+		if asked, err = asked.Add(other.Resources); err != nil {
+			return err
+		}
+	}
+	if !l.Available.Contains(asked) {
+		return fmt.Errorf("the containers in %s ask for %s together, but it has only %s", c.Root(), asked, l.Available)
+	}
+	return nil
+}
+
+// runningIn returns the nested containers below a root that haven't ended.
+func (t *Table) runningIn(root string) (found []*Container) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	running, kept, asked := 0, 0, c.Resources
-	mapped := mappedPorts(&l.Spec)
-	for _, other := range t.byName {
-		if !c.Resources.IsEmpty() && other.Nested() && other.Root() == c.Root() && other.End() == nil {
-			if port, ok := holdsOneOf(other, mapped); ok && t.byName[c.Name] == nil {
-				return nil, fmt.Errorf("host_port %d can't be mapped: container %s has it among its resources", port, other.Name)
-			}
-			if asked, err = asked.Add(other.Resources); err != nil {
-				return nil, err
-			}
+	for _, c := range t.byName {
+		if c.Nested() && c.Root() == root && c.End() == nil {
+			found = append(found, c)
 		}
+	}
+	return found
+}
+
+// add adds a container, or returns one that has to be removed first.
+func (t *Table) add(c *Container) (oldest *Container, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	running, kept := 0, 0
+	for _, other := range t.byName {
 		if other.Owner != c.Owner {
 			continue
 		}
@@ -119,8 +152,6 @@ func (t *Table) add(c *Container, l *Launch) (oldest *Container, err error) {
 		return nil, errors.New("the agent is shutting down")
 	case t.byName[c.Name] != nil:
 		return nil, ErrExists
-	case c.Nested() && !l.Available.Contains(asked):
-		return nil, fmt.Errorf("the containers in %s ask for %s together, but it has only %s", c.Root(), asked, l.Available)
 	case running >= maxRunning:
 		return nil, ErrTooMany
 	case kept >= maxKept:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -75,6 +76,34 @@ func TestPortIsMappedOnce(t *testing.T) {
 	if err := add("task.f", 31001, "blue"); err != nil {
 		t.Errorf("after the first container's end: %v", err)
 	}
+}
+
+// Launches in one root wait for each other, so that they can't get the same resources. Nothing else waits for them.
+func TestLaunchesInARootTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		table, _ := Recover(t.Context(), Config{}, nil, nil)
+		cpu, _ := resource.Parse("cpus:1", "*")
+		add := func(name string) error {
+			return table.makeRoom(&Container{Name: name, ID: name, Resources: cpu, Life: newLife()}, &Launch{Available: cpu})
+		}
+		done, _ := table.adding.Take(t.Context(), "busy", 1)
+		results := make(chan error, 2)
+		go func() { results <- add("busy.a") }()
+		go func() { results <- add("busy.b") }()
+		synctest.Wait()
+		if len(results) > 0 {
+			t.Error("a launch didn't wait for its turn")
+		}
+		table.Handle(t.Context(), containerizer.Started{ID: "other"})
+		if err := add("other.a"); err != nil {
+			t.Error(err)
+		}
+		done()
+		if first, second := <-results, <-results; (first == nil) == (second == nil) {
+			t.Errorf("only one of them fits, but got %v and %v", first, second)
+		}
+	})
 }
 
 // An image can make the reason for a failure long, and a principal can have a thousand containers that keep theirs.

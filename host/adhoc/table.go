@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -74,8 +75,9 @@ type record struct {
 // Table has the containers that clients have launched. It is safe for concurrent use.
 type Table struct {
 	config Config
+	adding turn.Lines // by root
 
-	mu           sync.Mutex
+	mu           sync.Mutex // the events of all containers wait for it
 	byName, byID map[string]*Container
 	closed       bool
 	// Clients can also wait for the containers of tasks and executors. past are those that have ended, oldest first.
