@@ -55,3 +55,24 @@ func TestPrincipalsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// On an agent, even short calls wait for their principal's turn, but not for that of others.
+func TestShortCallsTakeTurnsOnAgents(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		calls := NewAgentCalls()
+		decode := func(name string) error {
+			_, err := calls.Decode(t.Context(), access.Principal{Name: name}, JSON, []byte("{}"), &scheduler.Call{})
+			return err
+		}
+		leave, _ := calls.paced.Admit(t.Context(), access.Principal{Name: "busy"})
+		if e, ok := errors.AsType[*Error](decode("busy")); !ok || e.Status != http.StatusServiceUnavailable {
+			t.Errorf("got %v, want status 503", e)
+		}
+		other := decode("other")
+		leave()
+		if err := errors.Join(other, decode("busy"), decode("busy")); err != nil {
+			t.Error(err)
+		}
+	})
+}
