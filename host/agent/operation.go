@@ -205,7 +205,7 @@ func (b *operating) changeFolders(o *operation, kind mesos.Offer_Operation_Type)
 	c := o.conversion
 	folders := func(r resource.Resources, destroyed bool) (all []persistent.Change) {
 		for v := range r.PersistentVolumes().All() {
-			all = append(all, persistent.Change{Folder: persistent.FolderOf(b.a.cfg.WorkDir, v), Destroyed: destroyed})
+			all = append(all, persistent.Change{Folder: persistent.FolderOf(b.a.cfg.WorkDir, v), Destroyed: destroyed, Creator: v.Disk.Persistence.Principal})
 		}
 		return all
 	}
@@ -218,7 +218,7 @@ func (b *operating) changeFolders(o *operation, kind mesos.Offer_Operation_Type)
 	case mesos.Offer_Operation_CREATE:
 		made := folders(c.To, false)
 		for _, lost := range folders(b.reserved.Minus(b.known), false) { // the master doesn't know these
-			if slices.Contains(made, lost) {
+			if slices.ContainsFunc(made, func(c persistent.Change) bool { return c.Folder == lost.Folder }) {
 				return fmt.Errorf("%s has the data of a volume that no longer fits the agent's resources", lost.Path)
 			}
 		}

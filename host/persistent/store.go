@@ -17,6 +17,8 @@ import (
 type Change struct {
 	Folder
 	Destroyed bool
+	// Creator is the volume's principal. It's empty if that isn't known.
+	Creator string
 }
 
 // Store makes and deletes folders in the background, so that a volume with millions of files delays only the tasks that need its
@@ -30,11 +32,14 @@ type Store struct {
 	Log     *slog.Logger
 
 	mu    sync.Mutex
-	jobs  map[string]*job          // by path
-	slots map[string]chan struct{} // by disk
+	jobs  map[string]*job // by path
+	slots map[queue]chan struct{}
 }
 
-// jobsAtOnce is how many folders of one disk are changed at a time.
+// queue identifies the jobs that wait for each other. A principal's deletions can take hours, so others don't wait for them.
+type queue struct{ disk, creator string }
+
+// jobsAtOnce is how many folders of one queue are changed at a time.
 const jobsAtOnce = 4
 
 // job is what remains to be done about a folder.
@@ -49,17 +54,18 @@ type job struct {
 func (s *Store) Apply(ctx context.Context, c Change) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.jobs == nil {
-		s.jobs, s.slots = map[string]*job{}, map[string]chan struct{}{}
+	if len(s.jobs) == 0 { // this also forgets the queues
+		s.jobs, s.slots = map[string]*job{}, map[queue]chan struct{}{}
 	}
-	if s.slots[c.Disk] == nil {
-		s.slots[c.Disk] = make(chan struct{}, jobsAtOnce)
+	q := queue{c.Disk, c.Creator}
+	if s.slots[q] == nil {
+		s.slots[q] = make(chan struct{}, jobsAtOnce)
 	}
 	j := s.jobs[c.Path]
 	if j == nil {
 		j = &job{done: make(chan struct{})}
 		s.jobs[c.Path] = j
-		go s.run(ctx, c.Folder, j, s.slots[c.Disk])
+		go s.run(ctx, c.Folder, j, s.slots[q])
 	}
 	j.delete, j.deletes, j.create = j.delete || c.Destroyed, j.deletes || c.Destroyed, !c.Destroyed
 	return j.done

@@ -2,9 +2,12 @@ package persistent
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -30,6 +33,35 @@ func TestOpenWaitsForDeletion(t *testing.T) {
 	if _, err := s.Open(t.Context(), volume("old"), true); err != nil {
 		t.Error(err)
 	}
+}
+
+// A principal's deletions don't wait for those of others.
+func TestCreatorsDontWaitForEachOther(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slow := make(chan struct{})
+		defer synctest.Wait()
+		defer close(slow)
+		s := &Store{WorkDir: t.TempDir(), Log: slog.Default(), Deleted: func(f Folder) error {
+			if strings.HasPrefix(filepath.Base(f.Path), "busy") {
+				<-slow
+			}
+			return nil
+		}}
+		destroy := func(creator string, n int) <-chan struct{} {
+			defer synctest.Wait()
+			f := Folder{Disk: s.WorkDir, Path: filepath.Join(s.WorkDir, "volumes", "roles", "db", fmt.Sprint(creator, n))}
+			return s.Apply(t.Context(), Change{Folder: f, Destroyed: true, Creator: creator})
+		}
+		for n := range 2 * jobsAtOnce {
+			destroy("busy", n)
+		}
+		select {
+		case <-destroy("other", 0):
+		default:
+			t.Error("the deletion waits for another principal's")
+		}
+	})
 }
 
 func TestMountDiskNeedsItsOwnRoot(t *testing.T) {
