@@ -14,11 +14,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/mount"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
@@ -40,6 +42,7 @@ type Volumes struct {
 	logger *slog.Logger
 
 	creating sync.Mutex // so that two new volumes can't take the same room
+	waiting  turn.Lines // by user; each has only one place in the line for creating
 }
 
 // New returns the volumes of a configuration.
@@ -89,6 +92,11 @@ const nobody = 65534
 
 // create makes a volume under another name first. A process that is killed halfway leaves no volume that its user can't use.
 func (v *Volumes) create(ctx context.Context, path string, r volume.MountRequest) error {
+	done, err := v.waiting.Take(ctx, strconv.Itoa(int(r.UID)), 1)
+	if err != nil {
+		return err
+	}
+	defer done()
 	v.creating.Lock()
 	defer v.creating.Unlock()
 	if err := os.MkdirAll(v.folder, 0o700); err != nil {
