@@ -62,13 +62,11 @@ func (v *view) recordFramework(f *framework) *Framework {
 
 // recordTasks records how an executor's tasks differ from what readers see so far. It takes about as long as its snapshot.
 func (v *view) recordTasks(e *executor, now *Executor) {
-	f, known, completed := v.recordFramework(e.framework), map[string]*Task{}, now.Completed
+	f, known, completed := v.recordFramework(e.framework), map[string]*Task{}, e.forgotten
+	e.forgotten = nil
 	if old, ok := e.framework.view.executors.Get([]byte(e.key)); ok {
 		for _, t := range slices.Concat(old.Terminated, old.Tasks, old.Queued) {
 			known[t.ID] = t
-		}
-		if n := len(old.Completed); n > 0 {
-			completed = completed[slices.Index(completed, old.Completed[n-1])+1:]
 		}
 	}
 	for _, t := range slices.Concat(completed, now.Terminated, now.Tasks, now.Queued) {
@@ -83,7 +81,7 @@ func (v *view) recordTasks(e *executor, now *Executor) {
 
 // recordRefusal records the end of tasks that readers have seen, although they never got a container.
 func (v *view) recordRefusal(e *executor) {
-	last := &Executor{Completed: e.completed}
+	last := &Executor{}
 	for _, t := range e.tasks {
 		last.Terminated = append(last.Terminated, t.snapshot())
 	}

@@ -184,6 +184,7 @@ func (a *Agent) show(e *executor) {
 // hide removes an executor whose task was refused. Readers have seen it if the task was refused by the authorizer.
 func (a *Agent) hide(e *executor) {
 	if !e.counted {
+		e.forgotten = nil
 		return
 	}
 	a.view.recordRefusal(e)

@@ -168,7 +168,8 @@ func (a *Agent) forget(t *task) {
 	delete(f.tasks, t.id)
 	a.charge(f, -t.size)
 	e.tasks = slices.DeleteFunc(e.tasks, func(other *task) bool { return other == t })
-	e.completed = append(e.completed, t.snapshot())
+	seen := t.snapshot()
+	e.completed, e.forgotten = append(e.completed, seen), append(e.forgotten, seen)
 	if e.described != nil {
 		a.keepCompleted(t)
 		return
