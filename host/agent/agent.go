@@ -270,6 +270,8 @@ func (a *Agent) timerFired(id TimerID) {
 		a.executorTimer(id)
 	case TimerResume:
 		a.resumeUpdates(a.frameworks[id.Key])
+	case TimerForget:
+		a.forgetEnded(a.frameworks[id.Key])
 	case TimerOperation:
 		a.resendOperation(id.Key)
 	default:

@@ -136,13 +136,15 @@ const (
 	TimerHold
 	// TimerResume fires when a framework that has subscribed several times in a row may get its updates again. Key: its id.
 	TimerResume
+	// TimerForget fires when the agent may forget more ended tasks of a removed framework. Key: its id.
+	TimerForget
 )
 
 var timerNames = []string{
 	TimerPing: "ping", TimerRegister: "register", TimerUpdate: "update", TimerKill: "kill",
 	TimerCompletion: "completion", TimerCleanup: "cleanup", TimerSandbox: "sandbox", TimerExit: "exit",
 	TimerWork: "work", TimerOperation: "operation", TimerCheck: "check", TimerHealth: "health", TimerReport: "report",
-	TimerExecutor: "executor", TimerResize: "resize", TimerHold: "hold", TimerResume: "resume",
+	TimerExecutor: "executor", TimerResize: "resize", TimerHold: "hold", TimerResume: "resume", TimerForget: "forget",
 }
 
 // String returns the kind's name.

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -44,5 +45,26 @@ func TestRepeatedShutdownIgnoresTasks(t *testing.T) {
 	r.say(shutdown)
 	if r.stepOnce(MasterMessage{Conn: testConn, Msg: shutdown}); r.a.Touched() > 10 {
 		t.Errorf("the second SHUTDOWN touched %d objects", r.a.Touched())
+	}
+}
+
+// Other events don't wait until the agent has forgotten all ended tasks of a removed framework.
+func TestTeardownLetsOthersIn(t *testing.T) {
+	t.Parallel()
+	const tasks = 3 * forgetAtOnce
+	r := newRig(t)
+	r.register()
+	for n := range tasks {
+		r.say(runMessage("f1", fmt.Sprint(n), with(func(ti *mesos.TaskInfo) { ti.Command = nil })))
+	}
+	r.log = nil
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+	if r.a.State().Framework("f1") == nil {
+		t.Error("all tasks were forgotten before the next event")
+	}
+	r.pass(0)
+	sent := slices.DeleteFunc(r.log, func(e Effect) bool { return statusIn(e) == nil })
+	if len(sent) != tasks || len(r.a.frameworks)+len(r.a.memory) > 0 {
+		t.Errorf("%d of %d ends were sent again; left: the frameworks %v and the memory %v", len(sent), tasks, r.a.frameworks, r.a.memory)
 	}
 }

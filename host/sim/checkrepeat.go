@@ -79,7 +79,7 @@ func (c *agentCheck) heard(ev agent.Event) *linkv1.ToAgent {
 func (r *repeatCheck) mayRepeat(ev agent.Event) bool {
 	switch ev := ev.(type) {
 	case agent.TimerFired:
-		return ev.ID.Kind == agent.TimerUpdate || ev.ID.Kind == agent.TimerResume
+		return ev.ID.Kind == agent.TimerUpdate || ev.ID.Kind == agent.TimerResume || ev.ID.Kind == agent.TimerForget
 	case agent.Synced:
 		return true // the agent is now registered with a new id
 	case agent.MasterMessage:
