@@ -62,8 +62,10 @@ type Agent struct {
 	// A step may touch only so many objects: records, effects, and tasks that it visits. If an event needs more, the
 	// work continues in later steps, and other events wait until it's done.
 	budget  *work.Budget
-	backlog work.Backlog[Event]
+	backlog work.Backlog[numbered]
 	busy    bool
+	steps   uint64 // so far
+	current uint64 // the step that brought the latest event that the agent has begun to handle
 
 	ops     []record.Op // of this step
 	written int         // bytes in ops
@@ -132,17 +134,32 @@ func (a *Agent) Touched() int { return a.budget.Touched() }
 // Unfinished reports whether the work needs more steps. Until it's done, new events wait.
 func (a *Agent) Unfinished() bool { return a.busy }
 
+// Behind returns how many of the latest steps have passed since the oldest unfinished event arrived, including its own.
+func (a *Agent) Behind() uint64 {
+	if !a.busy {
+		return 0
+	}
+	return a.steps - a.current + 1
+}
+
+// numbered is an event with the step that brought it.
+type numbered struct {
+	Event
+	step uint64
+}
+
 // take handles an event, queues it behind unfinished work, or continues that work.
 func (a *Agent) take(ev Event) {
+	a.steps++
 	timer, _ := ev.(TimerFired)
 	switch {
 	case timer.ID.Kind == TimerWork:
 		a.busy = !a.backlog.Continue(a.budget, a.handle)
 	case a.busy:
-		a.backlog.Wait(ev)
+		a.backlog.Wait(numbered{ev, a.steps})
 		return
 	default:
-		a.handle(ev)
+		a.handle(numbered{ev, a.steps})
 		a.busy = !a.budget.Done()
 		a.backlog.Keep(a.budget)
 	}
@@ -151,8 +168,9 @@ func (a *Agent) take(ev Event) {
 	}
 }
 
-func (a *Agent) handle(ev Event) {
-	switch e := ev.(type) {
+func (a *Agent) handle(ev numbered) {
+	a.current = ev.step
+	switch e := ev.Event.(type) {
 	case Started:
 		work.Each(a.budget, a.onStart, func(do func()) { do() })
 		a.onStart = nil

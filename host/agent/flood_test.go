@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
 // crowdedRig returns an agent whose executor e has the task t1, and many others.
@@ -66,5 +67,30 @@ func TestTeardownLetsOthersIn(t *testing.T) {
 	sent := slices.DeleteFunc(r.log, func(e Effect) bool { return statusIn(e) == nil })
 	if len(sent) != tasks || len(r.a.frameworks)+len(r.a.memory) > 0 {
 		t.Errorf("%d of %d ends were sent again; left: the frameworks %v and the memory %v", len(sent), tasks, r.a.frameworks, r.a.memory)
+	}
+}
+
+// An event that waits behind unfinished work isn't done. Otherwise, a tenant who keeps the agent busy could fill that queue.
+func TestBehind(t *testing.T) {
+	t.Parallel()
+	r := crowdedRig(t)
+	subscribe := ExecutorCall{
+		ID: 2, Container: r.a.State().Framework("f1").Executor("e").Container, Call: &executorv1.Call{Type: executorv1.Call_SUBSCRIBE.Enum()},
+	}
+	r.stepOnce(subscribe)
+	subscribe.ID = 3
+	r.stepOnce(subscribe)
+	for steps := uint64(2); r.a.Unfinished(); steps++ {
+		want := steps
+		if slices.Contains(r.log, Effect(CloseExecutor{Stream: 2})) { // it has begun the second
+			want--
+		}
+		if got := r.a.Behind(); got != want {
+			t.Fatalf("after %d steps, it's %d behind, want %d", steps, got, want)
+		}
+		r.stepOnce(TimerFired{ID: TimerID{Kind: TimerWork}})
+	}
+	if got := r.a.Behind(); got != 0 {
+		t.Errorf("it's still %d behind", got)
 	}
 }

@@ -3,7 +3,9 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -25,7 +27,24 @@ func (l *listener) Step(_ clock.Time, e agent.Event) []agent.Effect {
 	return nil
 }
 
-func (*listener) State() *agent.State { return nil }
+func (*listener) State() *agent.State { return knownFrameworks() }
+
+// knownFrameworks returns the state of an agent that has the frameworks m0 to m9 of mallory, and s of shop.
+var knownFrameworks = sync.OnceValue(func() *agent.State {
+	a := agent.New(agent.Config{Info: &mesos.AgentInfo{Hostname: new("h")}, Random: rand.New(rand.NewPCG(1, 2))}, agent.Recovered{AgentID: "a"}, now())
+	a.Step(now(), agent.MasterConnected{Conn: "c"})
+	messages := []*linkv1.ToAgent{{Body: &linkv1.ToAgent_Registered{Registered: &linkv1.Registered{AgentId: "a"}}}, launchBy("shop", "s")}
+	for n := range 10 {
+		messages = append(messages, launchBy("mallory", fmt.Sprint("m", n)))
+	}
+	for _, msg := range messages {
+		if run := msg.GetRunTask(); run != nil {
+			run.TaskInfo, _ = proto.Marshal(&mesos.TaskInfo{Name: new(""), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")}})
+		}
+		a.Step(now(), agent.MasterMessage{Conn: "c", Msg: msg})
+	}
+	return a.State()
+})
 
 // orderOf returns the order in which a busy agent handles messages that arrive at once. nil ends the connection.
 func orderOf(t *testing.T, sent []*linkv1.ToAgent) []*linkv1.ToAgent {
@@ -72,5 +91,52 @@ func TestLaunchesTakeTurns(t *testing.T) {
 		if sent := append(slices.Clone(flood), msg, own); !slices.Equal(orderOf(t, sent), sent) {
 			t.Errorf("%s isn't in its place", name)
 		}
+	}
+}
+
+func killIn(framework string) *linkv1.ToAgent {
+	return &linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: framework}}}
+}
+
+// Principals also take turns if nobody launches anything.
+func TestOtherMessagesTakeTurns(t *testing.T) {
+	t.Parallel()
+	var kills, shutdowns []*linkv1.ToAgent
+	for n := range 10 * turnWeight {
+		kills = append(kills, killIn(fmt.Sprint("m", n%10)))
+	}
+	for n := range 10 {
+		shutdowns = append(shutdowns, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{
+			ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: fmt.Sprint("m", n)},
+		}})
+	}
+	for _, flood := range [][]*linkv1.ToAgent{kills, shutdowns} {
+		own := killIn("s")
+		heard := orderOf(t, append(slices.Clone(flood), own))
+		if at := slices.Index(heard, own); at < 0 || at > len(flood)/5 {
+			t.Errorf("the other principal's KILL comes after %d of %d messages", at, len(flood))
+		}
+		if !slices.Equal(slices.DeleteFunc(heard, func(m *linkv1.ToAgent) bool { return m == own }), flood) {
+			t.Error("the first principal's messages are lost or out of order")
+		}
+	}
+}
+
+// Only a framework's latest description waits. It still tells the agent that the framework has subscribed.
+func TestDescriptionsDoNotPileUp(t *testing.T) {
+	t.Parallel()
+	var sent []*linkv1.ToAgent
+	for range 3 * messagesPerTurn {
+		sent = append(sent, launchBy("mallory", "m0"))
+	}
+	want := slices.Clone(sent)
+	for n := range 100 {
+		sent = append(sent, &linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{
+			UpdateFramework: &linkv1.UpdateFramework{FrameworkId: "m0", Subscribed: n == 0},
+		}})
+	}
+	last := sent[len(sent)-1]
+	if heard := orderOf(t, sent); !slices.Equal(heard, append(want, last)) || !last.GetUpdateFramework().GetSubscribed() {
+		t.Errorf("the agent got %d descriptions, and the last is %v", len(heard)-len(want), last)
 	}
 }

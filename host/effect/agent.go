@@ -15,6 +15,8 @@ import (
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
+var _ Lagging = (*agent.Agent)(nil)
+
 // AgentPorts connects an agent's effects to the outside: real I/O in the daemon, simulated I/O in the simulator.
 // Methods must return quickly. Work that takes longer continues in the background and reports its result as an event.
 // The only method that may block is RunStore.Append, which writes without syncing.

@@ -19,6 +19,12 @@ type Machine[E, F, S any] interface {
 	State() *S
 }
 
+// Lagging is a Machine that can put events aside and finish them in later steps, in order.
+type Lagging interface {
+	// Behind returns how many of the latest steps have passed since the oldest unfinished event arrived, including its own.
+	Behind() uint64
+}
+
 // Loop drives a machine in one goroutine: it steps the machine through the queued events, publishes its state, and then
 // carries out the effects. All methods except Run are safe for concurrent use.
 type Loop[E, F, S any] struct {
@@ -34,8 +40,9 @@ type Loop[E, F, S any] struct {
 	limit   int
 	stopped bool
 	pushed  uint64        // events queued so far
-	done    uint64        // events whose effects have been carried out
-	settled chan struct{} // closed and replaced whenever done has grown
+	stepped uint64        // events that the machine has got
+	done    uint64        // events before the oldest one that is unfinished, or whose effects haven't been carried out
+	settled chan struct{} // closed and replaced after each round
 	filled  chan struct{} // has a token while events are queued
 	emptied chan struct{} // closed and replaced whenever the queue has been emptied
 }
@@ -158,14 +165,18 @@ func (l *Loop[E, F, S]) round(ctx context.Context, events []E) (done int, err er
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.done += uint64(done)
+	l.stepped += uint64(done)
+	l.done = l.stepped
+	if m, ok := l.machine.(Lagging); ok {
+		l.done -= m.Behind()
+	}
 	close(l.settled)
 	l.settled = make(chan struct{})
 	return done, nil
 }
 
-// Settle waits until all events that are queued now have been processed and their effects carried out. It returns
-// ErrStopped or ctx's error. It must not be called while carrying out effects.
+// Settle waits until all events that are queued now have been processed and their effects carried out. A Lagging machine must also
+// have finished them. It returns ErrStopped or ctx's error. It must not be called while carrying out effects.
 func (l *Loop[E, F, S]) Settle(ctx context.Context) error {
 	l.mu.Lock()
 	until := l.pushed

@@ -193,3 +193,37 @@ func TestSlowestStepAndRoundTime(t *testing.T) {
 		}
 	})
 }
+
+// idler is a machine that finishes nothing until it gets a 0.
+type idler struct {
+	adder
+	behind uint64
+}
+
+func (i *idler) Step(_ clock.Time, event int) []int {
+	if i.behind++; event == 0 {
+		i.behind = 0
+	}
+	return nil
+}
+
+func (i *idler) Behind() uint64 { return i.behind }
+
+func TestSettleWaitsForBacklog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		loop := NewLoop(&idler{}, noTime, func(context.Context, []int) error { return nil }, nameless)
+		loop.Post(1)
+		settled := make(chan error, 1)
+		go func() { _ = loop.Run(t.Context()) }()
+		go func() { settled <- loop.Settle(t.Context()) }()
+		if synctest.Wait(); len(settled) > 0 {
+			t.Fatal("Settle returned before the event was finished")
+		}
+		loop.Post(0)
+		loop.Post(2) // later events don't count
+		if err := <-settled; err != nil {
+			t.Error(err)
+		}
+	})
+}
