@@ -460,3 +460,31 @@ func TestStateNeverChanges(t *testing.T) {
 		t.Fatal("State returned two values for the same state")
 	}
 }
+
+// An executor can make the statuses of its tasks slow to decode. A step of RECONCILE then takes fewer of them.
+func TestReconcileWeighsStatuses(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	const n = 100
+	var tasks []*mesos.TaskInfo
+	for i := range n {
+		tasks = append(tasks, command(fmt.Sprint(i), agent, "cpus:0.001;mem:1"))
+	}
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:8;mem:8192")}, tasks...))
+	for i := range n {
+		u := update(id, agent, fmt.Sprint(i), i, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_RUNNING)
+		u.Status = encode(&mesos.TaskStatus{
+			TaskId: taskID(fmt.Sprint(i)), State: mesos.TaskState_TASK_RUNNING.Enum(),
+			ContainerStatus: &mesos.ContainerStatus{NetworkInfos: slices.Repeat([]*mesos.NetworkInfo{{}}, 950)},
+		})
+		r.say(conn, u)
+	}
+	before := len(r.statuses(stream))
+	r.paced = true
+	r.call(id, stream, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
+	if got := len(r.statuses(stream)) - before; got == 0 || got > 2*n/3 {
+		t.Errorf("the first step sent %d statuses", got)
+	}
+}

@@ -28,6 +28,11 @@ func (m *Master) latest(t *Task) *mesos.TaskStatus {
 		state = t.State
 	}
 	s := m.ownStatus(t.ID, t.Agent, state, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: Latest task state")
+	const perTouch = 128 // an executor can pack a thousand parts into a status, and decoding them takes a hundred times as long as usual
+	_, encoded := t.lastStatus()
+	for range len(encoded) / perTouch {
+		m.budget.Touch()
+	}
 	if last := t.LatestStatus(); last != nil {
 		s.ContainerStatus, s.CheckStatus, s.Healthy = last.GetContainerStatus(), last.GetCheckStatus(), last.Healthy
 	}
