@@ -57,6 +57,7 @@ type Agent struct {
 	drain      *Drain               // nil unless the agent is draining or drained
 	exit       *exit                // set once the agent is shutting down
 	timers     map[TimerID]time.Duration
+	repeating  map[string]time.Duration // by principal: until when; see repeatSoon
 	counts     counts
 
 	// A step may touch only so many objects: records, effects, and tasks that it visits. If an event needs more, the
@@ -92,7 +93,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 		operations: map[string]*operation{},
 		providers:  providers{waiting: map[string]*operation{}},
 		machine:    cfg.Resources,
-		timers:     map[TimerID]time.Duration{},
+		timers:     map[TimerID]time.Duration{}, repeating: map[string]time.Duration{},
 
 		withoutMaster: t.Wall,
 	}

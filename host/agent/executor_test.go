@@ -140,7 +140,7 @@ func TestFullExecutor(t *testing.T) {
 	r.register()
 	r.exited(c, 9)
 	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
-	r.pass(0) // a timer continues after forgetAtOnce tasks
+	r.pass(5 * time.Second) // a timer continues after forgetAtOnce tasks
 	if n := len(r.a.State().CompletedFrameworks()[0].Completed[0].Completed); n != maxCompletedTasks || len(r.a.memory) != 0 || !r.a.used.IsEmpty() {
 		t.Errorf("left: %d completed tasks, the memory %v, and %s", n, r.a.memory, r.a.used)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -63,7 +64,7 @@ func TestTeardownLetsOthersIn(t *testing.T) {
 	if r.a.State().Framework("f1") == nil {
 		t.Error("all tasks were forgotten before the next event")
 	}
-	r.pass(0)
+	r.pass(5 * time.Second)
 	sent := slices.DeleteFunc(r.log, func(e Effect) bool { return statusIn(e) == nil })
 	if len(sent) != tasks || len(r.a.frameworks)+len(r.a.memory) > 0 {
 		t.Errorf("%d of %d ends were sent again; left: the frameworks %v and the memory %v", len(sent), tasks, r.a.frameworks, r.a.memory)

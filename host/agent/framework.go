@@ -105,18 +105,19 @@ const forgetAtOnce = 250
 // forgetEnded forgets the tasks that had ended when their framework was shut down. If there are many, a timer continues with the rest.
 func (a *Agent) forgetEnded(f *framework) {
 	now := f.ended[:min(len(f.ended), forgetAtOnce)]
-	if f.ended = f.ended[len(now):]; len(f.ended) > 0 {
-		a.setTimer(f.forgetTimer(), 0)
-	}
+	f.ended = f.ended[len(now):]
 	work.Each(a.budget, now, func(t *task) {
 		if len(t.stream.waiting) == 1 { // a busy master may have dropped it, and would then hold the task's resources forever
+			a.countRepeat(t)
 			a.sendUpdate(t)
 		}
 		a.forget(t)
 	})
 	a.budget.Then(func() {
 		clear(now) // the framework may stay for long
-		a.completeFramework(f)
+		if a.completeFramework(f); len(f.ended) > 0 && a.frameworks[f.id] == f {
+			a.setTimer(f.forgetTimer(), a.repeatWait(f))
+		}
 	})
 }
 

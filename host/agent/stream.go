@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"log/slog"
+	"maps"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -12,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/wirecheck"
 	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -31,6 +33,7 @@ type stream struct {
 	dropped   uint64   // how many came before statuses; see trimUpdates
 	charged   int      // see chargeUpdates
 	backoff   time.Duration
+	paced     bool            // the next repeat has been counted, and waits for its portion
 	sentState mesos.TaskState // of the last update that was sent
 	sentUUID  []byte
 }
@@ -146,13 +149,65 @@ func (a *Agent) resumeUpdates(f *framework) {
 	}
 	f.nextResume = a.now.Mono + resumeEvery
 	a.cancelTimer(f.resumeTimer())
-	work.Each(a.budget, f.sortedTasks(), a.sendFirst)
+	work.Each(a.budget, f.sortedTasks(), a.repeatSoon)
+}
+
+// A principal's updates are repeated in portions, at about 500 KB per second. The master needs seconds for thousands of large ones, and the
+// updates of others would wait behind them. Only the first bytes count: the rest is data, which costs little.
+const (
+	repeatPortion   = 250 * time.Millisecond
+	repeatPerByte   = 2 * time.Microsecond
+	repeatMostBytes = 32 << 10
+	repeatOverhead  = 100 // in bytes
+	repeatPerPart   = 16  // in bytes
+)
+
+// repeatSoon is like sendFirst, but waits until the principal's earlier repeats are out. It never delays a repeat that is due anyway.
+func (a *Agent) repeatSoon(t *task) {
+	if t.stream.first() == nil {
+		return
+	}
+	wait := a.repeatWait(t.framework())
+	switch due, set := a.timers[t.timer(TimerUpdate)]; {
+	case wait == 0:
+		a.sendFirst(t)
+	case set && due <= a.now.Mono+wait:
+		return
+	default:
+		t.stream.backoff, t.stream.paced = minResend/2, true // resend doubles it
+		a.setTimer(t.timer(TimerUpdate), wait)
+	}
+	a.countRepeat(t)
+}
+
+// repeatWait returns how long the next repeat of a framework's principal has to wait.
+func (a *Agent) repeatWait(f *framework) time.Duration {
+	return max(a.repeating[f.principal]-a.now.Mono, 0).Truncate(repeatPortion)
+}
+
+// countRepeat makes later repeats wait for that of a task's oldest update.
+func (a *Agent) countRepeat(t *task) {
+	status := t.stream.first().status
+	parts, _ := wirecheck.Check(status, (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
+	principal, size := t.framework().principal, repeatOverhead+min(len(status), repeatMostBytes)+repeatPerPart*parts
+	if _, known := a.repeating[principal]; !known {
+		maps.DeleteFunc(a.repeating, func(_ string, until time.Duration) bool { return until < a.now.Mono })
+	}
+	a.repeating[principal] = max(a.repeating[principal], a.now.Mono) + repeatPerByte*time.Duration(size)
 }
 
 func (f *framework) resumeTimer() TimerID { return TimerID{Kind: TimerResume, Key: f.id} }
 
 // resend repeats an update that wasn't acknowledged in time.
 func (a *Agent) resend(t *task) {
+	if t.stream.first() != nil && !t.stream.paced {
+		wait := a.repeatWait(t.framework())
+		if a.countRepeat(t); wait > 0 {
+			t.stream.paced = true
+			a.setTimer(t.timer(TimerUpdate), wait)
+			return
+		}
+	}
 	t.stream.backoff = min(t.stream.backoff*2, maxResend)
 	a.sendUpdate(t)
 }
@@ -163,7 +218,7 @@ func (a *Agent) sendUpdate(t *task) {
 		return
 	}
 	a.sendStatus(t.framework().id, t.executor.id, *u, t.state)
-	t.stream.sentState, t.stream.sentUUID = u.state, u.uuid
+	t.stream.sentState, t.stream.sentUUID, t.stream.paced = u.state, u.uuid, false
 	a.touch(t.executor)
 	if t.framework().terminating {
 		return // nobody will acknowledge it

@@ -2,6 +2,8 @@ package agent
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -157,5 +159,32 @@ func TestStatusMessageIsUTF8(t *testing.T) {
 	status := &mesos.TaskStatus{}
 	if err := proto.Unmarshal(u.status, status); err != nil || status.GetMessage() != "open a\uFFFD: no such file" {
 		t.Errorf("the message is %q, %v", status.GetMessage(), err)
+	}
+}
+
+// When a framework subscribes again, thousands of its updates don't fill the link at once. They still come sooner than they would otherwise.
+func TestRepeatsComeInPortions(t *testing.T) {
+	t.Parallel()
+	const tasks = 1500
+	r := newRig(t)
+	r.register()
+	for n := range tasks {
+		r.say(runMessage("f1", fmt.Sprint(n), with(func(ti *mesos.TaskInfo) { ti.Command = nil })))
+	}
+	sent := func() int {
+		return len(slices.DeleteFunc(slices.Clone(r.log), func(e Effect) bool { return statusIn(e) == nil }))
+	}
+	r.log = nil
+	r.say(updateFramework("f1", true))
+	atOnce := sent()
+	if r.pass(minResend / 2); atOnce == 0 || atOnce > tasks/2 || sent() != tasks {
+		t.Errorf("of %d updates, %d were repeated at once, and %d in all", tasks, atOnce, sent())
+	}
+	r.register() // all updates are sent, so all timers end together
+	r.log = nil
+	r.pass(minResend)
+	atOnce = sent()
+	if r.pass(minResend / 2); atOnce == 0 || atOnce > tasks/2 || sent() != tasks {
+		t.Errorf("of %d timers, %d repeated their updates at once, and %d in all", tasks, atOnce, sent())
 	}
 }
