@@ -135,12 +135,17 @@ func (a *Agent) Touched() int { return a.budget.Touched() }
 // Unfinished reports whether the work needs more steps. Until it's done, new events wait.
 func (a *Agent) Unfinished() bool { return a.busy }
 
-// Behind returns how many of the latest steps have passed since the oldest unfinished event arrived, including its own.
+// Behind returns how many of the latest steps have passed since the oldest unfinished event arrived, including its own. A message from
+// the master is also unfinished while it waits for the registration, or for operations that are being saved.
 func (a *Agent) Behind() uint64 {
-	if !a.busy {
-		return 0
+	oldest := a.steps + 1
+	if a.busy {
+		oldest = a.current
 	}
-	return a.steps - a.current + 1
+	if len(a.link.held) > 0 {
+		oldest = min(oldest, a.link.held[0].step)
+	}
+	return a.steps + 1 - oldest
 }
 
 // numbered is an event with the step that brought it.

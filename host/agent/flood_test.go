@@ -95,3 +95,20 @@ func TestBehind(t *testing.T) {
 		t.Errorf("it's still %d behind", got)
 	}
 }
+
+// Nor is a message that waits for an operation. Otherwise, all of a tenant's launches would get ahead of others while the disk is busy.
+func TestBehindAnOperation(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.say(reserveMessage(t, "op-1", "op", dynamic(t, "cpus:1", "eng"), 1))
+	id, _ := saving(t, r.did)
+	r.say(runMessage("f1", "t1"))
+	r.say(runMessage("f1", "t2"))
+	if got := r.a.Behind(); got != 2 {
+		t.Errorf("with two launches waiting, it's %d behind", got)
+	}
+	if r.step(Synced{ID: id}); r.a.Behind() != 0 {
+		t.Errorf("it's still %d behind", r.a.Behind())
+	}
+}

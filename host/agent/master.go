@@ -37,9 +37,15 @@ type link struct {
 	// launches has the number of each framework's latest launch on this connection. Launches of different frameworks can arrive out of order.
 	launches map[string]uint64
 	// held are the messages that wait for the registration, or for operations that are being saved, oldest first.
-	held []*linkv1.ToAgent
+	held []heldMessage
 	// delayed are the operations that have ended, but aren't reported until more volumes are deleted.
 	delayed []*operation
+}
+
+// heldMessage is a message with the step that brought it.
+type heldMessage struct {
+	msg  *linkv1.ToAgent
+	step uint64
 }
 
 func (l *link) noteLaunch(framework string, number uint64) {
@@ -152,7 +158,7 @@ func (a *Agent) masterMessage(e MasterMessage) {
 	case *linkv1.ToAgent_Shutdown:
 		a.shutdown(m.Shutdown.GetReason(), false)
 	default:
-		a.link.held = append(a.link.held, e.Msg)
+		a.link.held = append(a.link.held, heldMessage{e.Msg, a.current})
 		a.obey()
 	}
 }
@@ -170,7 +176,7 @@ func (a *Agent) obey() {
 			a.hearProviders()
 			return false
 		}
-		msg := a.link.held[0]
+		msg := a.link.held[0].msg
 		a.link.held = a.link.held[1:]
 		a.command(msg)
 		return false

@@ -94,11 +94,11 @@ const lookAhead = 1000
 func (a *Agent) operate(first *linkv1.ToAgent) {
 	b := a.newBatch()
 	b.add(first)
-	var skipped []*linkv1.ToAgent
+	var skipped []heldMessage
 	held, n := a.link.held, 0
 	for taken := 1; n < min(len(held), lookAhead) && len(b.changed) < maxOperations && (taken < maxOperations || !a.budget.Full()); n++ {
-		if isOperation(held[n]) {
-			b.add(held[n])
+		if isOperation(held[n].msg) {
+			b.add(held[n].msg)
 			taken++
 		} else {
 			skipped = append(skipped, held[n])

@@ -22,7 +22,8 @@ const (
 
 // inbox passes the master's messages to the agent's loop. When they come faster than the agent handles them, principals take
 // turns, so that a flood delays mostly its sender. Messages about the same framework stay in order, and nothing overtakes
-// a message about the whole agent. The zero value is ready.
+// a message about the whole agent or an offer operation. Operations don't wait for a turn: the master limits their number, and allows none on
+// the resources of a launch. The zero value is ready.
 type inbox struct {
 	mu       sync.Mutex
 	straight int // the weight of what went straight to the loop; after turnWeight, principals take turns
@@ -52,7 +53,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 	var q *queue
 	switch run, framework := firstLaunch(msg), frameworkIn(msg); {
 	case run == nil && framework == "":
-		if msg.GetPing() == nil && msg.GetAcknowledgeOperation() == nil {
+		if msg.GetPing() == nil && msg.GetApplyOperation() == nil && msg.GetAcknowledgeOperation() == nil {
 			in.postAll()
 		}
 	case in.straight < turnWeight:

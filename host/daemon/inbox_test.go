@@ -86,8 +86,16 @@ func TestLaunchesTakeTurns(t *testing.T) {
 	if !slices.Equal(slices.DeleteFunc(heard, func(m *linkv1.ToAgent) bool { return m == own || m == ping }), flood) {
 		t.Error("the first principal's messages are lost or out of order")
 	}
-	operation := &linkv1.ToAgent{Body: &linkv1.ToAgent_ApplyOperation{ApplyOperation: &linkv1.ApplyOperation{}}}
-	for name, msg := range map[string]*linkv1.ToAgent{"an operation": operation, "the end of the connection": nil} {
+	operation, next := &linkv1.ToAgent{Body: &linkv1.ToAgent_ApplyOperation{ApplyOperation: &linkv1.ApplyOperation{}}}, launchBy("mallory", "0")
+	heard = orderOf(t, append(slices.Clone(flood), operation, next, own))
+	if op, at := slices.Index(heard, operation), slices.Index(heard, own); op < 0 || at < op || at > 2*messagesPerTurn+1 {
+		t.Errorf("an operation comes after %d messages, and the other principal's launch after %d", op, at)
+	}
+	if !slices.Equal(slices.DeleteFunc(heard, func(m *linkv1.ToAgent) bool { return m == own || m == operation }), append(slices.Clone(flood), next)) {
+		t.Error("with an operation, the first principal's messages are lost or out of order")
+	}
+	drain := &linkv1.ToAgent{Body: &linkv1.ToAgent_Drain{Drain: &linkv1.Drain{}}}
+	for name, msg := range map[string]*linkv1.ToAgent{"draining": drain, "the end of the connection": nil} {
 		if sent := append(slices.Clone(flood), msg, own); !slices.Equal(orderOf(t, sent), sent) {
 			t.Errorf("%s isn't in its place", name)
 		}
