@@ -2,12 +2,14 @@ package daemon
 
 import (
 	"cmp"
+	"container/list"
 	"context"
 	"math"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/link"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -35,18 +37,28 @@ type inbox struct {
 
 // queue holds a principal's waiting messages.
 type queue struct {
-	waiting []*letter
-	updates map[string]*letter // by framework: the UpdateFramework that waits
-	spent   int                // the weight of what was posted in this turn
+	waiting list.List                // of letters
+	updates map[string]*list.Element // by framework: the UpdateFramework that waits
+	acks    map[ackKey]bool
+	orders  link.Orders
+	spent   int // the weight of what was posted in this turn
 }
 
-// letter is a message with the function that posts it. It's zero if a later one has replaced it.
+// ackKey identifies an acknowledgement. It's zero for other messages.
+type ackKey struct{ framework, task, uuid string }
+
+func ackIn(msg *linkv1.ToAgent) ackKey {
+	m := msg.GetAcknowledge()
+	return ackKey{m.GetFrameworkId(), m.GetTaskId(), string(m.GetUuid())}
+}
+
+// letter is a message with the function that posts it.
 type letter struct {
 	msg  *linkv1.ToAgent
 	post func()
 }
 
-// add calls post when it's the message's turn. It may change the message, or drop it in favor of a later one.
+// add calls post when it's the message's turn. It may change the message, or drop it in favor of another one.
 func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -74,7 +86,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 		post()
 		return
 	}
-	q.add(&letter{msg, post})
+	q.add(letter{msg, post})
 	q.post(turnWeight)
 }
 
@@ -88,18 +100,33 @@ func weightOf(msg *linkv1.ToAgent) int {
 	return 1
 }
 
-// add queues a message. A framework's description is large and can be sent any number of times, so only the latest one waits.
-func (q *queue) add(l *letter) {
-	q.waiting = append(q.waiting, l)
-	u := l.msg.GetUpdateFramework()
+// add queues a message. Tenants can repeat messages any number of times, so repeats don't pile up. Of a framework's descriptions, only
+// the latest one waits.
+func (q *queue) add(l letter) {
+	ack := ackIn(l.msg)
+	if q.acks[ack] || q.orders.Merge(l.msg, q.waiting.Len()) {
+		return
+	}
+	if l.msg.GetAcknowledge() != nil {
+		q.acks[ack] = true
+	}
+	at, u := q.waiting.PushBack(l), l.msg.GetUpdateFramework()
 	if u == nil {
 		return
 	}
 	if old := q.updates[u.GetFrameworkId()]; old != nil {
-		u.Subscribed = u.GetSubscribed() || old.msg.GetUpdateFramework().GetSubscribed()
-		*old = letter{}
+		u.Subscribed = q.take(old).msg.GetUpdateFramework().GetSubscribed() || u.GetSubscribed()
 	}
-	q.updates[u.GetFrameworkId()] = l
+	q.updates[u.GetFrameworkId()] = at
+}
+
+// take removes a message from the queue.
+func (q *queue) take(at *list.Element) letter {
+	l, _ := q.waiting.Remove(at).(letter)
+	delete(q.updates, l.msg.GetUpdateFramework().GetFrameworkId())
+	delete(q.acks, ackIn(l.msg))
+	q.orders.Forget(l.msg)
+	return l
 }
 
 // flush posts all waiting messages.
@@ -117,13 +144,8 @@ func (in *inbox) postAll() {
 
 // post posts the oldest messages until the principal has spent a weight in this turn.
 func (q *queue) post(weight int) {
-	for len(q.waiting) > 0 && q.spent < weight {
-		l := q.waiting[0]
-		q.waiting[0], q.waiting = nil, q.waiting[1:]
-		if l.msg == nil {
-			continue
-		}
-		delete(q.updates, l.msg.GetUpdateFramework().GetFrameworkId())
+	for q.waiting.Len() > 0 && q.spent < weight {
+		l := q.take(q.waiting.Front())
 		q.spent += weightOf(l.msg)
 		l.post()
 	}
@@ -143,7 +165,7 @@ func (in *inbox) queueFor(encoded []byte) *queue {
 func (in *inbox) queueOf(framework, principal string) *queue {
 	whose := cmp.Or(principal, framework)
 	if in.queues[whose] == nil {
-		in.queues[whose] = &queue{updates: map[string]*letter{}}
+		in.queues[whose] = &queue{updates: map[string]*list.Element{}, acks: map[ackKey]bool{}}
 	}
 	in.frameworks[framework] = cmp.Or(in.frameworks[framework], in.queues[whose]) // another principal may have the ID by now
 	return in.frameworks[framework]

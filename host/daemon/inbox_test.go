@@ -102,8 +102,8 @@ func TestLaunchesTakeTurns(t *testing.T) {
 	}
 }
 
-func killIn(framework string) *linkv1.ToAgent {
-	return &linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: framework}}}
+func killIn(framework, task string) *linkv1.ToAgent {
+	return &linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: framework, TaskId: task}}}
 }
 
 // Principals also take turns if nobody launches anything.
@@ -111,7 +111,7 @@ func TestOtherMessagesTakeTurns(t *testing.T) {
 	t.Parallel()
 	var kills, shutdowns []*linkv1.ToAgent
 	for n := range 10 * turnWeight {
-		kills = append(kills, killIn(fmt.Sprint("m", n%10)))
+		kills = append(kills, killIn(fmt.Sprint("m", n%10), fmt.Sprint(n)))
 	}
 	for n := range 10 {
 		shutdowns = append(shutdowns, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{
@@ -119,7 +119,7 @@ func TestOtherMessagesTakeTurns(t *testing.T) {
 		}})
 	}
 	for _, flood := range [][]*linkv1.ToAgent{kills, shutdowns} {
-		own := killIn("s")
+		own := killIn("s", "t")
 		heard := orderOf(t, append(slices.Clone(flood), own))
 		if at := slices.Index(heard, own); at < 0 || at > len(flood)/5 {
 			t.Errorf("the other principal's KILL comes after %d of %d messages", at, len(flood))
@@ -146,5 +146,30 @@ func TestDescriptionsDoNotPileUp(t *testing.T) {
 	last := sent[len(sent)-1]
 	if heard := orderOf(t, sent); !slices.Equal(heard, append(want, last)) || !last.GetUpdateFramework().GetSubscribed() {
 		t.Errorf("the agent got %d descriptions, and the last is %v", len(heard)-len(want), last)
+	}
+}
+
+// Repeats don't pile up behind a principal's launches. But a KILL doesn't move ahead of its task's launch.
+func TestRepeatsDoNotPileUp(t *testing.T) {
+	t.Parallel()
+	var sent []*linkv1.ToAgent
+	for range 5 * messagesPerTurn {
+		sent = append(sent, launchBy("mallory", "m0"))
+	}
+	want := slices.Clone(sent)
+	ack := func(uuid string) *linkv1.ToAgent {
+		return &linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: &linkv1.Acknowledge{FrameworkId: "m0", TaskId: "t", Uuid: []byte(uuid)}}}
+	}
+	for n := range 100 {
+		shutdown := &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{FrameworkId: "m0", ExecutorId: "e"}}}
+		round := []*linkv1.ToAgent{killIn("m0", "t"), killIn("m1", "t"), shutdown, ack("1"), ack("2")}
+		if sent = append(sent, round...); n == 0 {
+			want = append(want, round...)
+		}
+	}
+	again, kill := launchBy("mallory", "m0"), killIn("m0", "t")
+	again.GetRunTask().TaskInfo, _ = proto.Marshal(&mesos.TaskInfo{Name: new(""), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")}})
+	if heard := orderOf(t, append(sent, again, kill)); !slices.Equal(heard, append(want, again, kill)) {
+		t.Errorf("the agent got %d messages, want %d in their order", len(heard), len(want)+2)
 	}
 }

@@ -25,26 +25,35 @@ func targetOf(msg *linkv1.ToAgent) (target, bool) {
 	return target{s.GetFrameworkId(), s.GetExecutorId()}, s != nil
 }
 
+// Orders are the orders in a queue that repeats can be merged into. The zero value is ready.
+type Orders map[target][]*linkv1.ToAgent
+
 // merge reports whether a message was merged into one that is still queued. If it wasn't, the caller must queue it.
 func (c *conn) merge(msg *linkv1.ToAgent) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.orders.Merge(msg, c.data.len())
+}
+
+// Merge must see every message before it's queued behind that many others. It reports whether the message was merged into one of them.
+// If it wasn't, the caller must queue it, and call Forget when it leaves the queue.
+func (o *Orders) Merge(msg *linkv1.ToAgent, queued int) bool {
 	at, isOrder := targetOf(msg)
 	if !isOrder {
-		c.forgetOrdersBefore(msg)
+		o.forgetBefore(msg)
 		return false
 	}
-	if slices.ContainsFunc(c.orders[at], func(old *linkv1.ToAgent) bool { return absorb(old.GetKillTask(), msg.GetKillTask()) }) {
+	if slices.ContainsFunc((*o)[at], func(old *linkv1.ToAgent) bool { return absorb(old.GetKillTask(), msg.GetKillTask()) }) {
 		return true
 	}
-	if c.data.len() >= crowded {
+	if queued >= crowded {
 		if k := msg.GetKillTask(); k != nil {
 			msg.Body = &linkv1.ToAgent_KillTask{KillTask: proto.CloneOf(k)} // the master keeps the original
 		}
-		if c.orders == nil {
-			c.orders = map[target][]*linkv1.ToAgent{}
+		if *o == nil {
+			*o = Orders{}
 		}
-		c.orders[at] = append(c.orders[at], msg)
+		(*o)[at] = append((*o)[at], msg)
 	}
 	return false
 }
@@ -70,27 +79,27 @@ func graceOf(k *linkv1.KillTask) *mesos.DurationInfo {
 	return policy.GetGracePeriod()
 }
 
-// forgetOrdersBefore stops merging into earlier orders if msg launches their target again or registers the agent. An order that moved
+// forgetBefore stops merging into earlier orders if msg launches their target again or registers the agent. An order that moved
 // ahead of such a message would have no effect.
-func (c *conn) forgetOrdersBefore(msg *linkv1.ToAgent) {
+func (o *Orders) forgetBefore(msg *linkv1.ToAgent) {
 	if msg.GetRegistered() != nil {
-		c.orders = nil
+		*o = nil
 	}
-	if len(c.orders) == 0 {
+	if len(*o) == 0 {
 		return
 	}
 	framework, executor, tasks := msg.Launches() // IDs can be used again
 	for _, id := range append(tasks, executor) {
-		delete(c.orders, target{framework, id})
+		delete(*o, target{framework, id})
 	}
 }
 
-// forgetOrder ends the merging of repeats into a message.
-func (c *conn) forgetOrder(msg *linkv1.ToAgent) {
+// Forget ends the merging of repeats into a message.
+func (o *Orders) Forget(msg *linkv1.ToAgent) {
 	at, _ := targetOf(msg)
-	if rest := slices.DeleteFunc(c.orders[at], func(old *linkv1.ToAgent) bool { return old == msg }); len(rest) > 0 {
-		c.orders[at] = rest
-	} else if delete(c.orders, at); len(c.orders) == 0 {
-		c.orders = nil // maps don't shrink
+	if rest := slices.DeleteFunc((*o)[at], func(old *linkv1.ToAgent) bool { return old == msg }); len(rest) > 0 {
+		(*o)[at] = rest
+	} else if delete(*o, at); len(*o) == 0 {
+		*o = nil // maps don't shrink
 	}
 }

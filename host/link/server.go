@@ -70,7 +70,7 @@ type conn struct {
 	// updates are the queued descriptions of frameworks, by the framework's id.
 	updates map[string]*linkv1.UpdateFramework
 	// orders are the queued messages that repeats can be merged into. It may be nil.
-	orders map[target][]*linkv1.ToAgent
+	orders Orders
 }
 
 func newConn(of *peer) *conn {
@@ -214,7 +214,7 @@ func (c *conn) dequeued(msg *linkv1.ToAgent) {
 	if u := msg.GetUpdateFramework(); u != nil {
 		delete(c.updates, u.GetFrameworkId())
 	}
-	c.forgetOrder(msg)
+	c.orders.Forget(msg)
 }
 
 // push queues a message, or closes the connection if the agent isn't reading.
