@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/list"
 	"context"
+	"maps"
 	"math"
 	"sync"
 
@@ -183,6 +184,8 @@ func (in *inbox) turn() (more bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	clear(in.described) // descriptions are large, and a flood may go on for long
+	// An ID may get a new owner, who must not share the queue of the old one.
+	maps.DeleteFunc(in.frameworks, func(_ string, q *queue) bool { return q.waiting.Len() == 0 })
 	for _, q := range in.queues {
 		more = more || q.spent > 0
 		q.spent = 0

@@ -173,3 +173,18 @@ func TestRepeatsDoNotPileUp(t *testing.T) {
 		t.Errorf("the agent got %d messages, want %d in their order", len(heard), len(want)+2)
 	}
 }
+
+// A principal who gets the ID of another one's framework doesn't get into that one's queue, however long the turns go on.
+func TestNewOwnerHasItsOwnQueue(t *testing.T) {
+	t.Parallel()
+	in := &inbox{straight: turnWeight, queues: map[string]*queue{}, frameworks: map[string]*queue{}, described: map[string]*queue{}}
+	in.add(nil, launchBy("shop", "reused"), func() {})
+	in.turn()
+	for range 3 * messagesPerTurn {
+		in.add(nil, launchBy("mallory", "reused"), func() {})
+	}
+	posted := false
+	if in.add(nil, launchBy("shop", "s"), func() { posted = true }); !posted {
+		t.Error("the old owner's launch waits behind those of the new one")
+	}
+}
