@@ -96,8 +96,8 @@ func (t *Table) makeRoom(c *Container, l *Launch) error {
 	}
 }
 
-// checkResources returns an error if a nested container doesn't fit into its root. That can take many milliseconds, so it works without
-// the lock. The caller has the root's turn, which keeps others from adding containers there.
+// checkResources returns an error if a nested container doesn't fit into its root. That can take many milliseconds, so it runs without
+// the lock. The caller holds the root's turn in t.adding, which keeps others from adding containers there.
 func (t *Table) checkResources(c *Container, l *Launch) (err error) {
 	if !c.Nested() || c.Resources.IsEmpty() {
 		return nil

@@ -77,7 +77,7 @@ type Table struct {
 	config Config
 	adding turn.Lines // by root
 
-	mu           sync.Mutex // the events of all containers wait for it
+	mu           sync.Mutex // hold it briefly: it blocks the events of all containers
 	byName, byID map[string]*Container
 	closed       bool
 	// Clients can also wait for the containers of tasks and executors. past are those that have ended, oldest first.

@@ -57,7 +57,7 @@ type Agent struct {
 	drain      *Drain               // nil unless the agent is draining or drained
 	exit       *exit                // set once the agent is shutting down
 	timers     map[TimerID]time.Duration
-	repeating  map[string]time.Duration // by principal: until when; see repeatSoon
+	repeating  map[string]time.Duration // by principal: when its repeated updates will all have been sent; see repeatSoon
 	counts     counts
 
 	// A step may touch only so many objects: records, effects, and tasks that it visits. If an event needs more, the
@@ -65,8 +65,8 @@ type Agent struct {
 	budget  *work.Budget
 	backlog work.Backlog[numbered]
 	busy    bool
-	steps   uint64 // so far
-	current uint64 // the step that brought the latest event that the agent has begun to handle
+	steps   uint64 // the number of steps so far
+	current uint64 // the arrival step of the event that the agent most recently began to handle
 
 	ops     []record.Op // of this step
 	written int         // bytes in ops
@@ -105,7 +105,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 }
 
 // State returns a snapshot of the state after the last Step. Making one takes milliseconds if an executor with many tasks has changed, so
-// a busy caller should take several steps in between.
+// a busy caller should run several steps between snapshots.
 func (a *Agent) State() *State {
 	if a.view.state == nil {
 		a.publish()
@@ -113,7 +113,7 @@ func (a *Agent) State() *State {
 	return a.view.state
 }
 
-// Step handles an event, and returns the effects to carry out, in order. The caller owns the slice. It may take several steps in a row,
+// Step handles an event, and returns the effects to carry out, in order. The caller owns the slice. The caller may run several steps in a row,
 // but must publish State before it carries out their effects.
 func (a *Agent) Step(t clock.Time, ev Event) []Effect {
 	a.now, a.view.state = t, nil
@@ -135,7 +135,7 @@ func (a *Agent) Touched() int { return a.budget.Touched() }
 // Unfinished reports whether the work needs more steps. Until it's done, new events wait.
 func (a *Agent) Unfinished() bool { return a.busy }
 
-// Behind returns how many of the latest steps have passed since the oldest unfinished event arrived, including its own. A message from
+// Behind returns the number of steps since the oldest unfinished event arrived, including the step in which it arrived. A message from
 // the master is also unfinished while it waits for the registration, or for operations that are being saved.
 func (a *Agent) Behind() uint64 {
 	oldest := a.steps + 1
@@ -148,7 +148,7 @@ func (a *Agent) Behind() uint64 {
 	return a.steps + 1 - oldest
 }
 
-// numbered is an event with the step that brought it.
+// numbered is an event with the step in which it arrived.
 type numbered struct {
 	Event
 	step uint64

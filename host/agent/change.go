@@ -39,7 +39,7 @@ func (c Change) Owner() string { return c.Framework.Principal }
 // Changes returns the current state, and what has changed since the last call, in order. The agent only records changes
 // after the first call.
 func (a *Agent) Changes() (*State, []Change) {
-	state := a.State() // first, because it records changes
+	state := a.State() // call this first, because publishing records changes
 	changes := a.view.changes
 	a.view.changes, a.view.recording = nil, true
 	return state, changes

@@ -22,7 +22,7 @@ type executor struct {
 	container *container // nil if its task was refused
 	tasks     []*task    // in the order of their launch, until they're forgotten
 	completed []*Task    // the others, for readers
-	forgotten []*Task    // those that have completed since recordTasks, even if there was no room to keep them
+	forgotten []*Task    // tasks completed since the last recordTasks, including those that didn't fit in completed
 
 	dirty     bool // it has changed since the last publish
 	counted   bool // it's in the counts of executors, as countedAs

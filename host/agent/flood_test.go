@@ -96,7 +96,7 @@ func TestBehind(t *testing.T) {
 	}
 }
 
-// Nor is a message that waits for an operation. Otherwise, all of a tenant's launches would get ahead of others while the disk is busy.
+// A message that waits for an operation isn't done either. Otherwise, all of a tenant's launches would get ahead of others while the disk is busy.
 func TestBehindAnOperation(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

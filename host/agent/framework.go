@@ -20,7 +20,7 @@ type framework struct {
 	partitionAware bool
 	killingState   bool
 	terminating    bool // it was shut down, and nobody acknowledges its updates anymore
-	unreported     bool // a registration has left it out, because it's terminating
+	unreported     bool // it was left out of a registration because it's terminating
 	recorded       bool // it's in the run store
 
 	nextResume time.Duration // on the monotonic clock; see resumeUpdates
@@ -99,7 +99,7 @@ func (a *Agent) shutdownFramework(id string) {
 	a.budget.Then(func() { a.forgetEnded(f) })
 }
 
-// forgetAtOnce is how many ended tasks of a removed framework the agent forgets before it handles other events. Thousands take a second.
+// forgetAtOnce is how many ended tasks of a removed framework the agent forgets before it handles other events. Forgetting thousands takes a second.
 const forgetAtOnce = 250
 
 // forgetEnded forgets the tasks that had ended when their framework was shut down. If there are many, a timer continues with the rest.
@@ -114,14 +114,14 @@ func (a *Agent) forgetEnded(f *framework) {
 		a.forget(t)
 	})
 	a.budget.Then(func() {
-		clear(now) // the framework may stay for long
+		clear(now) // free the tasks: the framework may be around for a long time
 		if a.completeFramework(f); len(f.ended) > 0 && a.frameworks[f.id] == f {
 			a.setTimer(f.forgetTimer(), a.repeatWait(f))
 		}
 	})
 }
 
-// reportsOn reports whether the master may hear about a framework now. A master that the agent hasn't told about the framework may have
+// reportsOn reports whether the agent may send the master news of a framework now. A master that the agent hasn't told about the framework may have
 // given its id to another principal.
 func (a *Agent) reportsOn(f *framework) bool { return a.link.registered && !f.unreported }
 

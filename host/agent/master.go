@@ -42,7 +42,7 @@ type link struct {
 	delayed []*operation
 }
 
-// heldMessage is a message with the step that brought it.
+// heldMessage is a message with the step in which it arrived.
 type heldMessage struct {
 	msg  *linkv1.ToAgent
 	step uint64

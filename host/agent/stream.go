@@ -33,7 +33,7 @@ type stream struct {
 	dropped   uint64   // how many came before statuses; see trimUpdates
 	charged   int      // see chargeUpdates
 	backoff   time.Duration
-	paced     bool            // the next repeat has been counted, and waits for its portion
+	paced     bool            // countRepeat has counted the next repeat, which is waiting for its batch
 	sentState mesos.TaskState // of the last update that was sent
 	sentUUID  []byte
 }
@@ -133,8 +133,8 @@ func (a *Agent) sendFirst(t *task) {
 	a.sendUpdate(t)
 }
 
-// resumeEvery is the shortest time between two rounds of resumeUpdates for a framework. It can subscribe hundreds of times per second, and
-// have thousands of tasks.
+// resumeEvery is the shortest time between two rounds of resumeUpdates for a framework. A framework can subscribe hundreds of times per
+// second, and have thousands of tasks.
 const resumeEvery = time.Second
 
 // resumeUpdates sends the oldest unacknowledged update of each of a framework's tasks, because the scheduler has just
@@ -152,8 +152,8 @@ func (a *Agent) resumeUpdates(f *framework) {
 	work.Each(a.budget, f.sortedTasks(), a.repeatSoon)
 }
 
-// A principal's updates are repeated in portions, at about 500 KB per second. The master needs seconds for thousands of large ones, and the
-// updates of others would wait behind them. Only the first bytes count: the rest is data, which costs little.
+// A principal's updates are repeated in batches, at about 500 KB per second. The master takes seconds to handle thousands of large ones, and
+// other principals' updates would wait behind them. Only the first repeatMostBytes of an update count: the rest is data, which is cheap to handle.
 const (
 	repeatPortion   = 250 * time.Millisecond
 	repeatPerByte   = 2 * time.Microsecond
@@ -162,7 +162,7 @@ const (
 	repeatPerPart   = 16  // in bytes
 )
 
-// repeatSoon is like sendFirst, but waits until the principal's earlier repeats are out. It never delays a repeat that is due anyway.
+// repeatSoon is like sendFirst, but waits until the principal's earlier repeats have been sent. It never delays a repeat that is due anyway.
 func (a *Agent) repeatSoon(t *task) {
 	if t.stream.first() == nil {
 		return
@@ -185,7 +185,7 @@ func (a *Agent) repeatWait(f *framework) time.Duration {
 	return max(a.repeating[f.principal]-a.now.Mono, 0).Truncate(repeatPortion)
 }
 
-// countRepeat makes later repeats wait for that of a task's oldest update.
+// countRepeat charges the principal for repeating a task's oldest update, which delays the principal's later repeats.
 func (a *Agent) countRepeat(t *task) {
 	status := t.stream.first().status
 	parts, _ := wirecheck.Check(status, (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it

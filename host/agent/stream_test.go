@@ -180,7 +180,7 @@ func TestRepeatsComeInPortions(t *testing.T) {
 	if r.pass(minResend / 2); atOnce == 0 || atOnce > tasks/2 || sent() != tasks {
 		t.Errorf("of %d updates, %d were repeated at once, and %d in all", tasks, atOnce, sent())
 	}
-	r.register() // all updates are sent, so all timers end together
+	r.register() // all updates are sent, so all timers fire together
 	r.log = nil
 	r.pass(minResend)
 	atOnce = sent()

@@ -15,8 +15,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// A turn is how much of a principal's messages goes to the state machine at a time: messagesPerTurn launches, or many more of the other
-// messages, or the shutdown of one framework.
+// In each turn, a principal can pass messages with a total weight of turnWeight to the state machine. That is messagesPerTurn launches or
+// framework updates, one framework shutdown, or many more of the other messages.
 const (
 	messagesPerTurn = 64
 	launchWeight    = 16
@@ -24,12 +24,12 @@ const (
 )
 
 // inbox passes the master's messages to the agent's loop. When they come faster than the agent handles them, principals take
-// turns, so that a flood delays mostly its sender. Messages about the same framework stay in order, and nothing overtakes
+// turns, so that a flood mostly delays its sender. Messages about the same framework stay in order, and nothing overtakes
 // a message about the whole agent or an offer operation. Operations don't wait for a turn: the master limits their number, and allows none on
 // the resources of a launch. The zero value is ready.
 type inbox struct {
 	mu       sync.Mutex
-	straight int // the weight of what went straight to the loop; after turnWeight, principals take turns
+	straight int // the total weight of the messages posted directly; once it reaches turnWeight, principals take turns
 
 	queues     map[string]*queue // by principal, or by framework if it has none
 	frameworks map[string]*queue // by ID
@@ -39,10 +39,10 @@ type inbox struct {
 // queue holds a principal's waiting messages.
 type queue struct {
 	waiting list.List                // of letters
-	updates map[string]*list.Element // by framework: the UpdateFramework that waits
+	updates map[string]*list.Element // by framework: the waiting UpdateFramework
 	acks    map[ackKey]bool
 	orders  link.Orders
-	spent   int // the weight of what was posted in this turn
+	spent   int // the total weight of the messages posted in this turn
 }
 
 // ackKey identifies an acknowledgement. It's zero for other messages.
@@ -78,7 +78,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 		q = in.queueFor(run.GetFrameworkInfo())
 	default:
 		if q = in.frameworks[framework]; q == nil {
-			if f := loop.State().Framework(framework); f != nil { // otherwise, the agent has next to nothing of it
+			if f := loop.State().Framework(framework); f != nil { // otherwise, the agent has almost no state for it
 				q = in.queueOf(framework, f.Principal)
 			}
 		}
@@ -101,8 +101,8 @@ func weightOf(msg *linkv1.ToAgent) int {
 	return 1
 }
 
-// add queues a message. Tenants can repeat messages any number of times, so repeats don't pile up. Of a framework's descriptions, only
-// the latest one waits.
+// add queues a message. Tenants can repeat messages any number of times, so add merges repeats to keep them from piling up. It keeps
+// only the latest description of each framework.
 func (q *queue) add(l letter) {
 	ack := ackIn(l.msg)
 	if q.acks[ack] || q.orders.Merge(l.msg, q.waiting.Len()) {
@@ -143,7 +143,7 @@ func (in *inbox) postAll() {
 	}
 }
 
-// post posts the oldest messages until the principal has spent a weight in this turn.
+// post posts the oldest messages until the total posted in this turn reaches weight.
 func (q *queue) post(weight int) {
 	for q.waiting.Len() > 0 && q.spent < weight {
 		l := q.take(q.waiting.Front())
@@ -179,7 +179,7 @@ func (in *inbox) takeTurns(loop *agentLoop) {
 	}
 }
 
-// turn begins the next turn. It returns false, and stops taking turns, if the last one was empty.
+// turn begins the next turn. It returns false, and stops taking turns, if nothing was posted in the previous turn.
 func (in *inbox) turn() (more bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

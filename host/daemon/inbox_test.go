@@ -130,7 +130,7 @@ func TestOtherMessagesTakeTurns(t *testing.T) {
 	}
 }
 
-// Only a framework's latest description waits. It still tells the agent that the framework has subscribed.
+// Only a framework's latest description stays queued. It still tells the agent that the framework has subscribed.
 func TestDescriptionsDoNotPileUp(t *testing.T) {
 	t.Parallel()
 	var sent []*linkv1.ToAgent
@@ -174,7 +174,7 @@ func TestRepeatsDoNotPileUp(t *testing.T) {
 	}
 }
 
-// A principal who gets the ID of another one's framework doesn't get into that one's queue, however long the turns go on.
+// A principal that reuses another's framework ID doesn't share the old owner's queue, however long the turns go on.
 func TestNewOwnerHasItsOwnQueue(t *testing.T) {
 	t.Parallel()
 	in := &inbox{straight: turnWeight, queues: map[string]*queue{}, frameworks: map[string]*queue{}, described: map[string]*queue{}}

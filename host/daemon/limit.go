@@ -22,7 +22,7 @@ const (
 	mostAgents = 100_000
 	mostHTTP   = 10_000
 	mostRaft   = 4096
-	// spareMemory is for the HTTP connections of a listener on which no known client is being answered.
+	// spareMemory is each HTTP listener's memory budget for connections that aren't serving a known client.
 	spareMemory = 64 << 20
 	// sayAgain is how long a repeated warning of a listener is held back.
 	sayAgain = 10 * time.Second

@@ -21,7 +21,7 @@ type Machine[E, F, S any] interface {
 
 // Lagging is a Machine that can put events aside and finish them in later steps, in order.
 type Lagging interface {
-	// Behind returns how many of the latest steps have passed since the oldest unfinished event arrived, including its own.
+	// Behind returns the number of steps since the oldest unfinished event arrived, including the step in which it arrived.
 	Behind() uint64
 }
 
@@ -40,7 +40,7 @@ type Loop[E, F, S any] struct {
 	limit   int
 	stopped bool
 	pushed  uint64        // events queued so far
-	stepped uint64        // events that the machine has got
+	stepped uint64        // events passed to the machine so far
 	done    uint64        // events before the oldest one that is unfinished, or whose effects haven't been carried out
 	settled chan struct{} // closed and replaced after each round
 	filled  chan struct{} // has a token while events are queued

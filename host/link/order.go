@@ -25,7 +25,7 @@ func targetOf(msg *linkv1.ToAgent) (target, bool) {
 	return target{s.GetFrameworkId(), s.GetExecutorId()}, s != nil
 }
 
-// Orders are the orders in a queue that repeats can be merged into. The zero value is ready.
+// Orders tracks the queued KILL and SHUTDOWN messages that repeats can be merged into. The zero value is ready.
 type Orders map[target][]*linkv1.ToAgent
 
 // merge reports whether a message was merged into one that is still queued. If it wasn't, the caller must queue it.
@@ -35,8 +35,8 @@ func (c *conn) merge(msg *linkv1.ToAgent) bool {
 	return c.orders.Merge(msg, c.data.len())
 }
 
-// Merge must see every message before it's queued behind that many others. It reports whether the message was merged into one of them.
-// If it wasn't, the caller must queue it, and call Forget when it leaves the queue.
+// Merge reports whether msg was merged into a queued message. Call it before queuing any message; queued is the length of the queue.
+// If msg wasn't merged, the caller must queue it, and call Forget when it leaves the queue.
 func (o *Orders) Merge(msg *linkv1.ToAgent, queued int) bool {
 	at, isOrder := targetOf(msg)
 	if !isOrder {
@@ -94,7 +94,7 @@ func (o *Orders) forgetBefore(msg *linkv1.ToAgent) {
 	}
 }
 
-// Forget ends the merging of repeats into a message.
+// Forget stops merging repeats into msg.
 func (o *Orders) Forget(msg *linkv1.ToAgent) {
 	at, _ := targetOf(msg)
 	if rest := slices.DeleteFunc((*o)[at], func(old *linkv1.ToAgent) bool { return old == msg }); len(rest) > 0 {

@@ -461,7 +461,7 @@ func TestStateNeverChanges(t *testing.T) {
 	}
 }
 
-// An executor can make the statuses of its tasks slow to decode. A step of RECONCILE then takes fewer of them.
+// An executor can make the statuses of its tasks slow to decode. A step of RECONCILE then handles fewer of them.
 func TestReconcileWeighsStatuses(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

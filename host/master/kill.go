@@ -35,7 +35,7 @@ func (ev KillTask) handle(m *Master) {
 		m.killOrphan(ev)
 		return
 	case !m.stillOwns(ev.Owner, ev.Framework), ev.Owner != "" && t == nil && m.unreachableTasks.get(key) == nil:
-		m.reply(ev.Reply, ReplyNotFound, NoTask) // an orphan with these ids may be anybody's
+		m.reply(ev.Reply, ReplyNotFound, NoTask) // an orphan with the same ids could belong to anybody
 		return
 	case t != nil && !Terminal(t.State):
 		m.info("killing task", slog.String("framework", t.Framework), slog.String("task", t.ID), slog.String("principal", ev.Principal))

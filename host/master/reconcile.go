@@ -28,7 +28,7 @@ func (m *Master) latest(t *Task) *mesos.TaskStatus {
 		state = t.State
 	}
 	s := m.ownStatus(t.ID, t.Agent, state, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: Latest task state")
-	const perTouch = 128 // an executor can pack a thousand parts into a status, and decoding them takes a hundred times as long as usual
+	const perTouch = 128 // an executor can pack a thousand parts into a status, which makes it a hundred times slower to decode
 	_, encoded := t.lastStatus()
 	for range len(encoded) / perTouch {
 		m.budget.Touch()

@@ -24,7 +24,7 @@ func (ev Teardown) handle(m *Master) {
 	m.replyWhenCommitted(ev.Reply)
 }
 
-// stillOwns reports whether a framework belongs to the principal that policies have seen, if there was one. While a request waits, the
+// stillOwns reports whether a framework still belongs to principal, its owner at authorization, or principal is empty. While a request waits, the
 // framework can be removed, and somebody else can get its id.
 func (m *Master) stillOwns(principal, framework string) bool {
 	f := m.frameworks.get(framework)

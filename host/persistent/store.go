@@ -36,7 +36,7 @@ type Store struct {
 	slots map[queue]chan struct{}
 }
 
-// queue identifies the jobs that wait for each other. A principal's deletions can take hours, so others don't wait for them.
+// queue identifies the jobs that wait for each other. A principal's deletions can take hours, so each principal has its own queue on each disk.
 type queue struct{ disk, creator string }
 
 // jobsAtOnce is how many folders of one queue are changed at a time.

@@ -52,7 +52,7 @@ func (r *repeatCheck) stepped(ev agent.Event, effects []agent.Effect) {
 	}
 }
 
-// postponesRepeats reports whether the agent waits because the framework has only just had its updates.
+// postponesRepeats reports whether an effect postpones a framework's repeated updates, because the agent has just sent them.
 func postponesRepeats(e agent.Effect) bool {
 	set, ok := e.(agent.SetTimer)
 	return ok && set.ID.Kind == agent.TimerResume

@@ -99,7 +99,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// A parameter of two bytes takes a hundred in memory for as long as its page is open.
+// A two-byte parameter uses a hundred bytes of memory for as long as its page is open.
 func TestViewsHaveFewParameters(t *testing.T) {
 	u := &UI{kinds: map[string]kind{"tasks": {}}}
 	for n, valid := range map[int]bool{maxParams: true, maxParams + 1: false} {

@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// mostLines is how many lines a request's header and trailer can have before its connection ends. The APIs refuse headers with half
-// as many, and say why. But they see only complete ones.
+// mostLines is how many lines a request's header and trailer can have before its connection is closed. The APIs reject headers with half
+// as many and explain why, but they see a header only once it's complete.
 const mostLines = 200
 
-// mostCommas limits the commas in the field Trailer. The server makes a map of the names in it before the API sees the request, and
+// mostCommas limits the commas in the Trailer field. The server makes a map of the names in it before the API sees the request, and
 // thousands take milliseconds. For simplicity, all fields that begin with T count; of the usual ones, Tracestate has the most, up to 31.
 const mostCommas = 64
 
@@ -33,20 +33,20 @@ const (
 	trailer
 )
 
-// frame follows the requests on a connection, to count what the server keeps of them. It doesn't check their syntax or interpret their
-// headers: the server does that. So reads must stop after each header, until expect has been told what follows.
+// frame tracks the requests on a connection, to count how much of them the server stores. It doesn't check their syntax or interpret their
+// headers: the server does that. So reads must stop after each header, until a call to expect says what follows.
 type frame struct {
 	part    part
 	left    uint64 // bytes of the body or the chunk
-	headers int    // complete ones since the connection was last idle
+	headers int    // complete headers since the connection was last idle
 	// The current line has column bytes so far, and last is the last of them.
 	column int
 	last   byte
 	names  bool // the current field may be Trailer
-	// now is about the request that is arriving, and before about the one with the last complete header.
+	// now describes the request that is arriving, and before describes the last one with a complete header.
 	now, before tally
 	most        int  // the largest memory of a request since the connection was last idle
-	lost        bool // the server's requests have ended elsewhere, for example because of bare line feeds in a trailer
+	lost        bool // the server and frame disagree on where a request ended, for example because of bare line feeds in a trailer
 }
 
 // tally describes a request without its body.
@@ -65,7 +65,7 @@ func (f *frame) expect(length int64) {
 	}
 }
 
-// idle must be called when the server waits for the next request. It may have read one byte of that, to notice if the client hangs up.
+// idle must be called when the server waits for the next request. It may have read one byte of that request already, to notice if the client hangs up.
 func (f *frame) idle() {
 	if f.part != header || f.headers != 1 || f.now.url+f.now.bytes+f.now.lines > 1 {
 		f.lost = true
@@ -74,7 +74,7 @@ func (f *frame) idle() {
 	f.headers, f.most, f.before = 0, perByte*f.before.url, tally{} // the server keeps only the first line
 }
 
-// scan returns how many bytes of data the server can have now: up to the end of a header or a request.
+// scan returns how many bytes of data the server may read now: up to the end of a header or a request.
 func (f *frame) scan(data []byte) (n int, err error) {
 	if f.lost {
 		return 0, errLost
@@ -85,7 +85,7 @@ func (f *frame) scan(data []byte) (n int, err error) {
 			skipped := min(f.left, uint64(len(data)-n)) //nolint:gosec // not negative
 			n, f.left = n+int(skipped), f.left-skipped  //nolint:gosec // at most the length
 			if end = f.left == 0 && f.part == body; end {
-				// Some clients add a line break. If the server got it only when it reads ahead, it would stop watching for a hangup.
+				// Some clients add a line break. If the server got it later, while reading ahead, it would stop watching for a hangup.
 				f.part, n = header, len(data)-len(bytes.TrimLeft(data[n:], "\r\n"))
 			} else if f.left == 0 {
 				f.part = chunkSize
@@ -110,7 +110,7 @@ func (f *frame) scan(data []byte) (n int, err error) {
 	return n, nil
 }
 
-// scanSize takes a byte of the line before a chunk.
+// scanSize consumes one byte of a chunk's size line.
 func (f *frame) scanSize(x byte) {
 	switch lower := x | 0x20; {
 	case x == '\n' && f.left == 0:
@@ -126,7 +126,7 @@ func (f *frame) scanSize(x byte) {
 	}
 }
 
-// scanText takes a part of a line in a header or a trailer.
+// scanText consumes part of a line in a header or a trailer.
 func (f *frame) scanText(text []byte) {
 	if len(text) == 0 {
 		return
@@ -145,7 +145,7 @@ func (f *frame) scanText(text []byte) {
 	}
 }
 
-// endLine takes a line feed, and reports whether it ends the header or the trailer.
+// endLine consumes a line feed, and reports whether it ends the header or the trailer.
 func (f *frame) endLine() bool {
 	length := f.column
 	f.column, f.now.lines = 0, f.now.lines+1

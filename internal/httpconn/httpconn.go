@@ -1,5 +1,5 @@
-// Package httpconn counts the memory that each connection of an HTTP server takes, from the bytes that its client sends. At any time, a
-// connection counts either toward the budget of Spare, or toward the client that a handler has passed to Charge. The package imports only the
+// Package httpconn counts the memory that each connection of an HTTP server uses, based on the bytes that its client sends. At any time, a
+// connection counts either toward the budget of Spare, or toward the budget that a handler charges with Charge. The package imports only the
 // standard library and strangers.
 package httpconn
 
@@ -27,7 +27,7 @@ const (
 
 var errPlain = errors.New("client sent an HTTP request to an HTTPS server")
 
-// Listener accepts connections for a server that has been passed to Configure. The listener below it should be from Spare.
+// Listener accepts connections for a server that has been passed to Configure. The underlying listener should come from Spare.
 type Listener struct {
 	net.Listener
 
@@ -76,9 +76,9 @@ type Conn struct {
 	net.Conn
 
 	raw       net.Conn        // below TLS
-	closed    <-chan struct{} // tells when the budget has closed raw
+	closed    <-chan struct{} // closed once the budget has closed raw
 	handshake func() error    // nil without TLS, and after the handshake
-	ahead     []byte          // has been read, but the server can't have it yet
+	ahead     []byte          // data that has been read, but not yet passed to the server
 
 	mu       sync.Mutex
 	frame    frame
@@ -87,7 +87,7 @@ type Conn struct {
 	// pending is how many bytes TLS has read since it last returned data, and buffered is the most so far.
 	pending, buffered int
 	certificates      int // see unverified
-	// held is the memory that Spare knows of, and paid is what has been passed to pay, which is nil between requests.
+	// held is the memory reported to Spare, and paid is the total passed to pay. pay is nil between requests.
 	held, paid int
 	pay        func(bytes int) error
 }
@@ -95,7 +95,7 @@ type Conn struct {
 // NetConn returns the connection below TLS.
 func (c *Conn) NetConn() net.Conn { return c.raw }
 
-// find returns the Conn below some layers.
+// find unwraps conn until it reaches a *Conn.
 func find(conn net.Conn) *Conn {
 	for {
 		if c, ok := conn.(*Conn); ok {
@@ -126,14 +126,14 @@ func (c *Conn) Read(b []byte) (n int, err error) {
 	case taken < len(c.ahead):
 		c.ahead = c.ahead[taken:]
 	case taken < n:
-		c.ahead, err = bytes.Clone(b[taken:n]), nil // the next read from below fails, too
+		c.ahead, err = bytes.Clone(b[taken:n]), nil // the next read of the underlying connection returns the error again
 	default:
 		c.ahead = nil
 	}
 	return taken, err
 }
 
-// count returns how many bytes of data the server can have now.
+// count accounts for data, and returns how many of its bytes the server may read now.
 func (c *Conn) count(data []byte) (n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +156,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// CloseWrite is only for the server, which calls it when it gives up on a long request. It would then sleep with the request in memory,
+// CloseWrite is only for the server, which calls it when it gives up on a long request. The server would then sleep with the request in memory,
 // even if the budget closes the connection. So CloseWrite waits instead, and then aborts as a handler would.
 func (c *Conn) CloseWrite() error {
 	if c.hijacked {
@@ -183,7 +183,7 @@ func (c *Conn) changed(state http.ConnState) {
 
 type connKey struct{}
 
-// Configure prepares a server for the connections of a Listener. Layers on top of them need the method NetConn.
+// Configure prepares a server for the connections of a Listener. Any wrapper around them must have a NetConn method.
 func Configure(s *http.Server) {
 	connContext, connState, next := s.ConnContext, s.ConnState, s.Handler
 	s.DisableGeneralOptionsHandler = true // the handler has to see every request
@@ -205,7 +205,7 @@ func Configure(s *http.Server) {
 		// The server keeps its request until the client has read the answer. Handlers get a copy, so that what they add, such as a form,
 		// is freed when they return.
 		r = r.WithContext(r.Context())
-		r.Trailer = nil // or a proxy would pass it on
+		r.Trailer = nil // otherwise, a proxy would pass it on
 		c.mu.Lock()
 		if r.TLS = c.state; r.Body != http.NoBody {
 			c.frame.expect(r.ContentLength)

@@ -87,7 +87,7 @@ func TestLines(t *testing.T) {
 	}
 }
 
-// The more spare connections hold, the fewer stay. The others leave memory at once, wherever their requests are.
+// The more memory spare connections use, the fewer stay open. The others are freed at once, at any stage of a request.
 func TestSpareConnectionsShareBytes(t *testing.T) {
 	t.Parallel()
 	const head = "POST / HTTP/1.1\r\nHost: x\r\n"

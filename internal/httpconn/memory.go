@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
-// These are upper bounds for the memory that a connection takes, in bytes. The package conntest checks them.
+// These are upper bounds for the memory that a connection takes, in bytes. Package conntest checks them.
 const (
 	// Overhead is for the buffers and goroutines of a connection and its request. Stacks make up about half of it.
 	Overhead = 40 << 10
@@ -26,7 +26,7 @@ const (
 )
 
 const (
-	// mostAhead limits each read from below TLS. Otherwise, TLS would fill its buffers, however large they have grown.
+	// mostAhead limits each read from the connection under TLS. Otherwise, TLS would fill its buffers, however large they have grown.
 	mostAhead = 8 << 10
 	// mostWithoutText is how many bytes TLS may read without returning any data. It's more than the longest record. Without it, TLS would
 	// buffer up to 256 KiB of a handshake message, even after the handshake.
@@ -39,15 +39,15 @@ const (
 
 var errNoText = errors.New("the client sends too many TLS messages without any data")
 
-// Spare returns a listener for the connections of a Listener. Those on which no trusted client is being answered share total bytes: they
-// may be new, idle, or refused, or the end of their answer may be unread. Handlers must call strangers.TrustRequest and Charge.
+// Spare wraps l for use under a Listener. Connections that aren't serving a trusted client share a budget of total bytes. They may be new,
+// idle, refused, or waiting for the client to read the end of a response. Handlers must call strangers.TrustRequest and Charge.
 func Spare(l net.Listener, total int) *strangers.Listener {
 	return strangers.Limit(l, strangers.Budget{Each: Overhead, Total: total})
 }
 
 func (t tally) memory() int { return perURLByte*t.url + perByte*t.bytes + perLine*(t.lines+t.commas) }
 
-// unverified returns the memory of the certificates that a client has shown without needing them. No CA has checked what they contain.
+// unverified returns the memory used by client certificates that aren't part of a verified chain. They can contain anything.
 func unverified(s *tls.ConnectionState) (bytes int) {
 	needed := slices.Concat(s.VerifiedChains...)
 	for _, cert := range s.PeerCertificates {
@@ -82,7 +82,7 @@ func (m meter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// memory must be called with the lock. The buffers of TLS never shrink.
+// memory estimates the connection's memory use. TLS buffers never shrink. The caller holds mu.
 func (c *Conn) memory() int {
 	bytes := Overhead + c.frame.most
 	if c.state != nil {
@@ -94,7 +94,7 @@ func (c *Conn) memory() int {
 	return bytes
 }
 
-// settle tells the budgets if the connection has grown. If it returns an error, the connection must end. It must be called with the lock.
+// settle reports the connection's memory use to the budgets. If it returns an error, the connection must be closed. The caller holds mu.
 func (c *Conn) settle() error {
 	now := c.memory()
 	if now != c.held {
@@ -111,7 +111,7 @@ func (c *Conn) settle() error {
 	return err
 }
 
-// Memory returns the bytes that a connection of a Listener counts as.
+// Memory returns how many bytes are counted for a connection of a Listener.
 func Memory(conn net.Conn) int {
 	c := find(conn)
 	c.mu.Lock()
@@ -120,7 +120,7 @@ func Memory(conn net.Conn) int {
 }
 
 // Charge calls pay with the memory of a request and its connection, and again whenever that grows. If pay fails later, the connection ends.
-// refund gives everything back by calling pay with a negative amount. Requests that didn't come through a Listener count as otherwise.
+// refund gives everything back by calling pay with a negative amount. If r didn't come through a Listener, the amount is the parameter otherwise.
 func Charge(r *http.Request, otherwise int, pay func(bytes int) error) (refund func(), err error) {
 	c, ok := r.Context().Value(connKey{}).(*Conn)
 	if !ok {

@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	// mostWaiting is as long as the kernel's queue is by default.
+	// mostWaiting matches the default length of the kernel's queue.
 	mostWaiting = 4096
 	// A full queue drops connections only if it has at least leastToDrop, and only those of a source with more than fewWaiting.
-	// Anything less may be an honest burst, which can wait in the kernel.
+	// Anything less may be a legitimate burst, which can wait in the kernel.
 	leastToDrop, fewWaiting = 2000, 32
-	// intake is how many connections Accept takes from the kernel at most, so that it returns even if a flood never pauses.
+	// intake is the most connections that Accept takes from the kernel at a time, so that it returns even if a flood never pauses.
 	intake = 256
 	// batch is how many connections Accept returns from long lines before it lets their goroutines run.
 	batch = 8
 )
 
 // Queue returns a listener whose clients take turns by Source. room says how many file descriptors it may use at the moment. It never
-// uses more than a quarter of those that the process can have. Only one goroutine may call Accept. It works only for TCP on Linux, and returns
+// uses more than a quarter of the process's limit. Only one goroutine may call Accept. It works only for TCP on Linux, and returns
 // other listeners as they are.
 //
 // The kernel has one queue for all clients, and drops everybody's new connections while it's full. So Accept first moves them into
@@ -46,14 +46,14 @@ type queue struct {
 
 	socket syscall.RawConn
 	room   func() int
-	most   int // whatever room says
-	rushed int // connections from long lines since Accept last let others run
+	most   int // an upper limit, regardless of room
+	rushed int // connections returned from long lines since Accept last yielded
 
 	mu      sync.Mutex
 	owners  *owners
 	lines   map[string]*line // by source, while it has connections
 	turns   list.List        // of lines
-	longest *line            // as of the last time that one grew
+	longest *line            // updated only when a line grows
 	waiting int
 }
 
@@ -152,7 +152,7 @@ func (q *queue) push(source string, fd int) {
 	}
 }
 
-// dropLast resets the newest connection of a line, so that the kernel keeps nothing of it.
+// dropLast resets the newest connection of a line, so that the kernel keeps no state for it.
 func (q *queue) dropLast(of *line) {
 	last := len(of.fds) - 1
 	_ = syscall.SetsockoptLinger(of.fds[last], syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1})
@@ -160,7 +160,7 @@ func (q *queue) dropLast(of *line) {
 	of.fds, q.waiting = of.fds[:last], q.waiting-1
 }
 
-// Close implements net.Listener. Like the kernel, it resets the connections that wait.
+// Close implements net.Listener. Like the kernel, it resets the waiting connections.
 func (q *queue) Close() error {
 	err := q.Listener.Close()
 	q.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// queued is a Queue with helpers for its clients.
+// queued is a Queue with methods that act as its clients.
 type queued struct {
 	net.Listener
 
@@ -119,7 +119,7 @@ func TestResetConnectionsAreSkipped(t *testing.T) {
 	q.expect(third)
 }
 
-// A user on this machine can't pass for others by choosing an address, or by closing the socket.
+// A local user can't impersonate others by choosing an address, or by closing the socket.
 func TestSourceIsTheUser(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -148,7 +148,7 @@ func TestSourceIsTheUser(t *testing.T) {
 	}
 }
 
-// Whatever room says, a flood must leave file descriptors for the rest of the process.
+// Whatever room returns, a flood must leave file descriptors for the rest of the process.
 func TestQueueTakesAQuarterOfTheFiles(t *testing.T) { //nolint:paralleltest // it changes a limit of the process
 	var usual syscall.Rlimit
 	if err := errors.Join(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &usual),

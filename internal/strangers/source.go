@@ -2,8 +2,8 @@ package strangers
 
 import "net"
 
-// Source returns who has opened a connection, as far as a server can tell without credentials. That's the client's host, or what a
-// Queue has found out.
+// Source returns who has opened a connection, as far as a server can tell without credentials. That's the client's host, or the source that a
+// Queue has identified.
 func Source(c net.Conn) string {
 	if a, ok := c.RemoteAddr().(sourceAddr); ok {
 		return a.source
@@ -12,7 +12,7 @@ func Source(c net.Conn) string {
 	return host
 }
 
-// sourceAddr carries the source, because all wrappers of a connection pass on its address.
+// sourceAddr carries the source, because every wrapper around a connection forwards RemoteAddr.
 type sourceAddr struct {
 	*net.TCPAddr
 

@@ -46,9 +46,9 @@ func endsOf(fd int) (_ ends, connected bool) {
 	return ends{convert(client), convert(server)}, true
 }
 
-// owners asks the kernel which user a client on this machine runs as; see sock_diag(7).
+// owners asks the kernel which user a local client runs as; see sock_diag(7).
 type owners struct {
-	fd   int // -1 if the kernel doesn't say
+	fd   int // -1 if sock_diag is unavailable
 	self int
 }
 
@@ -67,8 +67,8 @@ func (o *owners) close() {
 	}
 }
 
-// source returns the Source of a connection. Anybody on this machine can use any of its addresses, so the user counts instead. Root
-// and this process's user have no reason to cheat, so they keep their addresses.
+// source returns the Source of a connection. A local client can use any local address, so its user is the source instead. Root
+// and this process's user have no reason to cheat, so they're still identified by address.
 func (o *owners) source(c ends) string {
 	if ip := c.client.Addr(); ip.IsLoopback() || c.server.Addr().IsLoopback() || ip == c.server.Addr() {
 		uid, ok := o.user(c)
@@ -104,6 +104,6 @@ func (o *owners) user(c ends) (uid int, ok bool) {
 		return 0, false
 	}
 	found := answer[unix.SizeofNlMsghdr:]
-	inode := binary.NativeEndian.Uint32(found[68:]) // a closed socket has none, and may seem to be root's
+	inode := binary.NativeEndian.Uint32(found[68:]) // a closed socket has none, and may appear to belong to root
 	return int(binary.NativeEndian.Uint32(found[64:])), inode != 0
 }

@@ -237,7 +237,7 @@ func Trust(c net.Conn) (doubt func()) {
 	return found.doubt
 }
 
-// Hold says how many bytes a connection takes besides what its budget estimates. They count whenever the connection isn't trusted. Hold
+// Hold records how many bytes a connection uses beyond its budget's estimate. They count whenever the connection isn't trusted. Hold
 // ignores connections of other listeners.
 func Hold(c net.Conn, bytes int) {
 	found := find(c)

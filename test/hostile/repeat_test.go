@@ -26,7 +26,7 @@ import (
 // maxDelay is how long it may take until a framework hears that its task was launched or killed.
 const maxDelay = time.Second
 
-// crowd is a tenant with much state on one agent: an executor that is nearly full, and thousands of tasks whose end it hasn't acknowledged.
+// crowd is a tenant with a lot of state on one agent: an executor that is nearly full, and thousands of tasks whose end it hasn't acknowledged.
 type crowd struct {
 	*cluster.Framework
 	executor *cluster.Puppet
@@ -36,7 +36,7 @@ type crowd struct {
 
 const liveTasks, endedTasks = 990, 6000
 
-// repeatedCall is a tiny call that has to do with much state.
+// repeatedCall is a tiny call that touches a lot of state.
 type repeatedCall struct {
 	name  string
 	times int // before each step of the bystander

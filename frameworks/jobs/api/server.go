@@ -45,7 +45,7 @@ const (
 	maxOpen     = 500
 	maxBusy     = 4
 	requestTime = time.Minute
-	// maxOpenMemory is for the headers and connections of a team's requests. Ordinary ones reach maxOpen first.
+	// maxOpenMemory limits the memory for the headers and connections of a team's open requests. Ordinary requests reach maxOpen first.
 	maxOpenMemory = 48 << 20
 	// Requests with a body larger than largeBody are served one at a time, because each uses several times its size in memory.
 	largeBody = 256 << 10
@@ -204,7 +204,7 @@ func (t *Team) enter(r *http.Request) (leave func(), err error) {
 	refund, err := httpconn.Charge(r, 0, func(bytes int) error {
 		if t.openMemory.Add(int64(bytes)) > maxOpenMemory && bytes > 0 {
 			t.openMemory.Add(-int64(bytes))
-			return refusal{http.StatusTooManyRequests, fmt.Sprintf("a team's open requests can take %d MiB of memory", maxOpenMemory>>20)}
+			return refusal{http.StatusTooManyRequests, fmt.Sprintf("a team's open requests can use up to %d MiB of memory", maxOpenMemory>>20)}
 		}
 		return nil
 	})

@@ -30,7 +30,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Each listener serves up to maxConnections, and lets maxWaiting more wait. Clients must not use up the memory, or the descriptors that the
+// Each listener serves up to maxConnections connections, and lets maxWaiting more wait. Clients must not use up the memory, or the descriptors that the
 // store needs.
 const maxConnections, maxWaiting = 4000, 4000
 
@@ -41,8 +41,8 @@ const (
 	ballast   = 112 << 20
 )
 
-// These budgets leave room for connections below maxConnections. Clients of DNS are never trusted, and two bytes make the server set aside
-// 64 KiB.
+// Untrusted connections use up these budgets before they reach maxConnections, which leaves room for others. DNS clients are never trusted,
+// and can make the server allocate 64 KiB by sending two bytes.
 const spareMemory = 40 << 20
 
 var dnsStrangers = strangers.Budget{Each: 96 << 10, Total: 48 << 20}

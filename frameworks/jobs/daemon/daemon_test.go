@@ -23,7 +23,7 @@ import (
 // fakeMaster returns the URL of a master that knows one client.
 func fakeMaster(t *testing.T) string {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Connection", "close") // a bubble can't wait for an idle connection
+		w.Header().Set("Connection", "close") // a synctest bubble can't wait for an idle connection
 		if r.Header.Get("Authorization") != conntest.Credentials {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
@@ -97,7 +97,7 @@ func TestMemoryOfConnections(t *testing.T) { //nolint:paralleltest // it measure
 	})
 }
 
-// A team can have fewer requests if they take more memory.
+// The more memory a team's requests use, the fewer it can have open.
 func TestLongRequestsOfATeam(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewUnstartedServer(nil)

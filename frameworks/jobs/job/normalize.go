@@ -164,7 +164,7 @@ func (t *Task) normalize(p *problems) {
 	}
 }
 
-// maxCheckPath limits the path of a check. The scheduler makes hundreds of checks at a time, and each has several copies of it.
+// maxCheckPath limits the length of a check's path. The scheduler runs hundreds of checks at a time, and each holds several copies of the path.
 const maxCheckPath = 2 << 10
 
 func (c *Check) normalize(p *problems, t *Task, block string) {

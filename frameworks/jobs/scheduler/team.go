@@ -185,7 +185,7 @@ func (t *Team) dropListeners(drop func(chan *job.Event) bool) {
 			return false
 		}
 		close(l)
-		for len(l) > 0 { // its reader can be stuck for a long time, and would keep these in memory
+		for len(l) > 0 { // a stuck reader could keep these events in memory for a long time
 			<-l
 		}
 		return true

@@ -111,7 +111,7 @@ func NewAgentCalls() *Calls {
 	return c
 }
 
-// pace lets a principal start one call each time that all other goroutines have had their turn. Otherwise, every step of a launch would
+// pace lets a principal start one call at a time, and yields to other goroutines before each. Otherwise, every step of a launch would
 // wait for hundreds of calls that each take a millisecond.
 func (c *Calls) pace(ctx context.Context, who access.Principal) error {
 	if c.paced == nil {
@@ -122,7 +122,7 @@ func (c *Calls) pace(ctx context.Context, who access.Principal) error {
 		return err
 	}
 	defer leave()
-	runtime.Gosched() // the principal's other calls move from Go's queue to ours
+	runtime.Gosched() // meanwhile, the principal's other calls leave Go's run queue and block in Admit
 	return nil
 }
 

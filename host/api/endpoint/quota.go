@@ -23,7 +23,7 @@ type quota struct {
 // TunnelWindow is how many bytes of a body can wait for its reader in HTTP/2, which only the master's tunnels to agents speak.
 const TunnelWindow = 256 << 10
 
-// requestSize estimates the memory of a request in a tunnel, where no connection counts it.
+// requestSize estimates the memory of a request that came through a tunnel, which httpconn doesn't measure.
 func requestSize(r *http.Request) int {
 	const fieldOverhead = 64
 	size := httpconn.Overhead + len(r.Method) + len(r.RequestURI) + len(r.Host)

@@ -56,7 +56,7 @@ func TestPrincipalsTakeTurns(t *testing.T) {
 	})
 }
 
-// On an agent, even short calls wait for their principal's turn, but not for that of others.
+// On an agent, even short calls wait for their principal's turn, but not for other principals' calls.
 func TestShortCallsTakeTurnsOnAgents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -44,10 +44,10 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// NetConn returns the connection below.
+// NetConn returns the underlying connection.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
-// CloseWrite passes the call on, if the connection below has this method.
+// CloseWrite calls CloseWrite on the underlying connection, if it has that method.
 func (c *Conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -57,7 +57,7 @@ func (c *Conn) CloseWrite() error {
 
 type connKey struct{}
 
-// ConnContext is for the http.Server of a Listener.
+// ConnContext is the http.Server.ConnContext function for a server that uses a Listener.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }

@@ -58,7 +58,7 @@ func (s *Store) hasPlace(key string, i *Image) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.images) > maxImages || len(s.images) == maxImages && s.images[key] == nil {
-		return false // before the loop, because containers can keep any number of them
+		return false // skip the loop: containers can keep any number of images in the store
 	}
 	layers := len(i.Layers)
 	for k, other := range s.images {

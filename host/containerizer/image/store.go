@@ -196,7 +196,7 @@ func (s *Store) Cached(container string, r Request) *Image {
 
 // use keeps an image until the container is removed. The caller holds mu.
 func (s *Store) use(container, key string) {
-	s.images[key] = s.images[key].Brief() // by the new pointer, removeDescription knows that it was used
+	s.images[key] = s.images[key].Brief() // the new pointer tells removeDescription that the image was used
 	s.users[container] = append(s.users[container], s.images[key])
 	now := time.Now()
 	_ = os.Chtimes(s.description(key), now, now) // it only decides which images are removed first

@@ -149,7 +149,7 @@ func imageCommand(c containerizer.Command, i *image.Image, likeDocker bool) (con
 	return c, nil
 }
 
-// removalsAtOnce is how many containers of one principal may have the files of their images removed at a time. Each removal keeps a
+// removalsAtOnce is how many containers of one principal may have their image files removed at a time. Each removal keeps a
 // thread busy, and takes up to 1 MB.
 const removalsAtOnce = 4
 
@@ -159,7 +159,7 @@ func (l *Launcher) removeImageFiles(c *container) error {
 	if l.images == nil || !used {
 		return nil
 	}
-	if l.images.HasFiles(c.id) { // nothing would limit how many failed launches wait here
+	if l.images.HasFiles(c.id) { // don't wait if there are no files: failed launches could pile up here without limit
 		done, err := l.removing.lines.Take(l.ctx, cmp.Or(c.record.Principal, c.record.Framework), removalsAtOnce)
 		if err != nil {
 			return err

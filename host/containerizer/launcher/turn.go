@@ -50,8 +50,8 @@ func (l *Launcher) takeRoom(c *container) (done func(), err error) {
 		return func() {}, nil
 	}
 	defer c.wait("")
-	if images { // or the principal could end containers faster than their files are removed
-		c.wait("the files of the principal's ended containers, to be removed")
+	if images { // otherwise, the principal could end containers faster than their files are removed
+		c.wait("the cleanup of the principal's ended containers")
 		leave, err := l.removing.take(c.ctx, s, removalsAtOnce)
 		if err != nil {
 			return nil, err

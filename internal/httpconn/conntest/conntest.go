@@ -1,5 +1,5 @@
-// Package conntest checks that the connections of an HTTP server take no more memory than httpconn counts. It opens connections of many
-// shapes, stops them at each stage of a request, and measures the heap and the stacks. Only tests import it.
+// Package conntest checks that the connections of an HTTP server take no more memory than httpconn counts. It sends many kinds of
+// requests, pauses them at each stage, and measures the heap and the stacks. Only tests import it.
 package conntest
 
 import (
@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// Credentials is the field Authorization of the only client that the server must admit.
+	// Credentials is the Authorization header of the only client that the server must admit.
 	Credentials = "Basic YTpi"
 	// each is how many connections are measured together.
 	each = 12
@@ -35,9 +35,9 @@ const (
 type Server struct {
 	// Requests use Method, and paths that begin with Prefix.
 	Method, Prefix string
-	// Start serves l, and passes the requests of the admitted client to h. It runs in a bubble of synctest.
+	// Start serves l, and passes the requests of the admitted client to h. It runs in a synctest bubble.
 	Start func(t *testing.T, l net.Listener, secure bool, h http.Handler) *http.Server
-	// Clients has further TLS settings to try.
+	// Clients has additional TLS client settings to try.
 	Clients map[string]*tls.Config
 }
 
@@ -150,7 +150,7 @@ func (r *rig) handshakes() {
 	}
 }
 
-// measure compares the memory of connections that have sent text with what they count as. Time stands still meanwhile.
+// measure compares the memory of connections that have sent text with the amount that httpconn counts. The clock doesn't advance meanwhile.
 func (r *rig) measure(name string, settings *tls.Config, text string, reads bool) {
 	before, clients := live(), make([]net.Conn, each)
 	for i := range clients {

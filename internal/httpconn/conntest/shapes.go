@@ -63,7 +63,7 @@ type stage struct {
 	text     func(first, head, body string) string
 	reads    bool // the client reads all answers
 	body     bool // it needs a request with a body
-	stranger bool // it's worth a try without credentials, too
+	stranger bool // also test it without credentials
 }
 
 func stages() []stage {

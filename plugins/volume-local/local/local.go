@@ -42,7 +42,7 @@ type Volumes struct {
 	logger *slog.Logger
 
 	creating sync.Mutex // so that two new volumes can't take the same room
-	waiting  turn.Lines // by user; each has only one place in the line for creating
+	waiting  turn.Lines // by user, so that only one request per user waits for the creating lock
 }
 
 // New returns the volumes of a configuration.
