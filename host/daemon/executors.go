@@ -84,7 +84,7 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 // listenForExecutors serves the executor API on Unix sockets. Containers that can't reach the agent's port can connect to them, so
 // they always need a token.
 func (a *agentDaemon) listenForExecutors() (err error) {
-	a.executors.calls = endpoint.NewAgentCalls()
+	a.executors.calls = endpoint.NewCalls()
 	a.executors.calls.Budget = a.budget
 	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)
 	if !a.conf.HTTPExecutorDomainSockets {

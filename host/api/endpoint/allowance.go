@@ -3,6 +3,7 @@ package endpoint
 import (
 	"context"
 	"net/http"
+	"runtime"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -48,4 +49,20 @@ func (a *Allowance) Admit(ctx context.Context, who access.Principal) (release fu
 		return func() {}, nil
 	}
 	return a.Take(ctx, who, 1)
+}
+
+// Pace is for an Allowance of 1. It lets one goroutine of a principal go on each time that all other goroutines have had their turn.
+// Otherwise, every step of a launch would wait for hundreds of requests that each take a millisecond. Callers without a name don't wait.
+// The error is that of Take.
+func (a *Allowance) Pace(ctx context.Context, who access.Principal) error {
+	if who.Name == "" {
+		return nil
+	}
+	leave, err := a.Admit(ctx, who)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	runtime.Gosched() // the principal's other requests move from Go's queue to ours
+	return nil
 }

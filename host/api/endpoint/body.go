@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 
@@ -88,8 +87,8 @@ type Calls struct {
 	Budget *Budget
 
 	short, long, decoded, heavy *Allowance
-	// paced is nil on a master; see pace.
-	paced *Allowance
+	// starts paces calls again once their bodies have arrived. Mux paces requests, but a client can send many headers first, then all bodies.
+	starts *Allowance
 	// See turn for these.
 	large  chan struct{}
 	inLine *access.Shares
@@ -99,31 +98,8 @@ type Calls struct {
 func NewCalls() *Calls {
 	return &Calls{
 		short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded), heavy: NewAllowance(maxHeavy),
-		large: make(chan struct{}, 1), inLine: access.NewShares(1),
+		large: make(chan struct{}, 1), inLine: access.NewShares(1), starts: NewAllowance(1),
 	}
-}
-
-// NewAgentCalls is like NewCalls, but principals also take turns with short calls. An agent can't limit their calls in progress as a master
-// does, because many of them last as long as a container.
-func NewAgentCalls() *Calls {
-	c := NewCalls()
-	c.paced = NewAllowance(1)
-	return c
-}
-
-// pace lets a principal start one call at a time, and yields to other goroutines before each. Otherwise, every step of a launch would
-// wait for hundreds of calls that each take a millisecond.
-func (c *Calls) pace(ctx context.Context, who access.Principal) error {
-	if c.paced == nil {
-		return nil
-	}
-	leave, err := c.paced.Admit(ctx, who)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	runtime.Gosched() // meanwhile, the principal's other calls leave Go's run queue and block in Admit
-	return nil
 }
 
 // Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. The caller
@@ -170,7 +146,7 @@ func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, rel
 
 // Decode decodes a body into call. The results are those of Read.
 func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, body []byte, call proto.Message) (done func(), err error) {
-	if err := c.pace(ctx, who); err != nil {
+	if err := c.starts.Pace(ctx, who); err != nil {
 		return nil, err
 	}
 	end := func() {}

@@ -43,13 +43,14 @@ type Mux struct {
 	routes  map[string]Route
 	longest int // the length of the longest path in routes
 	quota   quota
+	starts  *Allowance      // see Allowance.Pace
 	audit   *access.Auditor // may be nil
 }
 
 // NewMux returns an empty Mux that authenticates requests with auth. The aliases are the server's names, such as
 // "master" or "slave(1)".
 func NewMux(auth access.Authenticator, aliases ...string) *Mux {
-	return &Mux{aliases: aliases, auth: auth, routes: map[string]Route{}}
+	return &Mux{aliases: aliases, auth: auth, routes: map[string]Route{}, starts: NewAllowance(1)}
 }
 
 // LimitOpen limits how many requests, including event streams, each principal may have open, and charges them to a budget. Call it
@@ -123,12 +124,16 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	leave, err := m.quota.enter(r, who)
 	if err != nil {
+		_ = m.starts.Pace(r.Context(), who) // refusals take time, too
 		return err
 	}
 	defer leave()
 	if route.Realm != "" {
 		defer strangers.TrustRequest(r.Context())()
 		if err := AwaitAudit(r.Context(), m.audit, who); err != nil {
+			return err
+		}
+		if err := m.starts.Pace(r.Context(), who); err != nil {
 			return err
 		}
 		defer route.Body.admit(w, r)()

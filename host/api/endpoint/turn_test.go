@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -56,16 +57,16 @@ func TestPrincipalsTakeTurns(t *testing.T) {
 	})
 }
 
-// On an agent, even short calls wait for their principal's turn, but not for other principals' calls.
-func TestShortCallsTakeTurnsOnAgents(t *testing.T) {
+// Even short calls wait for their principal's turn, but not for that of others.
+func TestShortCallsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		calls := NewAgentCalls()
+		calls := NewCalls()
 		decode := func(name string) error {
 			_, err := calls.Decode(t.Context(), access.Principal{Name: name}, JSON, []byte("{}"), &scheduler.Call{})
 			return err
 		}
-		leave, _ := calls.paced.Admit(t.Context(), access.Principal{Name: "busy"})
+		leave, _ := calls.starts.Admit(t.Context(), access.Principal{Name: "busy"})
 		if e, ok := errors.AsType[*Error](decode("busy")); !ok || e.Status != http.StatusServiceUnavailable {
 			t.Errorf("got %v, want status 503", e)
 		}
@@ -73,6 +74,42 @@ func TestShortCallsTakeTurnsOnAgents(t *testing.T) {
 		leave()
 		if err := errors.Join(other, decode("busy"), decode("busy")); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// Requests without a body wait for their principal's turn, too. So do those that are refused because too many are open.
+func TestRequestsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		mux := NewMux(access.NoAuthentication{})
+		mux.LimitOpen(1, nil)
+		mux.Handle(Route{
+			Path: "/a", Realm: "realm",
+			Also:    func(r *http.Request) (access.Principal, error) { return access.Principal{Name: r.URL.RawQuery}, nil },
+			Handler: func(http.ResponseWriter, *http.Request, access.Principal) error { return nil },
+		})
+		answers := make(chan int, 4)
+		leave, _ := mux.starts.Take(t.Context(), access.Principal{Name: "busy"}, 1)
+		_, _ = mux.starts.Take(t.Context(), access.Anonymous, 1)
+		for _, name := range []string{"busy", "busy", "other", ""} {
+			go func() {
+				w := httptest.NewRecorder()
+				mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/a?"+name, nil))
+				answers <- w.Code
+			}()
+			synctest.Wait()
+		}
+		if len(answers) != 2 {
+			t.Errorf("%d requests were answered, want only the 2 of other callers", len(answers))
+		}
+		leave()
+		count := map[int]int{}
+		for range cap(answers) {
+			count[<-answers]++
+		}
+		if count[http.StatusOK] != 3 || count[http.StatusTooManyRequests] != 1 {
+			t.Errorf("got the statuses %v, want 200 three times and 429 once", count)
 		}
 	})
 }
