@@ -77,13 +77,15 @@ type Endpoints struct {
 	fast *access.Shares
 	// listing lets one listing of each principal work at a time; see inTurn.
 	listing *endpoint.Allowance
+	// downloads is for fileapi.Reader.
+	downloads *endpoint.Allowance
 }
 
 // New returns Endpoints.
 func New(c Config) *Endpoints {
 	e := &Endpoints{Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, listing: endpoint.NewAllowance(1)}
 	e.calls, e.streams = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()), endpoint.NewAllowance(maxStreams)
-	e.fast = access.NewShares(maxFast)
+	e.fast, e.downloads = access.NewShares(maxFast), endpoint.NewAllowance(1)
 	return e
 }
 

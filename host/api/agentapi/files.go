@@ -14,7 +14,9 @@ import (
 )
 
 // files returns the reader of sandboxes and of the log.
-func (e *Endpoints) files() fileapi.Reader { return fileapi.Reader{Open: e.open, Reading: e.Reading} }
+func (e *Endpoints) files() fileapi.Reader {
+	return fileapi.Reader{Open: e.open, Reading: e.Reading, Downloads: e.downloads}
+}
 
 // browse answers /files/browse.
 func (e *Endpoints) browse(w http.ResponseWriter, r *http.Request, who access.Principal) error {

@@ -29,6 +29,8 @@ type Reader struct {
 	Open func(ctx context.Context, who access.Principal, path string) (*os.File, fs.FileInfo, error)
 	// Reading limits how many files each principal may be reading at a time.
 	Reading *endpoint.Allowance
+	// Downloads paces the pieces of downloads; see Allowance.Pace.
+	Downloads *endpoint.Allowance
 }
 
 // ReadFile returns the answer to READ_FILE: a part of a file, and the file's size. length may be nil. The caller must hold a
@@ -171,14 +173,28 @@ func (e Reader) Download(w http.ResponseWriter, r *http.Request, who access.Prin
 	if info.IsDir() {
 		return Error(errDirectory, "", "download")
 	}
-	return send(w, r, f, info)
+	// A download that has waited too long goes on, because it's too late for an error.
+	return send(w, r, pacedFile{f, func() { _ = e.Downloads.Pace(r.Context(), who) }}, info)
+}
+
+// pacedFile calls wait before each Read.
+type pacedFile struct {
+	io.ReadSeeker
+
+	wait func()
+}
+
+// Read implements io.Reader.
+func (f pacedFile) Read(p []byte) (int, error) {
+	f.wait()
+	return f.ReadSeeker.Read(p)
 }
 
 // maxRanges is how many ranges a download can ask for; with more, it gets the whole file. A header has room for thousands, and serving
 // them takes a hundred times as long as an ordinary request.
 const maxRanges = 16
 
-func send(w http.ResponseWriter, r *http.Request, f *os.File, info fs.FileInfo) error {
+func send(w http.ResponseWriter, r *http.Request, f io.ReadSeeker, info fs.FileInfo) error {
 	if strings.Count(r.Header.Get("Range"), ",") >= maxRanges {
 		r.Header.Del("Range")
 	}

@@ -1,11 +1,17 @@
 package fileapi
 
 import (
+	"context"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 )
 
 func TestManyRangesAreIgnored(t *testing.T) {
@@ -26,4 +32,36 @@ func TestManyRangesAreIgnored(t *testing.T) {
 			t.Errorf("%d ranges: got status %d and error %v, want %d", ranges, w.Code, err, want)
 		}
 	}
+}
+
+// A download waits for its principal's turn, but not for that of others.
+func TestDownloadsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		files := Reader{Downloads: endpoint.NewAllowance(1)}
+		files.Open = func(context.Context, access.Principal, string) (*os.File, fs.FileInfo, error) {
+			f, err := os.Open("fileapi.go")
+			if err != nil {
+				return nil, nil, err
+			}
+			info, err := f.Stat()
+			return f, info, err
+		}
+		leave, _ := files.Downloads.Admit(t.Context(), access.Principal{Name: "busy"})
+		ended := make(chan string, 2)
+		for _, name := range []string{"busy", "other"} {
+			go func() {
+				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?path=/a", nil)
+				if err := files.Download(w, r, access.Principal{Name: name}); err != nil || w.Body.Len() == 0 {
+					t.Errorf("%s got %d bytes and error %v", name, w.Body.Len(), err)
+				}
+				ended <- name
+			}()
+			synctest.Wait()
+		}
+		leave()
+		if first, _ := <-ended, <-ended; first != "other" {
+			t.Errorf("the download of %s didn't wait", first)
+		}
+	})
 }

@@ -37,7 +37,9 @@ func (e *Endpoints) fileRoutes() []endpoint.Route {
 	}
 }
 
-func (e *Endpoints) files() fileapi.Reader { return fileapi.Reader{Open: e.open, Reading: e.Reading} }
+func (e *Endpoints) files() fileapi.Reader {
+	return fileapi.Reader{Open: e.open, Reading: e.Reading, Downloads: e.downloads}
+}
 
 func (e *Endpoints) open(ctx context.Context, who access.Principal, path string) (*os.File, fs.FileInfo, error) {
 	if path != logPath {

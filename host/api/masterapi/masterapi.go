@@ -62,11 +62,13 @@ type Endpoints struct {
 	pacer endpoint.Pacer
 	// planning has an element while a change with a plan is being made.
 	planning chan struct{}
+	// downloads is for fileapi.Reader.
+	downloads *endpoint.Allowance
 }
 
 // New returns Endpoints.
 func New(c Config) *Endpoints {
-	e := &Endpoints{Config: c, pacer: endpoint.NewPacer(), planning: make(chan struct{}, 1)}
+	e := &Endpoints{Config: c, pacer: endpoint.NewPacer(), planning: make(chan struct{}, 1), downloads: endpoint.NewAllowance(1)}
 	e.calls = e.table()
 	return e
 }
