@@ -51,9 +51,9 @@ func (a *Allowance) Admit(ctx context.Context, who access.Principal) (release fu
 	return a.Take(ctx, who, 1)
 }
 
-// Pace is for an Allowance of 1. It lets one goroutine of a principal go on each time that all other goroutines have had their turn.
-// Otherwise, every step of a launch would wait for hundreds of requests that each take a millisecond. Callers without a name don't wait.
-// The error is that of Take.
+// Pace lets a principal's goroutines continue one at a time, and yields to all other goroutines before each. Otherwise, every step of a
+// launch would wait for hundreds of requests that each take a millisecond. The Allowance must have a limit of 1. Callers without a name
+// don't wait. The error is that of Take.
 func (a *Allowance) Pace(ctx context.Context, who access.Principal) error {
 	if who.Name == "" {
 		return nil
@@ -63,6 +63,6 @@ func (a *Allowance) Pace(ctx context.Context, who access.Principal) error {
 		return err
 	}
 	defer leave()
-	runtime.Gosched() // the principal's other requests move from Go's queue to ours
+	runtime.Gosched() // meanwhile, the principal's other requests leave Go's run queue and block in Admit
 	return nil
 }
