@@ -38,6 +38,7 @@ type Launcher struct {
 	spares    spares
 	backings  backings
 	launching turns
+	cleaning  turns
 	holding   turns
 	probing   probe.Budget
 	fetching  turns

@@ -23,18 +23,39 @@ const (
 	// launchesAtOnce is how many containers of one principal are launched at a time. Two cores are busy with far fewer. More only make
 	// each other slower: the agent then has thousands of files open, and every process that it starts has to close them.
 	launchesAtOnce = 16
-	// launchPatience is how long a launch keeps its turn. One that takes longer is waiting, for a download or a plugin.
-	launchPatience = time.Second
+	// cleanUpsAtOnce is how many containers of one principal the isolators clean up at a time. Other principals' launches wait behind
+	// those calls, in the plugins and in the kernel.
+	cleanUpsAtOnce = 16
+	// turnPatience is how long a launch or a clean-up keeps its turn. One that takes longer is waiting, for a download, a plugin or a
+	// process that won't end.
+	turnPatience = time.Second
 )
 
 // takeTurn waits until the container may be launched. The caller calls done when that's over.
 func (l *Launcher) takeTurn(c *container) (done func(), err error) {
-	leave, err := l.launching.take(c.ctx, &c.spec, launchesAtOnce)
+	return l.launching.takeBriefly(c.ctx, c, launchesAtOnce)
+}
+
+// takeCleanUpTurn waits until the isolators may clean up the container. The caller calls done when that's over. If no turn comes well before
+// isolatorPatience, it goes ahead without one. Otherwise, the container's GPUs and ports would be offered while isolators still hold them.
+func (l *Launcher) takeCleanUpTurn(c *container) (done func()) {
+	ctx, stop := context.WithTimeout(l.ctx, isolatorPatience-turnPatience)
+	defer stop()
+	done, err := l.cleaning.takeBriefly(ctx, c, cleanUpsAtOnce)
+	if err != nil {
+		return func() {}
+	}
+	return done
+}
+
+// takeBriefly is like take, but the turn ends after turnPatience at the latest. It also works for recovered containers.
+func (t *turns) takeBriefly(ctx context.Context, c *container, atOnce int) (done func(), err error) {
+	leave, err := t.lines.Take(ctx, cmp.Or(c.record.Principal, c.record.Framework), atOnce)
 	if err != nil {
 		return nil, err
 	}
 	leave = sync.OnceFunc(leave)
-	late := time.AfterFunc(launchPatience, leave)
+	late := time.AfterFunc(turnPatience, leave)
 	return func() { late.Stop(); leave() }, nil
 }
 
