@@ -47,7 +47,7 @@ func TestAbandonedConnectionIsClosed(t *testing.T) {
 func TestUsersCloseTheirOwn(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give a socket to another user")
+		t.Fatal("this test needs root, to give a socket to another user")
 	}
 	client := connectTo(t, func(http.ResponseWriter, *http.Request) {})
 	nobody := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {

@@ -24,7 +24,7 @@ func serve(t *testing.T, spare int, h http.HandlerFunc) (l *conntest.Listener, o
 	}}
 	httpconn.Configure(server)
 	go server.Serve(httpconn.Listener{Listener: httpconn.Spare(l, spare)})
-	t.Cleanup(func() { _ = server.Close(); time.Sleep(time.Second) })
+	t.Cleanup(func() { _ = server.Close(); time.Sleep(time.Second) }) // fake time, so that all goroutines end
 	return l, open
 }
 

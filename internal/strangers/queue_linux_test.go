@@ -123,7 +123,7 @@ func TestResetConnectionsAreSkipped(t *testing.T) {
 func TestSourceIsTheUser(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give a socket to another user")
+		t.Fatal("this test needs root, to give a socket to another user")
 	}
 	for _, room := range []int{0, mostWaiting} {
 		q := newQueued(t, room)

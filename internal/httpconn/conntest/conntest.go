@@ -82,7 +82,7 @@ func start(t *testing.T, s Server, secure bool) *rig {
 			r.conns.Store(conn, nil)
 		}
 	}
-	t.Cleanup(func() { _ = server.Close(); time.Sleep(time.Minute) })
+	t.Cleanup(func() { _ = server.Close(); time.Sleep(time.Minute) }) // fake time, so that all goroutines end
 	return r
 }
 
@@ -176,7 +176,7 @@ func (r *rig) measure(name string, settings *tls.Config, text string, reads bool
 	for _, c := range clients {
 		_ = c.Close()
 	}
-	time.Sleep(2 * time.Second)
+	time.Sleep(2 * time.Second) // fake time, so that the server lets go of them
 	runtime.KeepAlive(text)
 }
 
