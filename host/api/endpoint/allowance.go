@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"runtime"
@@ -34,12 +35,14 @@ func (a *Allowance) Take(ctx context.Context, who access.Principal, n int64) (re
 	if release := a.shares.TryTake(who, n); release != nil { // saves a timer
 		return release, nil
 	}
-	short, cancel := context.WithTimeout(ctx, maxWait)
+	// Go frees stopped timers late. If the timer referred to ctx, it would keep the request's connection in memory until then.
+	short, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
-	if release, err = a.shares.Take(short, who, n); err == nil || ctx.Err() != nil {
-		return release, err
+	defer context.AfterFunc(ctx, cancel)()
+	if release, err = a.shares.Take(short, who, n); err == nil {
+		return release, nil
 	}
-	return nil, Unavailable(maxWait, "Too many other requests of the same principal are in progress")
+	return nil, cmp.Or[error](ctx.Err(), Unavailable(maxWait, "Too many other requests of the same principal are in progress"))
 }
 
 // Admit takes 1, like Take. Callers without a name are always admitted, because they would all share one allowance. A nil
