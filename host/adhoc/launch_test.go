@@ -78,7 +78,7 @@ func TestPortIsMappedOnce(t *testing.T) {
 	}
 }
 
-// Launches in one root wait for each other, so that they can't get the same resources. Nothing else waits for them.
+// Launches under the same root container run one at a time, so they can't claim the same resources. They block nothing else.
 func TestLaunchesInARootTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -113,7 +113,7 @@ func TestUpdatesAreSentAgainAfterSubscribe(t *testing.T) {
 	r.expect("append", "cancel update", "update t1 TASK_RUNNING", "timer update 10s")
 }
 
-// However often a framework subscribes, its updates are repeated only once per second. Its last stream still gets them.
+// No matter how often a framework subscribes, its updates are resent at most once per second. Its latest stream still gets them.
 func TestManySubscriptions(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -162,7 +162,7 @@ func TestStatusMessageIsUTF8(t *testing.T) {
 	}
 }
 
-// When a framework subscribes again, thousands of its updates don't fill the link at once. They still come sooner than they would otherwise.
+// When a framework subscribes again, its updates are resent in batches, but still before their normal retries are due.
 func TestRepeatsComeInPortions(t *testing.T) {
 	t.Parallel()
 	const tasks = 1500

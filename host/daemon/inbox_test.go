@@ -130,13 +130,18 @@ func TestOtherMessagesTakeTurns(t *testing.T) {
 	}
 }
 
+// mallorysLaunches returns enough launches to fill the given number of turns.
+func mallorysLaunches(turns int) (launches []*linkv1.ToAgent) {
+	for range turns * messagesPerTurn {
+		launches = append(launches, launchBy("mallory", "m0"))
+	}
+	return launches
+}
+
 // Only a framework's latest description stays queued. It still tells the agent that the framework has subscribed.
 func TestDescriptionsDoNotPileUp(t *testing.T) {
 	t.Parallel()
-	var sent []*linkv1.ToAgent
-	for range 3 * messagesPerTurn {
-		sent = append(sent, launchBy("mallory", "m0"))
-	}
+	sent := mallorysLaunches(3)
 	want := slices.Clone(sent)
 	for n := range 100 {
 		sent = append(sent, &linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{
@@ -145,17 +150,14 @@ func TestDescriptionsDoNotPileUp(t *testing.T) {
 	}
 	last := sent[len(sent)-1]
 	if heard := orderOf(t, sent); !slices.Equal(heard, append(want, last)) || !last.GetUpdateFramework().GetSubscribed() {
-		t.Errorf("the agent got %d descriptions, and the last is %v", len(heard)-len(want), last)
+		t.Errorf("the agent got %d framework updates, want only the latest, with Subscribed set: %v", len(heard)-len(want), last)
 	}
 }
 
 // Repeats don't pile up behind a principal's launches. But a KILL doesn't move ahead of its task's launch.
 func TestRepeatsDoNotPileUp(t *testing.T) {
 	t.Parallel()
-	var sent []*linkv1.ToAgent
-	for range 5 * messagesPerTurn {
-		sent = append(sent, launchBy("mallory", "m0"))
-	}
+	sent := mallorysLaunches(5)
 	want := slices.Clone(sent)
 	ack := func(uuid string) *linkv1.ToAgent {
 		return &linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: &linkv1.Acknowledge{FrameworkId: "m0", TaskId: "t", Uuid: []byte(uuid)}}}

@@ -35,7 +35,7 @@ func TestOpenWaitsForDeletion(t *testing.T) {
 	}
 }
 
-// A principal's deletions don't wait for those of others.
+// One principal's deletions don't delay another's.
 func TestCreatorsDontWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -156,8 +156,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// CloseWrite is only for the server, which calls it when it gives up on a long request. The server would then sleep with the request in memory,
-// even if the budget closes the connection. So CloseWrite waits instead, and then aborts as a handler would.
+// CloseWrite must only be called by net/http, which does so after it refuses a long request. net/http would then sleep with the request in
+// memory, even if the budget closes the connection. So CloseWrite does the waiting itself, and then panics with http.ErrAbortHandler.
 func (c *Conn) CloseWrite() error {
 	if c.hijacked {
 		return errors.ErrUnsupported

@@ -47,7 +47,7 @@ func answers(conn net.Conn, text string, size int) (all string) {
 	}
 }
 
-// Only the lines of headers and trailers are limited, however they arrive.
+// The limit on lines applies only to headers and trailers, no matter how they're split.
 func TestLines(t *testing.T) {
 	t.Parallel()
 	const (

@@ -14,7 +14,7 @@ import (
 const (
 	// Overhead is for the buffers and goroutines of a connection and its request. Stacks make up about half of it.
 	Overhead = 40 << 10
-	// A URL is decoded and split, and redirects and errors quote it with escapes. Fields are only copied.
+	// URLs cost more than header fields: the server decodes and splits them, and puts escaped copies into redirects and errors.
 	perURLByte, perByte, perLine = 16, 3, 160
 
 	// tlsOverhead covers the state of a TLS connection, and the space that it reserves when it sees the header of a long record.

@@ -81,7 +81,7 @@ func sendInPieces(conn net.Conn, text string, random *rand.Rand) {
 	}
 }
 
-// Valid requests get their answers, however they follow each other and arrive.
+// Valid requests are answered, no matter how they're pipelined or split.
 func FuzzValidRequests(f *testing.F) {
 	for seed := range uint64(100) {
 		f.Add(seed)

@@ -82,7 +82,7 @@ func mustBeReset(t *testing.T, client net.Conn) {
 	}
 }
 
-// A flood loses its newest connections, and others wait for only one of the rest.
+// The queue drops a flood's newest connections. Other clients wait behind at most one of the remaining ones.
 func TestFloodWaitsInItsOwnLine(t *testing.T) {
 	t.Parallel()
 	q := newQueued(t, leastToDrop)

@@ -45,7 +45,7 @@ func TestLargeSubmissionsAreStoredOneByOne(t *testing.T) {
 	}
 }
 
-// A listener can be stuck for a long time after it was dropped. Each would keep different events in memory.
+// A dropped listener can stay stuck for a long time, so it must not keep its events in memory.
 func TestDroppedListenersKeepNoEvents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -58,7 +58,7 @@ func TestDroppedListenersKeepNoEvents(t *testing.T) {
 		}
 		hangUp()
 		if synctest.Wait(); len(gone) > 0 || len(slow) != eventBuffer {
-			t.Errorf("the listener that has hung up has %d events, and the other %d", len(gone), len(slow))
+			t.Errorf("queued events: %d for the closed listener, %d for the slow one", len(gone), len(slow))
 		}
 		team.publish(job.Event{})
 		if _, open := <-slow; open {

@@ -57,7 +57,7 @@ func TestPrincipalsTakeTurns(t *testing.T) {
 	})
 }
 
-// Even short calls wait for their principal's turn, but not for that of others.
+// Even short calls wait behind their own principal's calls, but not behind other principals'.
 func TestShortCallsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -34,7 +34,7 @@ func TestManyRangesAreIgnored(t *testing.T) {
 	}
 }
 
-// A download waits for its principal's turn, but not for that of others.
+// A download waits behind its own principal's downloads, but not behind other principals'.
 func TestDownloadsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

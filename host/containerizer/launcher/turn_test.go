@@ -27,8 +27,8 @@ func (s *stuckIsolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) 
 	return nil
 }
 
-// When many containers of a principal end at once, isolators get only a few calls at a time, and other principals don't wait. Calls that hang
-// don't keep the rest waiting until their ends are reported.
+// When many containers of a principal end at once, isolators get only a few calls at a time, and other principals don't wait. Even if
+// some calls hang, every clean-up starts before its container's end is reported.
 func TestCleanUpsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// A user's new volumes wait for each other before they get in line with those of others.
+// Each user has at most one new volume in the shared queue. The rest wait behind it.
 func TestUsersTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
