@@ -211,12 +211,13 @@ deny contains "your team may not reserve resources; an administrator can allow i
 	not data.teams[input.subject.principal].reserve
 }
 
-# A volume keeps its data when it shrinks, so a team could fill the same space again and again, until the disk is full. Give teams that don't
-# trust each other "shrink": false.
+# A volume keeps its data when it shrinks, so a team could fill the same space again and again, until the disk is full.
 deny contains "your team may not shrink volumes; an administrator can do it, or allow it with \"shrink\": true in data.json" if {
 	input.action == "resize_volume"
 	input.object.resize == "shrink"
-	data.teams[input.subject.principal].shrink == false
+	input.subject.authenticated
+	not admin
+	not data.teams[input.subject.principal].shrink
 }
 
 # Many capabilities let a task become root on its machine, so teams get only those that data.json lists for them, such as CAP_NET_RAW.
@@ -274,14 +275,19 @@ deny contains sprintf("the team may not use the network %s, only those that data
 	not network in networks
 }
 
-# The same for limits above a task's request, which quotas don't count. A task with a higher limit for mem can fill its machine, and get other
-# tasks killed. So give teams that don't trust each other "limits": ["cpus"].
+# Quotas don't count limits above a task's request. A task with a higher limit for mem can fill its machine, and get other tasks killed. So
+# a team can exceed only its request for cpus, unless data.json gives it a list of limits.
 deny contains sprintf("the team may not set a limit for %s above the request; request more, or have an administrator add it to the team's limits in data.json", [name]) if {
 	input.action == "run_task"
-	limits := data.teams[input.subject.principal].limits
+	input.subject.authenticated
+	not admin
 	some name in input.object.limits
 	not name in limits
 }
+
+default limits := ["cpus"]
+
+limits := data.teams[input.subject.principal].limits
 
 users contains user if {
 	some user in data.teams[input.subject.principal].users

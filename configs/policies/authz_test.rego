@@ -10,9 +10,9 @@ operator := {"principal": "operator", "authenticated": true, "claims": {}}
 nobody := {"authenticated": false, "claims": {}}
 
 teams := {
-	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "limits": ["cpus"], "reserve": true},
+	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "reserve": true, "shrink": true},
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
-	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"], "shrink": false},
+	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"], "limits": ["mem"]},
 }
 
 # allowed is true if a subject may do something. The tests use their own data instead of data.json.
@@ -192,6 +192,8 @@ test_teams_exceed_only_the_listed_requests if {
 	not allowed(web, "run_task", object.union(task, {"limits": ["cpus", "mem"]}))
 	research := {"principal": "research", "authenticated": true}
 	allowed(research, "run_task", {"user": "research", "limits": ["mem"], "framework": {"principal": "research"}})
+	not allowed(research, "run_task", {"user": "research", "limits": ["cpus"], "framework": {"principal": "research"}})
+	allowed(operator, "run_task", object.union(task, {"limits": ["cpus", "mem"]}))
 }
 
 test_teams_use_only_their_images if {
@@ -225,7 +227,7 @@ test_teams_have_their_own_volumes if {
 	not allowed(web, "resize_volume", {"name": "disk", "role": "eng/web", "volume_principal": "batch"})
 }
 
-test_teams_may_shrink_volumes_unless_it_is_turned_off if {
+test_only_some_teams_may_shrink_volumes if {
 	research := {"principal": "research", "authenticated": true}
 	volume := {"name": "disk", "role": "research", "volume_principal": "research"}
 	allowed(research, "resize_volume", object.union(volume, {"resize": "grow"}))

@@ -16,7 +16,10 @@ import (
 // When memory runs out, the kernel kills the largest process, unless others have a higher oom_score_adj. So every process that can
 // use more than its request needs one. Otherwise a tenant could fill the machine with small ones, and have others' tasks killed.
 func TestBorrowersAreKilledFirst(t *testing.T) {
-	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
+	c := configure(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
+	cluster.Write(t, c.Site.Policies, "data.json",
+		`{"admins": ["operator"], "teams": {"mallory": {"roles": ["mallory"], "users": ["nobody"], "limits": ["mem"]}}}`)
+	c.Start()
 	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory))
 	unlimited := func(t *mesos.TaskInfo) {
 		t.Limits = map[string]*mesos.Value_Scalar{"mem": {Value: new(1e6)}}

@@ -33,9 +33,7 @@ func TestTinyTaskCannotTakeAllPorts(t *testing.T) {
 
 // Quotas count only requests. With a higher limit, a tiny task can fill the machine's memory.
 func TestPoliciesDenyLimits(t *testing.T) {
-	c := configure(t, cluster.Site{})
-	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {"mallory": {"roles": ["mallory"], "users": ["nobody"], "limits": ["cpus"]}}}`)
-	c.Start()
+	c := start(t, cluster.Site{})
 	limited := func(mem float64) []cluster.Change {
 		return []cluster.Change{cluster.Resources(cluster.Scalar("cpus", 0.1), cluster.Scalar("mem", 64)), func(t *mesos.TaskInfo) {
 			t.Limits = map[string]*mesos.Value_Scalar{"cpus": {Value: new(math.Inf(1))}, "mem": {Value: &mem}}

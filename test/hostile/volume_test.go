@@ -22,9 +22,7 @@ func mallorysVolume(id string, mb float64) *mesos.Resource {
 
 // A volume keeps its data when it shrinks, so a tenant could fill the same space again and again.
 func TestPoliciesDenyShrinking(t *testing.T) {
-	c := configure(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:100;disk(mallory):1000"})
-	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {"mallory": {"roles": ["mallory"], "shrink": false}}}`)
-	c.Start()
+	c := start(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:100;disk(mallory):1000"})
 	f, more := cluster.Subscribe(t, c, as(mallory)), cluster.Scalar("disk", 500)
 	more.Role = new("mallory")
 	small, large := mallorysVolume("full", 500), mallorysVolume("full", 1000)
