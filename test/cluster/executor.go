@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -45,9 +46,19 @@ func In(e *mesos.ExecutorInfo) Change {
 // Roomy waits for an offer with at least one CPU. It declines smaller ones, so that the allocator merges them.
 func (f *Framework) Roomy() *mesos.Offer {
 	f.T.Helper()
+	return f.roomyOn(nil)
+}
+
+// roomyOn is like Roomy, for one agent. Nil stands for any agent.
+func (f *Framework) roomyOn(a *Agent) *mesos.Offer {
+	f.T.Helper()
+	fits := func(o *mesos.Offer) bool {
+		here := a == nil || strings.HasSuffix(a.Address, fmt.Sprint(":", o.GetUrl().GetAddress().GetPort()))
+		return here && Amount(o, "cpus") >= 1 && Amount(o, "disk") >= 1000
+	}
 	var found *mesos.Offer
 	Eventually(f.T, "a large offer comes", func() error {
-		if found = f.TakeOffer(func(o *mesos.Offer) bool { return Amount(o, "cpus") >= 1 && Amount(o, "disk") >= 1000 }); found == nil {
+		if found = f.TakeOffer(fits); found == nil {
 			f.declineAll()
 			return errors.New("none yet")
 		}
@@ -114,7 +125,9 @@ type Puppet struct {
 func (f *Framework) Puppet(a *Agent, id string) *Puppet {
 	f.T.Helper()
 	p := &Puppet{f: f, agent: a, Info: CustomExecutor(id, `printf %s $MESOS_EXECUTOR_AUTHENTICATION_TOKEN >t; mv t token; exec sleep 100000`)}
-	f.LaunchIn(p.Info, Shell(id, ""))
+	if err := f.Accept(f.roomyOn(a), Shell(id, "", In(p.Info))); err != nil {
+		f.T.Fatal(err)
+	}
 	Eventually(f.T, "executor "+id+" starts", func() error {
 		r := Ask(f.T, http.MethodGet, a.Address, "/files/download?path="+url.QueryEscape(f.SandboxPath(id, "token")), "", nil, f.Login.Header()...)
 		if p.Token = r.Body; r.Status != http.StatusOK {

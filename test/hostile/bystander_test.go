@@ -3,12 +3,15 @@
 package hostile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -22,6 +25,8 @@ import (
 const (
 	// maxSubscribe is how long a SUBSCRIBE may take.
 	maxSubscribe = 100 * time.Millisecond
+	// maxDelay is how long anything that involves an agent may take, such as launching or killing a task.
+	maxDelay = time.Second
 	// maxMemory is how much memory one principal may take from a master or an agent, in MB.
 	maxMemory = 200
 )
@@ -32,6 +37,8 @@ type bystander struct {
 	c         *cluster.Cluster
 	framework *cluster.Framework
 	status    *mesos.TaskStatus
+	executor  *cluster.Puppet
+	errands   int
 	processes []leak.Process
 	plugins   []leak.Process
 	usual     time.Duration // the slowest SUBSCRIBE before the attack
@@ -45,6 +52,9 @@ func newBystander(t *testing.T, c *cluster.Cluster) *bystander {
 	b.framework.Run(cluster.Shell("bystanders-task", "umask 077; echo the secret >secret; exec sleep 100000"))
 	b.status = b.framework.Await("bystanders-task", mesos.TaskState_TASK_RUNNING)
 	b.processes = cluster.ProcessesOf(t, b.status)
+	b.executor = b.framework.Puppet(c.Agents[0], "bystanders-executor")
+	command := cluster.ProcessesOf(t, b.executor.Run())[1]
+	t.Cleanup(func() { _ = syscall.Kill(command.PID, syscall.SIGKILL) }) // it ignores SHUTDOWN, so the agent would wait for it
 	b.framework.StepAside()
 	for range 10 {
 		b.usual = max(b.usual, b.subscribe())
@@ -94,8 +104,29 @@ func (b *bystander) subscribe() time.Duration {
 	return took
 }
 
-// endures runs an attack while the bystander keeps subscribing, and fails the test if the bystander suffers. Build long bodies before
-// you call it: Go can't interrupt a large copy, so that would stall the bystander in this process, whatever the master does.
+// useAgent does what a launch and a kill do on the agent, and returns how long the slower part took. It needs no offer, because
+// the attacker may hold them all.
+func (b *bystander) useAgent() time.Duration {
+	b.errands++
+	name := fmt.Sprint("errand", b.errands)
+
+	began := time.Now()
+	api := cluster.AgentAPI{T: b.t, Address: b.c.Agents[0].Address, Header: shop.Header()}
+	api.Must(cluster.ContainerCall(launchSession, b.framework.ContainerOf("bystanders-executor")+"."+name, cluster.Running("true")), http.StatusOK, "")
+	container := time.Since(began)
+
+	// The agent sends the second update only after the master has passed on the acknowledgement of the first.
+	began = time.Now()
+	s := cluster.Status("bystanders-executor", mesos.TaskState_TASK_RUNNING)
+	b.executor.Update(s)
+	s = cluster.Status("bystanders-executor", mesos.TaskState_TASK_RUNNING)
+	b.executor.Update(s)
+	b.framework.AwaitStatus("bystanders-executor", name, func(got *mesos.TaskStatus) bool { return bytes.Equal(got.GetUuid(), s.GetUuid()) })
+	return max(container, time.Since(began))
+}
+
+// endures runs an attack while the bystander keeps subscribing and using its agent, and fails the test if the bystander suffers. Build long
+// bodies before you call it: Go can't interrupt a large copy, so that would stall the bystander in this process, whatever the master does.
 func (b *bystander) endures(attack func()) {
 	b.t.Helper()
 	over := make(chan struct{})
@@ -103,26 +134,47 @@ func (b *bystander) endures(attack func()) {
 		defer close(over)
 		attack()
 	}()
-	slowest := time.Duration(0)
+	var onAgent time.Duration
+	var errands sync.WaitGroup
+	errands.Go(func() { onAgent = slowestUntil(over, 500*time.Millisecond, b.useAgent) })
+	subscribe := slowestUntil(over, 10*time.Millisecond, b.subscribe)
+	errands.Wait()
+	b.check(subscribe, onAgent)
+}
+
+// slowestUntil repeats a measurement with pauses until over is closed, and returns the highest result.
+func slowestUntil(over <-chan struct{}, pause time.Duration, measure func() time.Duration) (slowest time.Duration) {
 	for more := true; more; {
 		select {
 		case <-over:
-			more = false // subscribe once more: the answer may come before the work
-		case <-time.After(10 * time.Millisecond):
+			more = false // measure once more: the answer may come before the work
+		case <-time.After(pause):
 		}
-		slowest = max(slowest, b.subscribe())
+		slowest = max(slowest, measure())
 	}
-	b.check(slowest)
+	return slowest
+}
+
+// delayLimit returns maxDelay, or more if a slow machine must pass.
+func (b *bystander) delayLimit() time.Duration {
+	if *exact {
+		return maxDelay
+	}
+	return 5*maxDelay + 10*b.usual
 }
 
 // check compares the measurements with the limits.
-func (b *bystander) check(slowest time.Duration) {
+func (b *bystander) check(slowest, onAgent time.Duration) {
 	b.t.Helper()
 	limit := maxSubscribe
 	if !*exact {
 		limit = 20*maxSubscribe + 10*b.usual
 	}
 	figures := fmt.Sprintf("slowest SUBSCRIBE %v (%v undisturbed)", slowest.Round(time.Millisecond), b.usual.Round(time.Millisecond))
+	figures += fmt.Sprintf(", slowest on the agent %v", onAgent.Round(time.Millisecond))
+	if onAgent > b.delayLimit() {
+		b.t.Errorf("the agent took %v; the limit is %v", onAgent, b.delayLimit())
+	}
 	if slowest > limit {
 		b.t.Errorf("SUBSCRIBE took %v; the limit is %v, and it took %v undisturbed", slowest, limit, b.usual)
 	}

@@ -72,7 +72,7 @@ func TestExecutors(t *testing.T) {
 		return nil
 	})
 	for who, sees := range map[cluster.Login]bool{mallory: true, shop: false} {
-		if r := cluster.Ask(t, http.MethodGet, c.Address, "/state", "", nil, who.Header()...); strings.Contains(r.Body, "mv t token") != sees {
+		if r := cluster.Ask(t, http.MethodGet, c.Address, "/state", "", nil, who.Header()...); strings.Contains(r.Body, `"flood"`) != sees {
 			t.Errorf("%s gets %s", who.Principal, r.Body)
 		}
 	}

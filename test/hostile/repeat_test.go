@@ -23,9 +23,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// maxDelay is how long it may take until a framework hears that its task was launched or killed.
-const maxDelay = time.Second
-
 // crowd is a tenant with a lot of state on one agent: an executor that is nearly full, and thousands of tasks whose end it hasn't acknowledged.
 type crowd struct {
 	*cluster.Framework
@@ -74,10 +71,7 @@ func repeatedCalls() []repeatedCall {
 func TestRepeatedCalls(t *testing.T) {
 	c := start(t, cluster.Site{Allocator: `config { allocation_interval = "10ms" }`, Agent: `executor_shutdown_grace_period = "2s"`})
 	b, m := newBystander(t, c), newCrowd(t, c)
-	limit := maxDelay
-	if !*exact {
-		limit = 5*maxDelay + 10*b.usual
-	}
+	limit := b.delayLimit()
 	b.framework.StepBack()
 	for i, call := range repeatedCalls() {
 		id := fmt.Sprint(i)
