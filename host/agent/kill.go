@@ -93,7 +93,7 @@ func (a *Agent) killUnknown(m *linkv1.KillTask) {
 func (a *Agent) sendDropped(framework, task, message string) {
 	u := a.newUpdate(task, task, a.unknownUUID(framework, task),
 		agentStatus(mesos.TaskState_TASK_DROPPED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, message))
-	a.sendStatus(framework, task, u, u.state)
+	a.sendStatus(framework, "", task, u, u.state)
 }
 
 // endTask kills a task, which has a grace period to end by itself. Another call can only shorten that period.

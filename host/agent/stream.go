@@ -217,7 +217,7 @@ func (a *Agent) sendUpdate(t *task) {
 	if u == nil || !a.reportsOn(t.framework()) {
 		return
 	}
-	a.sendStatus(t.framework().id, t.executor.id, *u, t.state)
+	a.sendStatus(t.framework().id, t.framework().principal, t.executor.id, *u, t.state)
 	t.stream.sentState, t.stream.sentUUID, t.stream.paced = u.state, u.uuid, false
 	a.touch(t.executor)
 	if t.framework().terminating {
@@ -226,7 +226,7 @@ func (a *Agent) sendUpdate(t *task) {
 	a.setTimer(t.timer(TimerUpdate), t.stream.backoff)
 }
 
-func (a *Agent) sendStatus(framework, executor string, u update, latest mesos.TaskState) {
+func (a *Agent) sendStatus(framework, principal, executor string, u update, latest mesos.TaskState) {
 	var next uint64
 	if a.frameworks[framework] != nil {
 		next = a.link.launches[framework] + 1
@@ -238,6 +238,7 @@ func (a *Agent) sendStatus(framework, executor string, u update, latest mesos.Ta
 		Uuid:        u.uuid,
 		LatestState: int32(latest),
 		NextLaunch:  next,
+		Principal:   []byte(principal),
 	}}})
 }
 

@@ -188,3 +188,25 @@ func TestRepeatsComeInPortions(t *testing.T) {
 		t.Errorf("of %d timers, %d repeated their updates at once, and %d in all", tasks, atOnce, sent())
 	}
 }
+
+// Updates say whose task they're about, because the master may have given the framework's ID to another principal.
+func TestUpdatesNameTheirPrincipal(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	by := func(principal string) taskOption {
+		return func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) { fi.Principal = &principal }
+	}
+	c := r.run("t1", by("shop"))
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+	r.say(runMessage("f1", "t2", by("mallory")))
+	r.exited(c, 0)
+	for _, e := range r.log {
+		if s := statusIn(e); s != nil {
+			task, got := s.GetTaskId().GetValue(), string(e.(SendMaster).Msg.GetUpdate().GetPrincipal())
+			if (got == "shop") != (task == "t1") {
+				t.Errorf("%s of %s has the principal %q", s.GetState(), task, got)
+			}
+		}
+	}
+}

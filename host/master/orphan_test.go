@@ -79,3 +79,30 @@ func TestOrphanThatIsAdoptedAgainKeepsItsPorts(t *testing.T) {
 		t.Errorf("the orphan uses %s", used)
 	}
 }
+
+// A task has ended before its framework is removed, so it isn't an orphan. Its agent repeats the update after the ID has a new owner.
+func TestNewOwnerGetsNoUpdatesOfEndedTasks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.MaxCompletedFrameworks = 1 })
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(of("shop", "chosen"))
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1")}, command("t", agent, "cpus:1")))
+	u := update(id, agent, "t", 1, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED)
+	u.Principal = []byte("shop")
+	r.say(conn, u)
+	r.step(Teardown{Framework: id})
+	_, next := r.subscribe(of("shop", ""))
+	r.step(Teardown{Framework: next})
+	stream, got := r.subscribe(of("mallory", id))
+	if got != id {
+		t.Fatal("the ID isn't free")
+	}
+	r.say(conn, u)
+	r.step(ReadAgentMessage(conn, r.cfg.Epoch, toMaster(u)).bare())
+	if got := r.statuses(stream); len(got) > 0 {
+		t.Errorf("mallory got %v", got)
+	}
+	if sent := r.links[conn]; sent[len(sent)-1].GetAcknowledge() == nil {
+		t.Error("the master hasn't acknowledged the update")
+	}
+}

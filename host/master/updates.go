@@ -27,6 +27,11 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 		m.unknownUpdate(a, u, status.GetTaskId().GetValue())
 		return
 	}
+	if p := u.GetPrincipal(); len(p) > 0 && string(p) != f.Principal { // it's about a task of the ID's former owner
+		m.count(countInvalidUpdates)
+		m.tell(a, acknowledgement(f.ID, status.GetTaskId().GetValue(), u.GetUuid()))
+		return
+	}
 	status.AgentId = &mesos.AgentID{Value: proto.String(a.ID)} // an agent can't speak for another
 	status.Uuid = u.GetUuid()
 	status.State = forFramework(f, status.GetState()).Enum()

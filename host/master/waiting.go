@@ -69,6 +69,7 @@ type bareUpdate struct {
 	conn        ConnID
 	epoch, next uint64
 	framework   unique.Handle[string]
+	principal   unique.Handle[string]
 	task        string
 	uuid        [16]byte
 	state       mesos.TaskState
@@ -79,19 +80,22 @@ func (ev AgentMessage) bare() bareUpdate {
 	u := ev.Msg.GetUpdate()
 	return bareUpdate{
 		conn: ev.Conn, epoch: ev.Epoch, next: u.GetNextLaunch(), framework: unique.Make(u.GetFrameworkId()), task: ev.status.GetTaskId().GetValue(),
-		uuid: [16]byte(u.GetUuid()), state: ev.status.GetState(), latest: u.GetLatestState(),
+		uuid: [16]byte(u.GetUuid()), state: ev.status.GetState(), latest: u.GetLatestState(), principal: unique.Make(string(u.GetPrincipal())),
 	}
 }
 
-// size leaves out the framework's ID, which its updates share.
-func (ev bareUpdate) size() int                 { return 128 + len(ev.task) }
+// size leaves out the framework's ID and a principal of ordinary length, which its updates share.
+func (ev bareUpdate) size() int {
+	return 128 + len(ev.task) + max(len(ev.principal.Value())-maxIDLength, 0)
+}
+
 func (ev bareUpdate) subject(m *Master) subject { return m.agentOf(ev.conn) }
 func (ev bareUpdate) handle(m *Master) {
 	AgentMessage{
 		Conn: ev.conn, Epoch: ev.epoch, size: ev.size(),
 		status: &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &ev.task}, State: &ev.state},
 		Msg: &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
-			FrameworkId: ev.framework.Value(), Uuid: ev.uuid[:], LatestState: ev.latest, NextLaunch: ev.next,
+			FrameworkId: ev.framework.Value(), Uuid: ev.uuid[:], LatestState: ev.latest, NextLaunch: ev.next, Principal: []byte(ev.principal.Value()),
 		}}},
 	}.handle(m)
 }

@@ -1724,7 +1724,9 @@ type StatusUpdate struct {
 	LatestState int32 `protobuf:"varint,5,opt,name=latest_state,json=latestState,proto3" json:"latest_state,omitempty"`
 	// One more than the number of the framework's latest launch that the agent has handled on this connection. The update isn't about a task
 	// of this launch or a later one, even if that has the same ID. It's 0 if the agent doesn't know the framework, or is older.
-	NextLaunch    uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
+	NextLaunch uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
+	// The principal of the task's framework. It's empty if there is none, if the agent doesn't keep the task, or if the agent is older.
+	Principal     []byte `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1799,6 +1801,13 @@ func (x *StatusUpdate) GetNextLaunch() uint64 {
 		return x.NextLaunch
 	}
 	return 0
+}
+
+func (x *StatusUpdate) GetPrincipal() []byte {
+	if x != nil {
+		return x.Principal
+	}
+	return nil
 }
 
 // RunTask launches one task.
@@ -2660,7 +2669,7 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x14AcknowledgeOperation\x12%\n" +
 	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\x12\x1f\n" +
 	"\vstatus_uuid\x18\x02 \x01(\fR\n" +
-	"statusUuid\"\xc2\x01\n" +
+	"statusUuid\"\xe0\x01\n" +
 	"\fStatusUpdate\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1f\n" +
 	"\vexecutor_id\x18\x02 \x01(\tR\n" +
@@ -2669,7 +2678,8 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x04uuid\x18\x04 \x01(\fR\x04uuid\x12!\n" +
 	"\flatest_state\x18\x05 \x01(\x05R\vlatestState\x12\x1f\n" +
 	"\vnext_launch\x18\x06 \x01(\x04R\n" +
-	"nextLaunch\"\xa0\x02\n" +
+	"nextLaunch\x12\x1c\n" +
+	"\tprincipal\x18\a \x01(\fR\tprincipal\"\xa0\x02\n" +
 	"\aRunTask\x12%\n" +
 	"\x0eframework_info\x18\x01 \x01(\fR\rframeworkInfo\x12\x1b\n" +
 	"\ttask_info\x18\x02 \x01(\fR\btaskInfo\x12\x14\n" +
