@@ -79,7 +79,7 @@ func (v *view) recordTasks(e *executor, now *Executor) {
 	}
 }
 
-// recordRefusal records the end of tasks that readers have seen, although they never got a container.
+// recordRefusal records the end of tasks whose container was never launched.
 func (v *view) recordRefusal(e *executor) {
 	last := &Executor{}
 	for _, t := range e.tasks {

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,6 +44,61 @@ func TestChangesOfOneRound(t *testing.T) {
 		call := &executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{Status: status}}
 		r.a.Step(r.now, ExecutorCall{ID: 2, Container: c, Call: call})
 	}
+	if _, changes := r.a.Changes(); len(changes) != tasks {
+		t.Errorf("%d tasks have ended, but there are %d changes", tasks, len(changes))
+	}
+}
+
+// Subscribers hear of a task that was waiting for the authorizer, even if it ends in the round in which it arrived.
+func TestChangesOfTasksThatNeverLaunch(t *testing.T) {
+	t.Parallel()
+	for _, launch := range []*linkv1.ToAgent{runMessage("f1", "t1"), inExecutor("t1", true)} {
+		for _, end := range []string{"denied", "killed", "shut down"} {
+			r := newRig(t, func(c *Config) { c.AuthorizeTasks = true })
+			r.register()
+			r.a.Changes()
+			say := func(msg *linkv1.ToAgent) []Effect {
+				msg.Epoch = testEpoch
+				return r.a.Step(r.now, MasterMessage{Conn: testConn, Msg: msg})
+			}
+			switch effects := say(launch); end {
+			case "denied":
+				for _, e := range effects {
+					if q, ok := e.(Authorize); ok {
+						r.a.Step(r.now, Authorized{Container: q.Container, Denied: "no"})
+					}
+				}
+			case "killed":
+				say(&linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: "f1", TaskId: "t1"}}})
+			default:
+				say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+			}
+			_, changes := r.a.Changes()
+			if end != "shut down" {
+				r.say(updateFramework("f1", true)) // sending the update again is no change
+			}
+			_, later := r.a.Changes()
+			changes = slices.DeleteFunc(append(changes, later...), func(c Change) bool { return c.Task == nil })
+			if len(changes) != 1 || !changes[0].Added || !terminal(changes[0].Task.State) {
+				t.Errorf("a task is %s (with an executor: %t), and the changes are %v", end, launch.GetRunTask().GetLaunchExecutor(), changes)
+			}
+		}
+	}
+}
+
+// It takes several steps to end the tasks of an executor that the authorizer has denied. Subscribers hear of all of them.
+func TestChangesOfADeniedExecutor(t *testing.T) {
+	t.Parallel()
+	const tasks = 300
+	r := newRig(t, func(c *Config) { c.AuthorizeTasks = true })
+	r.register()
+	for n := range tasks {
+		r.say(inExecutor(fmt.Sprint(n), n == 0, with(func(ti *mesos.TaskInfo) {
+			ti.Resources, ti.Resources[0].Scalar.Value = ti.Resources[:1], new(0.001)
+		})))
+	}
+	state, _ := r.a.Changes()
+	r.step(Authorized{Container: state.Framework("f1").Executor("e").Container, Denied: "no"})
 	if _, changes := r.a.Changes(); len(changes) != tasks {
 		t.Errorf("%d tasks have ended, but there are %d changes", tasks, len(changes))
 	}

@@ -72,7 +72,7 @@ func (a *Agent) attach(c *container) {
 		c.task.own = c
 	}
 	if !c.nested() {
-		c.executor.container = c
+		c.executor.container, c.executor.announced = c, true
 	}
 }
 

@@ -181,13 +181,19 @@ func (a *Agent) show(e *executor) {
 	}
 }
 
-// hide removes an executor whose task was refused. Readers have seen it if the task was refused by the authorizer.
+// hide removes an executor whose tasks were refused. If they have waited for the authorizer, subscribers hear of their end, and readers
+// may have seen the executor.
 func (a *Agent) hide(e *executor) {
+	if e.announced {
+		if slices.ContainsFunc(e.tasks, func(t *task) bool { return !terminal(t.state) }) {
+			return // they end in the next steps
+		}
+		a.view.recordRefusal(e)
+	}
+	e.announced, e.forgotten = false, nil
 	if !e.counted {
-		e.forgotten = nil
 		return
 	}
-	a.view.recordRefusal(e)
 	e.counted = false
 	a.counts.executors[e.countedAs]--
 	e.framework.view.executors, _, _ = e.framework.view.executors.Delete([]byte(e.key))
