@@ -41,6 +41,12 @@ func (a *Agent) drainAll(m *linkv1.Drain) {
 	a.eachExecutor(a.unsettle)
 }
 
+// drainedLaunch returns the status of a task that arrives during a drain. Its launch was still waiting for its principal's turn.
+func drainedLaunch() *mesos.TaskStatus {
+	k := kill{by: drainer}
+	return agentStatus(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_AGENT_DRAINING, k.text("Killed before the task was launched"))
+}
+
 // explainDrain changes a status about a kill so that the framework can tell that a drain is the reason.
 func (a *Agent) explainDrain(t *task, status *mesos.TaskStatus) {
 	killed := status.GetState() == mesos.TaskState_TASK_KILLED

@@ -126,6 +126,8 @@ func (a *Agent) refusal(x *arrival) *mesos.TaskStatus {
 	switch {
 	case x.repeated:
 		return f.dropped(mesos.TaskStatus_REASON_TASK_GROUP_INVALID, "The agent still has a task with the ID of one in the group")
+	case a.drain != nil:
+		return drainedLaunch()
 	case x.fresh != (e == nil) || e != nil && !e.takesTasks():
 		return f.dropped(mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminating/terminated")
 	}

@@ -40,6 +40,10 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 		a.refuseForRoom(t, ti, m.ShrunkProof, lacking)
 		return
 	}
+	if a.drain != nil {
+		a.refuse(t, drainedLaunch())
+		return
+	}
 	if err == nil {
 		err = t.refuseCheckUsers(ti, fi.GetUser())
 	}

@@ -61,7 +61,7 @@ func (l agentLink) Received(conn string, msg *linkv1.ToAgent) {
 }
 
 func (l agentLink) Gone(conn string) {
-	l.daemon.inbox.flush()
+	l.daemon.inbox.disconnect()
 	l.daemon.loop.Post(agent.MasterGone{Conn: agent.ConnID(conn)})
 }
 

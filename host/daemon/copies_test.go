@@ -49,7 +49,8 @@ func TestWaitingLaunches(t *testing.T) { //nolint:paralleltest // it measures th
 			agentLink{a}.Received("c", &linkv1.ToAgent{Body: &linkv1.ToAgent_RunTask{RunTask: run}})
 			port.Authorize(agent.Authorize{Framework: run.FrameworkInfo, Task: task})
 		}
-		a.inbox.flush()
+		for a.inbox.turn() {
+		}
 		defer func() { go func() { _ = a.loop.Run(t.Context()) }() }() // the inbox waits for it
 		synctest.Wait()
 		if grown := heap() - before; grown > 10 || a.loop.Len() != 1000 {

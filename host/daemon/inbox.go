@@ -5,7 +5,6 @@ import (
 	"container/list"
 	"context"
 	"maps"
-	"math"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -24,9 +23,9 @@ const (
 )
 
 // inbox passes the master's messages to the agent's loop. When they come faster than the agent handles them, principals take
-// turns, so that a flood mostly delays its sender. Messages about the same framework stay in order, and nothing overtakes
-// a message about the whole agent or an offer operation. Operations don't wait for a turn: the master limits their number, and allows none on
-// the resources of a launch. The zero value is ready.
+// turns, so that a flood mostly delays its sender. Messages about the same framework stay in order. Other messages don't wait for a turn,
+// and nothing overtakes them. That's safe for a drain, because it also ends the tasks that arrive after it. It's safe for offer operations, because
+// the master limits their number, and allows none on the resources of a launch. The zero value is ready.
 type inbox struct {
 	mu       sync.Mutex
 	straight int // the total weight of the messages posted directly; once it reaches turnWeight, principals take turns
@@ -66,9 +65,6 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 	var q *queue
 	switch run, framework := firstLaunch(msg), frameworkIn(msg); {
 	case run == nil && framework == "":
-		if msg.GetPing() == nil && msg.GetApplyOperation() == nil && msg.GetAcknowledgeOperation() == nil {
-			in.postAll()
-		}
 	case in.straight < turnWeight:
 		if in.straight += weightOf(msg); in.straight >= turnWeight {
 			in.queues, in.frameworks, in.described = map[string]*queue{}, map[string]*queue{}, map[string]*queue{}
@@ -88,7 +84,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 		return
 	}
 	q.add(letter{msg, post})
-	q.post(turnWeight)
+	q.post()
 }
 
 func weightOf(msg *linkv1.ToAgent) int {
@@ -130,22 +126,29 @@ func (q *queue) take(at *list.Element) letter {
 	return l
 }
 
-// flush posts all waiting messages.
-func (in *inbox) flush() {
+// disconnect empties the inbox when the connection has ended. Waiting launches could delay the next registration for a long time, so it
+// drops them and their KILLs, as if the network had lost them. It posts the rest: a new master wouldn't repeat a KILL or a teardown.
+func (in *inbox) disconnect() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.postAll()
-}
-
-func (in *inbox) postAll() {
+	dropped := map[[2]string]bool{} // by framework and task
 	for _, q := range in.queues {
-		q.post(math.MaxInt)
+		for q.waiting.Len() > 0 {
+			l := q.take(q.waiting.Front())
+			framework, _, tasks := l.msg.Launches()
+			for _, task := range tasks {
+				dropped[[2]string{framework, task}] = true
+			}
+			if k := l.msg.GetKillTask(); len(tasks) == 0 && (k == nil || !dropped[[2]string{k.GetFrameworkId(), k.GetTaskId()}]) {
+				l.post()
+			}
+		}
 	}
 }
 
-// post posts the oldest messages until the total posted in this turn reaches weight.
-func (q *queue) post(weight int) {
-	for q.waiting.Len() > 0 && q.spent < weight {
+// post posts the oldest messages until the total posted in this turn reaches turnWeight.
+func (q *queue) post() {
+	for q.waiting.Len() > 0 && q.spent < turnWeight {
 		l := q.take(q.waiting.Front())
 		q.spent += weightOf(l.msg)
 		l.post()
@@ -189,7 +192,7 @@ func (in *inbox) turn() (more bool) {
 	for _, q := range in.queues {
 		more = more || q.spent > 0
 		q.spent = 0
-		q.post(turnWeight)
+		q.post()
 	}
 	if !more {
 		in.straight, in.queues, in.frameworks, in.described = 0, nil, nil, nil

@@ -94,12 +94,37 @@ func TestLaunchesTakeTurns(t *testing.T) {
 	if !slices.Equal(slices.DeleteFunc(heard, func(m *linkv1.ToAgent) bool { return m == own || m == operation }), append(slices.Clone(flood), next)) {
 		t.Error("with an operation, the first principal's messages are lost or out of order")
 	}
-	drain := &linkv1.ToAgent{Body: &linkv1.ToAgent_Drain{Drain: &linkv1.Drain{}}}
-	for name, msg := range map[string]*linkv1.ToAgent{"draining": drain, "the end of the connection": nil} {
-		if sent := append(slices.Clone(flood), msg, own); !slices.Equal(orderOf(t, sent), sent) {
-			t.Errorf("%s isn't in its place", name)
-		}
+}
+
+// A drain doesn't wait for a principal's backlog, and neither do the messages after it.
+func TestDrainKeepsTheTurns(t *testing.T) {
+	t.Parallel()
+	flood, drain, own := mallorysLaunches(10), &linkv1.ToAgent{Body: &linkv1.ToAgent_Drain{Drain: &linkv1.Drain{}}}, killIn("s", "t")
+	heard := orderOf(t, append(slices.Clone(flood), drain, own))
+	if want := slices.Insert(flood, 2*messagesPerTurn, drain, own); !slices.Equal(heard, want) {
+		t.Errorf("of %d messages, the drain comes after %d, and the KILL after %d", len(heard), slices.Index(heard, drain), slices.Index(heard, own))
 	}
+}
+
+// When the connection ends, waiting launches are dropped together with their KILLs. Other orders still arrive: a new master wouldn't repeat them.
+func TestDisconnectDropsWaitingLaunches(t *testing.T) {
+	t.Parallel()
+	flood, before, other, own := mallorysLaunches(10), killIn("m0", "t"), killIn("m1", "t"), launchBy("shop", "s")
+	sent := append(slices.Clone(flood), before, launchOf("mallory", "m0", "t"), killIn("m0", "t"), other, shutdownOf("m0"))
+	want := append(flood[:2*messagesPerTurn], before, other, sent[len(sent)-1], nil, own)
+	if heard := orderOf(t, append(sent, nil, own)); !slices.Equal(heard, want) {
+		t.Errorf("the agent got %d messages, want %d in their order", len(heard), len(want))
+	}
+}
+
+func launchOf(principal, framework, task string) *linkv1.ToAgent {
+	msg := launchBy(principal, framework)
+	msg.GetRunTask().TaskInfo, _ = proto.Marshal(&mesos.TaskInfo{Name: new(""), TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: new("a")}})
+	return msg
+}
+
+func shutdownOf(framework string) *linkv1.ToAgent {
+	return &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: framework}}}
 }
 
 func killIn(framework, task string) *linkv1.ToAgent {
