@@ -14,11 +14,12 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// In each turn, a principal can pass messages with a total weight of turnWeight to the state machine. That is messagesPerTurn launches or
-// framework updates, one framework shutdown, or many more of the other messages.
+// In each turn, a principal can pass messages with a total weight of turnWeight to the state machine. That is messagesPerTurn small tasks or
+// framework updates, fewer large ones, one framework shutdown, or many more of the other messages.
 const (
 	messagesPerTurn = 64
 	launchWeight    = 16
+	bytesPerWeight  = 256 // a task with 10,000 labels has 50 KB, and takes the agent a hundred times as long as a small one
 	turnWeight      = messagesPerTurn * launchWeight
 )
 
@@ -90,7 +91,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 func weightOf(msg *linkv1.ToAgent) int {
 	switch {
 	case firstLaunch(msg) != nil, msg.GetUpdateFramework() != nil:
-		return launchWeight
+		return launchWeight*max(len(msg.GetRunGroup().GetTasks()), 1) + proto.Size(msg)/bytesPerWeight
 	case msg.GetShutdownFramework() != nil:
 		return turnWeight
 	}

@@ -215,3 +215,16 @@ func TestNewOwnerHasItsOwnQueue(t *testing.T) {
 		t.Error("the old owner's launch waits behind those of the new one")
 	}
 }
+
+// Groups and large tasks take the agent much longer than small ones, so fewer fit into a turn.
+func TestLargeLaunchesWeighMore(t *testing.T) {
+	t.Parallel()
+	large, own := launchBy("mallory", "m0"), launchBy("shop", "s")
+	large.GetRunTask().TaskInfo = make([]byte, 50<<10) // enough for 10,000 labels
+	group := &linkv1.RunGroup{Tasks: append([]*linkv1.RunTask{launchBy("mallory", "m0").GetRunTask()}, slices.Repeat([]*linkv1.RunTask{{}}, 39)...)}
+	for _, msg := range []*linkv1.ToAgent{large, {Body: &linkv1.ToAgent_RunGroup{RunGroup: group}}} {
+		if at := slices.Index(orderOf(t, append(slices.Repeat([]*linkv1.ToAgent{msg}, 200), own)), own); at < 0 || at > 10 {
+			t.Errorf("the other principal's launch comes after %d of type %T", at, msg.Body)
+		}
+	}
+}
