@@ -33,8 +33,11 @@ type inbox struct {
 
 	queues     map[string]*queue // by principal, or by framework if it has none
 	frameworks map[string]*queue // by ID
-	described  map[string]*queue // by encoded FrameworkInfo, to save decoding it
+	described  map[string]owner  // by encoded FrameworkInfo, to save decoding it
 }
+
+// owner is a framework's ID with its principal.
+type owner struct{ framework, principal string }
 
 // queue holds a principal's waiting messages.
 type queue struct {
@@ -55,8 +58,9 @@ func ackIn(msg *linkv1.ToAgent) ackKey {
 
 // letter is a message with the function that posts it.
 type letter struct {
-	msg  *linkv1.ToAgent
-	post func()
+	msg       *linkv1.ToAgent
+	framework string
+	post      func()
 }
 
 // add calls post when it's the message's turn. It may change the message, or drop it in favor of another one.
@@ -64,19 +68,21 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	var q *queue
-	switch run, framework := firstLaunch(msg), frameworkIn(msg); {
+	run, framework := firstLaunch(msg), frameworkIn(msg)
+	switch {
 	case run == nil && framework == "":
 	case in.straight < turnWeight:
 		if in.straight += weightOf(msg); in.straight >= turnWeight {
-			in.queues, in.frameworks, in.described = map[string]*queue{}, map[string]*queue{}, map[string]*queue{}
+			in.queues, in.frameworks, in.described = map[string]*queue{}, map[string]*queue{}, map[string]owner{}
 			go in.takeTurns(loop)
 		}
 	case run != nil:
-		q = in.queueFor(run.GetFrameworkInfo())
+		o := in.ownerIn(run.GetFrameworkInfo())
+		q, framework = in.queueOf(o), o.framework
 	default:
 		if q = in.frameworks[framework]; q == nil {
 			if f := loop.State().Framework(framework); f != nil { // otherwise, the agent has almost no state for it
-				q = in.queueOf(framework, f.Principal)
+				q = in.queueOf(owner{framework, f.Principal})
 			}
 		}
 	}
@@ -84,7 +90,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 		post()
 		return
 	}
-	q.add(letter{msg, post})
+	q.add(letter{msg, framework, post})
 	q.post()
 }
 
@@ -136,11 +142,11 @@ func (in *inbox) disconnect() {
 	for _, q := range in.queues {
 		for q.waiting.Len() > 0 {
 			l := q.take(q.waiting.Front())
-			framework, _, tasks := l.msg.Launches()
+			_, _, tasks := l.msg.Launches()
 			for _, task := range tasks {
-				dropped[[2]string{framework, task}] = true
+				dropped[[2]string{l.framework, task}] = true
 			}
-			if k := l.msg.GetKillTask(); len(tasks) == 0 && (k == nil || !dropped[[2]string{k.GetFrameworkId(), k.GetTaskId()}]) {
+			if k := l.msg.GetKillTask(); len(tasks) == 0 && (k == nil || !dropped[[2]string{l.framework, k.GetTaskId()}]) {
 				l.post()
 			}
 		}
@@ -156,24 +162,41 @@ func (q *queue) post() {
 	}
 }
 
-func (in *inbox) queueFor(encoded []byte) *queue {
-	if q := in.described[string(encoded)]; q != nil {
-		return q
+func (in *inbox) ownerIn(encoded []byte) owner {
+	o, ok := in.described[string(encoded)]
+	if !ok {
+		var info mesos.FrameworkInfo
+		_ = proto.Unmarshal(encoded, &info) // the state machine reports that
+		o = owner{info.GetId().GetValue(), info.GetPrincipal()}
+		in.described[string(encoded)] = o
 	}
-	var info mesos.FrameworkInfo
-	_ = proto.Unmarshal(encoded, &info) // the state machine reports that
-	q := in.queueOf(info.GetId().GetValue(), info.GetPrincipal())
-	in.described[string(encoded)] = q
-	return q
+	return o
 }
 
-func (in *inbox) queueOf(framework, principal string) *queue {
-	whose := cmp.Or(principal, framework)
+// queueOf returns the queue for a framework's messages. If its ID has a new owner, the waiting ones move there. So they stay in order, and
+// the two principals don't share a queue.
+func (in *inbox) queueOf(o owner) *queue {
+	whose := cmp.Or(o.principal, o.framework)
 	if in.queues[whose] == nil {
 		in.queues[whose] = &queue{updates: map[string]*list.Element{}, acks: map[ackKey]bool{}}
 	}
-	in.frameworks[framework] = cmp.Or(in.frameworks[framework], in.queues[whose]) // another principal may have the ID by now
-	return in.frameworks[framework]
+	q := in.queues[whose]
+	if old := in.frameworks[o.framework]; old != nil && old != q {
+		old.move(o.framework, q)
+	}
+	in.frameworks[o.framework] = q
+	return q
+}
+
+// move moves a framework's messages to the end of another queue.
+func (q *queue) move(framework string, to *queue) {
+	for at := q.waiting.Front(); at != nil; {
+		next := at.Next()
+		if l, _ := at.Value.(letter); l.framework == framework {
+			to.add(q.take(at))
+		}
+		at = next
+	}
 }
 
 // takeTurns posts some messages of each principal whenever the agent has caught up, until none are left or the loop has stopped.
@@ -188,7 +211,6 @@ func (in *inbox) turn() (more bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	clear(in.described) // descriptions are large, and a flood may go on for long
-	// An ID may get a new owner, who must not share the queue of the old one.
 	maps.DeleteFunc(in.frameworks, func(_ string, q *queue) bool { return q.waiting.Len() == 0 })
 	for _, q := range in.queues {
 		more = more || q.spent > 0

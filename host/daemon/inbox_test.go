@@ -204,7 +204,7 @@ func TestRepeatsDoNotPileUp(t *testing.T) {
 // A principal that reuses another's framework ID doesn't share the old owner's queue, however long the turns go on.
 func TestNewOwnerHasItsOwnQueue(t *testing.T) {
 	t.Parallel()
-	in := &inbox{straight: turnWeight, queues: map[string]*queue{}, frameworks: map[string]*queue{}, described: map[string]*queue{}}
+	in := &inbox{straight: turnWeight, queues: map[string]*queue{}, frameworks: map[string]*queue{}, described: map[string]owner{}}
 	in.add(nil, launchBy("shop", "reused"), func() {})
 	in.turn()
 	for range 3 * messagesPerTurn {
@@ -226,5 +226,22 @@ func TestLargeLaunchesWeighMore(t *testing.T) {
 		if at := slices.Index(orderOf(t, append(slices.Repeat([]*linkv1.ToAgent{msg}, 200), own)), own); at < 0 || at > 10 {
 			t.Errorf("the other principal's launch comes after %d of type %T", at, msg.Body)
 		}
+	}
+}
+
+// The new owner can't stay in the old owner's queue by keeping it full.
+func TestNewOwnerLeavesABusyQueue(t *testing.T) {
+	t.Parallel()
+	sent := []*linkv1.ToAgent{shutdownOf("m0"), shutdownOf("s"), launchBy("shop", "reused"), shutdownOf("reused")}
+	for range 10 * messagesPerTurn {
+		sent = append(sent, launchBy("mallory", "reused"))
+	}
+	own := launchBy("shop", "new")
+	heard := orderOf(t, append(slices.Clone(sent), own))
+	if at := slices.Index(heard, own); at < 0 || at > 2*messagesPerTurn {
+		t.Errorf("the old owner's launch comes after %d messages", at)
+	}
+	if !slices.Equal(slices.DeleteFunc(heard, func(m *linkv1.ToAgent) bool { return m == own }), sent) {
+		t.Error("the other messages are lost or out of order")
 	}
 }
