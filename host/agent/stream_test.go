@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
 func TestUpdateIsRepeated(t *testing.T) {
@@ -208,5 +209,42 @@ func TestUpdatesNameTheirPrincipal(t *testing.T) {
 				t.Errorf("%s of %s has the principal %q", s.GetState(), task, got)
 			}
 		}
+	}
+}
+
+// Timed repeats keep to their principal's rate, round after round, and don't delay those of another principal.
+func TestTimedRepeatsArePaced(t *testing.T) {
+	t.Parallel()
+	const tasks, size = 100, 8 << 10
+	r := newRig(t)
+	c := r.runExecutor()
+	for n := range tasks {
+		id := fmt.Sprint("m", n)
+		r.say(inExecutor(id, false, with(func(ti *mesos.TaskInfo) {
+			ti.Resources, ti.Resources[0].Scalar.Value = ti.Resources[:1], new(0.001)
+		})))
+		r.step(Resized{Container: c})
+		status := &mesos.TaskStatus{
+			TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_RUNNING.Enum(), Uuid: fmt.Appendf(nil, "%016d", n), Data: make([]byte, size),
+		}
+		r.step(ExecutorCall{ID: 2, Container: c, Call: &executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{Status: status}}})
+	}
+	r.say(runMessage("f2", "other", func(fi *mesos.FrameworkInfo, ti *mesos.TaskInfo) { fi.Principal, ti.Command = new("shop"), nil }))
+	r.pass(minResend - repeatPortion)
+	total := 0
+	for i := range 4 * minResend / repeatPortion {
+		r.log = nil
+		r.pass(repeatPortion)
+		others := len(updates(r.log, "other"))
+		if i == 0 && others != 1 {
+			t.Error("the other principal's repeat is late")
+		}
+		sent := len(slices.DeleteFunc(r.log, func(e Effect) bool { return statusIn(e) == nil })) - others
+		if total += sent; sent > 1+int(repeatPortion/repeatPerByte)/size {
+			t.Fatalf("%d updates were repeated at once", sent)
+		}
+	}
+	if total != 2*tasks {
+		t.Errorf("in two rounds, %d updates were repeated %d times", tasks, total)
 	}
 }
