@@ -83,9 +83,11 @@ type Endpoints struct {
 
 // New returns Endpoints.
 func New(c Config) *Endpoints {
-	e := &Endpoints{Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, listing: endpoint.NewAllowance(1)}
-	e.calls, e.streams = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()), endpoint.NewAllowance(maxStreams)
-	e.fast, e.downloads = access.NewShares(maxFast), endpoint.NewAllowance(1)
+	e := &Endpoints{
+		Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, streams: endpoint.NewAllowance(maxStreams),
+		fast: access.NewShares(maxFast), listing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
+	}
+	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // they copy some of the fields above
 	return e
 }
 

@@ -3,10 +3,13 @@ package agentapi
 import (
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/about"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 )
 
 // stalled is the response for a client that doesn't read until the channel is closed.
@@ -46,5 +49,26 @@ func TestListingsOfOnePrincipalTakeTurns(t *testing.T) {
 		close(w.reads)
 		synctest.Wait()
 		first.end()
+	})
+}
+
+func TestDownloadsOfOnePrincipalTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		e := New(Config{About: &about.Daemon{Control: access.NewControl(nil), LogFile: "agentapi.go"}})
+		routes, who := e.Routes(), access.Principal{Name: "mallory"}
+		download := routes[slices.IndexFunc(routes, func(r endpoint.Route) bool { return r.Path == "/files/download" })].Handler
+		leave, _ := e.downloads.Admit(t.Context(), who)
+		ended := make(chan error, 1)
+		go func() {
+			ended <- download(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/files/download?path=/slave/log", nil), who)
+		}()
+		if synctest.Wait(); len(ended) > 0 {
+			t.Error("the download didn't wait")
+		}
+		leave()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
 	})
 }

@@ -3,6 +3,7 @@ package endpoint
 import (
 	"cmp"
 	"context"
+	"io"
 	"net/http"
 	"runtime"
 	"time"
@@ -61,11 +62,29 @@ func (a *Allowance) Pace(ctx context.Context, who access.Principal) error {
 	if who.Name == "" {
 		return nil
 	}
-	leave, err := a.Admit(ctx, who)
+	leave, err := a.Take(ctx, who, 1)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	runtime.Gosched() // meanwhile, the principal's other requests leave Go's run queue and block in Admit
+	runtime.Gosched() // meanwhile, the principal's other requests leave Go's run queue and block in Take
 	return nil
+}
+
+// PaceReads returns a reader that calls Pace before each read from r. It's for the contents of a long response.
+func (a *Allowance) PaceReads(r io.Reader, who access.Principal) io.Reader {
+	return pacedReader{r, a, who}
+}
+
+type pacedReader struct {
+	from  io.Reader
+	turns *Allowance
+	who   access.Principal
+}
+
+// Read implements io.Reader.
+func (r pacedReader) Read(p []byte) (int, error) {
+	// Don't use the request's context. It ends when the client shuts down its side of the connection, but the client can still read.
+	_ = r.turns.Pace(context.Background(), r.who) // it's too late for an error response
+	return r.from.Read(p)
 }

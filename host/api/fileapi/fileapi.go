@@ -29,7 +29,7 @@ type Reader struct {
 	Open func(ctx context.Context, who access.Principal, path string) (*os.File, fs.FileInfo, error)
 	// Reading limits how many files each principal may be reading at a time.
 	Reading *endpoint.Allowance
-	// Downloads paces the pieces of downloads; see Allowance.Pace.
+	// Downloads paces the pieces of downloads; see Allowance.PaceReads.
 	Downloads *endpoint.Allowance
 }
 
@@ -173,21 +173,12 @@ func (e Reader) Download(w http.ResponseWriter, r *http.Request, who access.Prin
 	if info.IsDir() {
 		return Error(errDirectory, "", "download")
 	}
-	// A download that has waited too long goes on, because it's too late for an error.
-	return send(w, r, pacedFile{f, func() { _ = e.Downloads.Pace(r.Context(), who) }}, info)
+	return send(w, r, pacedFile{e.Downloads.PaceReads(f, who), f}, info)
 }
 
-// pacedFile calls wait before each Read.
 type pacedFile struct {
-	io.ReadSeeker
-
-	wait func()
-}
-
-// Read implements io.Reader.
-func (f pacedFile) Read(p []byte) (int, error) {
-	f.wait()
-	return f.ReadSeeker.Read(p)
+	io.Reader
+	io.Seeker
 }
 
 // maxRanges is how many ranges a download can ask for; with more, it gets the whole file. A header has room for thousands, and serving

@@ -34,7 +34,8 @@ func TestManyRangesAreIgnored(t *testing.T) {
 	}
 }
 
-// A download waits behind its own principal's downloads, but not behind other principals'.
+// A download waits behind its own principal's downloads, but not behind other principals'. That holds even after its client has
+// shut down its side of the connection, which ends the request's context.
 func TestDownloadsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -49,9 +50,11 @@ func TestDownloadsTakeTurns(t *testing.T) {
 		}
 		leave, _ := files.Downloads.Admit(t.Context(), access.Principal{Name: "busy"})
 		ended := make(chan string, 2)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
 		for _, name := range []string{"busy", "other"} {
 			go func() {
-				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?path=/a", nil)
+				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/?path=/a", nil)
 				if err := files.Download(w, r, access.Principal{Name: name}); err != nil || w.Body.Len() == 0 {
 					t.Errorf("%s got %d bytes and error %v", name, w.Body.Len(), err)
 				}
