@@ -42,7 +42,7 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who access.Princi
 		_ = control.Flush()
 		out = flushing{w, control}
 	}
-	if _, err := io.Copy(out, resp.Body); err != nil {
+	if _, err := io.Copy(out, p.pieces.PaceReads(resp.Body, who)); err != nil {
 		panic(http.ErrAbortHandler) // so that the client doesn't take a part for the whole
 	}
 	if status := resp.Trailer.Get(endpoint.WaitStatusTrailer); status != "" {

@@ -76,6 +76,7 @@ type Proxy struct {
 	config   Config
 	tunnels  *tunnels
 	open     *endpoint.Allowance
+	pieces   *endpoint.Allowance // paces the pieces of responses
 	asked    *access.Shares
 	requests sync.Map // *openRequest by caller.Request
 }
@@ -88,7 +89,10 @@ type openRequest struct {
 
 // New returns a Proxy.
 func New(c Config) *Proxy {
-	return &Proxy{config: c, tunnels: newTunnels(c.OpenTunnel), open: endpoint.NewAllowance(maxOpen), asked: access.NewShares(maxAsked)}
+	return &Proxy{
+		config: c, tunnels: newTunnels(c.OpenTunnel), open: endpoint.NewAllowance(maxOpen), pieces: endpoint.NewAllowance(1),
+		asked: access.NewShares(maxAsked),
+	}
 }
 
 // Do sends a principal's request to an agent. Of the URL, it uses the path and the query. The caller must close the body of
