@@ -71,6 +71,23 @@ func (a *Allowance) Pace(ctx context.Context, who access.Principal) error {
 	return nil
 }
 
+// turnLength is how long a request may go on after Pace without another turn. That's enough to read a short body that has already
+// arrived. It's too short to wait in a long run queue.
+const turnLength = 200 * time.Microsecond
+
+type turnKey struct{}
+
+// withTurn notes in a request's context that Pace has just returned.
+func withTurn(r *http.Request) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), turnKey{}, time.Now()))
+}
+
+// hasTurn reports whether the turn that withTurn has noted still lasts.
+func hasTurn(ctx context.Context) bool {
+	began, ok := ctx.Value(turnKey{}).(time.Time)
+	return ok && time.Since(began) < turnLength
+}
+
 // PaceReads returns a reader that calls Pace before each read from r. It's for the contents of a long response.
 func (a *Allowance) PaceReads(r io.Reader, who access.Principal) io.Reader {
 	return pacedReader{r, a, who}

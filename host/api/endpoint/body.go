@@ -87,7 +87,7 @@ type Calls struct {
 	Budget *Budget
 
 	short, long, decoded, heavy *Allowance
-	// starts paces calls again once their bodies have arrived. Mux paces requests, but a client can send many headers first, then all bodies.
+	// starts paces calls again if their bodies arrive late. Mux paces requests, but a client can send many headers first, then all bodies.
 	starts *Allowance
 	// See turn for these.
 	large  chan struct{}
@@ -146,8 +146,10 @@ func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, rel
 
 // Decode decodes a body into call. The results are those of Read.
 func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, body []byte, call proto.Message) (done func(), err error) {
-	if err := c.starts.Pace(ctx, who); err != nil {
-		return nil, err
+	if !hasTurn(ctx) {
+		if err := c.starts.Pace(ctx, who); err != nil {
+			return nil, err
+		}
 	}
 	end := func() {}
 	if media == Protobuf { // measuring JSON is so fast that it needs no turn

@@ -136,6 +136,7 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 		if err := m.starts.Pace(r.Context(), who); err != nil {
 			return err
 		}
+		r = withTurn(r)
 		defer route.Body.admit(w, r)()
 	}
 	r, stop := whileValid(w, r, who)

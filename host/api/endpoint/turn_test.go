@@ -3,12 +3,14 @@ package endpoint
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -112,4 +114,30 @@ func TestRequestsTakeTurns(t *testing.T) {
 			t.Errorf("got the statuses %v, want 200 three times and 429 once", count)
 		}
 	})
+}
+
+// A call needs a second turn only if its body arrives after its header.
+func TestLateBodiesTakeAnotherTurn(t *testing.T) {
+	t.Parallel()
+	for delay, want := range map[time.Duration]int{0: http.StatusOK, time.Millisecond: http.StatusServiceUnavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			mux, calls, who := NewMux(access.NoAuthentication{}), NewCalls(), access.Principal{Name: "a"}
+			mux.Handle(Route{
+				Path: "/a", Realm: "realm",
+				Also: func(*http.Request) (access.Principal, error) { return who, nil },
+				Handler: func(_ http.ResponseWriter, r *http.Request, who access.Principal) error {
+					_, err := calls.Read(r, who, &scheduler.Call{})
+					return err
+				},
+			})
+			_, _ = calls.starts.Admit(t.Context(), who) // so a second turn never comes
+			body, client := io.Pipe()
+			time.AfterFunc(delay, func() { _, _ = io.WriteString(client, "{}"); _ = client.Close() })
+			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/a", body)
+			r.Header.Set("Content-Type", "application/json")
+			if mux.ServeHTTP(w, r); w.Code != want {
+				t.Errorf("with a body after %v: got status %d, want %d", delay, w.Code, want)
+			}
+		})
+	}
 }
