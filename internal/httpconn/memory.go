@@ -111,14 +111,6 @@ func (c *Conn) settle() error {
 	return err
 }
 
-// Memory returns how many bytes are counted for a connection of a Listener.
-func Memory(conn net.Conn) int {
-	c := find(conn)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.held
-}
-
 // Charge calls pay with the memory of a request and its connection, and again whenever that grows. If pay fails later, the connection ends.
 // refund gives everything back by calling pay with a negative amount. If r didn't come through a Listener, the amount is the parameter otherwise.
 func Charge(r *http.Request, otherwise int, pay func(bytes int) error) (refund func(), err error) {
@@ -130,13 +122,14 @@ func Charge(r *http.Request, otherwise int, pay func(bytes int) error) (refund f
 	defer c.mu.Unlock()
 	// Charge for a body of known length in advance. If there is no room, an ordinary client then gets an error response instead of a closed
 	// connection.
-	if c.paid = c.memory(); c.state != nil {
-		c.paid += perTLSByte * max(0, int(min(r.ContentLength, usualMost))-c.buffered)
+	first := c.memory()
+	if c.state != nil {
+		first += perTLSByte * max(0, int(min(r.ContentLength, usualMost))-c.buffered)
 	}
-	if err := pay(c.paid); err != nil {
+	if err := pay(first); err != nil {
 		return nil, err
 	}
-	c.pay = pay
+	c.pay, c.paid = pay, first
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()

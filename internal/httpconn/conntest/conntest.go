@@ -5,7 +5,9 @@ package conntest
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"maps"
 	"net"
@@ -67,19 +69,22 @@ type rig struct {
 
 	t        *testing.T
 	listener *Listener
-	conns    sync.Map // has the server's connections as keys
+	conns    sync.Map // the contexts of the server's connections, by connection
 }
 
 func start(t *testing.T, s Server, secure bool) *rig {
 	r := &rig{Server: s, t: t, listener: Listen()}
 	server := s.Start(t, r.listener, secure, http.HandlerFunc(r.handle))
 	synctest.Wait()
-	next := server.ConnState
+	connContext, connState := server.ConnContext, server.ConnState
+	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		ctx = connContext(ctx, conn)
+		r.conns.Store(conn, ctx)
+		return ctx
+	}
 	server.ConnState = func(conn net.Conn, state http.ConnState) {
-		if next(conn, state); state == http.StateClosed {
+		if connState(conn, state); state == http.StateClosed {
 			r.conns.Delete(conn)
-		} else {
-			r.conns.Store(conn, nil)
 		}
 	}
 	t.Cleanup(func() { _ = server.Close(); time.Sleep(time.Minute) }) // fake time, so that all goroutines end
@@ -163,9 +168,10 @@ func (r *rig) measure(name string, settings *tls.Config, text string, reads bool
 	}
 	synctest.Wait()
 	taken, counted := live()-before, 0
-	r.conns.Range(func(key, _ any) bool {
+	r.conns.Range(func(key, value any) bool {
 		if conn, _ := key.(net.Conn); conn.SetWriteDeadline(time.Time{}) == nil { // no budget counts a closed connection
-			counted += httpconn.Memory(conn)
+			ctx, _ := value.(context.Context)
+			counted += price(ctx)
 		}
 		return true
 	})
@@ -178,6 +184,15 @@ func (r *rig) measure(name string, settings *tls.Config, text string, reads bool
 	}
 	time.Sleep(2 * time.Second) // fake time, so that the server lets go of them
 	runtime.KeepAlive(text)
+}
+
+// price returns what a request without a body would be charged on the connection with this context. It refuses to pay, so nothing changes.
+func price(ctx context.Context) (bytes int) {
+	_, _ = httpconn.Charge(new(http.Request).WithContext(ctx), 0, func(n int) error {
+		bytes = n
+		return errors.ErrUnsupported
+	})
+	return bytes
 }
 
 // send is a client. Without any text, it stops after the first message of its handshake.
