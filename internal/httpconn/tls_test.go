@@ -2,6 +2,7 @@ package httpconn
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -49,4 +50,29 @@ func TestCloseAfterFailedWrite(t *testing.T) {
 			t.Errorf("Close waited for %v", time.Since(began))
 		}
 	})
+}
+
+// A client can add any certificate to its own. Only those outside of its verified chains cost extra.
+func TestUnverifiedCertificatesCount(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewTLSServer(nil)
+	s.Close()
+	own := s.TLS.Certificates[0]
+	shown := tls.Certificate{Certificate: [][]byte{own.Certificate[0], own.Certificate[0]}, PrivateKey: own.PrivateKey}
+	memory := func(verified int) int {
+		raw, other := net.Pipe()
+		defer other.Close()
+		go io.Copy(io.Discard, tls.Client(other, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{shown}})) //nolint:gosec // it's ours
+		l := Listener{Shaken: func(_ net.Conn, state *tls.ConnectionState, _ error) {
+			state.VerifiedChains = [][]*x509.Certificate{state.PeerCertificates[:verified]}
+		}}
+		c := &Conn{raw: raw}
+		if err := l.shake(tls.Server(raw, &tls.Config{Certificates: s.TLS.Certificates, ClientAuth: tls.RequireAnyClientCert}), c); err != nil {
+			t.Fatal(err)
+		}
+		return c.held
+	}
+	if got, want := memory(1)-memory(2), perCertificateByte*len(own.Certificate[0]); got != want {
+		t.Errorf("an unverified certificate counts as %d bytes, want %d", got, want)
+	}
 }
