@@ -58,7 +58,11 @@ func (r *root) mount(at string) error {
 	if err := mountFirst(at); err != nil {
 		return fmt.Errorf("mount the root filesystem: %w", err)
 	}
-	if err := attach(program, at, firstPath, openTarget); err != nil {
+	first, err := mountID(program, "")
+	if err == nil {
+		err = attach(program, at, firstPath, openTarget)
+	}
+	if err != nil {
 		return fmt.Errorf("mount the first process's program: %w", err)
 	}
 	if len(r.Mounts) == 0 {
@@ -77,7 +81,28 @@ func (r *root) mount(at string) error {
 			return fmt.Errorf("mount %s: %w", m.Source, err)
 		}
 	}
+	return checkRoot(at, first)
+}
+
+// checkRoot returns an error if an image or a volume has replaced something that the runtime relies on. Some runtimes follow a link at
+// /dev to the machine's files, as root. first is the ID of the mount of the first process's program.
+func checkRoot(at string, first uint64) error {
+	if found, err := mountID(unix.AT_FDCWD, at+firstPath); err != nil || found != first {
+		return fmt.Errorf("with other runtimes, %s can't be a link, and no volume can cover it", firstPath)
+	}
+	for _, folder := range systemFolders {
+		if info, err := os.Lstat(at + folder); err == nil && !info.IsDir() {
+			return fmt.Errorf("mount %s: it must be a folder", folder)
+		}
+	}
 	return nil
+}
+
+// mountID returns the ID of the mount that a file is on. It doesn't follow a link at the end of the path.
+func mountID(folder int, path string) (uint64, error) {
+	var s unix.Statx_t
+	err := unix.Statx(folder, path, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW, unix.STATX_MNT_ID, &s)
+	return s.Mnt_id, err
 }
 
 // copyProgram returns a copy of the mount of this program, for the container's first process. It must be called before the mount

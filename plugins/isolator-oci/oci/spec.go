@@ -251,6 +251,9 @@ func systemMounts(own bool, limits isolator.Confinement) []specs.Mount {
 	return mounts
 }
 
+// systemFolders are the folders on which the runtime mounts file systems.
+var systemFolders = []string{"/dev", "/proc", "/sys"}
+
 // addMounts adds the mounts of the plan. The holder makes them, except for those in the file systems that the runtime mounts.
 func (c *Container) addMounts(mounts []isolator.Mount) error {
 	for i, m := range mounts {
@@ -258,13 +261,19 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: the mount propagation BIDIRECTIONAL isn't supported with other runtimes", m.Destination)
 		}
 		path := filepath.Clean(m.Destination)
-		if !slices.ContainsFunc([]string{"/dev", "/proc", "/sys"}, func(top string) bool { return strings.HasPrefix(path+"/", top+"/") }) {
+		if !slices.ContainsFunc(systemFolders, func(top string) bool { return strings.HasPrefix(path+"/", top+"/") }) {
 			c.Root.Others = append(c.Root.Others, m)
 			continue
 		}
 		// The runtime follows links and makes missing mount points, as root.
 		if info, err := os.Lstat(path); len(c.Root.Mounts) == 0 && (filepath.Dir(path) != "/dev" || err != nil || info.Mode()&os.ModeSymlink != 0) {
 			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: with other runtimes, this path needs an image", m.Destination)
+		}
+		if strings.HasPrefix(path+"/", "/proc/") {
+			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: nothing can be mounted in /proc", m.Destination)
+		}
+		if used := c.usedBelow(path, mounts[i+1:]); used != "" && m.Type != "tmpfs" { // it could have links
+			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: with other runtimes, no volume can be above %s", m.Destination, used)
 		}
 		made := specs.Mount{Destination: path, Type: m.Type, Source: m.Source, Options: m.Options}
 		if m.Type == "bind" {
@@ -275,4 +284,21 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 		c.Spec.Mounts = append(c.Spec.Mounts, made)
 	}
 	return nil
+}
+
+// usedBelow returns a path below a folder at which the runtime is going to make or mount something, or "" if there is none.
+func (c *Container) usedBelow(folder string, later []isolator.Mount) string {
+	used := append([]string{"/dev/null"}, c.Spec.Linux.MaskedPaths...)
+	for _, d := range c.Spec.Linux.Devices {
+		used = append(used, d.Path)
+	}
+	for _, m := range later {
+		used = append(used, m.Destination)
+	}
+	for _, path := range used {
+		if strings.HasPrefix(filepath.Clean(path), folder+"/") {
+			return path
+		}
+	}
+	return ""
 }

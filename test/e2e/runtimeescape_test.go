@@ -1,0 +1,60 @@
+//go:build linux
+
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// ownPath mounts a path of the task's own sandbox.
+func ownPath(path, at string) cluster.Change {
+	return merged(&mesos.ContainerInfo{Volumes: []*mesos.Volume{{Mode: mesos.Volume_RW.Enum(), ContainerPath: &at, Source: &mesos.Volume_Source{
+		Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{Type: mesos.Volume_Source_SandboxPath_SELF.Enum(), Path: &path},
+	}}}})
+}
+
+// ending launches a task and returns its last status.
+func ending(f *cluster.Framework, task *mesos.TaskInfo) *mesos.TaskStatus {
+	f.Launch(task)
+	return f.AwaitStatus(task.GetTaskId().GetValue(), "ends", func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) })
+}
+
+// Neither an image nor a volume can lead a runtime to the machine's files, or replace the container's first process.
+func TestRuntimesFollowNoLinks(t *testing.T) {
+	t.Parallel()
+	registry, machine := serveRegistry(t, nil), t.TempDir()
+	linked := func(image, name, to string) cluster.Change {
+		return inImage(push(t, registry+"/"+image+":1", busybox(t, v1.Config{}, file{name: name, content: to, mode: -1})))
+	}
+	usual := linked("usual", "top", "/")
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	f := cluster.Subscribe(t, c)
+	for id, one := range map[string]struct {
+		changes []cluster.Change
+		want    string
+	}{
+		"dev-link":   {[]cluster.Change{linked("dev", "dev", machine)}, "mount /dev: it must be a folder"},
+		"first-link": {[]cluster.Change{linked("first", ".mezzo-first", "/bin/busybox")}, "can't be a link"},
+		"first":      {[]cluster.Change{usual, ownPath("stdout", "/.mezzo-first")}, "no volume can cover it"},
+		"top":        {[]cluster.Change{usual, ownPath("x", "/top")}, "no volume can cover it"},
+		"proc":       {[]cluster.Change{usual, ownPath("stdout", "/proc/self/root/.mezzo-first")}, "nothing can be mounted in /proc"},
+		"dev":        {[]cluster.Change{usual, ownPath("x", "/dev")}, "no volume can be above /dev/null"},
+		"sys":        {[]cluster.Change{usual, ownPath("x", "/sys")}, "no volume can be above /sys/firmware"},
+		"nested":     {[]cluster.Change{usual, ownPath("x", "/dev/x"), ownPath("y", "/dev/x/y")}, "no volume can be above /dev/x/y"},
+		"honest":     {[]cluster.Change{usual, ownPath("x", "/dev/shm"), ownPath("y", "/dev/y")}, "exited with status 0"},
+	} {
+		if s := ending(f, cluster.Shell(id, "exit 0", append(one.changes, byRuntime("runc"), cluster.User("nobody"))...)); !strings.Contains(s.GetMessage(), one.want) {
+			t.Errorf("%s ends with %q, want %q", id, s.GetMessage(), one.want)
+		}
+	}
+	if made, err := os.ReadDir(machine); err != nil || len(made) > 0 {
+		t.Errorf("the runtime has made %v on the machine, %v", made, err)
+	}
+}
