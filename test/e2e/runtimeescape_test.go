@@ -58,3 +58,18 @@ func TestRuntimesFollowNoLinks(t *testing.T) {
 		t.Errorf("the runtime has made %v on the machine, %v", made, err)
 	}
 }
+
+// A task can't join a group of the machine by naming it after one of its own in /etc/group.
+func TestRuntimesAddNoGroups(t *testing.T) {
+	t.Parallel()
+	image := push(t, serveRegistry(t, nil)+"/app:1", busybox(t, v1.Config{}, file{name: "etc/group", content: "65534:x:4242:\n", mode: 0o644}))
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	f := cluster.Subscribe(t, c)
+	for _, runtime := range []string{"runc", "crun"} {
+		s := ending(f, cluster.Shell(runtime, "/bin/id -G", inImage(image), byRuntime(runtime), cluster.User("nobody")))
+		groups, complaints := f.SandboxFile(c.Agents[0], runtime, "stdout"), f.SandboxFile(c.Agents[0], runtime, "stderr")
+		if groups != "65534\n" && !strings.Contains(complaints, "the runtime has added the group 4242") {
+			t.Errorf("%s: the task has the groups %q, and ends with %q and %q", runtime, groups, s.GetMessage(), complaints)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -32,8 +33,9 @@ const Started = "started"
 type Command struct {
 	Path      string // looked up in the PATH of Env if it has no slash
 	Args, Env []string
-	Dir       string // entered with the user's own rights, unless it's empty
-	InImage   bool   // the runtime has entered the working directory as root, so it has to be checked
+	Groups    []uint32 // the command doesn't run if this process is in any other
+	Dir       string   // entered with the user's own rights, unless it's empty
+	InImage   bool     // the runtime has entered the working directory as root, so it has to be checked
 }
 
 // failedStatus is the exit status if the command can't be executed, as in Mesos.
@@ -97,6 +99,10 @@ func takeInput() (*os.File, error) {
 
 // start starts the command in a session of its own.
 func (c *Command) start() (pid int, err error) {
+	if err := c.checkGroups(); err != nil {
+		fmt.Fprintln(os.Stderr, "isolator-oci:", err)
+		return 0, syscall.EPERM
+	}
 	if c.Dir != "" {
 		if err := os.Chdir(c.Dir); err != nil {
 			fmt.Fprintf(os.Stderr, "isolator-oci: %v; no volume may cover the sandbox, and the task's user must be able to reach it\n", err)
@@ -119,6 +125,18 @@ func (c *Command) start() (pid int, err error) {
 		return 0, err
 	}
 	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true}})
+}
+
+// checkGroups returns an error if the runtime has added a group. Some versions of runc look up each group's number as a name in the
+// container's /etc/group, which the task can choose.
+func (c *Command) checkGroups() error {
+	groups, err := os.Getgroups()
+	for _, id := range groups {
+		if !slices.Contains(c.Groups, uint32(id)) { //nolint:gosec // an ID
+			return fmt.Errorf("the runtime has added the group %d; remove the groups with numbers as names from the container's /etc/group", id)
+		}
+	}
+	return err
 }
 
 func checkWorkingDir() error {

@@ -26,7 +26,7 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 	s, p, limits := request.Spec, request.Plan, request.Confinement
 	c := &Container{
 		Runtime: r, Folder: folder, Sandbox: s.Sandbox, Cgroups: p.CgroupPaths,
-		Command: first.Command{Path: s.Path, Args: s.Args, Env: s.Env, InImage: len(p.RootFS) > 0},
+		Command: first.Command{Path: s.Path, Args: s.Args, Env: s.Env, Groups: append([]uint32{limits.GID}, limits.GIDs...), InImage: len(p.RootFS) > 0},
 		Root:    root{Mounts: p.RootFS, Hidden: limits.Hidden, Sandbox: s.Sandbox, UID: limits.UID, GID: limits.GID},
 	}
 	process, err := processOf(limits, p.Rlimits, s.Sandbox)
