@@ -4,11 +4,7 @@
 package main
 
 import (
-	"os"
-
-	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/oci"
-	"github.com/mezzo-cluster/mezzo/sdk/keeper"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
 
@@ -16,10 +12,7 @@ import (
 const version = "0.1.0"
 
 func main() {
-	if len(os.Args) == 2 && os.Args[1] == first.Argument {
-		first.Main()
-	}
-	keeper.Main(&oci.Container{})
+	oci.Main()
 	serve.Isolator("oci", version, oci.New,
 		serve.Doc("Runs containers with other OCI runtimes, such as runsc, crun and runc. Tasks choose one by label, or it's chosen by image."))
 }

@@ -3,7 +3,10 @@
 package e2e
 
 import (
+	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -70,6 +73,27 @@ func TestRuntimesAddNoGroups(t *testing.T) {
 		groups, complaints := f.SandboxFile(c.Agents[0], runtime, "stdout"), f.SandboxFile(c.Agents[0], runtime, "stderr")
 		if groups != "65534\n" && !strings.Contains(complaints, "the runtime has added the group 4242") {
 			t.Errorf("%s: the task has the groups %q, and ends with %q and %q", runtime, groups, s.GetMessage(), complaints)
+		}
+	}
+}
+
+// A runtime reads the container's lists of users and groups into memory. That counts toward the task's limit.
+func TestRuntimesReadWithinLimits(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	f := cluster.Subscribe(t, c)
+	for size, want := range map[int64]mesos.TaskState{0: mesos.TaskState_TASK_FINISHED, 128 << 20: mesos.TaskState_TASK_FAILED} {
+		zeros := filepath.Join(t.TempDir(), "zeros")
+		if err := errors.Join(os.WriteFile(zeros, nil, 0o644), os.Truncate(zeros, size)); err != nil {
+			t.Fatal(err)
+		}
+		for runtime, list := range map[string]string{"runc": "/etc/group", "crun": "/etc/passwd"} {
+			id := fmt.Sprint(runtime, size)
+			covered := merged(&mesos.ContainerInfo{Volumes: []*mesos.Volume{{Mode: mesos.Volume_RO.Enum(), HostPath: &zeros, ContainerPath: &list}}})
+			s := ending(f, cluster.Shell(id, "exit 0", covered, byRuntime(runtime)))
+			if s.GetState() != want {
+				t.Errorf("with %s and %d bytes in %s, a task with 32 MB ends with %v: %s", runtime, size, list, s.GetState(), s.GetMessage())
+			}
 		}
 	}
 }

@@ -63,6 +63,7 @@ func (c *Container) Create() (int, error) {
 	if err := c.Root.mount(filepath.Join(c.Folder, rootFolder)); err != nil {
 		return 0, err
 	}
+	c.moveEarly()
 	config, err := json.Marshal(c.Spec)
 	if err != nil {
 		return 0, err
@@ -81,7 +82,7 @@ func (c *Container) Create() (int, error) {
 	if err := c.find(); err != nil {
 		return 0, err
 	}
-	return c.first, c.Runtime.move(c.first, c.Cgroups)
+	return c.first, c.Runtime.move(c.Cgroups, c.first) // not every runtime calls hooks
 }
 
 // surviveShortage keeps the kernel from killing the holder when the container runs out of memory. The container doesn't inherit this.

@@ -16,19 +16,14 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
-	"github.com/mezzo-cluster/mezzo/sdk/keeper"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
 // TestMain also runs holders and first processes, which are started from the test's program.
 func TestMain(m *testing.M) {
-	if len(os.Args) == 2 && os.Args[1] == first.Argument {
-		first.Main()
-	}
-	keeper.Main(&Container{})
+	Main()
 	leak.Contain()
 	if os.Getenv("MEZZO_TEST_CGROUP2") != "" {
 		if err := leaveTopCgroup(); err != nil {

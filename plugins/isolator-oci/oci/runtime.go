@@ -124,9 +124,12 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// move moves the container's processes from the runtime's cgroups to others.
-func (r runtime) move(first int, to []string) error {
-	pids := map[string]bool{strconv.Itoa(first): true}
+// move moves the container's processes to other cgroups: those in the runtime's cgroups, and any more that are given.
+func (r runtime) move(to []string, more ...int) error {
+	pids := map[string]bool{}
+	for _, pid := range more {
+		pids[strconv.Itoa(pid)] = true
+	}
 	for _, folder := range r.cgroups() {
 		text, err := os.ReadFile(filepath.Join(folder, "cgroup.procs"))
 		if err != nil {
