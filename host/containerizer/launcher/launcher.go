@@ -39,6 +39,7 @@ type Launcher struct {
 	backings  backings
 	launching turns
 	cleaning  turns
+	releasing turns
 	holding   turns
 	probing   probe.Budget
 	fetching  turns

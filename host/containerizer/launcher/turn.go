@@ -23,8 +23,8 @@ const (
 	// launchesAtOnce is how many containers of one principal are launched at a time. Two cores are busy with far fewer. More only make
 	// each other slower: the agent then has thousands of files open, and every process that it starts has to close them.
 	launchesAtOnce = 16
-	// cleanUpsAtOnce is how many containers of one principal the isolators clean up at a time. Other principals' launches wait behind
-	// those calls, in the plugins and in the kernel.
+	// cleanUpsAtOnce is how many containers of one principal the isolators, or the volume plugins, clean up at a time. Other principals'
+	// launches wait behind those calls, in the plugins and in the kernel.
 	cleanUpsAtOnce = 16
 	// turnPatience is how long a launch or a clean-up keeps its turn. One that takes longer is waiting, for a download, a plugin or a
 	// process that won't end.

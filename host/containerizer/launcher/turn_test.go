@@ -60,3 +60,46 @@ func TestCleanUpsTakeTurns(t *testing.T) {
 		expect("before the ends are reported", many)
 	})
 }
+
+// stuckVolumes never finishes unmounting, except for the volume "shops".
+type stuckVolumes struct {
+	containerizer.Volumes
+
+	stuck atomic.Int64
+}
+
+func (s *stuckVolumes) Unmount(ctx context.Context, name string) error {
+	if name != "shops" {
+		s.stuck.Add(1)
+		<-ctx.Done()
+	}
+	return nil
+}
+
+// The same goes for volume plugins, which may start a process for each call. Calls that hang don't keep the rest waiting forever.
+func TestUnmountsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		plugin := &stuckVolumes{}
+		l := &Launcher{ctx: t.Context(), volumes: newVolumes("agent", []containerizer.VolumePlugin{{Name: "stuck", Volumes: plugin}})}
+		close(l.volumes.plugins[0].ready)
+		release := func(principal, id string) {
+			c := &container{id: id, record: record{Principal: principal, Volumes: []volumeID{{Plugin: "stuck", Driver: "stuck", Name: id}}}}
+			l.volumes.hold(id, c.record.Volumes)
+			if err := l.releaseVolumes(c); err != nil && l.ctx.Err() == nil {
+				t.Error(err)
+			}
+		}
+		for i := range 10 * cleanUpsAtOnce {
+			go release("mallory", strconv.Itoa(i))
+		}
+		synctest.Wait()
+		release("shop", "shops")
+		for turn := range int64(2) {
+			if synctest.Wait(); plugin.stuck.Load() != (turn+1)*cleanUpsAtOnce {
+				t.Errorf("in turn %d, the plugin has %d of mallory's calls", turn+1, plugin.stuck.Load())
+			}
+			time.Sleep(turnPatience) // fake time
+		}
+	})
+}

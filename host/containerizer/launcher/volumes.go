@@ -223,6 +223,14 @@ func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Vo
 
 // releaseVolumes unmounts the volumes that a container was the last to use.
 func (l *Launcher) releaseVolumes(c *container) error {
+	if len(c.record.Volumes) == 0 {
+		return nil
+	}
+	done, err := l.releasing.takeBriefly(l.ctx, c, cleanUpsAtOnce)
+	if err != nil {
+		return err
+	}
+	defer done()
 	var errs error
 	for _, id := range c.record.Volumes {
 		if err := l.volumes.release(l.ctx, c.id, id); err != nil {
