@@ -266,3 +266,22 @@ func TestFetcherCache(t *testing.T) {
 		t.Errorf("the cache's metrics: %v, %v", err, metrics["containerizer/fetcher/cache_size_used_bytes"])
 	}
 }
+
+// The agent keeps a task's downloads for the cache until it has all of them. Together, they can't be much larger than the task's limit.
+func TestCachedDownloadsShareTheLimit(t *testing.T) {
+	t.Parallel()
+	var downloads atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		downloads.Add(1)
+		_, _ = w.Write(make([]byte, 600<<10))
+	}))
+	t.Cleanup(server.Close)
+	var uris []*mesos.CommandInfo_URI
+	for i := range 10 {
+		uris = append(uris, uri(fmt.Sprint(server.URL, "/file", i), func(u *mesos.CommandInfo_URI) { u.Cache = proto.Bool(true) }))
+	}
+	f := cluster.Subscribe(t, cluster.Start(t, cluster.Site{Agent: `fetcher_max_size = "1MiB"`}))
+	if s := ending(f, cluster.Shell("task", "true", cluster.Fetching(uris...))); !strings.Contains(s.GetMessage(), "fetcher_max_size") || downloads.Load() != 2 {
+		t.Errorf("after %d downloads, the task ends with %q", downloads.Load(), s.GetMessage())
+	}
+}

@@ -67,18 +67,24 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 			_ = f.Close()
 		}
 	}()
+	var held int64 // the size of the open files
 	for _, u := range c.spec.URIs {
 		if goruntime.GOOS == "windows" && c.spec.Image != nil && !fetcher.IsRemote(u.Value) { // mezzo-fetch has the agent's rights there
 			return fmt.Errorf("fetch %.200q: on Windows, a task with an image can't fetch the machine's files; use a URL or a volume", u.Value)
 		}
 		uri := fetcher.URI{Value: u.Value, Extract: u.Extract, Executable: u.Executable, OutputFile: u.OutputFile}
 		const mostOpen = 32 // the agent holds these files until all URIs are there
-		if u.Cache && l.cache != nil && len(open) < mostOpen && fetcher.IsRemote(u.Value) {
+		// Beyond the limit, mezzo-fetch fails before it gets to this URI.
+		fits := held <= cmp.Or(l.config.Fetcher.MaxBytes, math.MaxInt64)
+		if u.Cache && l.cache != nil && len(open) < mostOpen && fits && fetcher.IsRemote(u.Value) {
 			file, err := l.fetchShared(ctx, c, plan, limits, u.Value)
 			if err != nil {
 				return err
 			}
 			uri.FD, open = inherited(file, 1+len(open)), append(open, file)
+			if info, err := file.Stat(); err == nil {
+				held += info.Size()
+			}
 		}
 		uris = append(uris, uri)
 	}
