@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -68,9 +67,13 @@ func (k *Keeper) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolat
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	known := make(map[string]bool, len(r.Containers))
+	for _, c := range r.Containers {
+		known[c.ID] = true
+	}
 	var unknown []isolator.Container
 	for _, e := range entries {
-		if !slices.ContainsFunc(r.Containers, func(c isolator.Container) bool { return c.ID == e.Name() }) {
+		if !known[e.Name()] {
 			unknown = append(unknown, isolator.Container{ID: e.Name(), Instance: r.Instance})
 		}
 	}

@@ -64,11 +64,15 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("list connected containers: %w", err)
 	}
+	known := make(map[string]bool, len(r.Containers))
+	for _, c := range r.Containers {
+		known[c.ID] = true
+	}
 	var unknown []isolator.Container
 	for _, f := range folders {
 		found := isolator.Container{ID: f.Name(), Instance: r.Instance}
 		i.recount(found)
-		if !slices.ContainsFunc(r.Containers, func(c isolator.Container) bool { return c.ID == found.ID }) {
+		if !known[found.ID] {
 			unknown = append(unknown, found)
 		}
 	}
