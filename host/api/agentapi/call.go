@@ -92,7 +92,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who access.
 	if who.Executor != "" && !c.executors {
 		return endpoint.Errorf(http.StatusForbidden, "An executor's token is only for the containers nested in its own, not for %s", c.kind)
 	}
-	release, err := e.allowanceOf(c).Admit(r.Context(), who)
+	release, err := e.admit(r.Context(), who, c)
 	if err != nil {
 		return err
 	}
@@ -119,15 +119,15 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who access.
 	return endpoint.Errorf(http.StatusNotImplemented, "This release does not implement %s", message.GetType())
 }
 
-// allowanceOf returns the allowance that a call holds until its response is written. It's nil if the call has no limit.
-func (e *Endpoints) allowanceOf(c call) *endpoint.Allowance {
+// admit waits until a call may begin, if its kind has a limit. Call release after the response is written.
+func (e *Endpoints) admit(ctx context.Context, who access.Principal, c call) (release func(), err error) {
 	switch {
 	case c.streamsResponse:
-		return e.streams
+		return e.streams.Admit(ctx, who)
 	case c.reads:
-		return e.Reading
+		return e.Reading.Admit(ctx, who)
 	}
-	return nil
+	return func() {}, nil
 }
 
 func (e *Endpoints) health(_ *http.Request, _ access.Principal, _ *agent.Call, r *agent.Response) error {

@@ -55,7 +55,7 @@ func TestListingsOfOnePrincipalTakeTurns(t *testing.T) {
 func TestDownloadsOfOnePrincipalTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		e := New(Config{About: &about.Daemon{Control: access.NewControl(nil), LogFile: "agentapi.go"}})
+		e := New(Config{Reading: endpoint.NewAllowance(8), About: &about.Daemon{Control: access.NewControl(nil), LogFile: "agentapi.go"}})
 		routes, who := e.Routes(), access.Principal{Name: "mallory"}
 		download := routes[slices.IndexFunc(routes, func(r endpoint.Route) bool { return r.Path == "/files/download" })].Handler
 		leave, _ := e.downloads.Admit(t.Context(), who)

@@ -46,10 +46,9 @@ func (a *Allowance) Take(ctx context.Context, who access.Principal, n int64) (re
 	return nil, cmp.Or[error](ctx.Err(), Unavailable(maxWait, "Too many other requests of the same principal are in progress"))
 }
 
-// Admit takes 1, like Take. Callers without a name are always admitted, because they would all share one allowance. A nil
-// Allowance admits everybody.
+// Admit takes 1, like Take. Callers without a name are always admitted, because they would all share one allowance.
 func (a *Allowance) Admit(ctx context.Context, who access.Principal) (release func(), err error) {
-	if a == nil || who.Name == "" {
+	if who.Name == "" {
 		return func() {}, nil
 	}
 	return a.Take(ctx, who, 1)

@@ -40,7 +40,7 @@ type rig struct {
 }
 
 func newRig(most int) *rig {
-	r := &rig{all: NewSubscribers(most, nil, slog.New(slog.DiscardHandler))}
+	r := &rig{all: NewSubscribers(most, endpoint.NewAllowance(int64(most)), slog.New(slog.DiscardHandler))}
 	r.feed.Publish(new(0), nil)
 	return r
 }

@@ -39,8 +39,10 @@ func TestManyRangesAreIgnored(t *testing.T) {
 func TestDownloadsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		files := Reader{Downloads: endpoint.NewAllowance(1)}
+		files := Reader{Reading: endpoint.NewAllowance(8), Downloads: endpoint.NewAllowance(1)}
+		var halfClose context.CancelFunc
 		files.Open = func(context.Context, access.Principal, string) (*os.File, fs.FileInfo, error) {
+			halfClose()
 			f, err := os.Open("fileapi.go")
 			if err != nil {
 				return nil, nil, err
@@ -50,9 +52,9 @@ func TestDownloadsTakeTurns(t *testing.T) {
 		}
 		leave, _ := files.Downloads.Admit(t.Context(), access.Principal{Name: "busy"})
 		ended := make(chan string, 2)
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
 		for _, name := range []string{"busy", "other"} {
+			ctx, cancel := context.WithCancel(t.Context())
+			halfClose = cancel
 			go func() {
 				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/?path=/a", nil)
 				if err := files.Download(w, r, access.Principal{Name: name}); err != nil || w.Body.Len() == 0 {
