@@ -65,8 +65,19 @@ func main() {
 		s.streams.closeInput()
 		_, _ = s.agent.Write([]byte{initproto.ReplyEnded}) // a millisecond sooner than the agent would notice our exit
 	}
+	if s.plan.OwnProcesses() {
+		awaitTurn(socket)
+	}
 	runtime.KeepAlive(socket) // or the collector would close the descriptor, which s.agent also uses
 	os.Exit(0)
+}
+
+// awaitTurn waits until the agent lets this process exit, or has ended itself. Exiting removes the container's namespaces. If hundreds of
+// containers did that at once, all others would wait behind them for the kernel's locks.
+func awaitTurn(socket *os.File) {
+	if _, err := socket.Write([]byte{initproto.ReplyEnded}); err == nil {
+		_, _ = socket.Read(make([]byte, 1))
+	}
 }
 
 // prepare reads the plan and sets up the container.

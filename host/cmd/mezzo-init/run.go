@@ -50,8 +50,6 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 			_, _ = s.agent.Read(make([]byte, 1))
 			_ = s.signal(syscall.SIGKILL)
 		}()
-	} else {
-		_ = socket.Close()
 	}
 	if s.probes != nil {
 		go s.serve()
@@ -101,7 +99,6 @@ func (g *group) end() {
 // idle stands in for a command that any signal ends.
 func (s *server) idle(socket *os.File) syscall.WaitStatus {
 	_, _ = socket.Write([]byte{initproto.ReplySpawned})
-	_ = socket.Close()
 	ended := make(chan syscall.Signal)
 	s.signal = func(signal syscall.Signal) error {
 		ended <- signal

@@ -7,8 +7,9 @@
 //	agent: the plan, as AppendPlan writes it
 //	init:  ReplyReady, when everything is set up; or ReplyError and a message, and then it ends
 //	agent: Go; or it closes the socket, and mezzo-init ends without running the command
-//	init:  ReplySpawned, when it has started the command or couldn't; then it closes the socket, unless it's a visitor
-//	init:  ReplyEnded, from a visitor, once it has recorded its command's exit
+//	init:  ReplySpawned, when it has started the command or couldn't
+//	init:  ReplyEnded, once it has recorded its command's exit; only if it's a visitor or has its own pid namespace
+//	agent: closes the socket; a mezzo-init with its own pid namespace waits for that before it exits
 package initproto
 
 import (
@@ -43,7 +44,7 @@ const (
 	Go = 'G'
 	// ReplySpawned says that the command was started or couldn't be. The status file says which.
 	ReplySpawned = 'S'
-	// ReplyEnded says that a visitor has nothing left to do but exit.
+	// ReplyEnded says that mezzo-init has nothing left to do but exit.
 	ReplyEnded = 'X'
 
 	// MaxPlan is the maximum size of a plan in bytes, without its header. Linux accepts about 2 MiB of arguments and

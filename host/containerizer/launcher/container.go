@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"syscall"
 	"time"
@@ -65,6 +66,8 @@ type container struct {
 	started   time.Time
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
+	// startSocket keeps mezzo-init from exiting while it's open; see takeExitTurn. Only the container's own goroutine sets it.
+	startSocket *os.File
 }
 
 func (l *Launcher) newContainer(id string, r record) *container {
@@ -113,8 +116,21 @@ func (c *container) killLocked() {
 		_ = appendStatus(c.file, initproto.AppendRecord(nil, initproto.Killed, 0))
 	}
 	c.cancel(errDestroyed)
-	if c.process != nil {
+	if c.process != nil && c.startSocket == nil { // otherwise, allowExit kills it
 		_ = killAll(c.process, c.file, c.plain) // an error means that it has ended
+	}
+}
+
+// allowExit lets mezzo-init exit once its command has ended. If the container was destroyed, allowExit kills it.
+func (c *container) allowExit() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.startSocket == nil {
+		return
+	}
+	_ = c.startSocket.Close()
+	if c.startSocket = nil; c.wasDestroyed() {
+		c.killLocked()
 	}
 }
 
@@ -165,6 +181,7 @@ func (c *container) end() {
 
 // release closes the process, whether it runs or not.
 func (c *container) release() {
+	c.allowExit()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process != nil {
@@ -260,7 +277,9 @@ func (c *container) report() {
 
 // follow waits for the end of a running container.
 func (l *Launcher) follow(c *container) {
-	if err := c.process.wait(l.ctx); err != nil {
+	done := l.takeExitTurn(c)
+	err := c.process.wait(l.ctx)
+	if done(); err != nil {
 		if l.ctx.Err() == nil {
 			l.log(c).Error("watching the container failed", "error", err)
 		}
@@ -291,8 +310,12 @@ func (l *Launcher) ended(c *container) {
 const isolatorPatience = 3 * time.Second
 
 // cleanUpInBackground starts to clean up, and returns when the container's end can be reported or patience has passed. The result comes on
-// the channel.
+// the channel. Waiting for a turn doesn't count toward patience. Otherwise, the container's GPUs and ports could be offered while
+// isolators still hold them.
 func (l *Launcher) cleanUpInBackground(c *container, patience time.Duration) <-chan error {
+	if patience > 0 {
+		defer l.takeEndTurn(c)()
+	}
 	cleaned, reportable := make(chan error, 1), make(chan struct{})
 	l.group.Go(func() {
 		cleaned <- l.cleanUp(c, func() {

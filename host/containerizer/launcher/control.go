@@ -35,6 +35,13 @@ const maxWaiting = 32
 // processes are stopped.
 const controlPatience = 10 * time.Second
 
+const (
+	// signalsAtOnce is how many signals are on their way to one principal's containers. Each wakes up threads that compete with the agent.
+	signalsAtOnce = 4
+	// signalTurn is how long a signal keeps its turn. It's short because the grace periods of the waiting containers have begun.
+	signalTurn = 10 * time.Millisecond
+)
+
 // signal sends a signal in the background, after those before it.
 func (p *controlled) signal(s syscall.Signal) error {
 	if s == syscall.SIGKILL {
@@ -57,18 +64,26 @@ func (p *controlled) sendSignals() {
 		p.mu.Lock()
 		s := p.waiting[0]
 		p.mu.Unlock()
-		err := p.launcher.request(p.c, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
+		err := p.send(s)
 		if err != nil && !p.ending() {
 			p.launcher.log(p.c).Error("signal not delivered", "signal", s.String(), "error", err)
 		}
 		p.mu.Lock()
 		p.waiting = p.waiting[1:]
-		done := len(p.waiting) == 0
+		last := len(p.waiting) == 0
 		p.mu.Unlock()
-		if done {
+		if last {
 			return
 		}
 	}
+}
+
+// send waits for a turn, and has mezzo-init pass a signal on.
+func (p *controlled) send(s syscall.Signal) error {
+	l := p.launcher
+	done, _ := l.signaling.takeBriefly(l.ctx, p.c, signalsAtOnce, signalTurn) // if the launcher is closed, the request says so
+	defer done()
+	return l.request(p.c, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
 }
 
 // ending reports whether mezzo-init ends within a second. Its socket is closed a little earlier.

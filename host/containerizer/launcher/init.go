@@ -36,6 +36,8 @@ type heldInit struct {
 	runtime *initRuntime
 	c       *container
 	socket  *os.File
+	// waitsToExit says that mezzo-init has its own pid namespace. release then gives the socket to the container; see takeExitTurn.
+	waitsToExit bool
 }
 
 // spawnInit takes a spare mezzo-init or starts a new one, and sends it its plan. It returns the process and our end of the start socket.
@@ -112,11 +114,16 @@ func (h *heldInit) ready(ctx context.Context) error {
 // release lets mezzo-init start the command, and waits until it has. Once Go is written there is no error any more: even
 // if no reply comes, the command may be running.
 func (h *heldInit) release(ctx context.Context) error {
-	err := h.letGo()
-	if err == nil {
-		h.awaitSpawn(ctx)
+	if err := h.letGo(); err != nil {
+		return err
 	}
-	return err
+	h.awaitSpawn(ctx)
+	if h.waitsToExit {
+		h.c.mu.Lock()
+		defer h.c.mu.Unlock()
+		h.c.startSocket, h.socket = h.socket, nil
+	}
+	return nil
 }
 
 func (h *heldInit) letGo() error {
@@ -132,7 +139,7 @@ func (h *heldInit) awaitSpawn(ctx context.Context) {
 	_, _ = h.socket.Read(b[:]) // ReplySpawned; if mezzo-init was killed, whoever waits for its end notices
 }
 
-// close closes the start socket. If mezzo-init wasn't released, it ends.
+// close closes the start socket, unless the container has it now. If mezzo-init wasn't released, it ends.
 func (h *heldInit) close() { _ = h.socket.Close() }
 
 // killAll kills the processes of a container. In a pid namespace, killing mezzo-init ends them all. Without one (plain),

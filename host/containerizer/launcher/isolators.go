@@ -209,7 +209,6 @@ func (l *Launcher) isolate(ctx context.Context, c *container, plan *merged) erro
 func (l *Launcher) cleanUpIsolators(c *container) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	defer l.takeCleanUpTurn(c)()
 	var errs error
 	for _, i := range slices.Backward(l.isolatorsOf(c)) {
 		if err := l.cleanUpOne(i, c.forIsolator(l.config.Instance, i)); err != nil {

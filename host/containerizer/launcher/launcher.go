@@ -38,7 +38,8 @@ type Launcher struct {
 	spares    spares
 	backings  backings
 	launching turns
-	cleaning  turns
+	signaling turns
+	ending    turns
 	releasing turns
 	holding   turns
 	probing   probe.Budget

@@ -55,7 +55,7 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 	c.record.Control = true
 	c.mu.Unlock()
 	c.adopt(p, p.pid, p.start)
-	return &heldInit{runtime: l, c: c, socket: socket}, nil
+	return &heldInit{runtime: l, c: c, socket: socket, waitsToExit: start.OwnProcesses()}, nil
 }
 
 // startControlled starts a mezzo-init that has a control socket. It returns the process and our end of the start socket.

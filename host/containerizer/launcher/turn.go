@@ -23,39 +23,50 @@ const (
 	// launchesAtOnce is how many containers of one principal are launched at a time. Two cores are busy with far fewer. More only make
 	// each other slower: the agent then has thousands of files open, and every process that it starts has to close them.
 	launchesAtOnce = 16
-	// cleanUpsAtOnce is how many containers of one principal the isolators, or the volume plugins, clean up at a time. Other principals'
-	// launches wait behind those calls, in the plugins and in the kernel.
-	cleanUpsAtOnce = 16
-	// turnPatience is how long a launch or a clean-up keeps its turn. One that takes longer is waiting, for a download, a plugin or a
-	// process that won't end.
-	turnPatience = time.Second
+	// launchTurn is how long a launch keeps its turn. One that takes longer is waiting, for a download or a plugin.
+	launchTurn = time.Second
+	// endsAtOnce is how many containers of one principal exit or are cleaned up at a time. A launch of another principal waits behind
+	// those many times, in the plugins and for the kernel's locks. With fewer than launchesAtOnce, short tasks would pile up.
+	endsAtOnce = 16
+	// endTurn is how long an exit or a clean-up keeps its turn. So even if an isolator hangs, 160 ends a second are reported.
+	endTurn = 100 * time.Millisecond
+	// releaseTurn is how long a container keeps its turn to unmount volumes. Volume plugins take much longer than isolators.
+	releaseTurn = time.Second
 )
 
 // takeTurn waits until the container may be launched. The caller calls done when that's over.
 func (l *Launcher) takeTurn(c *container) (done func(), err error) {
-	return l.launching.takeBriefly(c.ctx, c, launchesAtOnce)
+	return l.launching.takeBriefly(c.ctx, c, launchesAtOnce, launchTurn)
 }
 
-// takeCleanUpTurn waits until the isolators may clean up the container. The caller calls done when that's over. If no turn comes well before
-// isolatorPatience, it goes ahead without one. Otherwise, the container's GPUs and ports would be offered while isolators still hold them.
-func (l *Launcher) takeCleanUpTurn(c *container) (done func()) {
-	ctx, stop := context.WithTimeout(l.ctx, isolatorPatience-turnPatience)
-	defer stop()
-	done, err := l.cleaning.takeBriefly(ctx, c, cleanUpsAtOnce)
-	if err != nil {
-		return func() {}
-	}
+// takeEndTurn waits until the container may exit or be cleaned up, or the launcher is closed. The caller calls done when that's over.
+func (l *Launcher) takeEndTurn(c *container) (done func()) {
+	done, _ = l.ending.takeBriefly(l.ctx, c, endsAtOnce, endTurn)
 	return done
 }
 
-// takeBriefly is like take, but the turn ends after turnPatience at the latest. It also works for recovered containers.
-func (t *turns) takeBriefly(ctx context.Context, c *container, atOnce int) (done func(), err error) {
+// takeExitTurn waits until the container's command has ended or the container is destroyed. Then it waits for a turn, and lets mezzo-init
+// exit or kills it. The caller calls done when it's gone. A container without a start socket, such as a recovered one, needs no turn.
+func (l *Launcher) takeExitTurn(c *container) (done func()) {
+	socket := c.startSocket
+	if socket == nil {
+		return func() {}
+	}
+	defer c.allowExit()
+	defer context.AfterFunc(c.ctx, func() { _ = socket.SetReadDeadline(time.Unix(1, 0)) })()
+	_, _ = socket.Read(make([]byte, 1)) // ReplyEnded, or an error if mezzo-init is gone
+	return l.takeEndTurn(c)
+}
+
+// takeBriefly is like take, but the turn ends after patience at the latest. It also works for recovered containers, and done
+// is never nil.
+func (t *turns) takeBriefly(ctx context.Context, c *container, atOnce int, patience time.Duration) (done func(), err error) {
 	leave, err := t.lines.Take(ctx, cmp.Or(c.record.Principal, c.record.Framework), atOnce)
 	if err != nil {
-		return nil, err
+		return func() {}, err
 	}
 	leave = sync.OnceFunc(leave)
-	late := time.AfterFunc(turnPatience, leave)
+	late := time.AfterFunc(patience, leave)
 	return func() { late.Stop(); leave() }, nil
 }
 

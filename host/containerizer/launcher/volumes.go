@@ -226,7 +226,7 @@ func (l *Launcher) releaseVolumes(c *container) error {
 	if len(c.record.Volumes) == 0 {
 		return nil
 	}
-	done, err := l.releasing.takeBriefly(l.ctx, c, cleanUpsAtOnce)
+	done, err := l.releasing.takeBriefly(l.ctx, c, endsAtOnce, releaseTurn)
 	if err != nil {
 		return err
 	}

@@ -386,8 +386,8 @@ func TestDescriptors(t *testing.T) {
 	wanted := "0\n1\n2\n3\n" // the last is of ls
 	init := strings.Join([]string{"/dev/null", r.sandbox("fds") + "/stdout", r.sandbox("fds") + "/stderr", ""}, "\n")
 	rest, ok := strings.CutPrefix(stdout, wanted)
-	rest, ok2 := strings.CutPrefix(rest, init) // then the status file, the port and the control socket
-	if !ok || !ok2 || strings.Count(rest, "\n") != 3 || !strings.Contains(rest, "\n/dev/zero\nsocket:") {
+	rest, ok2 := strings.CutPrefix(rest, init+"socket:") // the start socket; then the status file, the port and the control socket
+	if !ok || !ok2 || strings.Count(rest, "\n") != 4 || !strings.Contains(rest, "\n/dev/zero\nsocket:") {
 		t.Errorf("stdout %q, stderr %q", stdout, stderr)
 	}
 }
