@@ -34,6 +34,10 @@ func seal(path string) (string, *os.File, error) {
 	if _, err := unix.FcntlInt(low.Fd(), unix.F_ADD_SEALS, unix.F_SEAL_WRITE|unix.F_SEAL_GROW|unix.F_SEAL_SHRINK|unix.F_SEAL_SEAL); err != nil {
 		return "", nil, err
 	}
+	// Despite the seals, every user could open it for writing, and nobody can run a program while it's open like that.
+	if err := low.Chmod(0o555); err != nil {
+		return "", nil, err
+	}
 	// Between fork and exec, a child gives the lowest numbers to its own descriptors, and others to copies of them. So the path leads to
 	// this process's descriptor and not to the child's.
 	const clear = 100
