@@ -32,6 +32,9 @@ func (l *Launcher) prepareSandbox(_ context.Context, c *container, plan *merged)
 		return fmt.Errorf("the sandbox %q is not an absolute path", path)
 	}
 	if err = makeSandbox(path, plan.owner); err == nil {
+		err = l.config.closeSandboxes()
+	}
+	if err == nil {
 		plan.stdout, err = openOutput(filepath.Join(path, "stdout"), plan.owner)
 	}
 	if err == nil {
@@ -124,6 +127,18 @@ func makeSandbox(path string, owner *fetcher.Owner) error {
 		return nil
 	}
 	return os.Lchown(path, int(owner.UID), int(owner.GID))
+}
+
+// closeSandboxes lets only root enter the folder of all sandboxes. Containers have their own folder in its place, but that isn't enough: when
+// a container ends, the kernel takes its mounts apart, and whoever still has one of its folders open sees what they covered.
+func (c *Config) closeSandboxes() error {
+	if !c.Namespaces || c.Sandboxes == "" {
+		return nil
+	}
+	if err := os.Chmod(c.Sandboxes, 0o700); !errors.Is(err, os.ErrNotExist) { //nolint:gosec // a folder
+		return err
+	}
+	return nil
 }
 
 // openOutput opens a file for the command's output. The sandbox may already belong to its user, who may have put

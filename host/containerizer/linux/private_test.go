@@ -58,6 +58,10 @@ func TestSandboxesArePrivate(t *testing.T) {
 	if _, stdout, stderr := r.runToEnd(look); stdout != "look\nmine\n"+r.sandbox("look")+"\n750\n" {
 		t.Errorf("the task's own sandbox: stdout %q, stderr %q", stdout, stderr)
 	}
+	// TestV2ClusterHidesSandboxes in test/vm shows why, on a kernel that needs it.
+	if info, err := os.Stat(all); err != nil || info.Mode().Perm() != 0o700 {
+		t.Errorf("only root may enter the folder of the sandboxes: %v, %v", info, err)
+	}
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil || strings.Contains(string(mounts), all) {
 		t.Errorf("a mount is visible outside: %v", err)

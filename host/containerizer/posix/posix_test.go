@@ -5,6 +5,7 @@ package posix_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -418,4 +419,21 @@ func usageOf(t *testing.T, r *rig, id string) containerizer.Usage {
 		t.Fatal(err)
 	}
 	return usage[id]
+}
+
+// Tasks of other users need a way to their sandboxes, also if the agent had the linux launcher before.
+func TestSandboxesAreOpened(t *testing.T) {
+	r := newRig(t)
+	r.config.Sandboxes = filepath.Join(r.folder, "sandboxes")
+	if err := errors.Join(os.Mkdir(r.config.Sandboxes, 0o700), r.c.Close()); err != nil {
+		t.Fatal(err)
+	}
+	r.start()
+	info, err := os.Stat(r.config.Sandboxes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if open := info.Mode().Perm() == 0o755; open != (os.Geteuid() == 0) { // only root can switch users
+		t.Errorf("the folder has the mode %v", info.Mode())
+	}
 }
