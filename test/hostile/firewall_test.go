@@ -55,8 +55,8 @@ func reaches(t *testing.T, uid, port int) bool {
 	}
 	defer unix.Close(fd)
 	_ = unix.Connect(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port})
+	const beforeRetry = 500 // milliseconds; the kernel sends the packet again after a second
 	for {
-		const beforeRetry = 500 // milliseconds; the kernel sends the packet again after a second
 		if n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, beforeRetry); err != unix.EINTR { //nolint:errorlint // it's an Errno
 			return n == 1
 		}
