@@ -1,0 +1,35 @@
+//go:build linux
+
+package hostile
+
+import (
+	"fmt"
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// Starting and ending containers is mostly the kernel's work, and all tenants share its locks.
+func TestManyTasksStartAndEnd(t *testing.T) {
+	c := start(t, cluster.Site{Resources: "cpus:100;mem:100000;disk:10000"})
+	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
+	tasks := make([]*mesos.TaskInfo, map[bool]int{false: 300, true: 1500}[*exact])
+	for n := range tasks {
+		tasks[n] = cluster.Shell(fmt.Sprint(n), "exec sleep 1000", cluster.Resources(cluster.Scalar("cpus", 0.01), cluster.Scalar("mem", 32)))
+	}
+	b.endures(func() { f.Run(tasks...) })
+	b.endures(func() {
+		f.Teardown()
+		cluster.Eventually(t, "only the bystander's executors are left", func() error {
+			var m map[string]float64
+			if err := cluster.GetJSON(c.Agents[0].Address, "/metrics/snapshot", &m, c.Site.Operator.Header()...); err != nil {
+				return err
+			}
+			if n := m["slave/executors_running"] + m["slave/executors_terminating"]; n > 2 {
+				return fmt.Errorf("there are %g", n)
+			}
+			return nil
+		})
+	})
+}
