@@ -230,6 +230,7 @@ func (x *acceptance) next() {
 	}
 	if x.wrong == "" {
 		x.begun.apply(x, x.part)
+		x.m.weighOffer(x.left)
 	} else {
 		x.begun.refuse(x, x.part)
 	}

@@ -2,11 +2,14 @@ package master
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
@@ -94,5 +97,47 @@ func TestLargeUseEndsSteps(t *testing.T) {
 		if steps, _ := d.finish(Teardown{Framework: d.id}); steps < tasks {
 			t.Errorf("%s: the teardown took %d steps", name, steps)
 		}
+	}
+}
+
+// scatteredPorts returns a little mem, and n ports of which no two are next to each other.
+func scatteredPorts(n int) resource.Resources {
+	var ranges []string
+	for i := range n {
+		ranges = append(ranges, fmt.Sprintf("%d-%[1]d", 2*i+1))
+	}
+	return mustParse("mem:1;ports:[" + strings.Join(ranges, ",") + "]")
+}
+
+// Each task or operation that fails quotes the whole offer, which takes milliseconds if that has thousands of ranges.
+func TestLargeOffersShortenTheStepsOfAnAccept(t *testing.T) {
+	t.Parallel()
+	const parts, mostInStep = 100, 20
+	unreserve := &mesos.Offer_Operation{
+		Type: mesos.Offer_Operation_UNRESERVE.Enum(), Unreserve: &mesos.Offer_Operation_Unreserve{Resources: withLabels(1, 0)},
+	}
+	d, _ := withLargeUse(t, largeUses["many ranges"], 0, 0)
+	offer := func() []string { return []string{d.offeredTo("eng/web", d.agents[0], scatteredPorts(3000))} }
+	if steps, _ := d.finish(d.event(acceptingOps(offer(), slices.Repeat([]*mesos.Offer_Operation{unreserve}, parts)...))); steps < parts/mostInStep {
+		t.Errorf("%d operations took %d steps", parts, steps)
+	}
+	if steps, _ := d.finish(d.event(accepting(offer(), slices.Repeat([]*mesos.TaskInfo{command("t", d.agents[0], "mem:2")}, parts)...))); steps < parts/mostInStep {
+		t.Errorf("%d tasks took %d steps", parts, steps)
+	}
+}
+
+func TestLargeOffersAreMadeInSeveralSteps(t *testing.T) {
+	t.Parallel()
+	const agents = 30
+	d, ports, proposals := newDiscard(t, 0), scatteredPorts(3000), Allocations{Generation: 1}
+	for n := range agents {
+		host := fmt.Sprint("h", n)
+		info, conn := agentInfo("", host), d.connect(host)
+		info.Resources = wire.ToMesos(mustParse("mem:1;ports:[1-65535]"), stored)
+		d.say(conn, registering(info, nil))
+		proposals.Batch = append(proposals.Batch, allocator.Allocation{Framework: d.id, Role: "*", Agent: d.registered(conn), Resources: ports})
+	}
+	if steps, _ := d.finish(proposals); steps < 2 || d.m.offers.len() != agents {
+		t.Errorf("%d offers were made in %d steps", d.m.offers.len(), steps)
 	}
 }

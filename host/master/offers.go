@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 	"google.golang.org/protobuf/proto"
 )
@@ -54,6 +55,7 @@ func (m *Master) judge(batch []allocator.Allocation) (judged int) {
 		for range len(msg.GetExecutorIds()) / 20 { // each is only a name
 			m.budget.Touch()
 		}
+		m.weighOffer(o.Resources)
 		offers[f.ID] = append(offers[f.ID], msg)
 	}
 	m.emit(AllocatorAnswer{Generation: m.allocator.Generation, Answers: answers})
@@ -63,6 +65,15 @@ func (m *Master) judge(batch []allocator.Allocation) (judged int) {
 		})
 	}
 	return len(answers)
+}
+
+// weighOffer counts large resources as several objects, after they've been converted or quoted in an error. Tasks can split an agent's ports
+// into thousands of ranges. It counts no more than it takes to end the step.
+func (m *Master) weighOffer(r resource.Resources) {
+	const perTouch, most = 1 << 10, 60
+	for range min(r.Size()/perTouch, most, m.budget.Room()) {
+		m.budget.Touch()
+	}
 }
 
 // accept makes an offer of a proposal, or returns why it can't.
