@@ -95,6 +95,9 @@ func (s *search) ask(c *client) bool {
 		return true
 	}
 	v := s.fit(s.now, c, s.agent)
+	if work := v.extraEffort(c, s.agent); work > 0 {
+		s.spend(s.now, c.framework.effort, work)
+	}
 	if v.capped {
 		s.hold(s.agent)
 	}

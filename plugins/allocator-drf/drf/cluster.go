@@ -140,18 +140,19 @@ type framework struct {
 
 // client is a framework in one of its roles. Offers go to clients.
 type client struct {
-	number      uint64 // unique
-	framework   *framework
-	role        string
-	node        *node
-	uses        int // number of agents where it uses something
-	subscribed  bool
-	suppressed  bool
-	constraints constraints
-	effort      int    // to ask whether it can be offered an agent
-	slot        int    // in agent.passed, or 0
-	generation  uint64 // filters of earlier generations are no longer in effect
-	visit       uint64 // the last visit (see Allocator.visit) that considered the client
+	number       uint64 // unique
+	framework    *framework
+	role         string
+	node         *node
+	uses         int // number of agents where it uses something
+	subscribed   bool
+	suppressed   bool
+	countsRanges bool // to compare them with its own minimums
+	constraints  constraints
+	effort       int    // to ask whether it can be offered an agent
+	slot         int    // in agent.passed, or 0
+	generation   uint64 // filters of earlier generations are no longer in effect
+	visit        uint64 // the last visit (see Allocator.visit) that considered the client
 }
 
 // wants reports whether the client takes offers at all.

@@ -72,14 +72,28 @@ func parseMinimum(text string) ([]resource.Quantities, error) {
 	return sets, nil
 }
 
+// fewSets is how many sets enough compares one by one.
+const fewSets = 4
+
 // enough reports whether the resources reach one of the sets. If there are no sets, anything is enough. With a few
 // sets, it doesn't allocate.
 func enough(sets []resource.Quantities, r resource.Resources) bool {
-	const few = 4
-	if len(sets) > few { // count the ports only once, because there can be thousands of ranges
+	if len(sets) > fewSets { // count the ports only once, because there can be thousands of ranges
 		return slices.ContainsFunc(sets, r.Cardinalities().Contains)
 	}
 	return len(sets) == 0 || slices.ContainsFunc(sets, func(set resource.Quantities) bool { return covers(r, set) })
+}
+
+// countsRanges reports whether enough may have to count ranges for these sets.
+func countsRanges(sets []resource.Quantities) bool {
+	for _, set := range sets {
+		for name := range set.All() {
+			if name != "cpus" && name != "mem" && name != "disk" && name != "gpus" {
+				return true
+			}
+		}
+	}
+	return len(sets) > fewSets
 }
 
 func covers(r resource.Resources, q resource.Quantities) bool {

@@ -21,6 +21,10 @@ const (
 	fitEffort = 25
 	// fitResources is how many of an agent's resources fitEffort covers. Reservations and volumes can add hundreds.
 	fitResources = 8
+	// fitBytes is how many bytes of resources can be read for another fitEffort. Tasks can split the ports into thousands of ranges.
+	fitBytes = 2 << 10
+	// cutEffort is the extra work if a quota reduces the resources.
+	cutEffort = 4 * fitEffort
 	// skipEffort is the work to skip a client. The first freeSkips of a principal on an agent don't count.
 	skipEffort = 10
 	freeSkips  = 256
@@ -35,6 +39,18 @@ const (
 // effortOf returns the work to ask whether a client with these minimums can be offered an agent.
 func effortOf(minimums []resource.Quantities) int {
 	return fitEffort * (1 + len(minimums)/4)
+}
+
+// extraEffort returns the work that a verdict took beyond that of any question. Ranges count only if they were read. Otherwise, a
+// tenant could use up the effort of others by splitting the ports.
+func (v *verdict) extraEffort(c *client, ag *agent) (work int) {
+	if v.capped {
+		work = cutEffort
+	}
+	if v.readRanges {
+		work += c.effort * (ag.availableBytes() / fitBytes)
+	}
+	return work
 }
 
 // effort is the work for a principal since the given time.

@@ -140,3 +140,47 @@ func TestSlotsAreReusedClean(t *testing.T) {
 		t.Errorf("got %d slots, and the bits %b and %b", len(w.a.slots.clients), x.passed, y.passed)
 	}
 }
+
+// spentOnPorts returns the work to ask a client about an agent whose free ports are in that many ranges.
+func spentOnPorts(t *testing.T, ranges int, limits, minimum string) int {
+	t.Helper()
+	w, taken := newWorld(t), []string{"0-0"}
+	for i := range ranges - 1 {
+		taken = append(taken, fmt.Sprintf("%d-%[1]d", 2*i+2))
+	}
+	w.agent("x", "cpus:2;mem:1024;ports:[0-65535]")
+	w.quota("r000", "", limits)
+	w.update(allocator.Allocated{Framework: "other", Agent: "x", Resources: parse(t, "ports:["+strings.Join(taken, ",")+"]").Allocate("other")})
+	f := choosy(t, 1)
+	f.MinAllocatable["r000"][0] = quotaOf(t, minimum, "").Guarantees
+	w.update(allocator.FrameworkAdded{Framework: f})
+	w.allocate()
+	return w.a.efforts["choosy"].spent
+}
+
+// A task that takes every other port leaves thousands of ranges.
+func TestRangesAndQuotasCountAsMoreWork(t *testing.T) {
+	t.Parallel()
+	if spent := spentOnPorts(t, 10_000, "cpus:10", "cpus:3"); spent != fitEffort {
+		t.Errorf("an agent whose ranges aren't read counts as %d steps", spent)
+	}
+	if spent := spentOnPorts(t, 10_000, "cpus:10", "ports:70000"); spent < 100*fitEffort {
+		t.Errorf("an agent with 10,000 ranges counts as %d steps", spent)
+	}
+	if spent := spentOnPorts(t, 20, "cpus:1", "cpus:3"); spent <= fitEffort {
+		t.Errorf("an offer that a quota reduces counts as %d steps", spent)
+	}
+}
+
+func TestQuotasDontCopyRanges(t *testing.T) {
+	t.Parallel()
+	w, free := newWorld(t), parse(t, "cpus:2;mem:1024;ports:[1-1,3-3]")
+	w.quota("a", "", "cpus:1")
+	cut, _, err := w.a.quotas.fit(w.a.names, w.a.quotas.of("a"), free)
+	if err != nil || !cut.Equal(parse(t, "cpus:1;mem:1024;ports:[1-1,3-3]")) {
+		t.Fatalf("got %s and %v", cut, err)
+	}
+	if &slices.Collect(cut.All())[2].Ranges[0] != &slices.Collect(free.All())[2].Ranges[0] {
+		t.Error("the ranges were copied")
+	}
+}

@@ -63,12 +63,15 @@ const maxExplained = 100_000
 
 // explainable returns how many of a framework's roles there is time to explain, which is at least one.
 func (a *Allocator) explainable(f *framework) int {
-	others := 0
+	each := 1 // the work for one role
+	for _, ag := range a.list {
+		each += 1 + ag.availableBytes()/fitBytes
+	}
 	a.tree.root.each(func(*client) bool {
-		others++
+		each++
 		return true
 	})
-	return min(len(f.clients), max(1, maxExplained/(len(a.list)+others+1)))
+	return min(len(f.clients), max(1, maxExplained/each))
 }
 
 // priority sorts reasons that prevent all offers first, then those that concern some agents.

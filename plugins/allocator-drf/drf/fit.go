@@ -13,6 +13,8 @@ type verdict struct {
 	reason    allocator.ReasonCode // why nothing can be offered
 	until     time.Time            // when the reason goes away by itself; zero if it doesn't
 	capped    bool                 // a quota has reduced the resources
+	// readRanges is set if the ranges of the resources were counted or compared.
+	readRanges bool
 }
 
 func refuse(reason allocator.ReasonCode) verdict { return verdict{reason: reason} }
@@ -46,7 +48,7 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent) verdict {
 		// Can't happen: a part of valid resources is valid.
 		return refuse(allocator.ReasonNothingFree)
 	}
-	v := verdict{resources: cut, capped: reason != ""}
+	v := verdict{resources: cut, capped: reason != "", readRanges: c.countsRanges}
 	if !enough(a.minimum(c), cut) || cut.IsEmpty() {
 		v.resources, v.reason = resource.Resources{}, allocator.ReasonTooSmall
 		switch {
@@ -59,7 +61,7 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent) verdict {
 	}
 	v.resources = withShared(c, ag, cut)
 	if until, filtered := ag.filtered(now, c, v.resources); filtered {
-		v.resources, v.reason, v.until = resource.Resources{}, allocator.ReasonFiltered, until
+		v.resources, v.reason, v.until, v.readRanges = resource.Resources{}, allocator.ReasonFiltered, until, true
 	}
 	return v
 }

@@ -1,6 +1,7 @@
 package drf
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -217,7 +218,7 @@ func (q *quotas) fit(n *names, one *quota, r resource.Resources) (resource.Resou
 		return r, "", nil
 	}
 	var (
-		kept   = make([]resource.Resource, 0, 8)
+		excess = make([]resource.Resource, 0, 4)
 		reason allocator.ReasonCode
 		last   string // resources are sorted by name
 		given  int64  // of that name
@@ -227,19 +228,20 @@ func (q *quotas) fit(n *names, one *quota, r resource.Resources) (resource.Resou
 			last, given = x.Name, 0
 		}
 		if room, why := q.room(one, ownerOf(&x), n.of(x.Name)); counted(&x) && room < math.MaxInt64 {
-			if room -= given; int64(x.Scalar) > room {
-				if x.Scalar = part(&x, room); reason == "" {
-					reason = why
-				}
+			kept := x.Scalar
+			if room -= given; int64(kept) > room {
+				kept, reason = part(&x, room), cmp.Or(reason, why)
+				x.Scalar -= kept
+				excess = append(excess, x)
 			}
-			given += int64(x.Scalar)
+			given += int64(kept)
 		}
-		kept = append(kept, x)
 	}
 	if reason == "" {
 		return r, "", nil
 	}
-	cut, err := resource.New(kept...)
+	over, err := resource.New(excess...)
+	cut := r.Minus(over) // this doesn't read the ports, which can have thousands of ranges
 	if lost := func(name string) bool { return cut.Amount(name) == 0 && r.Amount(name) > 0 }; ordinary(cut) && (lost("cpus") || lost("mem")) {
 		cut = resource.Resources{} // no task could use the rest, and others would lack it
 	}
