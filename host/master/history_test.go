@@ -3,7 +3,10 @@ package master
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 func TestPrincipalWithMostCompletedFrameworksLosesItsOldest(t *testing.T) {
@@ -63,5 +66,30 @@ func TestCompletedTasksMakeRoom(t *testing.T) {
 		if got := kept(own); !slices.Equal(got, own[8-tt.want:]) || len(kept(others)) != 8 {
 			t.Errorf("with %d bytes in use, %v are left, and %v of others; want the last %d, and all", tt.present, got, kept(others), tt.want)
 		}
+	}
+}
+
+// A tenant can choose why its tasks fail, for example with the answer of the server that has their URIs.
+func TestLongMessagesStayNearTheLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 256 << 10
+	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = limit })
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	long, kept := strings.Repeat("x", 2900), 0
+	for n := range 200 {
+		task := fmt.Sprint(n)
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "mem:1")}, command(task, agent, "mem:1")))
+		u, s := update(id, agent, task, n+1, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED), &mesos.TaskStatus{}
+		mustDecode(u.GetStatus(), s)
+		s.Message = &long
+		u.Status = encode(s)
+		if r.say(conn, u); r.lastStatus(stream).GetMessage() != long {
+			t.Fatalf("the framework got %.100q", r.lastStatus(stream).GetMessage())
+		}
+		kept += len(r.m.State().Task(id, task).statuses)
+	}
+	if first := r.m.State().Task(id, "0").LatestStatus().GetMessage(); first != long || kept > limit*5/4 {
+		t.Errorf("the statuses take %d bytes, and the first message has %d", kept, len(first))
 	}
 }
