@@ -146,10 +146,8 @@ func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, rel
 
 // Decode decodes a body into call. The results are those of Read.
 func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, body []byte, call proto.Message) (done func(), err error) {
-	if !hasTurn(ctx) {
-		if err := c.starts.Pace(ctx, who); err != nil {
-			return nil, err
-		}
+	if err := c.pace(ctx, who); err != nil {
+		return nil, err
 	}
 	end := func() {}
 	if media == Protobuf { // measuring JSON is so fast that it needs no turn
@@ -162,7 +160,7 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 	if err != nil {
 		return nil, err
 	}
-	if done, err = c.admit(ctx, who, size); err != nil {
+	if done, err = c.admit(ctx, who, size, size >= longBody); err != nil {
 		return nil, err
 	}
 	if end, err = c.turn(ctx, who, body); err != nil {
@@ -178,17 +176,25 @@ func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, b
 		}
 		defer c.Budget.addRequest(who.Name, -excess)
 	}
-	if err := decodeCall(media, body, call); err != nil {
+	if err := decodeCall(media, body, call, maxFloats); err != nil {
 		done()
 		return nil, err
 	}
 	return done, nil
 }
 
+// pace waits for the principal's turn, unless the request still has one.
+func (c *Calls) pace(ctx context.Context, who access.Principal) error {
+	if hasTurn(ctx) {
+		return nil
+	}
+	return c.starts.Pace(ctx, who)
+}
+
 // admit waits until a principal has room for another call with the given decoded size.
-func (c *Calls) admit(ctx context.Context, who access.Principal, size int64) (done func(), err error) {
+func (c *Calls) admit(ctx context.Context, who access.Principal, size int64, heavy bool) (done func(), err error) {
 	release, err := c.decoded.Take(ctx, who, size)
-	if err != nil || size < longBody {
+	if err != nil || !heavy {
 		return release, err
 	}
 	leave, err := c.heavy.Admit(ctx, who)
@@ -202,8 +208,8 @@ func (c *Calls) admit(ctx context.Context, who access.Principal, size int64) (do
 	return func() { leave(); release() }, nil
 }
 
-func decodeCall(media Media, body []byte, call proto.Message) error {
-	if err := decode(media, body, call); err != nil || len(body) <= maxID {
+func decodeCall(media Media, body []byte, call proto.Message, floats int) error {
+	if err := decode(media, body, call, floats); err != nil || len(body) <= maxID {
 		return err
 	}
 	return checkIDs(call.ProtoReflect())
@@ -232,8 +238,8 @@ func (c *Calls) turn(ctx context.Context, who access.Principal, body []byte) (en
 	return nil, Unavailable(maxWait, "Too many calls of %d KiB or more are waiting; try again later, or split the call", longBody>>10)
 }
 
-// decode decodes a body into a message. Errors use Mesos's wording, with the name of the message's type.
-func decode(media Media, body []byte, m proto.Message) error {
+// decode decodes a body into a message. Errors use Mesos's wording, with the name of the message's type. floats is maxFloats or noFloats.
+func decode(media Media, body []byte, m proto.Message, floats int) error {
 	name := m.ProtoReflect().Descriptor().Name()
 	if media == Protobuf {
 		// As in JSON, fields that this release doesn't know have no effect, so don't keep them. Unmarshal misses required
@@ -243,7 +249,7 @@ func decode(media Media, body []byte, m proto.Message) error {
 		}
 		return nil
 	}
-	err := DecodeJSON(body, m)
+	err := decodeJSON(body, m, floats)
 	var syntax *mesosjson.SyntaxError
 	switch {
 	case err == nil:
@@ -260,11 +266,14 @@ const (
 	// maxFloats is how many floats a call may have. A slow one, such as 9007199254740993, takes about 1 µs. An ACCEPT with that many resources
 	// exceeds maxDecoded anyway.
 	maxFloats = 100_000
+	noFloats  = -1
 )
 
 // DecodeJSON is like mesosjson.Unmarshal, but limits numbers that are slow to parse. Use it for input from clients.
-func DecodeJSON(text []byte, m proto.Message) error {
-	return mesosjson.Limits{Extremes: maxExtremes, Floats: maxFloats}.Unmarshal(text, m)
+func DecodeJSON(text []byte, m proto.Message) error { return decodeJSON(text, m, maxFloats) }
+
+func decodeJSON(text []byte, m proto.Message, floats int) error {
+	return mesosjson.Limits{Extremes: maxExtremes, Floats: floats}.Unmarshal(text, m)
 }
 
 // Encode returns a message in the given format.

@@ -97,7 +97,7 @@ func FuzzDecode(f *testing.F) {
 			if _, err := decodedSize(media, body, call); err != nil {
 				continue
 			}
-			if decode(media, body, call) == nil {
+			if decode(media, body, call, maxFloats) == nil {
 				if _, err := Encode(media, call); err != nil {
 					t.Errorf("%s: %v", media, err)
 				}

@@ -28,7 +28,7 @@ func TestLargeRecord(t *testing.T) {
 				t.Fatal(err)
 			}
 			length, body, _ := bytes.Cut(w.Body.Bytes(), []byte("\n"))
-			err := decode(media, body, got)
+			err := decode(media, body, got, maxFloats)
 			if s := got.GetSubscribed(); err != nil || string(length) != strconv.Itoa(len(body)) ||
 				s.GetHeartbeatIntervalSeconds() != 15 || len(s.GetGetState().GetGetAgents().GetRecoveredAgents()) != n {
 				t.Errorf("%d agents in %s: length %s of %d, %v", n, media, length, len(body), err)

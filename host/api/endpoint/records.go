@@ -15,8 +15,12 @@ import (
 // maxRecordsBody is the maximum length of a body with several calls, in bytes.
 const maxRecordsBody = 256 << 10
 
+// heavyRecords is the decoded size from which several calls together are heavy; see maxHeavy. Acknowledgements stay below it, so they
+// don't wait for large launches.
+const heavyRecords = 4 * longBody
+
 // ReadSeveral is like Read, for a body of the type TypeRecordIO with at least one call, and at most the given number. It calls next
-// for a message to decode each of them into.
+// for a message to decode each of them into. In JSON, they can't have floats, or each call could bring its own slow ones.
 func (c *Calls) ReadSeveral(r *http.Request, who access.Principal, most int, next func() proto.Message) (done func(), err error) {
 	media, err := mediaOf(r.Header, "Message-Content-Type")
 	if err != nil {
@@ -35,6 +39,9 @@ func (c *Calls) ReadSeveral(r *http.Request, who access.Principal, most int, nex
 	if err != nil {
 		return nil, err
 	}
+	if err := c.pace(r.Context(), who); err != nil {
+		return nil, err
+	}
 	calls, total := make([]proto.Message, len(records)), int64(0)
 	for n, record := range records {
 		calls[n] = next()
@@ -44,11 +51,11 @@ func (c *Calls) ReadSeveral(r *http.Request, who access.Principal, most int, nex
 		}
 		total += size
 	}
-	if done, err = c.decoded.Take(r.Context(), who, total); err != nil {
+	if done, err = c.admit(r.Context(), who, total, total >= heavyRecords); err != nil {
 		return nil, err
 	}
 	for n, record := range records {
-		if err := decodeCall(media, record, calls[n]); err != nil {
+		if err := decodeCall(media, record, calls[n], noFloats); err != nil {
 			done()
 			return nil, err
 		}

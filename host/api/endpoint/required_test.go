@@ -14,11 +14,11 @@ func TestRequiredFieldInRepeatedMapValue(t *testing.T) {
 	const valid = "\x0a\x01v\x12\x04\x1a\x02\x08\x01"
 	const secret = "\x1a\x0b\x0a\x01k\x12\x02\x08\x01\x12\x02\x12\x00"
 	m := &mesos.Volume_Source_CSIVolume_StaticProvisioning{}
-	if err := decode(Protobuf, []byte(valid), m); err != nil {
+	if err := decode(Protobuf, []byte(valid), m, maxFloats); err != nil {
 		t.Fatal(err)
 	}
 	t.Log("the library's error:", proto.Unmarshal([]byte(valid+secret), m))
-	if err := decode(Protobuf, []byte(valid+secret), m); err == nil {
+	if err := decode(Protobuf, []byte(valid+secret), m, maxFloats); err == nil {
 		t.Errorf("accepted %v", m)
 	}
 }

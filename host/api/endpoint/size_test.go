@@ -32,7 +32,7 @@ func TestDecodingTakesWhatIsEstimated(t *testing.T) { //nolint:paralleltest // s
 			data := []byte(body)
 			if media == Protobuf {
 				call := &scheduler.Call{}
-				_ = decode(JSON, data, call) // required fields may be missing
+				_ = decode(JSON, data, call, maxFloats) // required fields may be missing
 				data, _ = proto.MarshalOptions{AllowPartial: true}.Marshal(call)
 			}
 			estimate, err := decodedSize(media, data, &scheduler.Call{})
@@ -43,7 +43,7 @@ func TestDecodingTakesWhatIsEstimated(t *testing.T) { //nolint:paralleltest // s
 			for range 5 { // the decoder's buffers come from a pool, which may be empty
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
-				_ = decode(media, data, &scheduler.Call{})
+				_ = decode(media, data, &scheduler.Call{}, maxFloats)
 				runtime.ReadMemStats(&after)
 				took = min(took, int64(after.TotalAlloc-before.TotalAlloc))
 			}
@@ -76,7 +76,7 @@ func TestNumbersThatAreSlowToParseAreLimited(t *testing.T) {
 	} {
 		for _, n := range []int{8, 9} {
 			body := `{"decline":{"filters":{` + list(n, `"refuse_seconds":`+number) + `}}}`
-			if err := decode(JSON, []byte(body), &scheduler.Call{}); (err != nil) != (slow && n == 9) {
+			if err := decode(JSON, []byte(body), &scheduler.Call{}, maxFloats); (err != nil) != (slow && n == 9) {
 				t.Errorf("%d times %.30s: got error %v", n, number, err)
 			}
 		}
@@ -92,7 +92,7 @@ func TestFloatsAreLimited(t *testing.T) {
 			`{"accept":{"filters":{},"operations":{"launch":{"task_infos":{"health_check":{"http":{"statuses":[` + list(n, `0.50000000000000000`) +
 				`]}}}},"launch":null}}}`,
 		} {
-			if err := decode(JSON, []byte(body), &scheduler.Call{}); (err == nil) != accepted {
+			if err := decode(JSON, []byte(body), &scheduler.Call{}, maxFloats); (err == nil) != accepted {
 				t.Errorf("%d numbers in %.50s: got error %v", n, body, err)
 			}
 		}

@@ -41,7 +41,7 @@ func TestBodiesThatGrow(t *testing.T) {
 		if _, err := decodedSize(Protobuf, []byte(body), &scheduler.Call{}); err != nil {
 			t.Errorf("decodedSize(%q): got %v, want no error", body, err)
 		}
-		if err := decode(Protobuf, []byte(body), &scheduler.Call{}); err == nil || err.Error() != "400 Failed to parse body into Call protobuf" {
+		if err := decode(Protobuf, []byte(body), &scheduler.Call{}, maxFloats); err == nil || err.Error() != "400 Failed to parse body into Call protobuf" {
 			t.Errorf("decode(%q): got %v, want a 400", body, err)
 		}
 	}

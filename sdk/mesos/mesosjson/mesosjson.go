@@ -50,7 +50,7 @@ type Limits struct {
 	// there is no limit, because one response can contain numbers from many calls.
 	Extremes int
 	// Floats limits how many numbers are parsed as floats, including those that a duplicate key overwrites. Even one that looks ordinary can
-	// take ten times as long as usual. By default, there is no limit.
+	// take ten times as long as usual. By default, there is no limit. A negative value allows none.
 	Floats int
 }
 

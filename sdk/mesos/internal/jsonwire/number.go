@@ -39,6 +39,9 @@ func (d *Decoder) float(name string, tok []byte) float64 {
 	if err != nil {
 		d.fail(name, "Number out of range")
 	}
+	if d.limits.Floats < 0 {
+		d.fail(name, "Floating-point numbers are not allowed here")
+	}
 	if d.floats++; d.limits.Floats > 0 && d.floats > d.limits.Floats {
 		d.fail(name, "More than %d floating-point numbers are not allowed; use several calls", d.limits.Floats)
 	}
