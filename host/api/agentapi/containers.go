@@ -56,8 +56,9 @@ func (e *Endpoints) addUsage(ctx context.Context, all []container, ids []string)
 	if len(ids) == 0 {
 		return
 	}
-	usage, err := e.Agent.Usage(ctx, ids)
-	if err != nil && ctx.Err() == nil {
+	// Isolators keep measuring if the call is canceled. So a client that hangs up must not get its turn back before they're done.
+	usage, err := e.Agent.Usage(context.WithoutCancel(ctx), ids)
+	if err != nil {
 		e.Log.Warn("container usage is incomplete", "error", err)
 	}
 	statuses, _ := e.Agent.Status(ctx, ids) // as for the usage
