@@ -30,7 +30,7 @@ type principalKey struct{}
 
 // withCaller adds what the master says about a request to its context.
 func withCaller(api http.Handler, ask Ask) http.Handler {
-	turns := access.NewShares(1)
+	turns, open := access.NewShares(1), endpoint.NewAllowance(maxOpen)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var c caller
 		encoded, err := base64.StdEncoding.DecodeString(r.Header.Get(callerHeader))
@@ -38,6 +38,13 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 			endpoint.Fail(w, endpoint.BadRequest("The master didn't say who is calling"))
 			return
 		}
+		// The master stops counting a request when its client hangs up. But it keeps its place in the tunnel until the handler returns.
+		leave, err := open.Admit(r.Context(), c.Who)
+		if err != nil {
+			endpoint.Fail(w, err)
+			return
+		}
+		defer leave()
 		ctx := context.WithValue(r.Context(), principalKey{}, c.Who)
 		if c.Request != "" {
 			ctx = access.WithSecond(ctx, secondOpinion(inTurn(ask, turns, c.Who), c.Request))
