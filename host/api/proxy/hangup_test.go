@@ -56,3 +56,27 @@ func TestAbandonedRequestsLeaveRoomInTheTunnel(t *testing.T) {
 		}
 	})
 }
+
+// A response is in memory until it's closed, even if its client has shut down its side of the connection.
+func TestResponseCountsUntilItIsClosed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, who := proxyTo(t, func(http.ResponseWriter, *http.Request) {}), access.Principal{Name: "greedy"}
+		ctx, halfClose := context.WithCancel(t.Context())
+		defer halfClose()
+		resp, err := p.Do(who, "a", httptest.NewRequestWithContext(ctx, http.MethodGet, "/files/download", nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		halfClose()
+		synctest.Wait()
+		if release, err := p.open.Take(t.Context(), who, maxOpen); err == nil {
+			release()
+			t.Error("the open response doesn't count")
+		}
+		_ = resp.Body.Close()
+		if _, err := p.open.Take(t.Context(), who, maxOpen); err != nil {
+			t.Errorf("after the response was closed: %v", err)
+		}
+	})
+}

@@ -110,13 +110,13 @@ func (p *Proxy) Do(who access.Principal, agent string, r *http.Request) (*http.R
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(r.Context())
-	context.AfterFunc(ctx, leave)
+	end := sync.OnceFunc(func() { cancel(); leave() }) // not when ctx ends: a client can half-close, and leave the response in memory
 	resp, err := p.tunnels.roundTrip(connection, p.outgoing(ctx, who, r))
 	if err != nil {
-		cancel()
+		end()
 		return nil, endpoint.Errorf(http.StatusBadGateway, "The master can't reach agent %s: %v", agent, err)
 	}
-	resp.Body = cancelingBody{resp.Body, cancel}
+	resp.Body = cancelingBody{resp.Body, end}
 	if err := defuse(resp, agent); err != nil {
 		_ = resp.Body.Close()
 		return nil, err
