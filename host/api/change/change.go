@@ -163,7 +163,7 @@ func (s *Sender) await(ctx context.Context, c Change) error {
 	if c.Queued != nil {
 		c.Queued()
 	}
-	return reply.wait(ctx)
+	return reply.wait() // even if the client hangs up: the change counts until the state machine is done with it
 }
 
 func (s *Sender) enqueue(ctx context.Context, event master.Event) error {

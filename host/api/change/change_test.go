@@ -29,9 +29,9 @@ func TestOnePrincipalHasFewChangesInTheQueue(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
 				queue := busyMaster{make(chan master.Event, 200)}
 				sender := NewSender(queue, access.NewAuditor(slog.New(slog.DiscardHandler)), NewReplies(), nil)
+				defer func() { cancel(); synctest.Wait(); sender.replies.Abandon() }()
 				var replied []func()
 				send := func(who string) {
 					c := Change{
@@ -100,5 +100,30 @@ func TestOnePrincipalHasFewChangesAtTheAllocator(t *testing.T) {
 			t.Errorf("%d changes were made after the allocator has hung for %v, want %d", n, maxConsidering, 2*maxWorking+1)
 		}
 		time.Sleep(2 * maxConsidering) // all goroutines must end
+	})
+}
+
+// A client can't put more changes into the queue by hanging up.
+func TestChangesCountAfterHangup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue, replies := busyMaster{make(chan master.Event, 200)}, NewReplies()
+		defer replies.Abandon()
+		sender := NewSender(queue, access.NewAuditor(slog.New(slog.DiscardHandler)), replies, nil)
+		for range 2 * maxWorking {
+			ctx, hangUp := context.WithCancel(t.Context())
+			go func() {
+				_ = sender.Send(ctx, Change{
+					Who: access.Principal{Name: "greedy"}, Authorize: func(context.Context) (d Decision, err error) { return d, nil },
+					Event: func(id master.ReplyID) master.Event { return master.KillTask{Reply: id} },
+				})
+			}()
+			synctest.Wait()
+			hangUp()
+			synctest.Wait()
+		}
+		if n := len(queue.events); n != maxWorking {
+			t.Errorf("%d changes are in the queue, want %d", n, maxWorking)
+		}
 	})
 }

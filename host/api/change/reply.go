@@ -1,7 +1,6 @@
 package change
 
 import (
-	"context"
 	"net/http"
 	"sync"
 	"time"
@@ -58,15 +57,8 @@ func (r *Replies) expect() *pending {
 	return p
 }
 
-// wait waits for the reply. It returns nil for a success, an *endpoint.Error for any other reply, or ctx's error.
-func (p *pending) wait(ctx context.Context) error {
-	select {
-	case r := <-p.reply:
-		return failure(r)
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+// wait waits for the reply. It returns nil for a success, and an *endpoint.Error for any other reply.
+func (p *pending) wait() error { return failure(<-p.reply) }
 
 // drop releases the ID. A reply that arrives later is discarded.
 func (p *pending) drop() {
