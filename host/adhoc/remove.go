@@ -40,6 +40,9 @@ func (t *Table) Remove(ctx context.Context, c *Container) error {
 	return nil
 }
 
+// deletionsAtOnce is how many sandboxes of one owner are deleted at a time. Each keeps a thread busy, for as long as its container likes.
+const deletionsAtOnce = 4
+
 // erase removes one container. Its name stays taken until its sandbox and its record are gone.
 func (t *Table) erase(c *Container) error {
 	c.removing.Lock()
@@ -48,7 +51,8 @@ func (t *Table) erase(c *Container) error {
 		return nil
 	}
 	if !c.Session() {
-		if err := trash.Remove(t.config.Folder, c.Sandbox); err != nil {
+		err := t.deleting.Do(context.Background(), c.Owner, deletionsAtOnce, func() error { return trash.Remove(t.config.Folder, c.Sandbox) })
+		if err != nil {
 			return fmt.Errorf("remove sandbox: %w", err)
 		}
 		if err := t.config.Store.Delete(c.ID); err != nil {

@@ -74,8 +74,9 @@ type record struct {
 
 // Table has the containers that clients have launched. It is safe for concurrent use.
 type Table struct {
-	config Config
-	adding turn.Lines // by root
+	config   Config
+	adding   turn.Lines // by root
+	deleting turn.Lines // by owner
 
 	mu           sync.Mutex // hold it briefly: it blocks the events of all containers
 	byName, byID map[string]*Container
