@@ -39,7 +39,7 @@ func TestFewStatesAreReadAtATime(t *testing.T) {
 		paths []string
 	}{
 		"master": {newCluster(t, options{authn: basic(t)}).api, []string{"/state", "/tasks", "/metrics"}},
-		"agent":  {agent, []string{"/state", "/metrics", "/metrics/snapshot"}},
+		"agent":  {agent, []string{"/state", "/metrics", "/metrics/snapshot", "/containerizer/debug"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -13,6 +13,11 @@ func (e *Endpoints) pending(w http.ResponseWriter, r *http.Request, who access.P
 	if err := e.Control.CheckRead(r.Context(), who, "/containerizer/debug"); err != nil {
 		return endpoint.AccessError(err)
 	}
+	done, err := e.Reading.Admit(r.Context(), who)
+	if err != nil {
+		return err
+	}
+	defer done()
 	_, ids, err := e.visible(r.Context(), who, selection{})
 	if err != nil {
 		return err
