@@ -3,6 +3,7 @@
 package keeper
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -138,7 +139,7 @@ func (c *Command) Wait() isolator.ExitStatus {
 	}
 	_ = c.cmd.Wait() // ProcessState has the result
 	if self, err := processOf(os.Getpid()); err == nil {
-		self.killSession(self.pid)
+		self.killSession(context.Background(), self.pid)
 	}
 	return StatusOf(c.cmd.ProcessState.Sys().(syscall.WaitStatus))
 }

@@ -36,7 +36,7 @@ const (
 // because the environment may contain secrets.
 func (f folder) launch(ctx context.Context, r Runner) error {
 	if last, err := f.process(holderFile); err == nil {
-		last.killSession(0) // it has ended, but what it started may be running
+		last.killSession(ctx, 0) // it has ended, but what it started may be running
 	}
 	if err := os.Remove(f.path(holderFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -67,7 +67,7 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 		return err
 	}
 	go func() { _ = cmd.Wait() }() // its files say how it ended
-	stop := context.AfterFunc(ctx, func() { holder.killSession(0) })
+	stop := context.AfterFunc(ctx, func() { holder.killSession(context.WithoutCancel(ctx), 0) })
 	defer stop()
 	answer, _ := io.ReadAll(io.LimitReader(answers, 64<<10))
 	switch text := strings.TrimSpace(string(answer)); {
@@ -119,7 +119,7 @@ func (f folder) letGo() error {
 }
 
 // kill kills everything in the container except for the holder, which writes the exit status.
-func (f folder) kill() error {
+func (f folder) kill(ctx context.Context) error {
 	// If the holder is about to start the command, it finds this file.
 	if err := os.WriteFile(f.path(killedFile), nil, 0o600); err != nil {
 		return err
@@ -128,13 +128,13 @@ func (f folder) kill() error {
 	if err != nil {
 		return err
 	}
-	holder.killSession(holder.pid)
+	holder.killSession(ctx, holder.pid)
 	first, err := f.process(firstFile)
 	if err != nil {
 		return err
 	}
 	if first != holder {
-		first.killSession(0)
+		first.killSession(ctx, 0)
 	}
 	return f.letGo()
 }

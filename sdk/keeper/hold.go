@@ -3,6 +3,7 @@
 package keeper
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -102,7 +103,7 @@ func (f folder) run(r Runner, signals <-chan os.Signal) (isolator.ExitStatus, er
 		}
 	}
 	if failed != nil || f.has(killedFile) { // whoever killed the container may not have seen what Start has just made
-		if err := f.kill(); err != nil {
+		if err := f.kill(context.Background()); err != nil {
 			return killed, err
 		}
 	}

@@ -105,7 +105,7 @@ func (k *Keeper) Wait(ctx context.Context, r isolator.WaitRequest) (isolator.Exi
 }
 
 // Signal sends a signal to the command. SIGKILL ends everything in the container.
-func (k *Keeper) Signal(_ context.Context, r isolator.SignalRequest) error {
+func (k *Keeper) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	f, first, err := k.launched(r.Container)
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (k *Keeper) Signal(_ context.Context, r isolator.SignalRequest) error {
 	if s := syscall.Signal(r.Signal); s != syscall.SIGKILL {
 		return syscall.Kill(holder.pid, s) // the holder passes it on
 	}
-	return f.kill()
+	return f.kill(ctx)
 }
 
 // Kill kills everything in the container and waits for its end. The container's folder stays until Cleanup.
@@ -131,7 +131,7 @@ func (k *Keeper) Kill(ctx context.Context, c isolator.Container) error {
 		if err != nil {
 			continue
 		}
-		p.killSession(0)
+		p.killSession(ctx, 0)
 		if err := p.ended(ctx); err != nil {
 			return fmt.Errorf("end container %s: %w", c.ID, err)
 		}

@@ -70,25 +70,30 @@ func readable(fd uintptr) bool {
 	return n > 0
 }
 
-// killSession kills all processes of the session that p leads, except for spared. It repeats this until none are left. The
-// kernel doesn't reuse a session's ID while the session has members.
-func (p process) killSession(spared int) {
-	for left := true; left; {
+// killSession kills all processes of the session that p leads, except for spared. It repeats this until none are left, or ctx
+// ends. The kernel doesn't reuse a session's ID while the session has members.
+func (p process) killSession(ctx context.Context, spared int) {
+	for {
 		if _, _, started := procstat.Read(p.pid); started != "" && started != p.started {
 			return
 		}
-		left = false
+		var killed []process
 		all, _ := filepath.Glob("/proc/[0-9]*")
 		for _, entry := range all {
 			pid, err := strconv.Atoi(filepath.Base(entry))
-			state, session, _ := procstat.Read(pid)
+			state, session, started := procstat.Read(pid)
 			if err == nil && pid != spared && session == strconv.Itoa(p.pid) && !procstat.Ended(state) {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
-				left = true
+				killed = append(killed, process{pid, started})
 			}
 		}
-		if left {
-			time.Sleep(time.Millisecond) // they need a moment to end
+		if len(killed) == 0 {
+			return
+		}
+		for _, k := range killed { // a task can make its processes survive SIGKILL for as long as it likes
+			if k.ended(ctx) != nil {
+				return
+			}
 		}
 	}
 }

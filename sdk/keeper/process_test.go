@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -45,6 +47,36 @@ func TestWaitingDoesntPoll(t *testing.T) { //nolint:paralleltest // it counts th
 		t.Errorf("waiting for a running process made %d read calls, and ended with %v", n, err)
 	}
 	if err := errors.Join(cmd.Cancel(), p.ended(t.Context())); err != nil {
+		t.Error(err)
+	}
+}
+
+// A traced process stops on its way out, even after SIGKILL.
+func TestKillingDoesntPoll(t *testing.T) { //nolint:paralleltest // it counts the calls of the whole process
+	runtime.LockOSThread() // this thread is the tracer
+	defer runtime.UnlockOSThread()
+	pid, err := syscall.ForkExec("/bin/sleep", []string{"sleep", "1000"}, &syscall.ProcAttr{Sys: &syscall.SysProcAttr{Setsid: true, Ptrace: true}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wait := func() error {
+		_, err := syscall.Wait4(pid, nil, 0, nil)
+		return err
+	}
+	if err := errors.Join(wait(), syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXIT), syscall.Kill(pid, syscall.SIGKILL), wait()); err != nil {
+		t.Fatal(err)
+	}
+	p, err := processOf(pid)
+	ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer stop()
+	before := readCalls(t)
+	p.killSession(ctx, 0)
+	n := readCalls(t) - before
+	all, _ := os.ReadDir("/proc")
+	if once := 2 * len(all); ctx.Err() == nil || n > 2*once {
+		t.Errorf("killing made %d read calls, where one look at all processes takes about %d; the context has the error %v", n, once, ctx.Err())
+	}
+	if err := errors.Join(err, syscall.PtraceDetach(pid), wait()); err != nil {
 		t.Error(err)
 	}
 }
