@@ -101,11 +101,34 @@ func (r runtime) remove(ctx context.Context) error {
 		err = errors.Join(err, e)
 	}
 	for _, folder := range r.cgroups() {
-		if e := os.Remove(folder); e != nil && !errors.Is(e, fs.ErrNotExist) {
-			err = errors.Join(err, e)
-		}
+		err = errors.Join(err, removeCgroup(ctx, folder))
 	}
 	return err
+}
+
+// removeCgroup kills the processes in a cgroup, and removes it. A runtime that was killed halfway leaves processes that only its cgroups
+// know about. A task can cause that, with an /etc/passwd that never ends.
+func removeCgroup(ctx context.Context, folder string) error {
+	for pause := time.Millisecond; ; pause *= 2 {
+		err := os.Remove(folder)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if !errors.Is(err, syscall.EBUSY) {
+			return err
+		}
+		text, _ := os.ReadFile(filepath.Join(folder, "cgroup.procs")) // Remove reports what's wrong
+		for _, field := range strings.Fields(string(text)) {
+			if pid, _ := strconv.Atoi(field); pid > 0 { // 0 is a process in another PID namespace
+				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+			}
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
 
 const cgroupTop = "/sys/fs/cgroup"

@@ -4,7 +4,9 @@ package oci
 
 import (
 	"bufio"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -39,5 +41,31 @@ func TestLongAnswerIsNotKept(t *testing.T) {
 	c.Runtime.Path = "/bin/true"
 	if err := c.Start(); err == nil || answer.Len() == 0 {
 		t.Errorf("Start returned %v, and left %d bytes unread", err, answer.Len())
+	}
+}
+
+// A runtime that was killed while it created a container doesn't know the process that it has left.
+func TestRemoveEndsWhatTheRuntimeLeft(t *testing.T) {
+	t.Parallel()
+	r := runtime{Path: "/bin/false", Root: t.TempDir(), ID: "left", Cgroup: fmt.Sprint("mezzo-test-left-", os.Getpid())}
+	folder := filepath.Join(cgroupTop, "freezer", r.Cgroup)
+	if !exists(filepath.Dir(folder)) {
+		folder = filepath.Join(cgroupTop, r.Cgroup)
+	}
+	if err := os.Mkdir(folder, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	defer os.Remove(folder) //nolint:errcheck // only needed if the test fails
+	cmd := exec.CommandContext(t.Context(), "sleep", "1000")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait()   //nolint:errcheck // it's killed
+	defer cmd.Cancel() //nolint:errcheck // it may have ended
+	if err := r.move([]string{folder}, cmd.Process.Pid); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.remove(t.Context()); err != nil || exists(folder) {
+		t.Errorf("the runtime's cgroup is left: %v", err)
 	}
 }
