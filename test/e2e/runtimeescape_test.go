@@ -37,7 +37,7 @@ func TestRuntimesFollowNoLinks(t *testing.T) {
 		return inImage(push(t, registry+"/"+image+":1", busybox(t, v1.Config{}, file{name: name, content: to, mode: -1})))
 	}
 	usual := linked("usual", "top", "/")
-	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	c := cluster.Start(t, cluster.Site{Isolators: func(c *cluster.Cluster) string { return withRuntimes(t, nil)(c) + withVolumes(c) }})
 	f := cluster.Subscribe(t, c)
 	for id, one := range map[string]struct {
 		changes []cluster.Change
@@ -51,7 +51,10 @@ func TestRuntimesFollowNoLinks(t *testing.T) {
 		"dev":        {[]cluster.Change{usual, ownPath("x", "/dev")}, "no volume can be above /dev/null"},
 		"sys":        {[]cluster.Change{usual, ownPath("x", "/sys")}, "no volume can be above /sys/firmware"},
 		"nested":     {[]cluster.Change{usual, ownPath("x", "/dev/x"), ownPath("y", "/dev/x/y")}, "no volume can be above /dev/x/y"},
-		"honest":     {[]cluster.Change{usual, ownPath("x", "/dev/shm"), ownPath("y", "/dev/y")}, "exited with status 0"},
+		"sys-link":   {[]cluster.Change{usual, ownPath("x", "/sys/class/net/lo"), ownPath("y", "/sys/devices/virtual/net/lo/y")}, "can't lead through a link"},
+		"null":       {[]cluster.Change{usual, ownPath("stdout", "/dev/null")}, "no volume can replace it"},
+		"zero-byte":  {[]cluster.Change{usual, volume("tmpfs", "v", "/dev/..\x00", mesos.Volume_RW)}, "has a zero byte"},
+		"honest":     {[]cluster.Change{usual, ownPath("x", "/dev/shm"), ownPath("y", "/dev/y"), ownPath("z", "/sys/class/net")}, "exited with status 0"},
 	} {
 		if s := ending(f, cluster.Shell(id, "exit 0", append(one.changes, byRuntime("runc"), cluster.User("nobody"))...)); !strings.Contains(s.GetMessage(), one.want) {
 			t.Errorf("%s ends with %q, want %q", id, s.GetMessage(), one.want)

@@ -265,12 +265,8 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 			c.Root.Others = append(c.Root.Others, m)
 			continue
 		}
-		// The runtime follows links and makes missing mount points, as root.
-		if info, err := os.Lstat(path); len(c.Root.Mounts) == 0 && (filepath.Dir(path) != "/dev" || err != nil || info.Mode()&os.ModeSymlink != 0) {
-			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: with other runtimes, this path needs an image", m.Destination)
-		}
-		if strings.HasPrefix(path+"/", "/proc/") {
-			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: nothing can be mounted in /proc", m.Destination)
+		if reason := c.refusal(path); reason != "" {
+			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: %s", m.Destination, reason)
 		}
 		if used := c.usedBelow(path, mounts[i+1:]); used != "" && m.Type != "tmpfs" { // it could have links
 			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: with other runtimes, no volume can be above %s", m.Destination, used)
@@ -284,6 +280,29 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 		c.Spec.Mounts = append(c.Spec.Mounts, made)
 	}
 	return nil
+}
+
+// refusal returns why the runtime mustn't mount anything at a path in one of the system folders, or "" if it may. It follows links and
+// makes missing mount points, as root. And usedBelow compares paths as text, so no place may have two of them.
+func (c *Container) refusal(path string) string {
+	in := func(folder string) bool { return strings.HasPrefix(path+"/", folder+"/") }
+	resolved, _ := filepath.EvalSymlinks(path) // empty if it's missing
+	sharedShm := slices.ContainsFunc(c.Spec.Mounts, func(m specs.Mount) bool { return m.Source == "/dev/shm" })
+	switch {
+	case strings.Contains(path, "\x00"): // crun ignores the rest
+		return "the path has a zero byte"
+	case len(c.Root.Mounts) == 0 && (filepath.Dir(path) != "/dev" || resolved != path):
+		return "with other runtimes, this path needs an image"
+	case in("/proc"):
+		return "nothing can be mounted in /proc"
+	case in("/sys") && !in(cgroupTop) && resolved != path:
+		return "with other runtimes, a path in /sys must exist on the machine, and can't lead through a link"
+	case path == os.DevNull: // the runtime would open the file as root, and use it for the standard streams
+		return "with other runtimes, no volume can replace it"
+	case sharedShm && strings.HasPrefix(path, "/dev/shm/"):
+		return "with other runtimes, no volume can be inside the machine's /dev/shm"
+	}
+	return ""
 }
 
 // usedBelow returns a path below a folder at which the runtime is going to make or mount something, or "" if there is none.
