@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -99,4 +101,24 @@ func TestRuntimesReadWithinLimits(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A task can't take the port of an agent that is down, even if all of the agent's containers use other runtimes.
+func TestRuntimesHoldTheAgentsPort(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	f.Run(cluster.Program("stays", []string{"/bin/sleep", "100000"}, byRuntime("crun")))
+	f.Await("stays", mesos.TaskState_TASK_RUNNING)
+	a.Kill()
+	take := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", `import socket, sys
+host, port = sys.argv[1].rsplit(":", 1)
+socket.create_server((host, int(port)))`, a.Address)
+	take.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	if out, err := take.CombinedOutput(); !strings.Contains(string(out), "Address already in use") {
+		t.Errorf("another user can take the port: %s, %v", out, err)
+	}
+	c.Restart(a)
+	f.Kill("stays", -1)
+	f.Await("stays", mesos.TaskState_TASK_KILLED)
 }

@@ -37,6 +37,9 @@ func main() {
 	if len(os.Args) == 3 && os.Args[1] == initproto.RelayArg {
 		beRelay(os.Args[2])
 	}
+	if len(os.Args) == 2 && os.Args[1] == initproto.HoldArg {
+		holdPorts()
+	}
 	if awaitContainer() != nil { // either the agent is gone, or it will notice that we exited
 		os.Exit(failedStatus)
 	}

@@ -29,6 +29,8 @@ func beGuest(_, _ *os.File) {}
 
 func beRelay(string) { os.Exit(failedStatus) }
 
+func holdPorts() { os.Exit(failedStatus) }
+
 func visit(*initproto.Plan) error { return errNeedsLinux }
 
 func awaitExit(int) {}

@@ -62,6 +62,9 @@ func (r *pluginRuntime) create(ctx context.Context, c *container, plan *merged) 
 	if err := r.checkProbes(&c.spec, plan, pid); err != nil {
 		return nil, err
 	}
+	if err := r.launcher.holdPorts(pid, start); err != nil {
+		return nil, err
+	}
 	p := r.newProcess(c, pid, start)
 	c.adopt(p, pid, start)
 	return &heldPlugin{r, c, p}, nil
