@@ -159,7 +159,7 @@ deny contains "teams may run tasks only as their own users, and only administrat
 }
 
 # Teams may mount only volumes whose DRIVER/NAME begins as data.json lists for them. An option can make a driver mount other data
-# under such a name, so only administrators may pass options.
+# under such a name, so teams may pass only the options that data.json lists for them. The secrets of a CSI volume count as options.
 deny contains "teams may mount only their own volumes; data.json lists how their names begin" if {
 	input.action == "run_task"
 	input.subject.authenticated
@@ -168,12 +168,15 @@ deny contains "teams may mount only their own volumes; data.json lists how their
 	not own_volume(volume)
 }
 
-deny contains "only administrators may pass options to volume drivers" if {
+deny contains "teams may pass options and secrets to volume drivers only if data.json lists them as their volume_options" if {
 	input.action == "run_task"
 	input.subject.authenticated
 	not admin
-	input.object.volume_options
+	some option in input.object.volume_options
+	not option in volume_options
 }
+
+volume_options contains option if some option in data.teams[input.subject.principal].volume_options
 
 own_volume(volume) if {
 	some prefix in data.teams[input.subject.principal].volumes

@@ -10,7 +10,7 @@ operator := {"principal": "operator", "authenticated": true, "claims": {}}
 nobody := {"authenticated": false, "claims": {}}
 
 teams := {
-	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "reserve": true, "shrink": true},
+	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "volume_options": ["node_stage_secrets=password"], "reserve": true, "shrink": true},
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
 	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"], "limits": ["mem"]},
 }
@@ -161,6 +161,12 @@ test_teams_mount_their_own_volumes if {
 	not allowed(web, "run_task", object.union(task, {"volumes": ["nfs/web-logs"], "volume_options": ["remote=payroll:"]}))
 	allowed(operator, "run_task", {"volumes": ["nfs/payroll"], "volume_options": ["remote=payroll:"]})
 	allowed(nobody, "run_task", {"volumes": ["nfs/payroll"]})
+}
+
+test_teams_pass_only_listed_options if {
+	task := {"user": "web", "framework": {"principal": "web"}, "volumes": ["nfs/web-logs"]}
+	allowed(web, "run_task", object.union(task, {"volume_options": ["node_stage_secrets=password"]}))
+	not allowed(web, "run_task", object.union(task, {"volume_options": ["node_stage_secrets=password", "node_stage_secrets=remote"]}))
 }
 
 test_teams_keep_their_local_volumes_apart if {

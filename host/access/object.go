@@ -190,7 +190,8 @@ func volumes(info *mesos.TaskInfo) authorizer.Value {
 	return list(names)
 }
 
-// volumeOptions returns what a task passes to volume drivers, as KEY=VALUE.
+// volumeOptions returns what a task passes to volume drivers, as KEY=VALUE. Some drivers take options from secrets, too. Their
+// values must not reach a policy or its log, so only their names are listed.
 func volumeOptions(info *mesos.TaskInfo) authorizer.Value {
 	var options []string
 	for _, v := range info.GetContainer().GetVolumes() {
@@ -200,6 +201,12 @@ func volumeOptions(info *mesos.TaskInfo) authorizer.Value {
 		csi := v.GetSource().GetCsiVolume().GetStaticProvisioning()
 		for key, value := range csi.GetVolumeContext() {
 			options = append(options, key+"="+value)
+		}
+		for name := range csi.GetNodeStageSecrets() {
+			options = append(options, "node_stage_secrets="+name)
+		}
+		for name := range csi.GetNodePublishSecrets() {
+			options = append(options, "node_publish_secrets="+name)
 		}
 		how := csi.GetVolumeCapability().GetMount()
 		for _, flag := range how.GetMountFlags() {

@@ -88,7 +88,7 @@ var kinds = []KindInfo{
 		text("image", "the image that it runs in; not set if it sees the machine's files instead"),
 		texts("images", "all images that it runs in, mounts or just mentions, named as in the task; not set if there are none"),
 		texts("volumes", "the external volumes it uses, each as DRIVER/NAME"),
-		texts("volume_options", "the options that it passes to volume drivers, each as KEY=VALUE; mount_flags and fs_type are those of CSI volumes"),
+		texts("volume_options", "the options that it passes to volume drivers, each as KEY=VALUE; CSI volumes also have mount_flags, fs_type, and the names of their node_stage_secrets and node_publish_secrets"),
 		texts("host_paths", "the paths of the agent's machine that it mounts"),
 		texts("networks", "the networks it's connected to; host is the agent's own"),
 		texts("resources", "the names of the resources it uses, such as gpus"),
