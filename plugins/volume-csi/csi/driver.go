@@ -32,7 +32,7 @@ type Settings struct {
 	Command        []string          `config:"command" doc:"Starts the driver: a program and its arguments. {endpoint} stands for the socket to listen on; it's in the variable CSI_ENDPOINT, too."`
 	AccessMode     string            `config:"access_mode" default:"SINGLE_NODE_WRITER" doc:"CSI's access mode for volumes whose tasks don't name one."`
 	FSType         string            `config:"fs_type" doc:"The file system of volumes whose tasks don't name one."`
-	VolumeContext  map[string]string `config:"volume_context" doc:"What the driver needs to know about every volume, such as a server."`
+	VolumeContext  map[string]string `config:"volume_context" doc:"What the driver needs to know about every volume, such as a server. {name} stands for the volume's ID."`
 	StageSecrets   map[string]string `config:"stage_secrets,sensitive" doc:"Secrets for NodeStageVolume."`
 	PublishSecrets map[string]string `config:"publish_secrets,sensitive" doc:"Secrets for NodePublishVolume."`
 
@@ -126,14 +126,19 @@ func (d *driver) capability(c volume.Capability) (*csi.VolumeCapability, error) 
 }
 
 // context returns what the driver learns about a volume: what the operator has set, and what the task adds.
-func (d *driver) context(task map[string]string) (map[string]string, error) {
+func (d *driver) context(name string, task map[string]string) (map[string]string, error) {
 	all := map[string]string{}
 	maps.Copy(all, task)
 	for key, value := range d.settings.VolumeContext {
 		if _, set := task[key]; set {
 			return nil, sdk.Errorf(sdk.InvalidArgument, "tasks can't set %q for volumes of the CSI driver %q, because the plugin's configuration does", key, d.name)
 		}
-		all[key] = value
+		if strings.Contains(value, "{name}") {
+			if err := volume.CheckName(name); err != nil { // such as a path through a link in another volume
+				return nil, sdk.Errorf(sdk.InvalidArgument, "%w", err)
+			}
+		}
+		all[key] = strings.ReplaceAll(value, "{name}", name)
 	}
 	return all, nil
 }

@@ -120,7 +120,7 @@ func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest)
 	if err != nil {
 		return err
 	}
-	about, err := d.context(r.Options)
+	about, err := d.context(r.Name, r.Options)
 	if err != nil {
 		return err
 	}

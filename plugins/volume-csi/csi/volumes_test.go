@@ -151,3 +151,20 @@ func TestErrors(t *testing.T) {
 		}
 	}
 }
+
+// Some drivers ignore a volume's ID, and find its data only by its context.
+func TestNameInContext(t *testing.T) {
+	t.Parallel()
+	_, s := serve(t)
+	s.VolumeContext = map[string]string{"subdir": "teams/{name}"}
+	v := newVolumes(t, t.TempDir(), s)
+	if got, err := v.drivers[csidriver.Name].context("web-logs", nil); err != nil || got["subdir"] != "teams/web-logs" {
+		t.Errorf("the driver gets %v, %v", got, err)
+	}
+	if _, err := v.Mount(t.Context(), ask); sdk.CodeOf(err) != sdk.InvalidArgument {
+		t.Errorf("an ID with a slash: %v", err)
+	}
+	if err := v.Unmount(t.Context(), undo); err != nil {
+		t.Error(err)
+	}
+}
