@@ -37,7 +37,7 @@ type quota struct {
 
 const blockSize = 512
 
-func (q quota) bytes() uint64 { return q.Blocks * blockSize }
+func (q quota) bytes() uint64 { return max(q.Blocks*blockSize, q.Files*leastFileSize) }
 
 // Commands of quotactl(2) for XFS.
 const (
@@ -109,12 +109,13 @@ func (i *Isolator) startProject(ctx context.Context, h *handle) error {
 }
 
 func (i *Isolator) setQuota(folder *os.File, project uint32, limit uint64) error {
-	q := quota{Version: 1, ID: project, Fields: 1<<2 | 1<<3} // both limits of blocks
+	q := quota{Version: 1, ID: project, Fields: 0b1111} // the soft and hard limits of files and of blocks
 	if limit > 0 && i.config.OverQuota != "report" {
 		q.HardBlocks = limit / blockSize
 		if i.config.OverQuota == killTask {
 			q.HardBlocks += uint64(i.config.Headroom) / blockSize //nolint:gosec // never negative
 		}
+		q.HardFiles = (q.HardBlocks*blockSize + leastFileSize - 1) / leastFileSize // rounded up, because 0 is no limit
 	}
 	if err := quotactl(folder, setLimits, &q); err != nil {
 		return sdk.Errorf(sdk.FailedPrecondition, "set the quota of project %d: %w", project, err)

@@ -146,6 +146,21 @@ func TestProjectKill(t *testing.T) {
 	}
 }
 
+// XFS doesn't count inodes toward a project's blocks, and a small folder fits into its inode.
+func TestProjectInodes(t *testing.T) {
+	at := mountXFS(t, "loop,prjquota")
+	i := newIsolator(t, Config{Method: methodXFS, OverQuota: denyWrites, FirstID: 7, LastID: 7})
+	makeFile(t, 0, at, "box", "x")
+	c, _ := i.start(t, specOf(t, filepath.Join(at, "box"), 1))
+	made := 0
+	for made < 1000 && os.MkdirAll(filepath.Join(at, "box", fmt.Sprintf("%d/%d/%d", made/100, made/10%10, made%10)), 0o700) == nil {
+		made++
+	}
+	if u, _ := i.usageOf(t, c); made < 200 || made > 256 || *u.DiskUsedBytes != 1<<20 {
+		t.Errorf("with 1 MB, a container has made %d folders, which count as %d bytes", made, *u.DiskUsedBytes)
+	}
+}
+
 func TestNoProjectQuotas(t *testing.T) {
 	at := mountXFS(t, "loop")
 	i := newIsolator(t, Config{Method: methodXFS, OverQuota: killTask, FirstID: 7, LastID: 8})

@@ -18,6 +18,9 @@ const deepest = 200
 // errTooDeep means that a task has nested its folders too deeply to measure them.
 var errTooDeep = fmt.Errorf("folders are nested more than %d deep, which can't be measured", deepest)
 
+// leastFileSize is what a file or folder counts as at least. Empty ones take no blocks, but the disk has only so many inodes.
+const leastFileSize = 4096
+
 // stepSize is how many files are measured before it's another container's turn.
 const stepSize = 500
 
@@ -59,7 +62,7 @@ const folderFlags = unix.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_
 // remembering which files were seen.
 func size(s *unix.Stat_t) uint64 {
 	const block = 512
-	n := uint64(s.Blocks) * block //nolint:gosec // never negative
+	n := max(uint64(s.Blocks)*block, leastFileSize) //nolint:gosec // never negative
 	if s.Mode&unix.S_IFMT != unix.S_IFDIR && s.Nlink > 1 {
 		n /= s.Nlink
 	}

@@ -222,3 +222,15 @@ func TestWalkMemory(t *testing.T) {
 		t.Errorf("a walk in %d folders holds %d bytes", depth, held)
 	}
 }
+
+// Empty files take no blocks, but a task could use up the disk's inodes with them.
+func TestEmptyFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for n := range 1000 {
+		makeFile(t, 0, dir, strconv.Itoa(n))
+	}
+	if n := measured(t, dir); n < 1000*4096 || n > 1100*4096 {
+		t.Errorf("1,000 empty files count as %d bytes, want 4 KiB each", n)
+	}
+}
