@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -38,6 +39,7 @@ type Volumes struct {
 	drivers map[string]Driver
 	records checkpoint.Store[record]
 	logger  *slog.Logger
+	turns   turns
 	waiting sync.Map // the IDs of records whose driver must be running before they can be unmounted
 }
 
@@ -131,7 +133,10 @@ func (v *Volumes) mount(ctx context.Context, r volume.MountRequest, options map[
 	if err := v.records.Save(r.Instance, r.Volume, now); err != nil {
 		return volume.Mounted{}, err
 	}
-	if now.Path, err = v.client.mount(ctx, now, options); err != nil {
+	if err := v.turns.do(ctx, r.Driver, strconv.Itoa(int(r.UID)), func() (err error) {
+		now.Path, err = v.client.mount(ctx, now, options)
+		return err
+	}); err != nil {
 		return volume.Mounted{}, err
 	}
 	mounted := volume.Mounted{Path: filepath.Clean(now.Path)}
@@ -170,7 +175,7 @@ func (v *Volumes) Recover(_ context.Context, r volume.RecoverRequest) ([]string,
 // when it starts. A driver that answers with an error may have forgotten the volume, or may never have mounted it. So the error
 // only counts if there is still a mount that works.
 func (v *Volumes) undo(ctx context.Context, old record) error {
-	err := v.client.unmount(ctx, old)
+	err := v.turns.do(ctx, old.Driver, "", func() error { return v.client.unmount(ctx, old) })
 	if err != nil && !sdk.CodeOf(err).Final() {
 		if _, again := v.waiting.LoadOrStore(old.ID, true); !again {
 			v.logger.Warn("volume is not unmounted yet; waiting for its driver", "driver", old.Driver, "volume", old.Name, "error", err)

@@ -1,0 +1,37 @@
+//go:build linux
+
+package docker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/sdk"
+)
+
+// longestTurn keeps a slow call from holding up the others.
+const longestTurn = time.Second
+
+// turns gives each driver one mount or unmount at a time. With several at once, rclone can hang until it's restarted. Users take turns,
+// so that one with many volumes doesn't keep the others waiting. The zero value is ready.
+type turns struct{ users, drivers turn.Lines }
+
+// do calls f when it's the user's turn. Unmounts have no user, and count as one.
+func (t *turns) do(ctx context.Context, driver, user string, f func() error) error {
+	const busy = "driver %q is busy with other volumes: %w"
+	leaveUser, err := t.users.Take(ctx, driver+"/"+user, 1)
+	if err != nil {
+		return sdk.Errorf(sdk.Unavailable, busy, driver, err)
+	}
+	leaveDriver, err := t.drivers.Take(ctx, driver, 1)
+	if err != nil {
+		leaveUser()
+		return sdk.Errorf(sdk.Unavailable, busy, driver, err)
+	}
+	leave := sync.OnceFunc(func() { leaveDriver(); leaveUser() })
+	defer leave()
+	defer time.AfterFunc(longestTurn, leave).Stop()
+	return f()
+}

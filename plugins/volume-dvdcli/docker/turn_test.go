@@ -1,0 +1,65 @@
+//go:build linux
+
+package docker
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/volume"
+)
+
+// heldClient reports each mount, and holds it until the test lets it go.
+type heldClient struct {
+	api
+	folder string
+	begun  chan string
+	finish chan struct{}
+}
+
+func (heldClient) create(context.Context, record, map[string]string) error { return nil }
+
+func (c heldClient) mount(_ context.Context, v record, _ map[string]string) (string, error) {
+	c.begun <- v.Name
+	<-c.finish
+	return c.folder, nil
+}
+
+// A driver gets one mount at a time, users take turns, and a mount that hangs holds up others only briefly.
+func TestMountsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Config{Mode: "api"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := heldClient{folder: t.TempDir(), begun: make(chan string, 10), finish: make(chan struct{})}
+		v.client = c
+		var all sync.WaitGroup
+		defer all.Wait()
+		defer close(c.finish)
+		for n, uid := range []uint32{1, 1, 1, 1, 2} {
+			all.Go(func() {
+				name := strconv.Itoa(n)
+				if _, err := v.Mount(t.Context(), volume.MountRequest{Instance: "agent", Volume: name, Name: name, Driver: "d", UID: uid}); err != nil {
+					t.Error(err)
+				}
+			})
+			synctest.Wait()
+		}
+		if len(c.begun) != 1 {
+			t.Fatalf("the driver gets %d mounts at once", len(c.begun))
+		}
+		began := time.Now()
+		if got := []string{<-c.begun, <-c.begun}; !slices.Equal(got, []string{"0", "4"}) || time.Since(began) != longestTurn {
+			t.Errorf("after %s, the driver has got %v", time.Since(began), got)
+		}
+	})
+}
