@@ -20,6 +20,8 @@ import (
 	"github.com/containernetworking/cni/pkg/invoke"
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/containernetworking/cni/pkg/version"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 const (
@@ -34,8 +36,9 @@ const (
 // runner runs CNI plugins.
 type runner struct {
 	version.PluginDecoder
-	timeout time.Duration
-	slots   sync.Map // see slotsOf
+	timeout  time.Duration
+	slots    sync.Map // see slotsOf
+	firewall firewall
 }
 
 // queue is a principal's containers that wait to be connected, or those that wait to be disconnected.
@@ -70,25 +73,45 @@ func (r *runner) inSlot(ctx context.Context, q queue, f func() error) error {
 }
 
 // run runs a CNI plugin and returns what it prints. If the plugin takes too long, run kills it with everything that it has started.
-func (r *runner) run(ctx context.Context, path string, stdin []byte, env []string) ([]byte, error) {
-	ctx, stop := context.WithTimeout(ctx, r.timeout)
-	defer stop()
+func (r *runner) run(ctx context.Context, principal, path string, stdin []byte, env []string) ([]byte, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 	var out, complaints output
 	cmd := exec.CommandContext(ctx, path)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = environment(env), bytes.NewReader(stdin), &out, &complaints
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
-	err := cmd.Run()
+	err := cmd.Start()
+	if err == nil {
+		paused, leave := func() time.Duration { return 0 }, func() {}
+		if usesFirewall(path) {
+			paused, leave = r.firewall.join(principal, cmd.Process)
+		}
+		go func() { stop(outlast(ctx, r.timeout, paused)) }()
+		err = cmd.Wait()
+		leave()
+	}
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay): // the latter if it left a process that keeps its output open
 		return out.text.Bytes(), nil
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		return nil, fmt.Errorf("it didn't finish within %v and was killed%s", r.timeout, complaints.quote())
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
 	return nil, failure(err, &out, &complaints)
+}
+
+// outlast returns context.DeadlineExceeded when a CNI plugin has run for the timeout, not counting its pauses. If ctx ends first, it
+// returns that error.
+func outlast(ctx context.Context, timeout time.Duration, paused func() time.Duration) error {
+	for start, left := time.Now(), timeout; left > 0; left = timeout + paused() - time.Since(start) {
+		if err := backoff.Sleep(ctx, max(left, tick)); err != nil {
+			return err
+		}
+	}
+	return context.DeadlineExceeded
 }
 
 // FindInPath returns the path of a CNI plugin.

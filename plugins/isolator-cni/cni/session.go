@@ -19,7 +19,8 @@ import (
 // the container's address. libcni keeps results only when all plugins have succeeded, so the session keeps them in a file.
 type session struct {
 	*runner
-	file string
+	principal string
+	file      string
 }
 
 const resultKey = "prevResult"
@@ -45,7 +46,7 @@ func (s *session) ExecPlugin(ctx context.Context, path string, stdin []byte, env
 			}
 		}
 	}
-	return s.run(ctx, path, stdin, env)
+	return s.run(ctx, s.principal, path, stdin, env)
 }
 
 func (s *session) keep(result json.RawMessage) error {
