@@ -21,6 +21,7 @@ type Config struct {
 	PluginDirs   []string      `config:"plugin_dirs" default:"[\"/opt/cni/bin\", \"/usr/lib/cni\"]" min:"1" doc:"Folders to search for CNI plugins."`
 	Timeout      time.Duration `config:"timeout" default:"20s" min:"1s" max:"10m" doc:"How long a CNI plugin may take. After that it's killed, and the launch fails."`
 	MaxAddresses *int          `config:"max_addresses_per_principal" min:"0" doc:"How many containers of one principal can have an address in each network. 0 means no limit. The default is three quarters of the addresses that other principals have left, or 250 if the network doesn't use host-local. Frameworks without a principal have no limit."`
+	MaxMappings  int           `config:"max_port_mappings_per_principal" default:"1000" min:"0" doc:"How many port mappings the containers of one principal can have together. Each one makes all launches in networks a little slower. 0 means no limit. Frameworks without a principal have no limit."`
 	Ports        *Ports        `config:"ports" doc:"Checks the ports of tasks that use the machine's network. Without this block, they can listen on any port."`
 	DNS          []DNS         `config:"dns" doc:"DNS servers for containers in networks whose CNI plugins don't return any. The first block that applies to a network is used. Without one, containers use the machine's servers."`
 }

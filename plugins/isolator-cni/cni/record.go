@@ -41,6 +41,15 @@ type connection struct {
 	size int // of the network; see network.size
 }
 
+// mappings returns how many port mappings the container has.
+func (r *record) mappings() (n int) {
+	for _, c := range r.Connections {
+		ports, _ := c.Capabilities[portsCapability].([]any)
+		n += len(ports)
+	}
+	return n
+}
+
 const recordName = "record.json"
 
 // folder returns where a container's record and files are.

@@ -17,6 +17,7 @@ const blindLimit = 250
 type holder struct {
 	principal string
 	networks  []string
+	mappings  int // of ports
 }
 
 // holders has the containers that have a record. Recover fills it. That is enough during a reload, too: the agent waits for the
@@ -28,7 +29,7 @@ type holders struct {
 
 // add counts a container. The caller holds the lock.
 func (h *holders) add(container string, r *record) {
-	one := holder{principal: r.Principal}
+	one := holder{principal: r.Principal, mappings: r.mappings()}
 	for _, c := range r.Connections {
 		one.networks = append(one.networks, c.Network)
 	}
@@ -55,6 +56,16 @@ func (h *holders) count(principal, network string) (own, others int) {
 	return own, others
 }
 
+// mappingsOf returns how many port mappings a principal has. The caller holds the lock.
+func (h *holders) mappingsOf(principal string) (n int) {
+	for _, one := range h.all {
+		if one.principal == principal {
+			n += one.mappings
+		}
+	}
+	return n
+}
+
 // recount counts a container that an earlier process has connected.
 func (i *Isolator) recount(c isolator.Container) {
 	i.holders.mu.Lock()
@@ -64,7 +75,8 @@ func (i *Isolator) recount(c isolator.Container) {
 	}
 }
 
-// admit counts a container, unless its principal already has its share of the addresses in one of the networks.
+// admit counts a container, unless its principal already has its share of the addresses in one of the networks, or would have
+// too many port mappings.
 func (i *Isolator) admit(c isolator.Container, r *record) error {
 	i.holders.mu.Lock()
 	defer i.holders.mu.Unlock()
@@ -77,6 +89,13 @@ func (i *Isolator) admit(c isolator.Container, r *record) error {
 		if most, why := i.config.share(to.size, others); most > 0 && own >= most {
 			return sdk.Errorf(sdk.FailedPrecondition, "principal %q already has %d addresses in network %q on this agent, and the limit is %d%s; "+
 				"use another agent, or raise max_addresses_per_principal in the config of isolator-cni", r.Principal, own, to.Network, most, why)
+		}
+	}
+	// Each mapping takes three firewall rules, and CNI plugins list all rules for each container that they connect.
+	if asked, most := r.mappings(), i.config.MaxMappings; asked > 0 && most > 0 && r.Principal != "" {
+		if own := i.holders.mappingsOf(r.Principal); own+asked > most {
+			return sdk.Errorf(sdk.FailedPrecondition, "the task has %d port mappings, principal %q already has %d on this agent, and the limit is %d; "+
+				"use another agent, or raise max_port_mappings_per_principal in the config of isolator-cni", asked, r.Principal, own, most)
 		}
 	}
 	i.holders.add(c.ID, r)

@@ -96,3 +96,40 @@ func TestDefaultShare(t *testing.T) {
 		}
 	}
 }
+
+// The limit on a principal's port mappings covers all its containers and networks, and holds across restarts.
+func TestPortMappingsPerPrincipal(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.config.MaxMappings = 5
+	f.restart()
+	f.plugin("quick", `cat >/dev/null; echo {}`)
+	for _, name := range []string{"blue", "red"} {
+		f.network(name, map[string]any{"type": "quick", "capabilities": map[string]bool{portsCapability: true}})
+	}
+	try := func(id, principal string, blue, red int, fits bool) {
+		t.Helper()
+		s := f.spec(id, "blue", "red")
+		s.Principal, s.Networks[0].Ports, s.Networks[1].Ports = principal, make([]isolator.PortMapping, blue), make([]isolator.PortMapping, red)
+		if _, err := f.i.Prepare(t.Context(), s); fits != (err == nil) || !fits && !strings.Contains(err.Error(), "max_port_mappings_per_principal") {
+			t.Errorf("%s: got %v", id, err)
+		}
+	}
+	try("large", "mallory", 3, 3, false)
+	try("first", "mallory", 2, 2, true)
+	try("second", "mallory", 2, 0, false)
+	f.config.MaxMappings = 3
+	f.restart()
+	if _, err := f.i.Recover(t.Context(), isolator.RecoverRequest{Instance: f.instance}); err != nil {
+		t.Fatal(err)
+	}
+	try("second", "mallory", 1, 0, false)
+	try("plain", "mallory", 0, 0, true)
+	try("shop", "shop", 3, 0, true)
+	try("anonymous", "", 9, 0, true)
+	f.cleanup(f.spec("first"))
+	try("second", "mallory", 3, 0, true)
+	for _, id := range []string{"large", "second", "plain", "shop", "anonymous"} {
+		f.cleanup(f.spec(id))
+	}
+}
