@@ -36,6 +36,7 @@ type Isolator struct {
 	sharing   sync.Mutex      // held by shareNamespaces
 	checked   resource.Ranges // ports that are checked, if Config.Ports is set
 	listeners listeners
+	families  families
 	holders   holders
 }
 
@@ -72,6 +73,9 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	for _, f := range folders {
 		found := isolator.Container{ID: f.Name(), Instance: r.Instance}
 		i.recount(found)
+		if t, err := i.loadTenant(found); err == nil {
+			i.families.set(found.ID, t)
+		}
 		if !known[found.ID] {
 			unknown = append(unknown, found)
 		}
@@ -210,6 +214,7 @@ func (i *Isolator) remove(ctx context.Context, c isolator.Container, r *record) 
 		return err
 	}
 	i.holders.remove(c.ID)
+	i.families.remove(c.ID)
 	_ = os.Remove(filepath.Dir(i.folder(c))) // unless there are other containers
 	return nil
 }

@@ -8,8 +8,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -50,17 +53,74 @@ func (i *Isolator) loadTenant(c isolator.Container) (t tenant, err error) {
 	return t, nil
 }
 
-// familyPorts returns the ports of all containers with the same root. They can share processes, so they share their ports too.
-func (i *Isolator) familyPorts(instance, root string) resource.Ranges {
-	entries, _ := os.ReadDir(filepath.Join(i.data, instance))
-	var all resource.Ranges
-	for _, e := range entries {
-		if t, err := i.loadTenant(isolator.Container{Instance: instance, ID: e.Name()}); err == nil && cmp.Or(t.Root, e.Name()) == root {
-			all = append(all, t.Ports...)
+// families knows the ports of all containers with the same root. They can share processes, so they share their ports too.
+// Recover fills it. The zero value is ready.
+type families struct {
+	mu     sync.Mutex
+	byRoot map[string]*family
+	roots  map[string]string // by container ID
+}
+
+type family struct {
+	members map[string]resource.Ranges // by container ID
+	all     resource.Ranges            // nil after a change
+}
+
+// set notes a container's ports.
+func (f *families) set(container string, t tenant) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.byRoot == nil {
+		f.byRoot, f.roots = map[string]*family{}, map[string]string{}
+	}
+	root := cmp.Or(t.Root, container)
+	if f.byRoot[root] == nil {
+		f.byRoot[root] = &family{members: map[string]resource.Ranges{}}
+	}
+	f.roots[container], f.byRoot[root].members[container], f.byRoot[root].all = root, t.Ports, nil
+}
+
+func (f *families) remove(container string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	root, ok := f.roots[container]
+	if !ok {
+		return
+	}
+	own := f.byRoot[root]
+	delete(f.roots, container)
+	delete(own.members, container)
+	if own.all = nil; len(own.members) == 0 {
+		delete(f.byRoot, root)
+	}
+}
+
+// ports returns the ports of a root's family. The caller must not change them.
+func (f *families) ports(root string) resource.Ranges {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	own := f.byRoot[root]
+	if own == nil {
+		return nil
+	}
+	if own.all == nil {
+		own.all = union(slices.Concat(slices.Collect(maps.Values(own.members))...))
+	}
+	return own.all
+}
+
+// union merges ranges that may overlap. It never returns nil.
+func union(ranges resource.Ranges) resource.Ranges {
+	slices.SortFunc(ranges, func(a, b resource.Range) int { return cmp.Compare(a.Begin, b.Begin) })
+	out := resource.Ranges{}
+	for _, r := range ranges {
+		if last := len(out) - 1; last >= 0 && r.Begin <= out[last].End+1 {
+			out[last].End = max(out[last].End, r.End)
+		} else {
+			out = append(out, r)
 		}
 	}
-	all, _ = resource.NewRanges(all...) // each of them is valid
-	return all
+	return out
 }
 
 // strayPorts returns the ports that a container listens on without having them, and those that it has now.
@@ -71,12 +131,12 @@ func (i *Isolator) strayPorts(c isolator.Container) (stray, has resource.Ranges)
 	}
 	has = t.Ports
 	if stray = i.without(i.listeners.of(t.PIDs, time.Now().Add(-i.listeners.every/2)), has); len(stray) > 0 {
-		has = i.familyPorts(c.Instance, cmp.Or(t.Root, c.ID))
+		has = i.families.ports(cmp.Or(t.Root, c.ID))
 		stray = i.without(stray, has)
 	}
 	if len(stray) > 0 { // the last look may have seen a task that has ended since, and has taken its ports along
 		now := i.listeners.of(t.PIDs, time.Now())
-		stray = i.without(i.without(now, has), i.familyPorts(c.Instance, cmp.Or(t.Root, c.ID)))
+		stray = i.without(i.without(now, has), i.families.ports(cmp.Or(t.Root, c.ID)))
 	}
 	return stray, has
 }

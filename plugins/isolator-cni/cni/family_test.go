@@ -29,8 +29,22 @@ func TestFamilyPorts(t *testing.T) {
 		}
 	}
 	err := f.i.Update(t.Context(), isolator.UpdateRequest{Container: isolator.Container{ID: "1", Instance: f.instance}, Resources: ports("4")})
-	f.restart()
-	if got := f.i.familyPorts(f.instance, "1").String(); err != nil || got != "[2-4]" {
-		t.Error(got, err)
+	want := func(ports string) {
+		t.Helper()
+		if got := f.i.families.ports("1").String(); err != nil || got != ports {
+			t.Errorf("got %s, %v; want %s", got, err, ports)
+		}
 	}
+	want("[2-4]")
+	f.restart()
+	_, err = f.i.Recover(t.Context(), isolator.RecoverRequest{Instance: f.instance})
+	want("[2-4]")
+	// Each member asks at each check, so asking must cost nothing.
+	if first, again := f.i.families.ports("1"), f.i.families.ports("1"); &first[0] != &again[0] {
+		t.Error("the family's ports are collected again")
+	}
+	err = f.i.Update(t.Context(), isolator.UpdateRequest{Container: isolator.Container{ID: "1", Instance: f.instance}, Resources: ports("3")})
+	want("[2-3]") // two members have port 3
+	f.cleanup(f.spec("2"))
+	want("[3-3]")
 }

@@ -104,7 +104,11 @@ func (i *Isolator) saveTenant(c isolator.Container, t tenant) error {
 	if err := os.WriteFile(file+".new", b, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(file+".new", file)
+	if err := os.Rename(file+".new", file); err != nil {
+		return err
+	}
+	i.families.set(c.ID, t)
+	return nil
 }
 
 // Watch reports a container that listens on a port that it doesn't have.
