@@ -4,7 +4,7 @@
 // each container, and runs CNI plugins, which connect the namespace to the networks. It also gives containers their own host
 // name, /etc/hosts and /etc/resolv.conf, and measures their traffic. Containers that ask for no network use the machine's.
 //
-// The package imports only the SDK, libcni, procfs and golang.org/x/sys/unix.
+// The package imports only the SDK, internal/turn, libcni, procfs and golang.org/x/sys/unix.
 package cni
 
 import (
@@ -21,6 +21,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -34,6 +35,7 @@ type Isolator struct {
 	data   string // has a folder for each agent, with a folder for each container
 
 	sharing   sync.Mutex      // held by shareNamespaces
+	searching turn.Lines      // by principal; see searchesAtOnce
 	checked   resource.Ranges // ports that are checked, if Config.Ports is set
 	listeners listeners
 	families  families
@@ -223,7 +225,7 @@ func (i *Isolator) remove(ctx context.Context, c isolator.Container, r *record) 
 func (i *Isolator) disconnectAll(ctx context.Context, c isolator.Container, r *record) error {
 	again := i.begin(c)
 	if again || !r.Connected {
-		if err := endLeftovers(ctx, c.ID); err != nil {
+		if err := i.searching.Do(ctx, r.Principal, searchesAtOnce, func() error { return endLeftovers(ctx, c.ID) }); err != nil {
 			return err
 		}
 	}
@@ -240,16 +242,22 @@ func (i *Isolator) disconnectAll(ctx context.Context, c isolator.Container, r *r
 	if err := errors.Join(errs...); err != nil || !again && r.Connected {
 		return err
 	}
-	for _, from := range r.Connections {
-		if err := freeLeases(ctx, from.Config); err != nil {
-			return err
+	return i.searching.Do(ctx, r.Principal, searchesAtOnce, func() error {
+		for _, from := range r.Connections {
+			if err := freeLeases(ctx, from.Config); err != nil {
+				return err
+			}
 		}
-	}
-	if !again {
-		return nil
-	}
-	return removeRules(ctx, c.ID)
+		if !again {
+			return nil
+		}
+		return removeRules(ctx, c.ID)
+	})
 }
+
+// searchesAtOnce is for how many of a principal's containers the isolator searches all processes, addresses or firewall rules at a time.
+// It does that for each container that is killed while it's being connected.
+const searchesAtOnce = 1
 
 // begin notes in the container's folder that CNI plugins are about to disconnect it, and reports whether they were before.
 func (i *Isolator) begin(c isolator.Container) (again bool) {

@@ -3,11 +3,15 @@
 package cni
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // A task controls its environment, and reading those of all tasks would cost the plugin a lot. So only CNI plugins are examined.
@@ -36,5 +40,25 @@ func TestLeftoversAreNotTasks(t *testing.T) {
 	}
 	if !ended(plugin) || ended(task) {
 		t.Errorf("CNI plugin ended: %v, task ended: %v; want only the first", ended(plugin), ended(task))
+	}
+}
+
+// After an interrupted connection, a container waits for its own principal's searches, but not for those of others.
+func TestSearchesTakeTurns(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	done, err := f.i.searching.Take(t.Context(), "mallory", searchesAtOnce)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer done()
+	c := isolator.Container{ID: "searched", Instance: f.instance}
+	if err := f.i.disconnectAll(t.Context(), c, &record{Principal: "shop"}); err != nil {
+		t.Error(err)
+	}
+	ended, stop := context.WithCancel(t.Context())
+	stop()
+	if err := f.i.disconnectAll(ended, c, &record{Principal: "mallory"}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want it to wait", err)
 	}
 }
