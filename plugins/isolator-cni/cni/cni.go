@@ -36,6 +36,8 @@ type Isolator struct {
 
 	sharing   sync.Mutex      // held by shareNamespaces
 	searching turn.Lines      // by principal; see searchesAtOnce
+	deleting  turn.Lines      // by container ID, so that only one DEL runs for it at a time
+	stale     sync.Map        // *staleMappings by container ID
 	checked   resource.Ranges // ports that are checked, if Config.Ports is set
 	listeners listeners
 	families  families
@@ -88,6 +90,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 // Prepare connects a container to the networks that its task asks for. After an error, Cleanup or the next Prepare disconnects it
 // again.
 func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
+	i.freePorts(ctx, s)
 	if len(s.Networks) == 0 {
 		return isolator.Plan{}, i.addTenant(s)
 	}
@@ -199,6 +202,9 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 	if err != nil {
 		return err
 	}
+	if known != nil {
+		i.noteStale(r.Container, known)
+	}
 	return i.remove(ctx, r.Container, known)
 }
 
@@ -217,6 +223,7 @@ func (i *Isolator) remove(ctx context.Context, c isolator.Container, r *record) 
 	}
 	i.holders.remove(c.ID)
 	i.families.remove(c.ID)
+	i.stale.Delete(c.ID)
 	_ = os.Remove(filepath.Dir(i.folder(c))) // unless there are other containers
 	return nil
 }

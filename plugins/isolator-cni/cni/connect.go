@@ -185,7 +185,7 @@ func (i *Isolator) disconnect(ctx context.Context, c isolator.Container, r *reco
 	if err == nil {
 		lib, args := i.cniFor(c, r, from)
 		err = i.runner.inSlot(ctx, queue{principal: r.Principal, disconnecting: true}, func() error {
-			return lib.DelNetworkList(ctx, list, args)
+			return i.deleting.Do(ctx, c.ID, 1, func() error { return lib.DelNetworkList(ctx, list, args) })
 		})
 	}
 	if err != nil {

@@ -1,0 +1,82 @@
+//go:build linux
+
+package cni
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"github.com/containernetworking/cni/libcni"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// staleMappings are the port mappings of a container that waits to be disconnected. The agent offers its ports again after a few
+// seconds, even if it's still waiting. Until the mappings are gone, they take the traffic of the ports' next owner.
+type staleMappings struct {
+	container isolator.Container
+	record    record
+	ports     resource.Ranges
+}
+
+// noteStale notes the port mappings in a loaded record, if it has any.
+func (i *Isolator) noteStale(c isolator.Container, r *record) {
+	var ports resource.Ranges
+	for _, from := range r.Connections {
+		mappings, _ := from.Capabilities[portsCapability].([]any)
+		for _, m := range mappings {
+			fields, _ := m.(map[string]any)
+			port, _ := fields["hostPort"].(float64)
+			ports = append(ports, resource.Range{Begin: uint64(port), End: uint64(port)})
+		}
+	}
+	if len(ports) > 0 {
+		i.stale.Store(c.ID, &staleMappings{c, *r, union(ports)})
+	}
+}
+
+// freePorts removes stale mappings of a new container's ports. That is done in the name of the new container's principal, so it
+// doesn't wait for the previous owner's other containers.
+func (i *Isolator) freePorts(ctx context.Context, s isolator.Spec) {
+	ports := union(portsIn(s.Resources))
+	if len(ports) == 0 {
+		return
+	}
+	for _, value := range i.stale.Range {
+		old := value.(*staleMappings)
+		if !old.ports.Overlaps(ports) {
+			continue
+		}
+		err := i.runner.inSlot(ctx, queue{principal: s.Principal}, func() error {
+			return i.deleting.Do(ctx, old.container.ID, 1, func() error { return i.unmap(ctx, old, s.Principal) })
+		})
+		if err != nil && ctx.Err() == nil {
+			i.log.Warn("could not remove the port mappings of an ended container", "container", old.container.ID, "error", err)
+		}
+	}
+}
+
+// unmap runs only the CNI plugin portmap with DEL. Others can't safely run twice, because the address may have a new owner by then.
+func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal string) error {
+	if now, _ := i.stale.Load(old.container.ID); now == nil {
+		return nil // it was removed in the meantime
+	}
+	r := &old.record
+	for _, from := range r.Connections {
+		list, err := libcni.NetworkConfFromBytes(from.Config)
+		if err != nil {
+			return err
+		}
+		list.Plugins = slices.DeleteFunc(list.Plugins, func(p *libcni.PluginConfig) bool { return p.Network.Type != "portmap" })
+		_, args := i.cniFor(old.container, r, from)
+		// DEL removes the cached result, which the other plugins still need. So this one gets a cache that doesn't exist.
+		lib := libcni.NewCNIConfigWithCacheDir(r.PluginDirs, filepath.Join(i.folder(old.container), "no-cache"), &session{i.runner, principal, ""})
+		if err := lib.DelNetworkList(ctx, list, args); err != nil {
+			return err
+		}
+	}
+	i.stale.Delete(old.container.ID)
+	return nil
+}
