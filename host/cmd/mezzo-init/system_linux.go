@@ -65,6 +65,9 @@ func (r root) mountSystem(plan *initproto.Plan) error {
 			return errors.New("hide /sys/" + path + ": " + err.Error())
 		}
 	}
+	if err := r.lockCovers(proc, sys); err != nil {
+		return errors.New("lock the mounts in /proc and /sys: " + err.Error())
+	}
 	return nil
 }
 
@@ -72,12 +75,7 @@ func (r root) mountSystem(plan *initproto.Plan) error {
 func (r root) mountFolder(name, kind string, attributes int, options ...string) (tree, error) {
 	t, err := newTree(kind, attributes, options...)
 	if err == nil {
-		var target int
-		if target, err = r.systemFolder(name); err == nil {
-			err = t.attach(target)
-			_ = unix.Close(target)
-		}
-		if err != nil {
+		if err = r.attachFolder(name, t); err != nil {
 			t.close()
 		}
 	}
@@ -85,6 +83,16 @@ func (r root) mountFolder(name, kind string, attributes int, options ...string) 
 		return -1, errors.New("mount /" + name + ", which must be a folder: " + err.Error())
 	}
 	return t, nil
+}
+
+// attachFolder mounts a tree on a folder directly below the root.
+func (r root) attachFolder(name string, t tree) error {
+	target, err := r.systemFolder(name)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(target) //nolint:errcheck // it only names the folder
+	return t.attach(target)
 }
 
 // inside opens a path in a mount that only the kernel has filled.
@@ -217,12 +225,7 @@ func (t tree) shareMemory() error {
 		return errors.New("share /dev/shm: " + err.Error())
 	}
 	defer shm.close()
-	target, err := root(t).systemFolder("shm")
-	if err != nil {
-		return err
-	}
-	defer unix.Close(target) //nolint:errcheck // it only names the folder
-	return shm.attach(target)
+	return root(t).attachFolder("shm", shm)
 }
 
 // makeDevice makes a device file, and the folders above it.
