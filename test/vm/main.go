@@ -43,6 +43,9 @@ func run() error {
 			return fmt.Errorf("mount %s: %w", m.target, err)
 		}
 	}
+	if err := syscall.Mount("", "/sys/fs/cgroup", "", syscall.MS_REMOUNT, "nsdelegate"); err != nil { // as systemd does
+		return fmt.Errorf("turn on nsdelegate: %w", err)
+	}
 	if err := os.Symlink("/proc/self/fd", "/dev/fd"); err != nil {
 		return err
 	}

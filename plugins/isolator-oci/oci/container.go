@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	goruntime "runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -63,6 +65,11 @@ func (c *Container) Create() (int, error) {
 	if err := c.Root.mount(filepath.Join(c.Folder, rootFolder)); err != nil {
 		return 0, err
 	}
+	if len(c.Root.Mounts) > 0 {
+		if err := c.addCgroupNamespace(); err != nil {
+			return 0, fmt.Errorf("make a cgroup namespace: %w", err)
+		}
+	}
 	c.moveEarly()
 	config, err := json.Marshal(c.Spec)
 	if err != nil {
@@ -83,6 +90,30 @@ func (c *Container) Create() (int, error) {
 		return 0, err
 	}
 	return c.first, c.Runtime.move(c.Cgroups, c.first) // not every runtime calls hooks
+}
+
+// addCgroupNamespace makes the container's cgroups look like those at the top. The runtime would put its own cgroups there. It must also stay
+// outside of the namespace: with the mount option nsdelegate, which systemd sets, nobody inside can move a process out.
+func (c *Container) addCgroupNamespace() error {
+	if slices.ContainsFunc(c.Spec.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == specs.CgroupNamespace }) {
+		return nil // an isolator has chosen one
+	}
+	var fd int // it stays open until the holder exits
+	made := make(chan error)
+	go func() {
+		goruntime.LockOSThread() // never unlocked, so that nothing else runs in the namespace
+		err := unix.Unshare(unix.CLONE_NEWCGROUP)
+		if err == nil {
+			fd, err = unix.Open("/proc/thread-self/ns/cgroup", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+		}
+		made <- err
+	}()
+	if err := <-made; err != nil {
+		return err
+	}
+	path := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), fd)
+	c.Spec.Linux.Namespaces = append(c.Spec.Linux.Namespaces, specs.LinuxNamespace{Type: specs.CgroupNamespace, Path: path})
+	return nil
 }
 
 // surviveShortage keeps the kernel from killing the holder when the container runs out of memory. The container doesn't inherit this.
@@ -132,9 +163,6 @@ func (c *Container) create() error {
 	}
 	defer stderr.Close() //nolint:errcheck // as above
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs, stdout, stderr
-	if len(c.Root.Mounts) > 0 { // the container's cgroups look like those at the top
-		cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWCGROUP}
-	}
 	info, err := stderr.Stat()
 	if err != nil {
 		return err

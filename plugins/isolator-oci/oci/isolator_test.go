@@ -86,10 +86,9 @@ func prepared(t *testing.T, sandbox, line string) (*Isolator, isolator.LaunchReq
 }
 
 // launched returns an isolator with a container that is ready to run a shell command, and its first process.
-func launched(t *testing.T, line string, cgroups ...string) (*Isolator, int) {
+func launched(t *testing.T, line string) (*Isolator, int) {
 	t.Helper()
 	i, r := prepared(t, t.TempDir(), line)
-	r.Plan.CgroupPaths = cgroups
 	pid, err := i.Launch(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
@@ -111,11 +110,34 @@ func removed(t *testing.T, i *Isolator, c isolator.Container) {
 // The container is in the cgroups of other isolators, with both versions of cgroups. The runtime's own ones are removed.
 func TestCgroups(t *testing.T) {
 	t.Parallel()
+	i, r := prepared(t, t.TempDir(), "exit 7")
+	runInCgroup(t, i, r)
+}
+
+// A container with an image sees its cgroups at the top. The runtime must stay outside of that namespace, because systemd mounts
+// cgroups so that nobody in it can move a process out.
+func TestCgroupsWithImage(t *testing.T) {
+	t.Parallel()
+	image := t.TempDir()
+	busybox, err := os.ReadFile("/bin/busybox")
+	if err = errors.Join(err, os.Mkdir(filepath.Join(image, "bin"), 0o755), os.WriteFile(filepath.Join(image, "bin", "sh"), busybox, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	i, r := prepared(t, t.TempDir(), `while read line; do case $line in *mezzo-test-group*) exit 1; esac; done </proc/self/cgroup && exit 7`)
+	r.Plan.RootFS = []isolator.Mount{{Type: "bind", Source: image, Options: []string{"rbind"}}}
+	r.Confinement.Cwd = "/"
+	runInCgroup(t, i, r)
+}
+
+// runInCgroup runs a container in a new cgroup. Its command must exit with 7.
+func runInCgroup(t *testing.T, i *Isolator, r isolator.LaunchRequest) {
+	t.Helper()
+	c := r.Spec.Container
 	hierarchy := "/sys/fs/cgroup/memory"
 	if !exists(hierarchy) {
 		hierarchy = "/sys/fs/cgroup"
 	}
-	group := filepath.Join(hierarchy, fmt.Sprintf("mezzo-test-%d", os.Getpid()))
+	group := filepath.Join(hierarchy, fmt.Sprintf("mezzo-test-group-%d-%s", os.Getpid(), c.ID))
 	if err := os.Mkdir(group, 0o755); err != nil { //nolint:gosec // as other cgroups
 		t.Fatal(err)
 	}
@@ -124,8 +146,11 @@ func TestCgroups(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	i, pid := launched(t, "exit 7", group)
-	c := isolator.Container{ID: "testcgroups", Instance: "test"}
+	r.Plan.CgroupPaths = []string{group}
+	pid, err := i.Launch(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if text, err := os.ReadFile(filepath.Join(group, "cgroup.procs")); err != nil || !strings.Contains("\n"+string(text), fmt.Sprintf("\n%d\n", pid)) {
 		t.Errorf("the cgroup has the processes %q, %v, want %d", text, err, pid)
 	}
