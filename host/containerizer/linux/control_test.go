@@ -58,7 +58,8 @@ func ask(t *testing.T, conn net.Conn, request initproto.Message) initproto.Messa
 func TestControlSocket(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	spec := r.shell("controlled", "trap 'echo usr1' USR1; trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done")
+	// The second trap mustn't exit, because a shell can run it in the middle of the first one.
+	spec := r.shell("controlled", "trap 'echo usr1' USR1; trap 'over=1' TERM; echo ready; until [ $over ]; do sleep 0.01; done; exit 7")
 	r.c.Launch(context.Background(), spec)
 	started := want[containerizer.Started](r, spec.ID)
 	until(t, "the traps", func() bool { return r.read(spec.ID, "stdout") == "ready\n" })
