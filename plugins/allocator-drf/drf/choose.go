@@ -20,6 +20,8 @@ type search struct {
 	skippedLast bool     // one of their clients has been skipped
 	askedAll    bool     // none of the others wants what is free
 
+	reduced reduction
+
 	client *client
 	offer  resource.Resources
 }
@@ -94,7 +96,7 @@ func (s *search) ask(c *client) bool {
 	if !s.spend(s.now, c.framework.effort, c.effort*s.agent.weight) {
 		return true
 	}
-	v := s.fit(s.now, c, s.agent)
+	v := s.fit(s.now, c, s.agent, &s.reduced)
 	if work := v.extraEffort(c, s.agent); work > 0 {
 		s.spend(s.now, c.framework.effort, work)
 	}

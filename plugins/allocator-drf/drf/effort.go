@@ -23,7 +23,7 @@ const (
 	fitResources = 8
 	// fitBytes is how many bytes of resources can be read for another fitEffort. Tasks can split the ports into thousands of ranges.
 	fitBytes = 2 << 10
-	// cutEffort is the extra work if a quota reduces the resources.
+	// cutEffort is the extra work to reduce the resources to a quota.
 	cutEffort = 4 * fitEffort
 	// skipEffort is the work to skip a client. The first freeSkips of a principal on an agent don't count.
 	skipEffort = 10
@@ -44,7 +44,7 @@ func effortOf(minimums []resource.Quantities) int {
 // extraEffort returns the work that a verdict took beyond that of any question. Ranges count only if they were read. Otherwise, a
 // tenant could use up the effort of others by splitting the ports.
 func (v *verdict) extraEffort(c *client, ag *agent) (work int) {
-	if v.capped {
+	if v.capped && !v.reused {
 		work = cutEffort
 	}
 	if v.readRanges {

@@ -184,3 +184,24 @@ func TestQuotasDontCopyRanges(t *testing.T) {
 		t.Error("the ranges were copied")
 	}
 }
+
+// What a limit leaves of an agent is worked out once for all frameworks below it, so a team with many doesn't wait for its offers.
+func TestFrameworksShareTheWorkForTheirQuota(t *testing.T) {
+	t.Parallel()
+	const frameworks = 30
+	w := newWorld(t)
+	w.agent("x", "cpus:2;mem:1024")
+	w.quota("r000", "", "cpus:1")
+	for i := range frameworks {
+		f := choosy(t, 1)
+		f.ID = fmt.Sprint("f", i)
+		w.update(allocator.FrameworkAdded{Framework: f})
+	}
+	w.framework("unlimited", "z")
+	if got := w.allocate(); len(got) != 1 || !got[0].Resources.Equal(parse(t, "cpus:2;mem:1024")) {
+		t.Errorf("the framework without a limit should get the whole agent, got %v", got)
+	}
+	if spent, want := w.a.efforts["choosy"].spent, frameworks*fitEffort+cutEffort; spent != want {
+		t.Errorf("got %d steps, want %d", spent, want)
+	}
+}

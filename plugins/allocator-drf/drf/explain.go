@@ -104,7 +104,7 @@ func (a *Allocator) explainRole(now time.Time, c *client) []allocator.Reason {
 	}
 	tallies := make(map[allocator.ReasonCode]*tally)
 	for _, ag := range a.list {
-		v := a.fit(now, c, ag)
+		v := a.fit(now, c, ag, &reduction{})
 		code := v.reason
 		if code == "" {
 			code = allocator.ReasonShare // it could be offered, but others come first or the next cycle hasn't started

@@ -13,14 +13,22 @@ type verdict struct {
 	reason    allocator.ReasonCode // why nothing can be offered
 	until     time.Time            // when the reason goes away by itself; zero if it doesn't
 	capped    bool                 // a quota has reduced the resources
+	reused    bool                 // that was already worked out for another client
 	// readRanges is set if the ranges of the resources were counted or compared.
 	readRanges bool
 }
 
 func refuse(reason allocator.ReasonCode) verdict { return verdict{reason: reason} }
 
-// fit determines what the client can be offered on the agent now.
-func (a *Allocator) fit(now time.Time, c *client, ag *agent) verdict {
+// reduction is what a quota leaves of all that is free on an agent. It's the same for each client below that quota, until the next offer.
+type reduction struct {
+	quota  *quota
+	rest   resource.Resources
+	reason allocator.ReasonCode // empty if nothing was reduced
+}
+
+// fit determines what the client can be offered on the agent now. It reuses or replaces last, which must be about the same agent.
+func (a *Allocator) fit(now time.Time, c *client, ag *agent, last *reduction) verdict {
 	if reason := allocator.AgentObstacle(&c.framework.Framework, c.role, &ag.Agent); reason != "" {
 		return refuse(reason)
 	}
@@ -43,12 +51,20 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent) verdict {
 	if usable.IsEmpty() {
 		return refuse(allocator.ReasonCapability)
 	}
-	cut, reason, err := a.quotas.fit(a.names, c.node.quota, usable)
-	if err != nil {
-		// Can't happen: a part of valid resources is valid.
-		return refuse(allocator.ReasonNothingFree)
+	if usable.Len() < free.Len() {
+		last = &reduction{} // others may be able to use more
 	}
-	v := verdict{resources: cut, capped: reason != "", readRanges: c.countsRanges}
+	reused := last.reason != "" && last.quota == c.node.quota
+	if !reused {
+		rest, reason, err := a.quotas.fit(a.names, c.node.quota, usable)
+		if err != nil {
+			// Can't happen: a part of valid resources is valid.
+			return refuse(allocator.ReasonNothingFree)
+		}
+		*last = reduction{c.node.quota, rest, reason}
+	}
+	cut, reason := last.rest, last.reason
+	v := verdict{resources: cut, capped: reason != "", reused: reused, readRanges: c.countsRanges}
 	if !enough(a.minimum(c), cut) || cut.IsEmpty() {
 		v.resources, v.reason = resource.Resources{}, allocator.ReasonTooSmall
 		switch {
