@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/trash"
@@ -67,20 +68,46 @@ func (t *Table) erase(c *Container) error {
 }
 
 // Collect removes nested containers some time after their end, until ctx ends. Standalone ones stay until a client removes them.
+// Each owner has its own goroutine, because a deletion can take long.
 func (t *Table) Collect(ctx context.Context) {
-	const sessionDelay = time.Hour // for clients that are slow to read the rest of the output, and ask for the exit status then
+	var busy sync.Map // by owner
 	for backoff.Sleep(ctx, min(max(t.config.GCDelay(), time.Second), time.Minute)) == nil {
-		for _, c := range t.All() {
-			delay := t.config.GCDelay()
-			if c.Session() {
-				delay = sessionDelay
-			}
-			if !c.Nested() || !c.cleaned.reached() || time.Since(c.end.At) < delay {
+		for owner, list := range t.expired() {
+			if _, was := busy.LoadOrStore(owner, true); was {
 				continue
 			}
-			if err := t.erase(c); err != nil {
-				t.config.Log.Error("container not removed; trying again later", "container", c.Name, "error", err)
-			}
+			go func() {
+				defer busy.Delete(owner)
+				t.eraseAll(ctx, list)
+			}()
+		}
+	}
+}
+
+// expired returns the nested containers that have been kept long enough, by owner.
+func (t *Table) expired() map[string][]*Container {
+	const sessionDelay = time.Hour // for clients that are slow to read the rest of the output, and ask for the exit status then
+	found := map[string][]*Container{}
+	for _, c := range t.All() {
+		delay := t.config.GCDelay()
+		if c.Session() {
+			delay = sessionDelay
+		}
+		if c.Nested() && c.cleaned.reached() && time.Since(c.end.At) >= delay {
+			found[c.Owner] = append(found[c.Owner], c)
+		}
+	}
+	return found
+}
+
+// eraseAll removes containers one by one, until ctx ends.
+func (t *Table) eraseAll(ctx context.Context, list []*Container) {
+	for _, c := range list {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := t.erase(c); err != nil {
+			t.config.Log.Error("container not removed; trying again later", "container", c.Name, "error", err)
 		}
 	}
 }

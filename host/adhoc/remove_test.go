@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 )
@@ -34,6 +35,48 @@ func TestDeletionsTakeTurns(t *testing.T) {
 		done()
 		if synctest.Wait(); table.Get("busy") != nil {
 			t.Error("the container wasn't removed in its turn")
+		}
+	})
+}
+
+// slowStore deletes the record "a.1" only when released is closed.
+type slowStore struct {
+	containerizer.Store
+
+	released chan struct{}
+}
+
+func (s slowStore) Delete(id string) error {
+	if id == "a.1" {
+		<-s.released
+	}
+	return nil
+}
+
+func TestCollectDoesntWaitForOtherOwners(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := slowStore{released: make(chan struct{})}
+		table, _ := Recover(t.Context(), Config{Folder: t.TempDir(), Store: store, GCDelay: func() time.Duration { return 0 }}, nil, nil)
+		add := func(name string) {
+			c := &Container{Name: name, ID: name, Owner: name[:1], Sandbox: filepath.Join(table.config.Folder, name), Life: newLife()}
+			c.cleaned.reach()
+			if _, err := table.add(c); err != nil {
+				t.Fatal(err)
+			}
+		}
+		add("a.1")
+		add("a.2")
+		go table.Collect(t.Context())
+		for _, name := range []string{"b.1", "b.2"} {
+			add(name)
+			if time.Sleep(time.Minute); table.Get(name) != nil {
+				t.Errorf("%s waits for another owner's container", name)
+			}
+		}
+		close(store.released)
+		if synctest.Wait(); len(table.All()) > 0 {
+			t.Error("the slow owner's containers weren't removed")
 		}
 	})
 }
