@@ -168,7 +168,7 @@ deny contains "teams may mount only their own volumes; data.json lists how their
 	not own_volume(volume)
 }
 
-deny contains "teams may pass options and secrets to volume drivers only if data.json lists them as their volume_options" if {
+deny contains "teams may pass options and secrets to volume drivers only if data.json lists them in the team's volume_options" if {
 	input.action == "run_task"
 	input.subject.authenticated
 	not admin
@@ -278,8 +278,8 @@ deny contains sprintf("the team may not use the network %s, only those that data
 	not network in networks
 }
 
-# Quotas don't count limits above a task's request. A task with a higher limit for mem can fill its machine, and get other tasks killed. So
-# a team can exceed only its request for cpus, unless data.json gives it a list of limits.
+# Quotas don't count limits above a task's request. A task with a higher limit for mem can fill its machine, and get other tasks killed. So a team
+# may set a higher limit only for cpus, unless data.json has a "limits" list for the team.
 deny contains sprintf("the team may not set a limit for %s above the request; request more, or have an administrator add it to the team's limits in data.json", [name]) if {
 	input.action == "run_task"
 	input.subject.authenticated

@@ -190,8 +190,8 @@ func volumes(info *mesos.TaskInfo) authorizer.Value {
 	return list(names)
 }
 
-// volumeOptions returns what a task passes to volume drivers, as KEY=VALUE. Some drivers take options from secrets, too. Their
-// values must not reach a policy or its log, so only their names are listed.
+// volumeOptions returns what a task passes to volume drivers, as KEY=VALUE. Some drivers take options from secrets, too. Secret values must not
+// reach a policy or its log, so only the secrets' names are listed.
 func volumeOptions(info *mesos.TaskInfo) authorizer.Value {
 	var options []string
 	for _, v := range info.GetContainer().GetVolumes() {

@@ -41,7 +41,8 @@ func (t *Table) Remove(ctx context.Context, c *Container) error {
 	return nil
 }
 
-// deletionsAtOnce is how many sandboxes of one owner are deleted at a time. Each keeps a thread busy, for as long as its container likes.
+// deletionsAtOnce is how many sandboxes of one owner are deleted at a time. Each deletion keeps a thread busy, and a container can make it take
+// arbitrarily long.
 const deletionsAtOnce = 4
 
 // erase removes one container. Its name stays taken until its sandbox and its record are gone.

@@ -13,7 +13,7 @@ type emptyStore struct{ containerizer.Store }
 
 func (emptyStore) Delete(string) error { return nil }
 
-// An owner's sandboxes wait for its other ones, but not for those of others.
+// Deleting a sandbox waits for the same owner's other deletions, but not for other owners'.
 func TestDeletionsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

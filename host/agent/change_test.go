@@ -49,7 +49,7 @@ func TestChangesOfOneRound(t *testing.T) {
 	}
 }
 
-// Subscribers hear of a task that was waiting for the authorizer, even if it ends in the round in which it arrived.
+// Subscribers are told about a task that was waiting for the authorizer, even if it ends in the round in which it arrived.
 func TestChangesOfTasksThatNeverLaunch(t *testing.T) {
 	t.Parallel()
 	for _, launch := range []*linkv1.ToAgent{runMessage("f1", "t1"), inExecutor("t1", true)} {
@@ -75,7 +75,7 @@ func TestChangesOfTasksThatNeverLaunch(t *testing.T) {
 			}
 			_, changes := r.a.Changes()
 			if end != "shut down" {
-				r.say(updateFramework("f1", true)) // sending the update again is no change
+				r.say(updateFramework("f1", true)) // resending the update doesn't count as a change
 			}
 			_, later := r.a.Changes()
 			changes = slices.DeleteFunc(append(changes, later...), func(c Change) bool { return c.Task == nil })
@@ -86,7 +86,7 @@ func TestChangesOfTasksThatNeverLaunch(t *testing.T) {
 	}
 }
 
-// It takes several steps to end the tasks of an executor that the authorizer has denied. Subscribers hear of all of them.
+// It takes several steps to end the tasks of an executor that the authorizer has denied. Subscribers are told about every task.
 func TestChangesOfADeniedExecutor(t *testing.T) {
 	t.Parallel()
 	const tasks = 300

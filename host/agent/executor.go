@@ -25,7 +25,7 @@ type executor struct {
 	forgotten []*Task    // tasks completed since the last recordTasks, including those that didn't fit in completed
 
 	dirty     bool // it has changed since the last publish
-	announced bool // it has had a container, so subscribers must hear of its tasks; see hide
+	announced bool // it has had a container, so subscribers must be told about its tasks; see hide
 	counted   bool // it's in the counts of executors, as countedAs
 	countedAs ExecutorState
 }

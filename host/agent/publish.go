@@ -181,8 +181,8 @@ func (a *Agent) show(e *executor) {
 	}
 }
 
-// hide removes an executor whose tasks were refused. If they have waited for the authorizer, subscribers hear of their end, and readers
-// may have seen the executor.
+// hide removes an executor whose tasks were refused. If the tasks had been waiting for the authorizer, subscribers are told that they ended, and
+// readers may have seen the executor.
 func (a *Agent) hide(e *executor) {
 	if e.announced {
 		if slices.ContainsFunc(e.tasks, func(t *task) bool { return !terminal(t.state) }) {

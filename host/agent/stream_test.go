@@ -212,7 +212,7 @@ func TestUpdatesNameTheirPrincipal(t *testing.T) {
 	}
 }
 
-// Timed repeats keep to their principal's rate, round after round, and don't delay those of another principal.
+// Updates that a timer resends stay within their principal's rate in every round, and don't delay another principal's resent updates.
 func TestTimedRepeatsArePaced(t *testing.T) {
 	t.Parallel()
 	const tasks, size = 100, 8 << 10

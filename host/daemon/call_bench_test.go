@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// BenchmarkSmallCalls measures the way of one principal's calls from the socket to their handler, and that of the answers.
+// BenchmarkSmallCalls measures the round trip of one principal's calls, from the socket to their handler and back.
 func BenchmarkSmallCalls(b *testing.B) {
 	mux, calls := endpoint.NewMux(everybodyIsA{}), endpoint.NewCalls()
 	mux.LimitOpen(1000, endpoint.NewBudget(0))

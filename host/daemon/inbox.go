@@ -19,7 +19,7 @@ import (
 const (
 	messagesPerTurn = 64
 	launchWeight    = 16
-	bytesPerWeight  = 256 // a task with 10,000 labels has 50 KB, and takes the agent a hundred times as long as a small one
+	bytesPerWeight  = 256 // a task with 10,000 labels is 50 KB, and takes the agent a hundred times as long as a small one
 	turnWeight      = messagesPerTurn * launchWeight
 )
 
@@ -166,15 +166,15 @@ func (in *inbox) ownerIn(encoded []byte) owner {
 	o, ok := in.described[string(encoded)]
 	if !ok {
 		var info mesos.FrameworkInfo
-		_ = proto.Unmarshal(encoded, &info) // the state machine reports that
+		_ = proto.Unmarshal(encoded, &info) // the state machine reports the error
 		o = owner{info.GetId().GetValue(), info.GetPrincipal()}
 		in.described[string(encoded)] = o
 	}
 	return o
 }
 
-// queueOf returns the queue for a framework's messages. If its ID has a new owner, the waiting ones move there. So they stay in order, and
-// the two principals don't share a queue.
+// queueOf returns the queue for a framework's messages. If the framework's ID has a new owner, its waiting messages move to the new owner's queue.
+// That way they stay in order, and the two principals don't share a queue.
 func (in *inbox) queueOf(o owner) *queue {
 	whose := cmp.Or(o.principal, o.framework)
 	if in.queues[whose] == nil {

@@ -106,7 +106,7 @@ func TestDrainKeepsTheTurns(t *testing.T) {
 	}
 }
 
-// When the connection ends, waiting launches are dropped together with their KILLs. Other orders still arrive: a new master wouldn't repeat them.
+// When the connection ends, waiting launches are dropped together with their KILLs. Other messages still arrive: a new master wouldn't repeat them.
 func TestDisconnectDropsWaitingLaunches(t *testing.T) {
 	t.Parallel()
 	flood, before, other, own := mallorysLaunches(10), killIn("m0", "t"), killIn("m1", "t"), launchBy("shop", "s")

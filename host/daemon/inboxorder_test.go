@@ -48,7 +48,7 @@ func (o outcome) apply(msg *linkv1.ToAgent) {
 	}
 }
 
-// randomMessage returns the n-th message of a master that has sent those in sent. A framework's ID gets a new owner after each shutdown.
+// randomMessage returns a master's nth message. sent is the outcome of its earlier messages. A framework's ID gets a new owner after each shutdown.
 func randomMessage(r *rand.Rand, n uint64, sent outcome) *linkv1.ToAgent {
 	framework, task := []string{"m0", "m1", "s", "unknown"}[r.IntN(4)], fmt.Sprint(r.IntN(3))
 	switch kind := r.IntN(200); {
@@ -84,7 +84,7 @@ func stuckLoop(t *testing.T) *agentLoop {
 	return loop
 }
 
-// Whenever the turns begin, the messages have the same outcome as if the agent had handled all of them in order.
+// No matter when the turns begin, the messages have the same outcome as if the agent had handled all of them in order.
 func TestInboxActsLikeDeliveryInOrder(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(40) {

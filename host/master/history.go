@@ -14,8 +14,8 @@ func (m *Master) hasTooMuchHistory(a *account) bool {
 	return a != nil && a.past > max(m.cfg.MaxPrincipalBytes/leastHistoryShare, m.cfg.MaxPrincipalBytes-a.present)
 }
 
-// affordable returns the status to keep with a task. Most tasks don't pay for their statuses, but a tenant can make them fail with long
-// messages. So those are cut once the principal uses a quarter of its memory.
+// affordable returns the status to keep with a task. Most tasks aren't charged for their statuses, but a tenant can make its tasks fail with long
+// messages. So long messages are truncated once the principal uses a quarter of its memory.
 func (m *Master) affordable(t *Task, s *mesos.TaskStatus) *mesos.TaskStatus {
 	const longest = 512
 	if a := t.account; len(s.GetMessage()) > longest && a.kind == aPrincipal && a.present+a.past > m.cfg.MaxPrincipalBytes/4 {

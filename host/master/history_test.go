@@ -69,7 +69,7 @@ func TestCompletedTasksMakeRoom(t *testing.T) {
 	}
 }
 
-// A tenant can choose why its tasks fail, for example with the answer of the server that has their URIs.
+// A tenant can choose why its tasks fail, for example through the response of the server that hosts their URIs.
 func TestLongMessagesStayNearTheLimit(t *testing.T) {
 	t.Parallel()
 	const limit = 256 << 10

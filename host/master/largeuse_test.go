@@ -100,7 +100,7 @@ func TestLargeUseEndsSteps(t *testing.T) {
 	}
 }
 
-// scatteredPorts returns a little mem, and n ports of which no two are next to each other.
+// scatteredPorts returns a little mem, and n nonadjacent ports.
 func scatteredPorts(n int) resource.Resources {
 	var ranges []string
 	for i := range n {
@@ -109,7 +109,7 @@ func scatteredPorts(n int) resource.Resources {
 	return mustParse("mem:1;ports:[" + strings.Join(ranges, ",") + "]")
 }
 
-// Each task or operation that fails quotes the whole offer, which takes milliseconds if that has thousands of ranges.
+// Each task or operation that fails quotes the whole offer, which takes milliseconds if the offer has thousands of ranges.
 func TestLargeOffersShortenTheStepsOfAnAccept(t *testing.T) {
 	t.Parallel()
 	const parts, mostInStep = 100, 20

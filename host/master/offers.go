@@ -67,8 +67,8 @@ func (m *Master) judge(batch []allocator.Allocation) (judged int) {
 	return len(answers)
 }
 
-// weighOffer counts large resources as several objects, after they've been converted or quoted in an error. Tasks can split an agent's ports
-// into thousands of ranges. It counts no more than it takes to end the step.
+// weighOffer charges large resources to the step's budget as several objects, after they've been converted or quoted in an error. They can be
+// large because tasks can split an agent's ports into thousands of ranges. weighOffer never charges more than is needed to end the step.
 func (m *Master) weighOffer(r resource.Resources) {
 	const perTouch, most = 1 << 10, 60
 	for range min(r.Size()/perTouch, most, m.budget.Room()) {

@@ -80,7 +80,7 @@ func TestOrphanThatIsAdoptedAgainKeepsItsPorts(t *testing.T) {
 	}
 }
 
-// A task has ended before its framework is removed, so it isn't an orphan. Its agent repeats the update after the ID has a new owner.
+// A task ends before its framework is removed, so it isn't an orphan. Its agent repeats the update after the framework's ID gets a new owner.
 func TestNewOwnerGetsNoUpdatesOfEndedTasks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(c *Config) { c.MaxCompletedFrameworks = 1 })

@@ -84,7 +84,7 @@ func (ev AgentMessage) bare() bareUpdate {
 	}
 }
 
-// size leaves out the framework's ID and a principal of ordinary length, which its updates share.
+// size leaves out the framework's ID and a principal of ordinary length, because the framework's updates share them.
 func (ev bareUpdate) size() int {
 	return 128 + len(ev.task) + max(len(ev.principal.Value())-maxIDLength, 0)
 }

@@ -52,7 +52,7 @@ func TestCloseAfterFailedWrite(t *testing.T) {
 	})
 }
 
-// A client can add any certificate to its own. Only those outside of its verified chains cost extra.
+// A client can send any other certificates along with its own. Only certificates outside of its verified chains cost extra.
 func TestUnverifiedCertificatesCount(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewTLSServer(nil)

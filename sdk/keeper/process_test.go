@@ -51,7 +51,7 @@ func TestWaitingDoesntPoll(t *testing.T) { //nolint:paralleltest // it counts th
 	}
 }
 
-// A traced process stops on its way out, even after SIGKILL.
+// A traced process stops as it exits, even after SIGKILL.
 func TestKillingDoesntPoll(t *testing.T) { //nolint:paralleltest // it counts the calls of the whole process
 	runtime.LockOSThread() // this thread is the tracer
 	defer runtime.UnlockOSThread()

@@ -106,7 +106,7 @@ func (r Ranges) union(o Ranges) Ranges {
 	all := make([]Range, 0, len(r)+len(o))
 	all = append(append(all, r...), o...)
 	slices.SortFunc(all, func(a, b Range) int { return cmp.Compare(a.Begin, b.Begin) })
-	return trimmed(coalesce(all), len(all)/2) // a few spare places aren't worth a copy
+	return trimmed(coalesce(all), len(all)/2) // a little spare capacity isn't worth a copy
 }
 
 // minus returns the integers of r that aren't in o.

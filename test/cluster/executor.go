@@ -49,7 +49,7 @@ func (f *Framework) Roomy() *mesos.Offer {
 	return f.roomyOn(nil)
 }
 
-// roomyOn is like Roomy, for one agent. Nil stands for any agent.
+// roomyOn is like Roomy, but only takes offers from the given agent. If a is nil, any agent will do.
 func (f *Framework) roomyOn(a *Agent) *mesos.Offer {
 	f.T.Helper()
 	fits := func(o *mesos.Offer) bool {

@@ -67,7 +67,7 @@ func TestRuntimesFollowNoLinks(t *testing.T) {
 	}
 }
 
-// A task can't join a group of the machine by naming it after one of its own in /etc/group.
+// A task can't join one of the machine's groups by listing it in /etc/group with the task's own group ID as its name.
 func TestRuntimesAddNoGroups(t *testing.T) {
 	t.Parallel()
 	image := push(t, serveRegistry(t, nil)+"/app:1", busybox(t, v1.Config{}, file{name: "etc/group", content: "65534:x:4242:\n", mode: 0o644}))

@@ -155,7 +155,7 @@ func slowestUntil(over <-chan struct{}, pause time.Duration, measure func() time
 	return slowest
 }
 
-// delayLimit returns maxDelay, or more if a slow machine must pass.
+// delayLimit returns maxDelay, or a higher limit if the test has to pass on slow machines too.
 func (b *bystander) delayLimit() time.Duration {
 	if *exact {
 		return maxDelay

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A task gets at mezzo-init's program by running /proc/self/exe. While it has the file open for writing, no container can start.
+// A task can reach mezzo-init's executable by running /proc/self/exe. While the task has the file open for writing, no container can start.
 func TestInitIsReadOnly(t *testing.T) {
 	c := start(t, cluster.Site{})
 	info, err := os.Stat(fmt.Sprintf("/proc/%d/exe", newBystander(t, c).status.GetContainerStatus().GetExecutorPid()))

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// When a container ends, the kernel takes its mounts apart. On this kernel, a folder that another container still has open then shows what
-// they covered.
+// When a container ends, the kernel detaches its mounts. On this kernel, another container that still has one of its folders open can then see
+// what the mounts covered.
 func TestV2ClusterHidesSandboxes(t *testing.T) {
 	a, f := start(t, "")
 	if err := os.Chmod(filepath.Dir(t.TempDir()), 0o755); err != nil { // in a real cluster, tasks can enter the work folder

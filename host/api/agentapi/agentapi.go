@@ -87,7 +87,7 @@ func New(c Config) *Endpoints {
 		Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, streams: endpoint.NewAllowance(maxStreams),
 		fast: access.NewShares(maxFast), listing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
 	}
-	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // they copy some of the fields above
+	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // these methods copy some of the fields above
 	return e
 }
 

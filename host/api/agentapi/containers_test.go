@@ -24,7 +24,7 @@ func (measuring) Status(context.Context, []string) (map[string]containerizer.Sta
 	return map[string]containerizer.Status{}, nil
 }
 
-// Otherwise, a client could start any number of measurements by hanging up.
+// A request keeps waiting for the isolators after its client hangs up. Otherwise, a client could start any number of measurements.
 func TestRequestWaitsForIsolatorsAfterHangup(t *testing.T) {
 	t.Parallel()
 	request, hangUp := context.WithCancel(t.Context())

@@ -70,8 +70,8 @@ func (a *Allowance) Pace(ctx context.Context, who access.Principal) error {
 	return nil
 }
 
-// turnLength is how long a request may go on after Pace without another turn. That's enough to read a short body that has already
-// arrived. It's too short to wait in a long run queue.
+// turnLength is how long a request may run after Pace before it needs another turn. That's enough to read a short body that has already arrived,
+// but less than a wait in a long run queue takes.
 const turnLength = 200 * time.Microsecond
 
 type turnKey struct{}
@@ -81,7 +81,7 @@ func withTurn(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), turnKey{}, time.Now()))
 }
 
-// hasTurn reports whether the turn that withTurn has noted still lasts.
+// hasTurn reports whether the turn that withTurn recorded is still in effect.
 func hasTurn(ctx context.Context) bool {
 	began, ok := ctx.Value(turnKey{}).(time.Time)
 	return ok && time.Since(began) < turnLength

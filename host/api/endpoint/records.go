@@ -15,12 +15,13 @@ import (
 // maxRecordsBody is the maximum length of a body with several calls, in bytes.
 const maxRecordsBody = 256 << 10
 
-// heavyRecords is the decoded size from which several calls together are heavy; see maxHeavy. Acknowledgements stay below it, so they
+// heavyRecords is the total decoded size at which a batch of calls counts as heavy; see maxHeavy. Acknowledgements stay below it, so they
 // don't wait for large launches.
 const heavyRecords = 4 * longBody
 
 // ReadSeveral is like Read, for a body of the type TypeRecordIO with at least one call, and at most the given number. It calls next
-// for a message to decode each of them into. In JSON, they can't have floats, or each call could bring its own slow ones.
+// for a message to decode each of them into. JSON calls can't contain floats. Otherwise, every call in the body could have its own share of floats
+// that are slow to parse.
 func (c *Calls) ReadSeveral(r *http.Request, who access.Principal, most int, next func() proto.Message) (done func(), err error) {
 	media, err := mediaOf(r.Header, "Message-Content-Type")
 	if err != nil {

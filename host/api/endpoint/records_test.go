@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// Sending calls together is no way around the limits on their work.
+// Sending calls together doesn't bypass the limits on their work.
 func TestRecordsHaveTheLimitsOfCalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

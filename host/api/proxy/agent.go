@@ -38,7 +38,7 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 			endpoint.Fail(w, endpoint.BadRequest("The master didn't say who is calling"))
 			return
 		}
-		// The master stops counting a request when its client hangs up. But it keeps its place in the tunnel until the handler returns.
+		// The master stops counting a request when its client hangs up. But the request keeps its place in the tunnel until the handler returns.
 		leave, err := open.Admit(r.Context(), c.Who)
 		if err != nil {
 			endpoint.Fail(w, err)

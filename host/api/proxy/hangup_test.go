@@ -25,7 +25,7 @@ func proxyTo(t *testing.T, agent http.HandlerFunc) *Proxy {
 	})
 }
 
-// Some calls go on after their client has hung up, such as REMOVE_CONTAINER. A principal can't fill the tunnel with those.
+// Some calls, such as REMOVE_CONTAINER, continue after their client has hung up. A principal can't fill the tunnel with such calls.
 func TestAbandonedRequestsLeaveRoomInTheTunnel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

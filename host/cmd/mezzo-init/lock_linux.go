@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// lockCovers replaces /proc and /sys by copies in which the kernel has locked all mounts. When a mount namespace ends, the kernel takes
-// apart the mounts that aren't locked. Root in another container could keep /proc open until then, and write to /proc/sys.
+// lockCovers replaces /proc and /sys with copies in which the kernel has locked all mounts. When a mount namespace ends, the kernel detaches the
+// mounts that aren't locked. Root in another container could keep /proc open until then, and write to /proc/sys.
 //
 // Locks need a user namespace. If the machine allows none, all of /proc becomes read-only instead.
 func (r root) lockCovers(proc, sys tree) error {
@@ -29,8 +29,8 @@ func (r root) lockCovers(proc, sys tree) error {
 
 var errNoUserNamespace = errors.New("can't make a user namespace")
 
-// lockedCopies copies two mounts, with what is mounted below them. A child process does that, because the kernel locks mounts only when
-// it copies a mount namespace for another user namespace.
+// lockedCopies copies two mounts, including everything mounted below them. A child process makes the copies, because the kernel locks mounts only
+// when it copies a mount namespace for another user namespace.
 func lockedCopies(first, second tree) ([]int, error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -59,10 +59,11 @@ func lockedCopies(first, second tree) ([]int, error) {
 			return copies, nil
 		}
 	}
-	return nil, errors.New("the process that copies them failed")
+	return nil, errors.New("the process that copies the mounts failed")
 }
 
-// sendCopies adds steps that copy two mounts in a new mount namespace, as the descriptors 0 and 1, and send rights to a socket.
+// sendCopies adds steps that copy two mounts in a new mount namespace, as descriptors 0 and 1, and then pass those descriptors over a socket.
+// rights is the control message that lists them.
 func (s *script) sendCopies(first, second tree, socket int, rights []byte) {
 	const what = "copy /proc and /sys"
 	here, top := address(s, unsafe.StringData(".\x00")), address(s, unsafe.StringData("/\x00"))

@@ -75,8 +75,8 @@ func main() {
 	os.Exit(0)
 }
 
-// awaitTurn waits until the agent lets this process exit, or has ended itself. Exiting removes the container's namespaces. If hundreds of
-// containers did that at once, all others would wait behind them for the kernel's locks.
+// awaitTurn waits until the agent lets this process exit, or until the agent is gone. Exiting removes the container's namespaces. If hundreds of
+// containers exited at once, all others would wait behind them for the kernel's locks.
 func awaitTurn(socket *os.File) {
 	if _, err := socket.Write([]byte{initproto.ReplyEnded}); err == nil {
 		_, _ = socket.Read(make([]byte, 1))

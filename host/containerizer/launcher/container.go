@@ -66,7 +66,7 @@ type container struct {
 	started   time.Time
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
-	// startSocket keeps mezzo-init from exiting while it's open; see takeExitTurn. Only the container's own goroutine sets it.
+	// While startSocket is open, mezzo-init doesn't exit; see takeExitTurn. Only the container's own goroutine sets it.
 	startSocket *os.File
 }
 

@@ -36,9 +36,9 @@ const maxWaiting = 32
 const controlPatience = 10 * time.Second
 
 const (
-	// signalsAtOnce is how many signals are on their way to one principal's containers. Each wakes up threads that compete with the agent.
+	// signalsAtOnce is how many signals can be in flight to one principal's containers. Each wakes up threads that compete with the agent.
 	signalsAtOnce = 4
-	// signalTurn is how long a signal keeps its turn. It's short because the grace periods of the waiting containers have begun.
+	// signalTurn is how long a signal keeps its turn. It's short because the grace periods of the waiting containers are already running.
 	signalTurn = 10 * time.Millisecond
 )
 
@@ -78,10 +78,10 @@ func (p *controlled) sendSignals() {
 	}
 }
 
-// send waits for a turn, and has mezzo-init pass a signal on.
+// send waits for a turn, and then asks mezzo-init to forward a signal.
 func (p *controlled) send(s syscall.Signal) error {
 	l := p.launcher
-	done, _ := l.signaling.takeBriefly(l.ctx, p.c, signalsAtOnce, signalTurn) // if the launcher is closed, the request says so
+	done, _ := l.signaling.takeBriefly(l.ctx, p.c, signalsAtOnce, signalTurn) // if the launcher is closed, the request reports it
 	defer done()
 	return l.request(p.c, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
 }

@@ -74,7 +74,7 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 		}
 		uri := fetcher.URI{Value: u.Value, Extract: u.Extract, Executable: u.Executable, OutputFile: u.OutputFile}
 		const mostOpen = 32 // the agent holds these files until all URIs are there
-		// Beyond the limit, mezzo-fetch fails before it gets to this URI.
+		// If the open files already exceed the limit, mezzo-fetch fails before it gets to this URI.
 		fits := held <= cmp.Or(l.config.Fetcher.MaxBytes, math.MaxInt64)
 		if u.Cache && l.cache != nil && len(open) < mostOpen && fits && fetcher.IsRemote(u.Value) {
 			file, err := l.fetchShared(ctx, c, plan, limits, u.Value)

@@ -36,7 +36,7 @@ type heldInit struct {
 	runtime *initRuntime
 	c       *container
 	socket  *os.File
-	// waitsToExit says that mezzo-init has its own pid namespace. release then gives the socket to the container; see takeExitTurn.
+	// waitsToExit is set if mezzo-init has its own pid namespace. release then gives the socket to the container; see takeExitTurn.
 	waitsToExit bool
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// holdPorts starts a process that holds the agent's ports until another process ends. It's for containers without a mezzo-init.
+// holdPorts starts a process that holds the agent's ports until the process with the given pid ends. It's for containers without a mezzo-init.
 func (l *Launcher) holdPorts(pid int, start uint64) error {
 	if pid == 0 || l.config.Ports == l.null {
 		return nil
@@ -23,7 +23,7 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 	}
 	l.spawn(func() {
 		defer p.close()
-		_ = p.wait(l.ctx) // if the agent ends first, the process stays
+		_ = p.wait(l.ctx) // if the agent ends first, the process keeps running
 	})
 	return nil
 }

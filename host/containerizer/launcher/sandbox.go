@@ -129,8 +129,8 @@ func makeSandbox(path string, owner *fetcher.Owner) error {
 	return os.Lchown(path, int(owner.UID), int(owner.GID))
 }
 
-// closeSandboxes lets only root enter the folder of all sandboxes. Containers have their own folder in its place, but that isn't enough: when
-// a container ends, the kernel takes its mounts apart, and whoever still has one of its folders open sees what they covered.
+// closeSandboxes lets only root enter the folder of all sandboxes. Each container has its own folder mounted over it, but that isn't enough. When
+// a container ends, the kernel detaches its mounts, and any process that still has one of its folders open can see what the mounts covered.
 func (c *Config) closeSandboxes() error {
 	if !c.Namespaces || c.Sandboxes == "" {
 		return nil

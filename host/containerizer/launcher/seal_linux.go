@@ -34,7 +34,7 @@ func seal(path string) (string, *os.File, error) {
 	if _, err := unix.FcntlInt(low.Fd(), unix.F_ADD_SEALS, unix.F_SEAL_WRITE|unix.F_SEAL_GROW|unix.F_SEAL_SHRINK|unix.F_SEAL_SEAL); err != nil {
 		return "", nil, err
 	}
-	// Despite the seals, every user could open it for writing, and nobody can run a program while it's open like that.
+	// Despite the seals, any user could open the file for writing, and a program can't be run while it's open for writing.
 	if err := low.Chmod(0o555); err != nil {
 		return "", nil, err
 	}

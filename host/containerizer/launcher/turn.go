@@ -23,12 +23,12 @@ const (
 	// launchesAtOnce is how many containers of one principal are launched at a time. Two cores are busy with far fewer. More only make
 	// each other slower: the agent then has thousands of files open, and every process that it starts has to close them.
 	launchesAtOnce = 16
-	// launchTurn is how long a launch keeps its turn. One that takes longer is waiting, for a download or a plugin.
+	// launchTurn is how long a launch keeps its turn. A launch that takes longer is waiting for a download or a plugin.
 	launchTurn = time.Second
-	// endsAtOnce is how many containers of one principal exit or are cleaned up at a time. A launch of another principal waits behind
-	// those many times, in the plugins and for the kernel's locks. With fewer than launchesAtOnce, short tasks would pile up.
+	// endsAtOnce is how many containers of one principal exit or are cleaned up at a time. Another principal's launch has to wait behind them many
+	// times, in the plugins and for the kernel's locks. If it were lower than launchesAtOnce, short tasks would pile up.
 	endsAtOnce = 16
-	// endTurn is how long an exit or a clean-up keeps its turn. So even if an isolator hangs, 160 ends a second are reported.
+	// endTurn is how long an exit or a clean-up keeps its turn. So even if an isolator hangs, 160 ended containers are reported per second.
 	endTurn = 100 * time.Millisecond
 	// releaseTurn is how long a container keeps its turn to unmount volumes. Volume plugins take much longer than isolators.
 	releaseTurn = time.Second
@@ -46,7 +46,7 @@ func (l *Launcher) takeEndTurn(c *container) (done func()) {
 }
 
 // takeExitTurn waits until the container's command has ended or the container is destroyed. Then it waits for a turn, and lets mezzo-init
-// exit or kills it. The caller calls done when it's gone. A container without a start socket, such as a recovered one, needs no turn.
+// exit or kills it. The caller calls done when mezzo-init is gone. A container without a start socket, such as a recovered one, needs no turn.
 func (l *Launcher) takeExitTurn(c *container) (done func()) {
 	socket := c.startSocket
 	if socket == nil {

@@ -111,7 +111,7 @@ func TestExitsTakeTurns(t *testing.T) {
 	})
 }
 
-// A signal waits while the principal's other signals have all turns.
+// A signal waits while the principal's other signals hold all the turns.
 func TestSignalsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -148,7 +148,7 @@ func (s *stuckVolumes) Unmount(ctx context.Context, name string) error {
 	return nil
 }
 
-// The same goes for volume plugins, which may start a process for each call. Calls that hang don't keep the rest waiting forever.
+// Unmounts take turns too, because volume plugins may start a process for each call. Calls that hang don't keep the rest waiting forever.
 func TestUnmountsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// keepSockets keeps all sockets of this process open until release is called. So the test can't be parallel.
+// keepSockets keeps all sockets of this process open until release is called. A test that uses it can't run in parallel.
 func keepSockets(t *testing.T) (release func()) {
 	t.Helper()
 	all, err := os.ReadDir("/proc/self/fd")

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 )
 
-// What protects /proc and /sys stays in place when a container ends. Its user doesn't matter, because it can pass descriptors to root in
-// another container.
+// The mounts that protect /proc and /sys stay in place when a container ends. This holds for every user, because any user can pass descriptors to
+// root in another container.
 func TestCoversOutliveContainer(t *testing.T) {
 	t.Parallel()
 	r, _ := withImage(t, nil)
@@ -24,7 +24,8 @@ func TestCoversOutliveContainer(t *testing.T) {
 		if stderr := r.read(user, "stderr"); stderr != "" {
 			t.Errorf("%s: %s", user, stderr)
 		}
-		// Newer kernels show nothing after the end, even without locks. So check a lock, too: not even root can remove such a mount.
+		// Newer kernels show nothing after the container ends, even without locks. So also check a lock directly: not even root can
+		// remove a locked mount.
 		out, _ := exec.Command("/bin/busybox", "nsenter", "-m"+process+"/ns/mnt", "/bin/umount", "/proc/fs").CombinedOutput()
 		if !strings.Contains(string(out), "Invalid argument") {
 			t.Errorf("%s: /proc/fs isn't locked: umount says %q", user, out)

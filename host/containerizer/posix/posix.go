@@ -14,7 +14,7 @@ import (
 // New returns a containerizer, and logs a warning that it doesn't isolate tasks.
 func New(c launcher.Config) (*launcher.Launcher, error) {
 	c.SwitchUser = c.SwitchUser && os.Geteuid() == 0
-	if info, err := os.Stat(c.Sandboxes); err == nil && c.SwitchUser && info.Mode().Perm() == 0o700 { // the linux launcher has closed it
+	if info, err := os.Stat(c.Sandboxes); err == nil && c.SwitchUser && info.Mode().Perm() == 0o700 { // restricted by the linux launcher
 		if err := os.Chmod(c.Sandboxes, 0o755); err != nil { //nolint:gosec // tasks reach their sandboxes through it
 			return nil, fmt.Errorf("start the posix containerizer: %w", err)
 		}

@@ -421,7 +421,7 @@ func usageOf(t *testing.T, r *rig, id string) containerizer.Usage {
 	return usage[id]
 }
 
-// Tasks of other users need a way to their sandboxes, also if the agent had the linux launcher before.
+// Tasks of other users must be able to reach their sandboxes, even if the agent used the linux launcher before.
 func TestSandboxesAreOpened(t *testing.T) {
 	r := newRig(t)
 	r.config.Sandboxes = filepath.Join(r.folder, "sandboxes")

@@ -186,7 +186,8 @@ func (r *rig) measure(name string, settings *tls.Config, text string, reads bool
 	runtime.KeepAlive(text)
 }
 
-// price returns what a request without a body would be charged on the connection with this context. It refuses to pay, so nothing changes.
+// price returns what a request without a body would be charged on the connection with this context. It declines the charge, so it has
+// no side effects.
 func price(ctx context.Context) (bytes int) {
 	_, _ = httpconn.Charge(new(http.Request).WithContext(ctx), 0, func(n int) error {
 		bytes = n

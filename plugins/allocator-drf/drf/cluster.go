@@ -147,7 +147,7 @@ type client struct {
 	uses         int // number of agents where it uses something
 	subscribed   bool
 	suppressed   bool
-	countsRanges bool // to compare them with its own minimums
+	countsRanges bool // checking its own minimums may require counting ranges
 	constraints  constraints
 	effort       int    // to ask whether it can be offered an agent
 	slot         int    // in agent.passed, or 0

@@ -72,7 +72,7 @@ func parseMinimum(text string) ([]resource.Quantities, error) {
 	return sets, nil
 }
 
-// fewSets is how many sets enough compares one by one.
+// fewSets is the largest number of sets that the function enough compares one by one.
 const fewSets = 4
 
 // enough reports whether the resources reach one of the sets. If there are no sets, anything is enough. With a few
@@ -84,7 +84,7 @@ func enough(sets []resource.Quantities, r resource.Resources) bool {
 	return len(sets) == 0 || slices.ContainsFunc(sets, func(set resource.Quantities) bool { return covers(r, set) })
 }
 
-// countsRanges reports whether enough may have to count ranges for these sets.
+// countsRanges reports whether the function enough may have to count ranges for these sets.
 func countsRanges(sets []resource.Quantities) bool {
 	for _, set := range sets {
 		for name := range set.All() {

@@ -21,7 +21,7 @@ const (
 	fitEffort = 25
 	// fitResources is how many of an agent's resources fitEffort covers. Reservations and volumes can add hundreds.
 	fitResources = 8
-	// fitBytes is how many bytes of resources can be read for another fitEffort. Tasks can split the ports into thousands of ranges.
+	// fitBytes is how many bytes of resources can be read for each additional fitEffort. Tasks can split the ports into thousands of ranges.
 	fitBytes = 2 << 10
 	// cutEffort is the extra work to reduce the resources to a quota.
 	cutEffort = 4 * fitEffort
@@ -41,8 +41,8 @@ func effortOf(minimums []resource.Quantities) int {
 	return fitEffort * (1 + len(minimums)/4)
 }
 
-// extraEffort returns the work that a verdict took beyond that of any question. Ranges count only if they were read. Otherwise, a
-// tenant could use up the effort of others by splitting the ports.
+// extraEffort returns the work that a verdict took beyond the base cost of asking a client. Ranges count only if they were read. Otherwise, a
+// tenant could use up other principals' effort by splitting the ports.
 func (v *verdict) extraEffort(c *client, ag *agent) (work int) {
 	if v.capped && !v.reused {
 		work = cutEffort

@@ -141,7 +141,7 @@ func TestSlotsAreReusedClean(t *testing.T) {
 	}
 }
 
-// spentOnPorts returns the work to ask a client about an agent whose free ports are in that many ranges.
+// spentOnPorts returns the work to ask a client about an agent whose free ports are split into the given number of ranges.
 func spentOnPorts(t *testing.T, ranges int, limits, minimum string) int {
 	t.Helper()
 	w, taken := newWorld(t), []string{"0-0"}

@@ -262,8 +262,8 @@ func (i *Isolator) disconnectAll(ctx context.Context, c isolator.Container, r *r
 	})
 }
 
-// searchesAtOnce is for how many of a principal's containers the isolator searches all processes, addresses or firewall rules at a time.
-// It does that for each container that is killed while it's being connected.
+// searchesAtOnce is how many searches of all processes, addresses or firewall rules run at a time for one principal. The isolator searches them
+// for each container that is killed while it's being connected.
 const searchesAtOnce = 1
 
 // begin notes in the container's folder that CNI plugins are about to disconnect it, and reports whether they were before.

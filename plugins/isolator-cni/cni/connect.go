@@ -64,7 +64,7 @@ func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
 // capabilities returns what CNI plugins with the capabilities get in runtimeConfig.
 func capabilities(n isolator.Network) map[string]any {
 	out := map[string]any{}
-	var ports []any // the type that they have in a loaded record
+	var ports []any // the same type as in a record loaded from JSON
 	for _, p := range n.Ports {
 		ports = append(ports, map[string]any{"hostPort": p.HostPort, "containerPort": p.ContainerPort, "protocol": p.Protocol})
 	}

@@ -53,7 +53,7 @@ func (i *Isolator) loadTenant(c isolator.Container) (t tenant, err error) {
 	return t, nil
 }
 
-// families knows the ports of all containers with the same root. They can share processes, so they share their ports too.
+// families knows the ports of all containers with the same root. Such containers can share processes, so they share their ports too.
 // Recover fills it. The zero value is ready.
 type families struct {
 	mu     sync.Mutex

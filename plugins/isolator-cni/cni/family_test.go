@@ -39,7 +39,7 @@ func TestFamilyPorts(t *testing.T) {
 	f.restart()
 	_, err = f.i.Recover(t.Context(), isolator.RecoverRequest{Instance: f.instance})
 	want("[2-4]")
-	// Each member asks at each check, so asking must cost nothing.
+	// Every member looks up the family's ports at every check, so the lookup must be cheap.
 	if first, again := f.i.families.ports("1"), f.i.families.ports("1"); &first[0] != &again[0] {
 		t.Error("the family's ports are collected again")
 	}

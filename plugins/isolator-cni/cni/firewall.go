@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// allowance is how long a principal's CNI plugins can run, added up, before the principal counts as busy.
+	// allowance is how long a principal's CNI plugins can run in total before the principal counts as busy.
 	allowance = time.Second
 	// turnLength is how long a busy principal's CNI plugins run at a time. It's enough to list thousands of rules.
 	turnLength = 250 * time.Millisecond
-	// tick is how often the turns are looked at. It also covers the gap between two CNI plugins of a connection.
+	// tick is how often the turns are reevaluated. It also covers the gap between two CNI plugins of a connection.
 	tick = 20 * time.Millisecond
 )
 
@@ -27,11 +27,11 @@ func usesFirewall(path string) bool {
 
 // firewall makes principals take turns with the machine's firewall. The zero value is ready.
 //
-// CNI plugins run iptables once for each rule, and list all rules first. iptables starts a listing over whenever a rule changes. So a
-// plugin gets nowhere while others keep adding or removing rules. A lock wouldn't help, because one run of portmap can take many seconds.
+// CNI plugins run iptables once for each rule, and list all rules first. iptables restarts a listing whenever a rule changes. So a plugin makes no
+// progress while others keep adding or removing rules. A lock wouldn't help, because one run of portmap can take many seconds.
 //
-// So the CNI plugins of busy principals are paused with SIGSTOP while those of others run, and only one busy principal's run at a
-// time. A plugin's children aren't paused: iptables finishes its rule, and releases its locks.
+// Instead, the CNI plugins of busy principals are paused with SIGSTOP while other principals' plugins run, and only one busy principal's plugins
+// run at a time. A plugin's children aren't paused: iptables finishes its rule, and releases its locks.
 type firewall struct {
 	mu      sync.Mutex
 	users   map[string]*firewallUser // by principal
@@ -40,15 +40,15 @@ type firewall struct {
 
 	next      *firewallUser // the busy principal whose turn it is
 	left      time.Duration // of that turn
-	heldSince time.Time     // since when others have been ahead of the busy principals; zero if they aren't
+	heldSince time.Time     // when other principals began to hold back the busy ones; zero if none do
 }
 
 // process is a running CNI plugin.
 type process interface{ Signal(os.Signal) error }
 
-// firewallUser is a principal whose CNI plugins run, or did so a moment ago.
+// firewallUser is a principal whose CNI plugins are running, or were a moment ago.
 type firewallUser struct {
-	running  map[process]*time.Duration // with how long each has been paused
+	running  map[process]*time.Duration // how long each process has been paused
 	load     time.Duration              // grows while they run, and shrinks while there are none
 	lastEnd  time.Time
 	lastTurn time.Time
@@ -130,7 +130,7 @@ func (f *firewall) count(now time.Time) {
 
 // choose returns the busy principal whose CNI plugins may run, if any.
 func (f *firewall) choose(now time.Time) *firewallUser {
-	var longest *firewallUser // without a turn
+	var longest *firewallUser // the one that has gone longest without a turn
 	others := false
 	for _, u := range f.users {
 		switch {
@@ -153,7 +153,7 @@ func (f *firewall) choose(now time.Time) *firewallUser {
 	if f.heldSince.IsZero() {
 		f.heldSince = now
 	}
-	if now.Sub(f.heldSince)%(allowance+turnLength) < allowance { // a stream of others can't hold the busy ones back forever
+	if now.Sub(f.heldSince)%(allowance+turnLength) < allowance { // other principals can't hold the busy ones back forever
 		return nil
 	}
 	return f.next

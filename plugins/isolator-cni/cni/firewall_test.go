@@ -39,7 +39,7 @@ func TestBusyPrincipalGivesWay(t *testing.T) {
 		var f firewall
 		mallory, shop := joinMany(t, &f, "mallory", 8), &fakeProcess{}
 		if advance(time.Minute); mallory.stopped.Load() {
-			t.Error("a principal who is alone is paused")
+			t.Error("the only principal is paused")
 		}
 		for range 3 { // the CNI plugins of one connection
 			_, leave := f.join("shop", shop)
@@ -56,7 +56,7 @@ func TestBusyPrincipalGivesWay(t *testing.T) {
 	})
 }
 
-// Busy principals get equal time however many CNI plugins they run, even if there are always others.
+// Busy principals get equal time however many CNI plugins they run, even if other principals are always active.
 func TestBusyPrincipalsTakeTurns(t *testing.T) {
 	t.Parallel()
 	for least, others := range map[int]bool{450: false, 80: true} {
@@ -96,7 +96,7 @@ func TestPausesDontCountAgainstTimeout(t *testing.T) {
 	})
 }
 
-// One principal's portmap ends only when it has seen another's stopped. That one ends only when it has been continued.
+// The shop's portmap exits only after it sees that mallory's portmap is stopped. Mallory's portmap exits only after it has been resumed.
 func TestRealPluginsArePaused(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -122,7 +122,7 @@ func TestRealPluginsArePaused(t *testing.T) {
 	}
 }
 
-// advance moves the fake clock, and waits for what is then due.
+// advance moves the fake clock, and waits for the work that becomes due.
 func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()

@@ -43,7 +43,7 @@ func TestLeftoversAreNotTasks(t *testing.T) {
 	}
 }
 
-// After an interrupted connection, a container waits for its own principal's searches, but not for those of others.
+// After an interrupted connection, a container waits for its own principal's searches, but not for other principals'.
 func TestSearchesTakeTurns(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

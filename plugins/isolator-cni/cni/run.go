@@ -104,7 +104,7 @@ func (r *runner) run(ctx context.Context, principal, path string, stdin []byte, 
 }
 
 // outlast returns context.DeadlineExceeded when a CNI plugin has run for the timeout, not counting its pauses. If ctx ends first, it
-// returns that error.
+// returns ctx's error.
 func outlast(ctx context.Context, timeout time.Duration, paused func() time.Duration) error {
 	for start, left := time.Now(), timeout; left > 0; left = timeout + paused() - time.Since(start) {
 		if err := backoff.Sleep(ctx, max(left, tick)); err != nil {

@@ -17,7 +17,7 @@ const blindLimit = 250
 type holder struct {
 	principal string
 	networks  []string
-	mappings  int // of ports
+	mappings  int // the number of port mappings
 }
 
 // holders has the containers that have a record. Recover fills it. That is enough during a reload, too: the agent waits for the

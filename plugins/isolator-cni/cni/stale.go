@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// staleMappings are the port mappings of a container that waits to be disconnected. The agent offers its ports again after a few
-// seconds, even if it's still waiting. Until the mappings are gone, they take the traffic of the ports' next owner.
+// staleMappings are the port mappings of a container that is waiting to be disconnected. The agent offers the ports again after a few seconds,
+// even if the container is still waiting. Until the mappings are gone, they capture traffic meant for the ports' next owner.
 type staleMappings struct {
 	container isolator.Container
 	record    record
@@ -37,7 +37,7 @@ func (i *Isolator) noteStale(c isolator.Container, r *record) {
 	}
 }
 
-// freePorts removes stale mappings of a new container's ports. That is done in the name of the new container's principal, so it
+// freePorts removes stale mappings of a new container's ports. The work runs as the new container's principal, so it
 // doesn't wait for the previous owner's other containers.
 func (i *Isolator) freePorts(ctx context.Context, s isolator.Spec) {
 	ports := union(portsIn(s.Resources))
@@ -58,7 +58,7 @@ func (i *Isolator) freePorts(ctx context.Context, s isolator.Spec) {
 	}
 }
 
-// unmap runs only the CNI plugin portmap with DEL. Others can't safely run twice, because the address may have a new owner by then.
+// unmap runs only the CNI plugin portmap with DEL. Other plugins can't safely run twice, because the address may have a new owner by then.
 func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal string) error {
 	if now, _ := i.stale.Load(old.container.ID); now == nil {
 		return nil // it was removed in the meantime
@@ -71,7 +71,7 @@ func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal stri
 		}
 		list.Plugins = slices.DeleteFunc(list.Plugins, func(p *libcni.PluginConfig) bool { return p.Network.Type != "portmap" })
 		_, args := i.cniFor(old.container, r, from)
-		// DEL removes the cached result, which the other plugins still need. So this one gets a cache that doesn't exist.
+		// DEL removes the cached result, which the other plugins still need. So this call gets a cache that doesn't exist.
 		lib := libcni.NewCNIConfigWithCacheDir(r.PluginDirs, filepath.Join(i.folder(old.container), "no-cache"), &session{i.runner, principal, ""})
 		if err := lib.DelNetworkList(ctx, list, args); err != nil {
 			return err

@@ -18,7 +18,7 @@ const deepest = 200
 // errTooDeep means that a task has nested its folders too deeply to measure them.
 var errTooDeep = fmt.Errorf("folders are nested more than %d deep, which can't be measured", deepest)
 
-// leastFileSize is what a file or folder counts as at least. Empty ones take no blocks, but the disk has only so many inodes.
+// leastFileSize is the minimum size that a file or folder counts as. Empty ones take no blocks, but the disk has only so many inodes.
 const leastFileSize = 4096
 
 // stepSize is how many files are measured before it's another container's turn.

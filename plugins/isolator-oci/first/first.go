@@ -33,7 +33,7 @@ const Started = "started"
 type Command struct {
 	Path      string // looked up in the PATH of Env if it has no slash
 	Args, Env []string
-	Groups    []uint32 // the command doesn't run if this process is in any other
+	Groups    []uint32 // the command doesn't run if this process is in any other group
 	Dir       string   // entered with the user's own rights, unless it's empty
 	InImage   bool     // the runtime has entered the working directory as root, so it has to be checked
 }
@@ -128,12 +128,12 @@ func (c *Command) start() (pid int, err error) {
 }
 
 // checkGroups returns an error if the runtime has added a group. Some versions of runc look up each group's number as a name in the
-// container's /etc/group, which the task can choose.
+// container's /etc/group, which the task controls.
 func (c *Command) checkGroups() error {
 	groups, err := os.Getgroups()
 	for _, id := range groups {
 		if !slices.Contains(c.Groups, uint32(id)) { //nolint:gosec // an ID
-			return fmt.Errorf("the runtime has added the group %d; remove the groups with numbers as names from the container's /etc/group", id)
+			return fmt.Errorf("the runtime has added the group %d; remove groups with numeric names from the container's /etc/group", id)
 		}
 	}
 	return err

@@ -92,8 +92,9 @@ func (c *Container) Create() (int, error) {
 	return c.first, c.Runtime.move(c.Cgroups, c.first) // not every runtime calls hooks
 }
 
-// addCgroupNamespace makes the container's cgroups look like those at the top. The runtime would put its own cgroups there. It must also stay
-// outside of the namespace: with the mount option nsdelegate, which systemd sets, nobody inside can move a process out.
+// addCgroupNamespace makes the container's cgroups appear as the root of the hierarchy. If the runtime made the namespace, its own cgroups would
+// be the root. The runtime must also stay outside of the namespace: with the mount option nsdelegate, which systemd sets, a process inside can't
+// move any process out.
 func (c *Container) addCgroupNamespace() error {
 	if slices.ContainsFunc(c.Spec.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == specs.CgroupNamespace }) {
 		return nil // an isolator has chosen one

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/keeper"
 )
 
-// moveArgument turns this program into the hook that moveEarly adds. The runtime's cgroup and the container's follow it.
+// moveArgument turns this program into the hook that moveEarly adds. The next arguments are the runtime's cgroup and the container's cgroups.
 const moveArgument = "move"
 
 // Main does nothing in the plugin's own process. If the program was started as a holder, a hook or a container's first process, Main does
@@ -32,7 +32,7 @@ func Main() {
 }
 
 // moveEarly adds a hook that moves the container to its cgroups while the runtime is still creating it. The runtime's own cgroups have no
-// limits, and it goes on to read files that the task has chosen, such as an endless /etc/group.
+// limits, and the runtime goes on to read files that the task controls, such as an endless /etc/group.
 func (c *Container) moveEarly() {
 	if len(c.Cgroups) == 0 {
 		return

@@ -114,8 +114,8 @@ func TestCgroups(t *testing.T) {
 	runInCgroup(t, i, r)
 }
 
-// A container with an image sees its cgroups at the top. The runtime must stay outside of that namespace, because systemd mounts
-// cgroups so that nobody in it can move a process out.
+// A container with an image sees its cgroups as the root of the hierarchy. The runtime must stay outside of the container's cgroup namespace,
+// because systemd mounts cgroups so that a process inside can't move any process out.
 func TestCgroupsWithImage(t *testing.T) {
 	t.Parallel()
 	image := t.TempDir()

@@ -85,7 +85,7 @@ func (r *root) mount(at string) error {
 }
 
 // checkRoot returns an error if an image or a volume has replaced something that the runtime relies on. Some runtimes follow a link at
-// /dev to the machine's files, as root. first is the ID of the mount of the first process's program.
+// /dev to the machine's files, as root. first is the ID of the mount that holds the first process's program.
 func checkRoot(at string, first uint64) error {
 	if found, err := mountID(unix.AT_FDCWD, at+firstPath); err != nil || found != first {
 		return fmt.Errorf("with other runtimes, %s can't be a link, and no volume can cover it", firstPath)

@@ -107,7 +107,7 @@ func (r runtime) remove(ctx context.Context) error {
 }
 
 // removeCgroup kills the processes in a cgroup, and removes it. A runtime that was killed halfway leaves processes that only its cgroups
-// know about. A task can cause that, with an /etc/passwd that never ends.
+// know about. A task can cause this with an /etc/passwd that never ends.
 func removeCgroup(ctx context.Context, folder string) error {
 	for pause := time.Millisecond; ; pause *= 2 {
 		err := os.Remove(folder)
@@ -147,7 +147,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// move moves the container's processes to other cgroups: those in the runtime's cgroups, and any more that are given.
+// move moves the container's processes to other cgroups. It moves every process in the runtime's cgroups, plus the pids in more.
 func (r runtime) move(to []string, more ...int) error {
 	pids := map[string]bool{}
 	for _, pid := range more {

@@ -44,7 +44,7 @@ func TestLongAnswerIsNotKept(t *testing.T) {
 	}
 }
 
-// A runtime that was killed while it created a container doesn't know the process that it has left.
+// A runtime that was killed while creating a container doesn't know about the process that it left behind.
 func TestRemoveEndsWhatTheRuntimeLeft(t *testing.T) {
 	t.Parallel()
 	r := runtime{Path: "/bin/false", Root: t.TempDir(), ID: "left", Cgroup: fmt.Sprint("mezzo-test-left-", os.Getpid())}

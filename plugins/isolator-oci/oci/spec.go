@@ -268,7 +268,7 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 		if reason := c.refusal(path); reason != "" {
 			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: %s", m.Destination, reason)
 		}
-		if used := c.usedBelow(path, mounts[i+1:]); used != "" && m.Type != "tmpfs" { // it could have links
+		if used := c.usedBelow(path, mounts[i+1:]); used != "" && m.Type != "tmpfs" { // the volume could contain links
 			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: with other runtimes, no volume can be above %s", m.Destination, used)
 		}
 		made := specs.Mount{Destination: path, Type: m.Type, Source: m.Source, Options: m.Options}
@@ -282,14 +282,14 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 	return nil
 }
 
-// refusal returns why the runtime mustn't mount anything at a path in one of the system folders, or "" if it may. It follows links and
-// makes missing mount points, as root. And usedBelow compares paths as text, so no place may have two of them.
+// refusal returns why the runtime mustn't mount anything at a path in one of the system folders, or "" if it may. The runtime follows links and
+// makes missing mount points, as root. Also, usedBelow compares paths as text, so two different paths must never lead to the same place.
 func (c *Container) refusal(path string) string {
 	in := func(folder string) bool { return strings.HasPrefix(path+"/", folder+"/") }
 	resolved, _ := filepath.EvalSymlinks(path) // empty if it's missing
 	sharedShm := slices.ContainsFunc(c.Spec.Mounts, func(m specs.Mount) bool { return m.Source == "/dev/shm" })
 	switch {
-	case strings.Contains(path, "\x00"): // crun ignores the rest
+	case strings.Contains(path, "\x00"): // crun ignores everything after it
 		return "the path has a zero byte"
 	case len(c.Root.Mounts) == 0 && (filepath.Dir(path) != "/dev" || resolved != path):
 		return "with other runtimes, this path needs an image"

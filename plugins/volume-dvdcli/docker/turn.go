@@ -18,7 +18,7 @@ const longestTurn = time.Second
 // so that one with many volumes doesn't keep the others waiting. The zero value is ready.
 type turns struct{ users, drivers turn.Lines }
 
-// do calls f when it's the user's turn. Unmounts have no user, and count as one.
+// do calls f when it's the user's turn. Unmounts have no user, so together they count as a single user.
 func (t *turns) do(ctx context.Context, driver, user string, f func() error) error {
 	const busy = "driver %q is busy with other volumes: %w"
 	leaveUser, err := t.users.Take(ctx, driver+"/"+user, 1)

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// heldClient reports each mount, and holds it until the test lets it go.
+// heldClient reports each mount, and holds it until the test releases it.
 type heldClient struct {
 	api
 	folder string

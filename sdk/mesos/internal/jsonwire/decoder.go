@@ -11,7 +11,7 @@ type Limits struct {
 	Depth    int // nested objects and arrays
 	Messages int // messages, map entries and repeated strings; an empty message is 2 bytes of text but far more memory
 	Extremes int // numbers that are slow to parse (see isExtreme); 0 means no limit
-	Floats   int // numbers that are parsed as floats; 0 means no limit, and a negative value none
+	Floats   int // numbers that are parsed as floats; 0 means no limit, and a negative value allows none
 }
 
 // A Decoder reads one JSON text. After an error, it reads nothing more and every method returns its zero
