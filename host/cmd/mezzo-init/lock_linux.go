@@ -41,7 +41,7 @@ func lockedCopies(first, second tree) ([]int, error) {
 	s := newScript()
 	s.sendCopies(first, second, ends[1], rights)
 	pid, err := s.fork(unix.CLONE_NEWUSER|unix.CLONE_VM, 0)
-	switch err {
+	switch err { //nolint:errorlint // it's an Errno
 	case nil:
 	case unix.ENOSPC, unix.EPERM, unix.EACCES, unix.EINVAL, unix.ENOSYS:
 		return nil, errNoUserNamespace
