@@ -114,6 +114,9 @@ func (l *Launcher) resume(ctx context.Context, c *container) (containerizer.Reco
 		close(c.launched)
 		l.watch(c, l.isolatorsOf(c))
 		r.State, r.Pid = containerizer.Running, c.process.number()
+		if s, _ := readStatus(c.file); s.Killed { // the earlier agent died before the container's turn came
+			c.kill()
+		}
 		l.spawn(func() { l.follow(c) })
 	case released:
 		exited := c.runtime.exit(c)

@@ -3,8 +3,10 @@
 package linux_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -59,5 +61,25 @@ func TestInitWaitsForItsTurnToExit(t *testing.T) {
 	release()
 	if exited := want[containerizer.Exited](r, "a"); exited.WaitStatus != int(syscall.SIGTERM) {
 		t.Errorf("got %+v, want an end by SIGTERM", exited)
+	}
+}
+
+// If the agent dies while a destroyed container waits for its turn, the next agent kills the container.
+func TestDestroyedBeforeRestart(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.c.Launch(t.Context(), r.shell("a", "exec sleep 1000"))
+	want[containerizer.Started](r, "a")
+	status, err := os.OpenFile(filepath.Join(r.config.RuntimeDir, r.config.Instance, "a"), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = status.Write(initproto.AppendRecord(nil, initproto.Killed, 0))
+	if err = errors.Join(err, status.Close()); err != nil {
+		t.Fatal(err)
+	}
+	r.restart()
+	if exited := want[containerizer.Exited](r, "a"); !exited.Known || exited.WaitStatus != int(syscall.SIGKILL) {
+		t.Errorf("got %+v, want an end by SIGKILL", exited)
 	}
 }
