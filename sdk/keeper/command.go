@@ -26,12 +26,16 @@ type Command struct {
 	Groups    []uint32 // in addition to the user's groups
 	Rlimits   []isolator.Rlimit
 	Cgroups   []string // folders whose cgroup.procs the holder joins
+	Hidden    []string // folders that the command doesn't see, except for Dir; see [isolator.Confinement]
 
 	cmd *exec.Cmd
 }
 
 // Create does everything that comes before the command.
 func (c *Command) Create() (pid int, err error) {
+	if err := hide(c.Hidden, c.Dir); err != nil {
+		return 0, err
+	}
 	if c.cmd, err = c.command(); err != nil {
 		return 0, err
 	}

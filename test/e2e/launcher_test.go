@@ -86,7 +86,10 @@ func sleeping(t *testing.T, s *mesos.TaskStatus) []leak.Process {
 // An isolator can start containers. Its resources are offered, and the other isolators confine the containers.
 func TestLauncher(t *testing.T) {
 	t.Parallel()
-	s, _ := launching(t, "widgets:4")
+	s, dir := launching(t, "widgets:4")
+	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil { // work_dir is below it, too
+		t.Fatal(err)
+	}
 	c := cluster.Start(t, s)
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
 	o := f.Offer(func(o *mesos.Offer) bool { return cluster.Amount(o, "widgets") == 4 })
@@ -101,7 +104,8 @@ func TestLauncher(t *testing.T) {
 		t.Error("the container has no cgroup")
 	}
 	f.Launch(cluster.Shell("ends-7", `echo "$MESOS_SANDBOX"; pwd; echo aside >&2; exit 7`), cluster.Shell("ends-by-signal", "kill -SEGV $$"),
-		cluster.Shell("nobody", "id -u", cluster.User("nobody")), cluster.Program("missing", []string{"/no/such/program"}), cluster.Program("path", []string{"true"}),
+		cluster.Shell("nobody", `cd "$MESOS_SANDBOX" && id -u`, cluster.User("nobody")),
+		cluster.Program("missing", []string{"/no/such/program"}), cluster.Program("path", []string{"true"}),
 		cluster.Shell("greedy", `x=$(head -c 200000000 /dev/zero | tr '\0' x); echo ${#x}`))
 	for id, message := range map[string]string{
 		"ends-7": "Command exited with status 7", "ends-by-signal": "Command terminated with signal Segmentation fault", "missing": "Command exited",

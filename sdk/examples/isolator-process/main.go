@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command isolator-process is an isolator that starts containers itself, each as a process in a session of its own that
-// outlives the plugin. It also contributes resources to the agent. It's an example of a launcher, and confines nothing: it
+// outlives the plugin. It also contributes resources to the agent. It's an example of a launcher, and confines little: it
 // refuses plans that need more than cgroups, limits and groups.
 package main
 
@@ -92,5 +92,6 @@ func (l *launcher) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 	}
 	return l.Hold(ctx, s.Container, &keeper.Command{
 		Path: s.Path, Args: s.Args, Env: s.Env, Dir: s.Sandbox, User: s.User, Groups: p.AdditionalGIDs, Rlimits: p.Rlimits, Cgroups: p.CgroupPaths,
+		Hidden: r.Confinement.Hidden,
 	})
 }
