@@ -31,7 +31,8 @@ func usesFirewall(path string) bool {
 // progress while others keep adding or removing rules. A lock wouldn't help, because one run of portmap can take many seconds.
 //
 // Instead, the CNI plugins of busy principals are paused with SIGSTOP while other principals' plugins run, and only one busy principal's plugins
-// run at a time. A plugin's children aren't paused: iptables finishes its rule, and releases its locks.
+// run at a time. A plugin's children aren't paused: iptables finishes its rule, and releases its locks. The exception is iptables-legacy with
+// a long listing, which keeps its lock until the paused plugin has read the listing.
 type firewall struct {
 	mu      sync.Mutex
 	users   map[string]*firewallUser // by principal
