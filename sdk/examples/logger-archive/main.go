@@ -7,8 +7,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
@@ -17,11 +20,21 @@ import (
 
 // Config is the plugin's config block.
 type Config struct {
-	Folder  string    `config:"folder" doc:"Gets a folder for each container. The default is the plugin's data folder."`
-	MaxSize sdk.Bytes `config:"max_size" default:"1GiB" doc:"How much of each stream to keep."`
+	Folder   string    `config:"folder" doc:"Gets a folder for each container. The default is the plugin's data folder."`
+	MaxSize  sdk.Bytes `config:"max_size" default:"1GiB" doc:"How much of each stream to keep."`
+	MaxTotal sdk.Bytes `config:"max_total" default:"4GiB" doc:"How much the folder can hold. Further output waits until you delete some."`
 }
 
-type archive struct{ Config }
+// overhead is what each file and folder counts besides its contents, so that many small ones can't fill the disk either.
+const overhead = 4 << 10
+
+type archive struct {
+	Config
+
+	mu       sync.Mutex
+	room     int64     // how many more bytes fit into the folder
+	measured time.Time // when room was last taken from the disk
+}
 
 // New creates the folder.
 func New(_ context.Context, h sdk.Host, c Config) (*archive, error) {
@@ -29,7 +42,7 @@ func New(_ context.Context, h sdk.Host, c Config) (*archive, error) {
 	if err := os.MkdirAll(c.Folder, 0o700); err != nil {
 		return nil, sdk.ConfigError(err, "folder")
 	}
-	return &archive{c}, nil
+	return &archive{Config: c}, nil
 }
 
 // Write writes to FOLDER/CONTAINER/STREAM.
@@ -51,6 +64,13 @@ func (a *archive) Close(_ context.Context, r logger.CloseRequest) error {
 }
 
 func (a *archive) write(c logger.Container, name string, data []byte, offset int64) error {
+	size := int64(len(data))
+	if offset == 0 {
+		size += 2 * overhead // the file, and maybe its folder
+	}
+	if err := a.reserve(size); err != nil {
+		return err
+	}
 	folder := filepath.Join(a.Folder, c.ID)
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
@@ -61,6 +81,35 @@ func (a *archive) write(c logger.Container, name string, data []byte, offset int
 	}
 	_, err = f.WriteAt(data, offset)
 	return errors.Join(err, f.Close())
+}
+
+// reserve takes room for a write. Tasks decide how much they print, so without a limit they could fill the disk.
+func (a *archive) reserve(size int64) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if size > a.room && time.Since(a.measured) > time.Minute { // this is the first write, or files may have been deleted
+		a.room, a.measured = int64(a.MaxTotal)-sizeOf(a.Folder), time.Now()
+	}
+	if size > a.room {
+		return errors.New("the archive is full: delete old output, or raise max_total") // the agent tries again later
+	}
+	a.room -= size
+	return nil
+}
+
+// sizeOf adds up what is in a folder. It skips what it can't read, such as files that were just deleted.
+func sizeOf(folder string) (size int64) {
+	_ = fs.WalkDir(os.DirFS(folder), ".", func(_ string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return nil //nolint:nilerr // see above
+		}
+		size += overhead
+		if info, err := e.Info(); err == nil && !e.IsDir() {
+			size += info.Size()
+		}
+		return nil
+	})
+	return size
 }
 
 func main() {
