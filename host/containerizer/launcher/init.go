@@ -42,6 +42,16 @@ type heldInit struct {
 
 // spawnInit takes a spare mezzo-init or starts a new one, and sends it its plan. It returns the process and our end of the start socket.
 func (l *Launcher) spawnInit(i *initProcess) (p *osProcess, socket *os.File, err error) {
+	null, err := reopenNull(l.null)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer null.Close() //nolint:errcheck // mezzo-init has its copy
+	for n, f := range i.files {
+		if f == l.null {
+			i.files[n] = null
+		}
+	}
 	if p, socket = l.useSpare(i); p == nil {
 		if p, socket, err = l.forkInit(i); err != nil {
 			return nil, nil, err

@@ -3,6 +3,7 @@ package launcher
 import (
 	"errors"
 	"os"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,6 +15,11 @@ func openNull() (*os.File, error) {
 		return os.NewFile(uintptr(fd), os.DevNull), nil
 	}
 	return os.OpenFile(os.DevNull, os.O_RDWR, 0)
+}
+
+// reopenNull opens the same device again, so that a command's locks and flags end with it and reach no other.
+func reopenNull(null *os.File) (*os.File, error) {
+	return os.OpenFile("/proc/self/fd/"+strconv.Itoa(int(null.Fd())), os.O_RDWR, 0)
 }
 
 func openOwnNull() (int, error) {

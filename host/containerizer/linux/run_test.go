@@ -404,3 +404,14 @@ func TestReservedUser(t *testing.T) {
 	}
 	want[containerizer.Cleaned](r, "reserved")
 }
+
+// A lock on a task's empty input ends with the task.
+func TestInputIsNotShared(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for _, id := range []string{"first", "second"} {
+		if _, stdout, stderr := r.runToEnd(r.shell(id, "grep -c ^lock /proc/self/fdinfo/0; flock -s 0 && echo locked")); stdout != "0\nlocked\n" {
+			t.Errorf("%s: stdout %q, stderr %q", id, stdout, stderr)
+		}
+	}
+}
