@@ -39,7 +39,7 @@ const firstPath = "/.mezzo-first"
 func (r *root) mount(at string) error {
 	program, err := copyProgram()
 	if err != nil {
-		return fmt.Errorf("open the first process's program: %w", err)
+		return fmt.Errorf("open the first process's program: %w%s", err, upgradeHint())
 	}
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("make a mount namespace: %w", err)
@@ -63,7 +63,7 @@ func (r *root) mount(at string) error {
 		err = attach(program, at, firstPath, openTarget)
 	}
 	if err != nil {
-		return fmt.Errorf("mount the first process's program: %w", err)
+		return fmt.Errorf("mount the first process's program: %w%s", err, upgradeHint())
 	}
 	if len(r.Mounts) == 0 {
 		if r.sandbox, err = pathrs.OpenInRoot(at, r.Sandbox); err != nil {
@@ -119,6 +119,14 @@ func copyProgram() (int, error) {
 		return -1, err
 	}
 	return copyTree(unix.AT_FDCWD, path, options)
+}
+
+// upgradeHint says what to do if this program's file is gone, because the kernel doesn't mount deleted files.
+func upgradeHint() string {
+	if path, _ := os.Readlink("/proc/self/exe"); strings.HasSuffix(path, " (deleted)") {
+		return " (the file of isolator-oci was replaced or deleted while it ran; restart the plugin or the agent)"
+	}
+	return ""
 }
 
 // mountImage makes the mounts that an image's root filesystem consists of.

@@ -5,9 +5,11 @@ package oci
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	goruntime "runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -142,6 +144,37 @@ func TestNoMemoryBeyondTheLimit(t *testing.T) {
 		}
 		if err := os.WriteFile(at+events, nil, 0); !errors.Is(err, unix.EROFS) {
 			t.Errorf("write %s: %v", events, err)
+		}
+	})
+}
+
+// After an upgrade has replaced the plugin's file, the error says what to do.
+func TestReplacedProgram(t *testing.T) {
+	t.Parallel()
+	if filepath.Base(os.Args[0]) != "replaced" {
+		program, err := os.ReadFile("/proc/self/exe")
+		if err != nil {
+			t.Fatal(err)
+		}
+		path := filepath.Join(t.TempDir(), "replaced")
+		syscall.ForkLock.RLock()                 // another test's child would keep the file open for writing
+		err = os.WriteFile(path, program, 0o700) //nolint:gosec // it's a program
+		syscall.ForkLock.RUnlock()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.CommandContext(t.Context(), path, "-test.run=^TestReplacedProgram$").CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+		return
+	}
+	if err := os.Remove(os.Args[0]); err != nil {
+		t.Fatal(err)
+	}
+	r, at := root{Sandbox: t.TempDir()}, t.TempDir()
+	inHolder(func() {
+		if err := r.mount(at); err == nil || !strings.Contains(err.Error(), "restart the plugin") {
+			t.Errorf("got %v, want advice", err)
 		}
 	})
 }
