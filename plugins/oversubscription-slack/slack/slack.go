@@ -111,17 +111,21 @@ func (e *Estimator) shortage(r oversubscription.EstimateRequest, i int) float64 
 	short := -r.Total.Amount(lent[i].name).Float()
 	for _, c := range r.Containers {
 		if own := c.Resources.NonRevocable().Amount(lent[i].name).Float(); own > 0 {
-			short += need(e.known[c.ID].now[i], own, e.config.Headroom/2)
+			used := e.known[c.ID].now[i]
+			if e.borrowed(c, i) > 0 { // an executor can have both kinds; the rest counts as borrowed
+				used = min(used, own)
+			}
+			short += need(used, own, e.config.Headroom/2)
 		}
 		short += e.borrowed(c, i)
 	}
 	return short
 }
 
-// borrowed returns how much of a revocable resource a container holds, or uses if that is more.
+// borrowed returns how much of a revocable resource a container holds, or uses beyond its own if that is more.
 func (e *Estimator) borrowed(c oversubscription.Container, i int) float64 {
 	if held := c.Resources.Revocable().Amount(lent[i].name); held > 0 {
-		return max(held.Float(), e.known[c.ID].now[i])
+		return max(held.Float(), e.known[c.ID].now[i]-c.Resources.NonRevocable().Amount(lent[i].name).Float())
 	}
 	return 0
 }

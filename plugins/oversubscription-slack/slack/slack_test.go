@@ -63,3 +63,22 @@ func TestEstimates(t *testing.T) {
 		}
 	}
 }
+
+// Separate launches can give an executor both kinds of a resource. What it uses counts once, so it can't get others preempted.
+func TestBothKinds(t *testing.T) {
+	t.Parallel()
+	both, err := holding(1, 600, false).Add(holding(1, 32, true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for total, want := range map[resource.Scalar]int{732: 0, 731: 1} {
+		e := &Estimator{config: Config{Interval: time.Minute, Window: time.Minute, Headroom: 0.25}}
+		got, _ := e.Estimate(t.Context(), oversubscription.EstimateRequest{Total: holding(4, total, false), Containers: []oversubscription.Container{
+			{ID: "both", Resources: both, Usage: &oversubscription.Usage{MemoryBytes: 632 << 20}},
+			{ID: "other", Resources: holding(1, 100, true)},
+		}})
+		if len(got.Preempt) != want {
+			t.Errorf("with %d MB: got %v, want %d preemptions", total, got.Preempt, want)
+		}
+	}
+}
