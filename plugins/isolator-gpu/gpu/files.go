@@ -3,8 +3,8 @@
 package gpu
 
 import (
+	"cmp"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -66,12 +66,9 @@ func (i *Isolator) addDriver(p *isolator.Plan, s isolator.Spec) error {
 	if err != nil {
 		return err
 	}
-	wanted := strings.Split(env["NVIDIA_DRIVER_CAPABILITIES"], ",")
-	if wanted[0] == "" {
-		wanted = []string{"compute", "utility"}
-	}
+	wanted := capabilitiesIn(env["NVIDIA_DRIVER_CAPABILITIES"], files)
 	for _, f := range files {
-		if !slices.Contains(wanted, f.Capability) && !slices.Contains(wanted, "all") {
+		if !wanted[f.Capability] && !wanted["all"] {
 			continue
 		}
 		at := f.Path
@@ -88,17 +85,42 @@ func (i *Isolator) addDriver(p *isolator.Plan, s isolator.Spec) error {
 	return nil
 }
 
+// capabilitiesIn reports for "all" and for each capability of the files whether a list names it. A task's list can have millions of entries,
+// so it isn't split into a slice.
+func capabilitiesIn(list string, files []File) map[string]bool {
+	if list == "" || list[0] == ',' {
+		list = "compute,utility"
+	}
+	named := map[string]bool{"all": false}
+	for _, f := range files {
+		named[f.Capability] = false
+	}
+	for c := range strings.SplitSeq(list, ",") {
+		if _, known := named[c]; known {
+			named[c] = true
+		}
+	}
+	return named
+}
+
 // defaultPath is the PATH of commands whose image has none.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// prepend adds a folder to a list of folders, unless it's there.
+// prepend adds a folder to a list of folders, unless it's there, and drops empty entries. The list can have millions.
 func prepend(folder, list, otherwise string) string {
-	if list == "" {
-		list = otherwise
+	list = cmp.Or(list, otherwise)
+	var rest strings.Builder // each entry with a colon before it
+	rest.Grow(len(list) + 1)
+	there := false
+	for f := range strings.SplitSeq(list, ":") {
+		if f != "" {
+			there = there || f == folder
+			rest.WriteByte(':')
+			rest.WriteString(f)
+		}
 	}
-	folders := slices.DeleteFunc(strings.Split(list, ":"), func(f string) bool { return f == "" })
-	if !slices.Contains(folders, folder) {
-		folders = slices.Insert(folders, 0, folder)
+	if there {
+		return rest.String()[1:]
 	}
-	return strings.Join(folders, ":")
+	return folder + rest.String()
 }

@@ -174,6 +174,21 @@ func TestDriverFiles(t *testing.T) {
 	}
 }
 
+// A task needs no GPU to get the driver's files, and its variables can have megabytes. The test isn't parallel, because it counts allocations.
+func TestLongListsTakeLittleMemory(t *testing.T) {
+	const size = 4 << 20
+	i := &Isolator{driver: &fake{}}
+	for _, variable := range []string{"NVIDIA_DRIVER_CAPABILITIES=x" + strings.Repeat(",", size), "PATH=" + strings.Repeat(":", size), "LD_LIBRARY_PATH=" + strings.Repeat("x:", size/2)} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := i.addDriver(&isolator.Plan{}, isolator.Spec{Image: &isolator.Image{}, Env: []string{"NVIDIA_VISIBLE_DEVICES=all", variable}})
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; used > 4*size || err != nil {
+			t.Errorf("%.30s: %d MiB allocated, error %v", variable, used>>20, err)
+		}
+	}
+}
+
 func TestNestedGPUs(t *testing.T) {
 	t.Parallel()
 	i, err := New(t.Context(), host(t), Config{}, &fake{gpus: []GPU{{UUID: "a"}, {UUID: "b"}, {UUID: "c"}}})
