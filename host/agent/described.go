@@ -206,6 +206,8 @@ func (a *Agent) settle(e *executor) {
 	case a.lingers(e):
 		a.resize(e)
 	case e.stop != 0:
+	case e.container.phase < phaseRunning && e.lacksGPUsOrPorts(e.needs()): // or it would take them later, when others have them
+		a.evict(e, lostGPUsOrPorts)
 	case e.container.phase == phaseAuthorizing:
 		if e.allowed && e.next() != nil && !a.holdBack(e) {
 			a.launchExecutor(e)

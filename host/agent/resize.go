@@ -135,14 +135,22 @@ func (e *executor) hasMappedPorts(s sizing) bool {
 	return true
 }
 
+// lostGPUsOrPorts is the reason for an eviction after lacksGPUsOrPorts.
+const lostGPUsOrPorts = "it has the GPUs or mapped ports of a task that has ended"
+
+// lacksGPUsOrPorts reports whether a size lacks GPUs or mapped ports of the executor's container. They can't be taken from the container,
+// and others are about to get them.
+func (e *executor) lacksGPUsOrPorts(s sizing) bool {
+	return s.resources.Amount("gpus") < e.gpus || !e.hasMappedPorts(s)
+}
+
 // resize reports whether an executor's container has the right size, and sees to it otherwise.
 func (a *Agent) resize(e *executor) (right bool) {
 	want := e.needs()
 	_, failed := a.timers[e.timer(TimerResize)]
 	switch {
-	case want.resources.Amount("gpus") < e.gpus || !e.hasMappedPorts(want):
-		// They can't be taken from a running container, and others are about to get them.
-		a.evict(e, "it has the GPUs or mapped ports of a task that has ended")
+	case e.lacksGPUsOrPorts(want):
+		a.evict(e, lostGPUsOrPorts)
 	case e.sizing != nil || failed && len(e.queue) == 0:
 	case e.sized.equal(want):
 		return true
