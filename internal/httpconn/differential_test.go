@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,8 +16,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/httpconn/conntest"
 )
 
-// recorder returns a handler that describes each request in seen. It also checks that the request is charged for its header.
-func recorder(t *testing.T, seen *[]string) http.HandlerFunc {
+// recorder returns a handler, and a function that describes each request that it has seen. The handler also checks that the request is
+// charged for its header.
+func recorder(t *testing.T) (_ http.HandlerFunc, requests func() []string) {
+	var mu sync.Mutex
+	var seen []string
+	requests = func() []string {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Clone(seen)
+	}
 	return func(_ http.ResponseWriter, r *http.Request) {
 		least, paid := httpconn.Overhead+len(r.RequestURI)*16, 0
 		for name, values := range r.Header {
@@ -29,9 +38,11 @@ func recorder(t *testing.T, seen *[]string) http.HandlerFunc {
 		}
 		body, err := io.ReadAll(io.LimitReader(r.Body, wanted[r.URL.Path]))
 		if synctest.Wait(); err == nil && r.Context().Err() == nil {
-			*seen = append(*seen, fmt.Sprintf("%s %s %q %q", r.Method, r.RequestURI, r.Header, body))
+			mu.Lock()
+			defer mu.Unlock()
+			seen = append(seen, fmt.Sprintf("%s %s %q %q", r.Method, r.RequestURI, r.Header, body))
 		}
-	}
+	}, requests
 }
 
 // talk sends text in pieces, and reads whatever the server answers.
@@ -64,14 +75,17 @@ func FuzzSameRequests(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string, seed uint64) {
 		synctest.Test(t, func(t *testing.T) {
-			var got, want []string
+			handler, requests := recorder(t)
 			plain := conntest.Listen()
-			server := &http.Server{Handler: recorder(t, &want), MaxHeaderBytes: 16 << 10, DisableGeneralOptionsHandler: true} //nolint:gosec // needs no timeouts
+			server := &http.Server{Handler: handler, MaxHeaderBytes: 16 << 10, DisableGeneralOptionsHandler: true} //nolint:gosec // needs no timeouts
 			defer server.Close()
 			go server.Serve(plain)
 			talk(plain, text, seed)
-			counted, _ := serve(t, 1<<20, recorder(t, &got))
+			want := requests()
+			handler, requests = recorder(t)
+			counted, _ := serve(t, 1<<20, handler)
 			talk(counted, text, seed)
+			got := requests()
 			_, trailers, _ := strings.Cut(strings.ToLower(text), "chunked")
 			bare := strings.Contains(strings.ReplaceAll(trailers, "\r\n", ""), "\n")
 			if bare || strings.Count(text, "\n") > 200 || strings.Count(text, ",") > 64 || len(text) > 16<<10 {
