@@ -1,6 +1,8 @@
 //go:build linux
 
 // Command isolator-oci is an isolator plugin that runs containers with other OCI runtimes, such as gVisor's runsc.
+//
+// Build it with CGO_ENABLED=0, as the Makefile does: it also runs inside of images, which may have no C library.
 package main
 
 import (

@@ -125,6 +125,11 @@ func TestCgroupsWithImage(t *testing.T) {
 	}
 	i, r := prepared(t, t.TempDir(), `while read line; do case $line in *mezzo-test-group*) exit 1; esac; done </proc/self/cgroup && exit 7`)
 	r.Plan.RootFS = []isolator.Mount{{Type: "bind", Source: image, Options: []string{"rbind"}}}
+	for _, folder := range []string{"/lib", "/lib64"} { // the first process is this program, which needs the C library if it's built with -race
+		if source, err := filepath.EvalSymlinks(folder); err == nil {
+			r.Plan.RootFS = append(r.Plan.RootFS, isolator.Mount{Type: "bind", Source: source, Destination: folder, Options: []string{"rbind", "ro"}})
+		}
+	}
 	r.Confinement.Cwd = "/"
 	runInCgroup(t, i, r)
 }

@@ -163,7 +163,9 @@ func TestReplacedProgram(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if out, err := exec.CommandContext(t.Context(), path, "-test.run=^TestReplacedProgram$").CombinedOutput(); err != nil {
+		cmd := exec.CommandContext(t.Context(), path, "-test.run=^TestReplacedProgram$")
+		cmd.Env = append(os.Environ(), "MEZZO_TEST_CGROUP2=") // TestMain has already moved all processes
+		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
 		}
 		return
