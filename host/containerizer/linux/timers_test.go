@@ -17,15 +17,12 @@ import (
 func TestOnlyInitHasImpreciseTimers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	usual, err := os.ReadFile("/proc/self/timerslack_ns")
-	if err != nil {
-		t.Fatal(err)
-	}
+	const usual = "50000\n" // our own value won't do: it's higher while another test starts a mezzo-init
 	spec := r.shell("timers", "cat /proc/self/timerslack_ns; sleep 300")
 	r.c.Launch(context.Background(), spec)
 	started := want[containerizer.Started](r, spec.ID)
 	until(t, "the command's output", func() bool { return strings.HasSuffix(r.read(spec.ID, "stdout"), "\n") })
-	if got := r.read(spec.ID, "stdout"); got != string(usual) {
+	if got := r.read(spec.ID, "stdout"); got != usual {
 		t.Errorf("the command's timers have a slack of %s, want %s", got, usual)
 	}
 	threads, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(started.Pid), "task"))
