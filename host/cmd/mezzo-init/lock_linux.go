@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"syscall"
 	"unsafe"
 
@@ -41,11 +42,10 @@ func lockedCopies(first, second tree) ([]int, error) {
 	s := newScript()
 	s.sendCopies(first, second, ends[1], rights)
 	pid, err := s.fork(unix.CLONE_NEWUSER|unix.CLONE_VM, 0)
-	switch err { //nolint:errorlint // it's an Errno
-	case nil:
-	case unix.ENOSPC, unix.EPERM, unix.EACCES, unix.EINVAL, unix.ENOSYS:
+	if slices.Contains([]error{unix.ENOSPC, unix.EPERM, unix.EACCES, unix.EINVAL, unix.ENOSYS}, err) {
 		return nil, errNoUserNamespace
-	default:
+	}
+	if err != nil {
 		return nil, errors.New("start a process: " + err.Error())
 	}
 	for err = unix.EINTR; errors.Is(err, unix.EINTR); {
