@@ -38,6 +38,7 @@ type heldInit struct {
 	socket  *os.File
 	// waitsToExit is set if mezzo-init has its own pid namespace. release then gives the socket to the container; see takeExitTurn.
 	waitsToExit bool
+	givenAway   bool // the container has the socket now
 }
 
 // spawnInit takes a spare mezzo-init or starts a new one, and sends it its plan. It returns the process and our end of the start socket.
@@ -131,7 +132,7 @@ func (h *heldInit) release(ctx context.Context) error {
 	if h.waitsToExit {
 		h.c.mu.Lock()
 		defer h.c.mu.Unlock()
-		h.c.startSocket, h.socket = h.socket, nil
+		h.c.startSocket, h.givenAway = h.socket, true
 	}
 	return nil
 }
@@ -150,7 +151,11 @@ func (h *heldInit) awaitSpawn(ctx context.Context) {
 }
 
 // close closes the start socket, unless the container has it now. If mezzo-init wasn't released, it ends.
-func (h *heldInit) close() { _ = h.socket.Close() }
+func (h *heldInit) close() {
+	if !h.givenAway {
+		_ = h.socket.Close()
+	}
+}
 
 // killAll kills the processes of a container. In a pid namespace, killing mezzo-init ends them all. Without one (plain),
 // processes that left the command's process group would survive that, so killAll kills only the command, and mezzo-init
