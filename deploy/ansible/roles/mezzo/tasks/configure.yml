@@ -11,9 +11,10 @@
 
 - name: Copy the certificate
   ansible.builtin.copy:
-    src: "{{ mezzo_secrets }}/tls/{{ inventory_hostname }}/"
+    src: "{{ mezzo_secrets }}/tls/{{ inventory_hostname }}/{{ item }}"
     dest: /etc/mezzo/tls/
-    mode: preserve
+    mode: "{{ '0600' if item == 'key.pem' else '0644' }}" # the source may have lost its mode, for example in Git
+  loop: [ca.pem, cert.pem, key.pem]
   diff: false
 
 - name: Write the logins
