@@ -69,11 +69,12 @@ func TestKillingDoesntPoll(t *testing.T) { //nolint:paralleltest // it counts th
 	p, err := processOf(pid)
 	ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer stop()
+	earlier, _ := os.ReadDir("/proc") // other tests start and end hundreds of processes
 	before := readCalls(t)
 	p.killSession(ctx, 0)
 	n := readCalls(t) - before
 	all, _ := os.ReadDir("/proc")
-	if once := 2 * len(all); ctx.Err() == nil || n > 2*once {
+	if once := 2 * max(len(earlier), len(all)); ctx.Err() == nil || n > 2*once {
 		t.Errorf("killing made %d read calls, where one look at all processes takes about %d; the context has the error %v", n, once, ctx.Err())
 	}
 	if err := errors.Join(err, syscall.PtraceDetach(pid), wait()); err != nil {
