@@ -206,7 +206,7 @@ func (a *Agent) settle(e *executor) {
 	case a.lingers(e):
 		a.resize(e)
 	case e.stop != 0:
-	case e.container.phase < phaseRunning && e.lacksGPUsOrPorts(e.needs()): // or it would take them later, when others have them
+	case e.container.phase < phaseRunning && e.lacksGPUsOrPorts(e.needs()): // otherwise, it would start with what others have by then
 		a.evict(e, lostGPUsOrPorts)
 	case e.container.phase == phaseAuthorizing:
 		if e.allowed && e.next() != nil && !a.holdBack(e) {

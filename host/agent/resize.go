@@ -135,7 +135,7 @@ func (e *executor) hasMappedPorts(s sizing) bool {
 	return true
 }
 
-// lostGPUsOrPorts is the reason for an eviction after lacksGPUsOrPorts.
+// lostGPUsOrPorts is the reason for evicting an executor if lacksGPUsOrPorts is true.
 const lostGPUsOrPorts = "it has the GPUs or mapped ports of a task that has ended"
 
 // lacksGPUsOrPorts reports whether a size lacks GPUs or mapped ports of the executor's container. They can't be taken from the container,

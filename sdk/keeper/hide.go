@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hide gives this thread a mount namespace in which empty folders cover the hidden ones. The folder kept stays at its path.
+// hide gives this thread a mount namespace in which empty folders cover the hidden ones. The folder named by kept stays visible.
 func hide(hidden []string, kept string) error {
 	if len(hidden) == 0 {
 		return nil
@@ -20,7 +20,7 @@ func hide(hidden []string, kept string) error {
 	}
 	// New mounts on the machine appear here, but ours don't appear there.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
-		return fmt.Errorf("make the mounts our own: %w", err)
+		return fmt.Errorf("stop mount propagation to the machine: %w", err)
 	}
 	source, err := os.Open(kept)
 	if err != nil {

@@ -17,7 +17,7 @@ func openNull() (*os.File, error) {
 	return os.OpenFile(os.DevNull, os.O_RDWR, 0)
 }
 
-// reopenNull opens the same device again, so that a command's locks and flags end with it and reach no other.
+// reopenNull opens the same device again, so that commands don't share file locks and flags.
 func reopenNull(null *os.File) (*os.File, error) {
 	return os.OpenFile("/proc/self/fd/"+strconv.Itoa(int(null.Fd())), os.O_RDWR, 0)
 }

@@ -114,7 +114,7 @@ func (l *Launcher) resume(ctx context.Context, c *container) (containerizer.Reco
 		close(c.launched)
 		l.watch(c, l.isolatorsOf(c))
 		r.State, r.Pid = containerizer.Running, c.process.number()
-		if s, _ := readStatus(c.file); s.Killed { // the earlier agent died before the container's turn came
+		if s, _ := readStatus(c.file); s.Killed { // it was destroyed, but the previous agent died before killing it
 			c.kill()
 		}
 		l.spawn(func() { l.follow(c) })

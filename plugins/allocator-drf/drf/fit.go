@@ -20,7 +20,7 @@ type verdict struct {
 
 func refuse(reason allocator.ReasonCode) verdict { return verdict{reason: reason} }
 
-// reduction is what a quota leaves of all that is free on an agent. It's the same for each client below that quota, until the next offer.
+// reduction is the part of an agent's free resources that a quota allows. It's the same for each client below that quota, until the next offer.
 type reduction struct {
 	quota  *quota
 	rest   resource.Resources

@@ -85,8 +85,8 @@ func (i *Isolator) addDriver(p *isolator.Plan, s isolator.Spec) error {
 	return nil
 }
 
-// capabilitiesIn reports for "all" and for each capability of the files whether a list names it. A task's list can have millions of entries,
-// so it isn't split into a slice.
+// capabilitiesIn reports which of the files' capabilities a list names, and whether it names "all". A task's list can have millions of
+// entries, so it isn't split into a slice.
 func capabilitiesIn(list string, files []File) map[string]bool {
 	if list == "" || list[0] == ',' {
 		list = "compute,utility"
@@ -106,7 +106,7 @@ func capabilitiesIn(list string, files []File) map[string]bool {
 // defaultPath is the PATH of commands whose image has none.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// prepend adds a folder to a list of folders, unless it's there, and drops empty entries. The list can have millions.
+// prepend adds a folder to a list of folders, unless it's already there, and drops empty entries. The list can have millions of entries.
 func prepend(folder, list, otherwise string) string {
 	list = cmp.Or(list, otherwise)
 	var rest strings.Builder // each entry with a colon before it

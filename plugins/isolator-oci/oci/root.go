@@ -124,7 +124,7 @@ func copyProgram() (int, error) {
 // upgradeHint says what to do if this program's file is gone, because the kernel doesn't mount deleted files.
 func upgradeHint() string {
 	if path, _ := os.Readlink("/proc/self/exe"); strings.HasSuffix(path, " (deleted)") {
-		return " (the file of isolator-oci was replaced or deleted while it ran; restart the plugin or the agent)"
+		return " (the file of isolator-oci was replaced or deleted while the plugin was running; restart the plugin or the agent)"
 	}
 	return ""
 }

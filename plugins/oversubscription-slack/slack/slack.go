@@ -122,7 +122,7 @@ func (e *Estimator) shortage(r oversubscription.EstimateRequest, i int) float64 
 	return short
 }
 
-// borrowed returns how much of a revocable resource a container holds, or uses beyond its own if that is more.
+// borrowed returns how much of a revocable resource a container holds. If its use exceeds its non-revocable amount by more, it returns that.
 func (e *Estimator) borrowed(c oversubscription.Container, i int) float64 {
 	if held := c.Resources.Revocable().Amount(lent[i].name); held > 0 {
 		return max(held.Float(), e.known[c.ID].now[i]-c.Resources.NonRevocable().Amount(lent[i].name).Float())

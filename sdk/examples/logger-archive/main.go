@@ -22,10 +22,10 @@ import (
 type Config struct {
 	Folder   string    `config:"folder" doc:"Gets a folder for each container. The default is the plugin's data folder."`
 	MaxSize  sdk.Bytes `config:"max_size" default:"1GiB" doc:"How much of each stream to keep."`
-	MaxTotal sdk.Bytes `config:"max_total" default:"4GiB" doc:"How much the folder can hold. Further output waits until you delete some."`
+	MaxTotal sdk.Bytes `config:"max_total" default:"4GiB" doc:"How much the folder can hold. When it's full, new output waits until you delete files."`
 }
 
-// overhead is what each file and folder counts besides its contents, so that many small ones can't fill the disk either.
+// overhead is added to the size of each file and folder, so that many small ones can't fill the disk either.
 const overhead = 4 << 10
 
 type archive struct {
@@ -33,7 +33,7 @@ type archive struct {
 
 	mu       sync.Mutex
 	room     int64     // how many more bytes fit into the folder
-	measured time.Time // when room was last taken from the disk
+	measured time.Time // when the folder was last measured
 }
 
 // New creates the folder.
@@ -83,7 +83,7 @@ func (a *archive) write(c logger.Container, name string, data []byte, offset int
 	return errors.Join(err, f.Close())
 }
 
-// reserve takes room for a write. Tasks decide how much they print, so without a limit they could fill the disk.
+// reserve counts a write against max_total. Tasks decide how much they print, so without a limit they could fill the disk.
 func (a *archive) reserve(size int64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
