@@ -14,6 +14,8 @@ import (
 type framework struct {
 	id   string
 	info []byte
+	// brief is a shorter info for registrations. It is nil unless info is longer than usualDescription.
+	brief []byte
 
 	principal      string
 	checkpoint     bool
@@ -43,7 +45,10 @@ func (a *Agent) addFramework(fi *mesos.FrameworkInfo, encoded []byte) *framework
 }
 
 func (f *framework) describe(fi *mesos.FrameworkInfo, encoded []byte) {
-	f.info = encoded
+	f.info, f.brief = encoded, nil
+	if len(encoded) > usualDescription {
+		f.brief = encode(linkv1.Brief(fi))
+	}
 	f.principal = fi.GetPrincipal()
 	f.checkpoint = fi.GetCheckpoint()
 	f.partitionAware, f.killingState = false, false

@@ -229,3 +229,42 @@ func TestUpdatesNameTheirFrameworksLatestLaunch(t *testing.T) {
 	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: "f3", TaskId: "t1"}}})
 	check("on the next connection", map[string]uint64{"f1": 1, "f2": 1, "f3": 0})
 }
+
+// Every agent reports its own copy of a framework's description, so a principal must not be able to make a report much larger than its tasks.
+func TestReregistrationShortensManyLongDescriptions(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	want := map[string]*mesos.FrameworkInfo{}
+	add := func(id, principal string, length int, full bool) {
+		r.say(runMessage(id, "t", capability(mesos.FrameworkInfo_Capability_PARTITION_AWARE), func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) {
+			fi.Principal, fi.FailoverTimeout = &principal, new(60.0)
+			brief := proto.CloneOf(fi)
+			capability(mesos.FrameworkInfo_Capability_MULTI_ROLE)(brief, nil)
+			fi.Hostname = new(strings.Repeat("x", length))
+			if want[id] = brief; full {
+				want[id] = fi
+			}
+		}))
+	}
+	for i := range 10 {
+		add(fmt.Sprint("f", i), "mallory", 30_000, i == 0)
+	}
+	add("short", "mallory", 300, true)
+	add("theirs", "shop", 30_000, true)
+	r.step(MasterGone{Conn: testConn})
+	r.connect()
+	for _, e := range r.did {
+		s, _ := e.(SendMaster)
+		for _, data := range s.Msg.GetRegister().GetFrameworkInfos() {
+			got := &mesos.FrameworkInfo{}
+			if err := proto.Unmarshal(data, got); err != nil || !proto.Equal(got, want[got.GetId().GetValue()]) {
+				t.Errorf("reported %d bytes: %.200s (%v)", len(data), got.String(), err)
+			}
+			delete(want, got.GetId().GetValue())
+		}
+	}
+	if len(want) > 0 {
+		t.Errorf("not reported: %v", slices.Sorted(maps.Keys(want)))
+	}
+}

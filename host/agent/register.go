@@ -13,6 +13,11 @@ import (
 // maxChunk is the approximate size limit for one message of a registration, in bytes.
 const maxChunk = linkv1.MaxPrompt / 2
 
+// A principal pays for a framework's description once, but each agent with a task reports it. After a failover, the copies could add up to
+// gigabytes. So once a registration has fullDescriptions bytes of a principal's descriptions, it has only a brief version of each further one
+// that is longer than usualDescription.
+const fullDescriptions, usualDescription = 16 << 10, 512
+
 // register asks the master to register the agent, or to take it back with all its tasks. It's repeated on the same
 // connection only after a refusal. Otherwise, the master could read a late repeat as if the tasks that it has launched
 // since then were missing. If the master doesn't answer, the agent reconnects after the ping timeout.
@@ -26,10 +31,7 @@ func (a *Agent) register() {
 			f.unreported = true
 			continue
 		}
-		a.budget.Then(func() {
-			c := r.room(len(f.info))
-			c.FrameworkInfos = append(c.FrameworkInfos, f.info)
-		})
+		a.budget.Then(func() { r.addFramework(f) })
 		work.Each(a.budget, sortedKeys(f.current), func(id string) {
 			m := &linkv1.Executor{FrameworkId: f.id, ExecutorInfo: f.current[id].info, Proof: f.current[id].proof}
 			c := r.room(proto.Size(m))
@@ -67,6 +69,8 @@ type registration struct {
 	a     *Agent
 	chunk *linkv1.Register // the one being filled
 	size  int
+	// described is the size of the frameworks' descriptions so far, by principal.
+	described map[string]int
 }
 
 func (a *Agent) newRegistration() *registration {
@@ -81,7 +85,17 @@ func (a *Agent) newRegistration() *registration {
 	for _, c := range a.cfg.Capabilities {
 		first.AgentCapabilities = append(first.AgentCapabilities, encode(&mesos.AgentInfo_Capability{Type: c.Enum()}))
 	}
-	return &registration{a: a, chunk: first, size: proto.Size(first)}
+	return &registration{a: a, chunk: first, size: proto.Size(first), described: map[string]int{}}
+}
+
+func (r *registration) addFramework(f *framework) {
+	info := f.info
+	if f.brief != nil && r.described[f.principal] >= fullDescriptions {
+		info = f.brief
+	}
+	r.described[f.principal] += len(info)
+	c := r.room(len(info))
+	c.FrameworkInfos = append(c.FrameworkInfos, info)
 }
 
 // room returns a chunk with room for n more bytes. If the present chunk is full, it's sent.

@@ -1,9 +1,6 @@
 package master
 
-import (
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-)
+import mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 
 // A framework's description can take megabytes, and can grow after its tasks were launched. If agents were charged for all of it, a tenant
 // could make the master refuse them. So once agents have used a certain share of their budget, the master keeps only a brief description of
@@ -21,22 +18,6 @@ func readFramework(info *mesos.FrameworkInfo, data []byte) *reportedFramework {
 		info:    &mesos.FrameworkInfo{Id: info.GetId(), Principal: info.Principal, FailoverTimeout: info.FailoverTimeout},
 		encoded: data, size: sizeOf(info, nil) + len(data) + ownerSize(info.GetPrincipal()),
 	}
-}
-
-// briefOf returns only the parts of a description that the master needs to keep the framework's tasks. The result has no roles.
-func briefOf(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
-	const longest = 128
-	brief := &mesos.FrameworkInfo{
-		Id: info.GetId(), Principal: info.Principal, FailoverTimeout: info.FailoverTimeout, Checkpoint: info.Checkpoint,
-		Name: new(excerpt.Of(info.GetName(), longest)), User: new(excerpt.Of(info.GetUser(), longest)),
-	}
-	has := capabilitiesOf(info)
-	for c := mesos.FrameworkInfo_Capability_UNKNOWN; mesos.FrameworkInfo_Capability_Type_name[int32(c)] != ""; c++ {
-		if has.Has(c) || c == mesos.FrameworkInfo_Capability_MULTI_ROLE {
-			brief.Capabilities = append(brief.Capabilities, &mesos.FrameworkInfo_Capability{Type: c.Enum()})
-		}
-	}
-	return brief
 }
 
 // shorten replaces the frameworks in a chunk with their brief versions if the peer is short of room. In that case, it also doesn't charge

@@ -196,7 +196,7 @@ func readReport(chunk *linkv1.Register) (*report, error) {
 		}
 		rf := readFramework(info, data)
 		if rf.size > briefSize {
-			brief := briefOf(info)
+			brief := linkv1.Brief(info)
 			rf.brief = readFramework(brief, encode(brief))
 		}
 		r.frameworks, r.size = append(r.frameworks, rf), r.size+rf.size
