@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -43,20 +42,3 @@ func plainASCII(s string) bool {
 
 // invisible reports whether a character doesn't show up as itself.
 func invisible(r rune) bool { return !unicode.IsGraphic(r) }
-
-// escapeJSON escapes invisible characters in JSON; encoding/json doesn't escape all of them.
-func escapeJSON(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		switch {
-		case r == '\n' || !invisible(r):
-			b.WriteRune(r)
-		case r > 0xffff:
-			high, low := utf16.EncodeRune(r)
-			fmt.Fprintf(&b, `\u%04x\u%04x`, high, low)
-		default:
-			fmt.Fprintf(&b, `\u%04x`, r)
-		}
-	}
-	return b.String()
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mezzo-cluster/mezzo/internal/safejson"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -82,7 +83,7 @@ func (p *eventPrinter) print(e *master.Event) error {
 		if err != nil {
 			return err
 		}
-		line = escapeJSON(string(data))
+		line = safejson.Escape(string(data))
 	}
 	_, err := fmt.Fprintln(p.w, line)
 	return err

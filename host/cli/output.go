@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +9,8 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/mezzo-cluster/mezzo/internal/safejson"
 )
 
 // tableWidth is how wide a table may be, in characters, without -o wide.
@@ -60,16 +60,7 @@ func (o *Options) Print(w io.Writer, r Rows) error {
 }
 
 // PrintJSON writes a value as JSON that is safe to print in a terminal.
-func PrintJSON(w io.Writer, value any) error {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetIndent("", "  ")
-	if err := e.Encode(value); err != nil {
-		return err
-	}
-	_, err := io.WriteString(w, escapeJSON(b.String()))
-	return err
-}
+func PrintJSON(w io.Writer, value any) error { return safejson.Print(w, value) }
 
 // table renders the rows, with the facts above and the notes below them.
 func (r Rows) table(wide bool) string {

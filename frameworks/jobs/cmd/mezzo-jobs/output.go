@@ -1,13 +1,14 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"strings"
 	"text/tabwriter"
 	"time"
 	"unicode"
+
+	"github.com/mezzo-cluster/mezzo/internal/safejson"
 )
 
 // printable keeps the texts of tasks and catalogs from controlling the terminal.
@@ -28,9 +29,7 @@ func (a *app) show(value any, plain func()) error {
 		plain()
 		return nil
 	}
-	e := json.NewEncoder(os.Stdout)
-	e.SetIndent("", "  ")
-	return e.Encode(value)
+	return safejson.Print(os.Stdout, value)
 }
 
 // table prints a row for each item, or nothing.
