@@ -40,6 +40,7 @@ func TestPages(t *testing.T) {
 	p.run("offers", s.offers)
 	p.run("other sites", s.otherSites)
 	p.run("markup", s.markup)
+	p.run("links of frameworks", s.frameworkLinks)
 	p.run("volumes", s.volumes)
 	p.run("task group", s.group)
 	p.run("log flood", s.logFlood)
@@ -202,6 +203,22 @@ func (s *scene) markup(p *page) {
 	} {
 		p.visit(path, text)
 		p.until(`!document.querySelector('main img, [href^=javascript]') && document.documentElement.scrollWidth <= innerWidth && %s.length < 5000`, pageText)
+	}
+}
+
+// A framework can link to its own page, but not to the master.
+func (s *scene) frameworkLinks(p *page) {
+	const toggle = "/logging/toggle?level=3&duration=1hrs"
+	for address, links := range map[string]int{
+		"http://127.0.0.1:1/ui": 1, "http://" + s.Address + toggle: 0, "http://example.com@" + strings.Replace(s.Address, "127.0.0.1", "0x7f.1", 1) + toggle: 0,
+	} {
+		f := cluster.Subscribe(p.t, s.Cluster, named("linked", "batch"), cluster.With(func(i *mesos.FrameworkInfo) { i.WebuiUrl = &address }))
+		p.visit("/frameworks/"+f.ID.GetValue()+"/details", address)
+		var got int
+		if p.eval(`document.querySelectorAll('.facts a[href^=http]').length`, &got); got != links {
+			p.t.Errorf("%d links to %s, want %d", got, address, links)
+		}
+		f.Teardown()
 	}
 }
 

@@ -43,10 +43,16 @@ const Teardown = ({ f }) => html`<${Action} label="Tear down" question="Tear dow
 
 const when = at => at && html`<${Ago} at=${at} />`;
 
+// A tenant chooses the URL. A link to this master would send a request with the viewer's rights, so that is only text.
+function webUI(url) {
+  if (!/^https?:\/\//.test(url) || !URL.canParse(url)) return null;
+  return new URL(url).host === location.host ? url : html`<a href=${url} rel="noreferrer">${url}</a>`;
+}
+
 const Details = ({ f }) => html`<${Card}><${Facts} of=${{
   ID: code(f.id), Tasks: counts(f.tasks), Allocated: amounts(f.used), Roles: chips(f.roles), 'Suppressed roles': chips(f.suppressed),
   Principal: f.principal, User: f.user, Host: f.host,
-  'Web UI': /^https?:\/\//.test(f.url) && html`<a href=${f.url} rel="noreferrer">${f.url}</a>`,
+  'Web UI': webUI(f.url),
   'Failover timeout': duration(f.failover), Capabilities: chips(f.capabilities), Labels: chips(f.labels),
   Subscribed: when(f.registered), 'Subscribed again': when(f.reregistered), Left: f.state !== 'active' && when(f.unregistered),
 }} /><//>`;
