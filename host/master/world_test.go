@@ -118,6 +118,9 @@ func (a *fakeAgent) hears(msg *linkv1.ToAgent) {
 		for _, t := range a.tasks {
 			if t.framework == b.ShutdownFramework.GetFrameworkId() {
 				a.becomes(t, mesos.TaskState_TASK_KILLED)
+				if len(t.updates) > 1 { // the framework will never acknowledge the first
+					a.resend(t)
+				}
 			}
 		}
 	case *linkv1.ToAgent_Acknowledge:
