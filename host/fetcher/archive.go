@@ -120,6 +120,7 @@ func (u *unpacker) tarEntry(r io.Reader, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
+	name = strings.Clone(name) // otherwise, keeping the name would keep its whole header in memory
 	switch h.Typeflag {
 	case tar.TypeDir:
 		return u.folder(name, h.FileInfo().Mode())
@@ -149,10 +150,7 @@ func (u *unpacker) zip(file *os.File) error {
 	if err != nil {
 		return err
 	}
-	if err := u.box.room.config.Memory.CheckZip(file, info.Size()); err != nil {
-		return err
-	}
-	r, err := zip.NewReader(file, info.Size())
+	r, err := u.box.room.config.Memory.Zip(file, info.Size())
 	if err != nil {
 		return err
 	}

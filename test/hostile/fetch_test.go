@@ -39,8 +39,8 @@ func TestEverythingAtTheFetcher(t *testing.T) {
 	c := start(t, cluster.Site{Agent: `images { backend = "copy" }`})
 	f := cluster.Subscribe(t, c, as(mallory))
 	d, zeros := newDepot(t), tarOf(&tar.Header{Name: "zeros", Size: 16 << 20})
-	var wordy []*tar.Header // each name keeps its whole header in memory
-	for i := range 120 {    // more than the system allows, too, in case mezzo-fetch notices too late
+	var wordy []*tar.Header // more than the system allows, if each name keeps its whole header in memory
+	for i := range 120 {
 		wordy = append(wordy, &tar.Header{Name: fmt.Sprint("é", i, "/"), PAXRecords: map[string]string{"comment": strings.Repeat("x", 1e6)}})
 	}
 	wideXZ := xzOf(zeros, 30) // 128 MiB
@@ -52,7 +52,8 @@ func TestEverythingAtTheFetcher(t *testing.T) {
 		"xz":          {d.uri("zeros.tar.xz", wideXZ), ""},
 		"zip":         {d.uri("many.zip", zipOf(100_000)), "needs 43 MiB of memory because of a zip directory of 100000 files"},
 		"lying-zip":   {d.uri("lying.zip", understated(zipOf(2<<16+1))), tooMuch},
-		"tar-headers": {d.uri("wordy.tgz", gzipOf(tarOf(wordy...))), tooMuch},
+		"tar-headers": {d.uri("wordy.tgz", gzipOf(tarOf(wordy...))), ""},
+		"tar-names":   {d.uri("deep.tgz", deepFolders()), tooMuch},
 		"zstd":        {d.image("zstd", "zstd", zeros, zstdOf(zeros, 128<<20)), "needs 152 MiB of memory because of a zstd window of 128 MiB"},
 		"xz-layer":    {d.image("xz", "gzip", zeros, wideXZ), "Command exited"},
 		"manifest":    {d.manifest("wide", `{"schemaVersion":2,"layers":[`+strings.Repeat("{},", 1<<20)+`{}]}`), tooMuch},
@@ -304,6 +305,13 @@ func tarOf(entries ...*tar.Header) []byte {
 	}
 	_ = w.Close()
 	return b.Bytes()
+}
+
+// deepFolders returns a tgz archive whose folder names have 120 MB together. If mezzo-fetch doesn't notice that, the system stops it.
+func deepFolders() []byte {
+	const end = 1024
+	one := tarOf(&tar.Header{Name: strings.Repeat(strings.Repeat("x", 249)+"/", 16)})
+	return bytes.Repeat(gzipOf(bytes.Repeat(one[:len(one)-end], 100)), 300)
 }
 
 // zipOf returns an archive whose entries are invalid, so that only its directory is read.

@@ -1,5 +1,6 @@
 // Package memory keeps mezzo-fetch within the memory limit that the agent has given it. If an archive declares how much memory it needs,
-// that's checked before the memory is allocated. Watch catches the rest. The package imports no other host packages.
+// that's checked before the memory is allocated. Zip directories and JSON fill memory too fast for Watch, so they're measured while they're
+// read. Watch catches the rest. The package imports no other host packages.
 package memory
 
 import (

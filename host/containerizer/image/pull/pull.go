@@ -47,6 +47,7 @@ func Pull(ctx context.Context, job image.Job, report func(string), deliver func(
 
 // image pulls an image of Docker or OCI.
 func (p *puller) image(ctx context.Context) (*image.Image, error) {
+	p.describing.Store(true)
 	found, err := p.find(ctx)
 	if err != nil {
 		return nil, err
@@ -55,6 +56,7 @@ func (p *puller) image(ctx context.Context) (*image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.describing.Store(false)
 	missing := p.missing(found, out.Layers)
 	if len(missing) > 0 {
 		p.total.Store(found.size(missing))
@@ -78,6 +80,7 @@ type puller struct {
 	room       *unpack.Room
 	downloaded atomic.Int64 // bytes
 	total      atomic.Int64 // bytes to download; 0 if that's unknown
+	describing atomic.Bool  // responses are JSON, such as manifests, and are kept in memory
 
 	acis int // appc images that were fetched
 

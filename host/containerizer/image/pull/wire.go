@@ -45,6 +45,9 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 		defer cancel(nil)
 		return nil, reason(ctx, err)
 	}
+	if w.describing.Load() {
+		response.Body = w.job.Memory.JSON(response.Body)
+	}
 	response.Body = &body{ReadCloser: response.Body, wire: w, ctx: ctx, cancel: cancel, watch: watch}
 	return response, nil
 }
