@@ -38,3 +38,19 @@ func TestManifestsThatFillMemory(t *testing.T) {
 		mustFail(t, name, err, "needs more than 24 MiB of memory")
 	}
 }
+
+// The agent keeps, shows and logs each line of progress.
+func TestLongProgress(t *testing.T) {
+	t.Parallel()
+	h, mirror := newHub(t), newHub(t)
+	mirror.answer(func(w http.ResponseWriter, r *http.Request) bool {
+		http.Redirect(w, r, "http://other.example/"+strings.Repeat("x", 100_000), http.StatusFound)
+		return true
+	})
+	s := open(t, t.TempDir(), func(c *image.Config) { c.Sources.Mirrors = map[string]string{h.host: mirror.host} })
+	longest := 0
+	_, err := s.Pull(t.Context(), "c", image.Request{Name: h.push("app", "a")}, func(line string) { longest = max(longest, len(line)) })
+	if err != nil || longest > 2000 {
+		t.Errorf("the longest line has %d bytes: %v", longest, err)
+	}
+}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
+	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
@@ -28,7 +29,8 @@ import (
 // as deliver has returned, unless the store needs them. report gets lines for people.
 func Pull(ctx context.Context, job image.Job, report func(string), deliver func(*image.Image) error) error {
 	began := time.Now()
-	p := &puller{job: job, report: report, room: unpack.NewRoom(job.Sources.MaxBytes, job.Sources.MaxFiles)}
+	brief := func(line string) { report(excerpt.Of(line, 1024)) } // a task or a server may have written part of it
+	p := &puller{job: job, report: brief, room: unpack.NewRoom(job.Sources.MaxBytes, job.Sources.MaxFiles)}
 	defer p.release()
 	done := make(chan struct{})
 	defer close(done)
@@ -41,7 +43,7 @@ func Pull(ctx context.Context, job image.Job, report func(string), deliver func(
 	if err != nil {
 		return err
 	}
-	report(fmt.Sprintf("Image %s is ready (%s, %s downloaded in %.1f s)", job.Name, out.Digest, megabytes(p.downloaded.Load()), time.Since(began).Seconds()))
+	p.report(fmt.Sprintf("Image %s is ready (%s, %s downloaded in %.1f s)", job.Name, out.Digest, megabytes(p.downloaded.Load()), time.Since(began).Seconds()))
 	return deliver(out)
 }
 
