@@ -177,7 +177,9 @@ func (a *Agent) containerStarted(c *container, pid int) {
 	c.phase, c.pid = phaseRunning, pid
 	a.touch(c.executor)
 	if c.task == nil {
-		a.awaitSubscription(c.executor, a.cfg.RegistrationTimeout)
+		e := c.executor
+		e.granted = e.sized.resources.Amount("mem") - e.resources.Amount("mem") // some of its tasks may have ended already
+		a.awaitSubscription(e, a.cfg.RegistrationTimeout)
 		a.eachLiveTask(c.executor.tasks, func(t *task) {
 			a.announceStart(t)
 			if t.own != nil && t.own.end.failed != nil {

@@ -197,6 +197,9 @@ func (a *Agent) settle(e *executor) {
 	case e.stage != stageAlive:
 		a.settleEnded(e)
 	case e.container.phase > phaseRunning:
+	case e.stop <= stopShutdown && e.getsLostDisk():
+		a.noteEviction(e, "it was about to get the MOUNT disk of a task that has ended")
+		a.destroyExecutor(e, stopOverdrawn)
 	case a.drain != nil && e.custom && e.evicted == "" && e.container.phase == phaseRunning && e.idle():
 		a.evict(e, "the agent is being drained")
 	case e.idle() && (!e.custom || !e.used):
@@ -213,13 +216,22 @@ func (a *Agent) settle(e *executor) {
 			a.launchExecutor(e)
 		}
 	case e.container.phase == phaseLaunching:
-		if !e.custom && e.next() != nil && e.sized.equal(e.needs()) { // their containers are prepared while the executor's starts
-			a.deliver(e.next())
-		}
+		a.settleLaunching(e)
 	case e.container.phase == phaseRunning:
 		if a.resize(e) && e.next() != nil && (!e.custom || e.stream != 0) {
 			a.deliver(e.next())
 		}
+	}
+}
+
+// settleLaunching takes the resources of ended tasks from an executor that is being launched. It only grows once it has started.
+func (a *Agent) settleLaunching(e *executor) {
+	switch needs := e.needs(); {
+	case e.sizing != nil:
+	case !needs.resources.Contains(e.sized.resources):
+		a.resize(e)
+	case !e.custom && e.next() != nil && e.sized.equal(needs): // their containers are prepared while the executor's starts
+		a.deliver(e.next())
 	}
 }
 

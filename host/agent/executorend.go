@@ -22,7 +22,7 @@ const (
 	stopRegistration   stop = 3 // it never subscribed
 	stopReregistration stop = 4 // it didn't subscribe again
 	stopPreempted      stop = 5 // the agent needs its revocable resources back
-	stopOverdrawn      stop = 6 // see keepers
+	stopOverdrawn      stop = 6 // it has resources that others get; see keepers and getsLostDisk
 )
 
 // acknowledgementWait is how long the default executor stays after its tasks have ended, unless that is acknowledged earlier. So
@@ -159,7 +159,7 @@ func (a *Agent) executorEnd(c *container) *mesos.TaskStatus {
 		return a.preemption(c)
 	case c.end.restarted:
 		return e.framework.restarted()
-	case c.end.failed != nil:
+	case c.end.failed != nil && e.stop != stopOverdrawn:
 		return launchFailed(c.end.failed.Message)
 	case len(c.end.limitations) > 0:
 		return a.limitation(c)

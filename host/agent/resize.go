@@ -144,6 +144,16 @@ func (e *executor) lacksGPUsOrPorts(s sizing) bool {
 	return s.resources.Amount("gpus") < e.gpus || !e.hasMappedPorts(s)
 }
 
+// getsLostDisk reports whether a launch or a Resize is under way that mounts a MOUNT disk that the executor no longer has. The tenant can
+// delay that until the disk has another tenant's volume.
+func (e *executor) getsLostDisk() bool {
+	whole := func(s sizing) resource.Resources {
+		return s.resources.Filter(func(r resource.Resource) bool { return r.IsPersistentVolume() && r.DiskType() == resource.DiskMount })
+	}
+	lost := func(disks resource.Resources) bool { return !disks.IsEmpty() && !e.needs().resources.Covers(disks) }
+	return e.container.phase == phaseLaunching && lost(whole(e.sized)) || e.sizing != nil && lost(whole(*e.sizing).Minus(whole(e.sized)))
+}
+
 // resize reports whether an executor's container has the right size, and sees to it otherwise.
 func (a *Agent) resize(e *executor) (right bool) {
 	want := e.needs()

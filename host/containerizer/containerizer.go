@@ -42,7 +42,8 @@ type Containerizer interface {
 	// Probe starts one of the probes that a running container was launched with, and returns at once. Probed follows,
 	// perhaps after the container's other events. Probing an unknown container does nothing.
 	Probe(ctx context.Context, id string, p Probe)
-	// Update changes the resources and limits of a container. It waits until the container has started, and for the isolators.
+	// Update changes the resources and limits of a container. If its launch hasn't got past the downloads yet, it starts with the new
+	// ones, and Update returns at once. Otherwise, Update waits until the container has started, and for the isolators.
 	Update(ctx context.Context, id string, resources resource.Resources, limits map[string]resource.Limit) error
 	// Usage measures what the containers use. Unknown ids are missing from the result.
 	Usage(ctx context.Context, ids []string) (map[string]Usage, error)

@@ -141,7 +141,7 @@ func (l *Launcher) back(c *container) error {
 }
 
 // backAgain recounts a container whose request has changed. Otherwise, a tiny executor could be admitted with a large task, and stay
-// after the task has ended. The caller holds c.changing.
+// after the task has ended. The caller holds c.changing, or is launching the container.
 func (l *Launcher) backAgain(c *container, r resource.Resources) error {
 	was, mb := c.recorded(), megabytes(r)
 	if !l.config.Namespaces || was.Principal == "" || max(was.MemoryMB, mb) < backingMB { // this exempts containers from earlier releases

@@ -60,6 +60,7 @@ type container struct {
 	mu        sync.Mutex
 	failure   error // why it didn't start
 	attached  attachments
+	size      launchSize
 	phase     phase
 	runtime   runtime // nil until it's chosen
 	process   process // nil before the first process starts and after it ended

@@ -50,11 +50,10 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 	if err := checkURIText(c.spec.URIs); err != nil {
 		return err
 	}
-	limits, giveBack, err := l.takeMemory(ctx, c, l.fetchCgroups(c))
-	if err != nil {
-		return err
-	}
-	defer giveBack()
+	return l.withMemory(ctx, c, l.fetchCgroups(c), func(ctx context.Context, limits fetchLimits) error { return l.fetchWithin(ctx, c, plan, limits) })
+}
+
+func (l *Launcher) fetchWithin(ctx context.Context, c *container, plan *merged, limits fetchLimits) error {
 	done, err := l.fetching.take(ctx, &c.spec, fetchesAtOnce)
 	if err != nil {
 		return err

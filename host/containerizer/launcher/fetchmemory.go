@@ -2,11 +2,13 @@ package launcher
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // fetchLimits are the limits of one mezzo-fetch process.
@@ -33,18 +35,48 @@ func fetchMemory(c *container, inCgroups bool) (limit memory.Limit, covered bool
 	if c.parent != nil && (s.ShareCgroups || s.Task == "") && !inCgroups { // a nested container that isn't a task uses its executor's memory
 		return memory.Min, false
 	}
-	mem := s.Resources.Amount("mem").Float()
-	limit = memory.For(mem)
-	return limit, mem*(1<<20) >= float64(limit)
+	limit = memory.For(s.Resources.Amount("mem").Float())
+	return limit, covers(s.Resources, limit)
 }
 
-// takeMemory waits until mezzo-fetch may run for a container in the given cgroups, which may be nil. Containers whose requests don't cover
-// its memory go one at a time for each principal. Call done after mezzo-fetch has exited.
-func (l *Launcher) takeMemory(ctx context.Context, c *container, cgroups []string) (limits fetchLimits, done func(), err error) {
-	limit, covered := fetchMemory(c, len(cgroups) > 0)
-	done = func() {}
-	if !covered {
-		done, err = l.borrowing.take(ctx, &c.spec, 1)
+func covers(r resource.Resources, limit memory.Limit) bool {
+	return r.Amount("mem").Float()*(1<<20) >= float64(limit)
+}
+
+// errShrunk interrupts a mezzo-fetch that has more memory than its container still requests.
+var errShrunk = errors.New("the container has lost memory")
+
+// withMemory calls fetch once mezzo-fetch may run for a container in the given cgroups, which may be nil. If the container loses the
+// memory for that, withMemory interrupts fetch and calls it again with less.
+func (l *Launcher) withMemory(ctx context.Context, c *container, cgroups []string, fetch func(context.Context, fetchLimits) error) error {
+	for {
+		attempt, cancel := context.WithCancelCause(ctx)
+		err := l.fetchOnce(attempt, cancel, c, cgroups, fetch)
+		if cancel(nil); err == nil || !errors.Is(context.Cause(attempt), errShrunk) {
+			return err
+		}
 	}
-	return fetchLimits{limit, cgroups}, done, err
+}
+
+// fetchOnce is one attempt of withMemory. Containers whose requests don't cover the memory go one at a time for each principal.
+func (l *Launcher) fetchOnce(
+	ctx context.Context, cancel context.CancelCauseFunc, c *container, cgroups []string, fetch func(context.Context, fetchLimits) error,
+) error {
+	c.mu.Lock()
+	c.spec.Resources = c.size.resources
+	limit, covered := fetchMemory(c, len(cgroups) > 0)
+	c.size.changed = func(r resource.Resources) {
+		if covered && !covers(r, limit) {
+			cancel(errShrunk)
+		}
+	}
+	c.mu.Unlock()
+	if !covered {
+		done, err := l.borrowing.take(ctx, &c.spec, 1)
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
+	return fetch(ctx, fetchLimits{limit, cgroups})
 }

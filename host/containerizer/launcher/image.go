@@ -87,12 +87,18 @@ func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer
 		return found, nil
 	}
 	c.wait("image " + want.Name + ", to be pulled")
-	limits, giveBack, err := l.takeMemory(ctx, c, nil) // other tenants may wait for this pull, so it can't be in one tenant's cgroups
-	if err != nil {
-		return nil, err
-	}
-	defer giveBack()
-	want.Memory = limits.memory
+	var found *image.Image
+	// Other tenants may wait for this pull, so it can't be in one tenant's cgroups.
+	err := l.withMemory(ctx, c, nil, func(ctx context.Context, limits fetchLimits) (err error) {
+		want.Memory = limits.memory
+		found, err = l.awaitPull(ctx, c, want, log)
+		return err
+	})
+	return found, err
+}
+
+// awaitPull waits for the principal's turn, and then for the image.
+func (l *Launcher) awaitPull(ctx context.Context, c *container, want image.Request, log io.Writer) (*image.Image, error) {
 	done, err := l.pulling.take(ctx, &c.spec, pullsAtOnce)
 	if err != nil {
 		return nil, err
@@ -204,13 +210,10 @@ func (l *Launcher) pullImage(ctx context.Context, job image.Job, progress func(s
 
 // copyImage runs mezzo-fetch to copy the layers of an image into one folder.
 func (l *Launcher) copyImage(ctx context.Context, c *container, job image.CopyJob) error {
-	limits, giveBack, err := l.takeMemory(ctx, c, nil)
-	if err != nil {
-		return err
-	}
-	defer giveBack()
-	job.Memory = limits.memory
-	return l.runImageJob(ctx, "copy", job, job.Memory, func(string) {}, func(image.Update) error { return nil })
+	return l.withMemory(ctx, c, nil, func(ctx context.Context, limits fetchLimits) error {
+		job.Memory = limits.memory
+		return l.runImageJob(ctx, "copy", job, job.Memory, func(string) {}, func(image.Update) error { return nil })
+	})
 }
 
 // runImageJob runs mezzo-fetch until it has finished or ctx ends. It passes the last update to finish, and then ends mezzo-fetch.

@@ -162,7 +162,7 @@ func (l *Launcher) Launch(ctx context.Context, spec containerizer.Spec) error {
 		return fmt.Errorf("launch container %q: the id is in use", spec.ID)
 	}
 	c := l.newContainer(spec.ID, newRecord(l.boot, spec))
-	c.spec = spec
+	c.spec, c.size = spec, launchSize{open: !spec.Debug, resources: spec.Resources, limits: spec.Limits}
 	c.beginTrace(ctx)
 	if err := l.nest(c); err != nil {
 		c.cancel(nil)
@@ -199,11 +199,14 @@ func (l *Launcher) Destroy(_ context.Context, id string) {
 	}
 }
 
-// Update asks every isolator to change a running container's resources and limits.
+// Update changes a container's resources and limits; see containerizer.Containerizer.
 func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, limits map[string]resource.Limit) error {
 	c := l.find(id)
 	if c == nil {
 		return fmt.Errorf("update container %q: %w", id, containerizer.ErrUnknownContainer)
+	}
+	if c.resizeLaunch(r, limits) {
+		return nil
 	}
 	if err := c.awaitStart(ctx); err != nil {
 		return fmt.Errorf("update container %q: %w", id, err)

@@ -37,6 +37,7 @@ func (l *Launcher) stages() []stage {
 		{name: "prepare image", prepare: l.prepareImage, cleanUp: l.removeImageFiles, unnoticed: true, recover: l.recoverImages},
 		{name: "prepare image volumes", prepare: l.prepareImageVolumes}, // prepareImage's cleanUp removes them, too
 		{name: "prepare volumes", prepare: l.prepareVolumes, cleanUp: l.releaseVolumes, recover: l.recoverVolumes},
+		{name: "fix size", prepare: l.fixSize},
 		{name: "prepare persistent volumes", prepare: l.preparePersistent},
 		{name: "prepare isolators", prepare: l.prepareIsolators, cleanUp: l.cleanUpIsolators, recover: l.recoverIsolators},
 		{name: "prepare devices", prepare: l.prepareDevices},
