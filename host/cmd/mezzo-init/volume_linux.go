@@ -140,8 +140,10 @@ func leadsThrough(path string, folder int) bool {
 	return false
 }
 
-// hideFolders covers the folders that a mounted volume must not show. source is the volume's path on the machine.
+// hideFolders covers the folders that a mounted volume must not show, and mounts a locked copy on top. source is the volume's path on the
+// machine.
 func (t tree) hideFolders(source string, hidden []string) error {
+	covered := false
 	for _, folder := range hidden {
 		below, ok := strings.CutPrefix(folder, strings.TrimSuffix(source, "/")+"/")
 		if !ok {
@@ -158,6 +160,13 @@ func (t tree) hideFolders(source string, hidden []string) error {
 		if err != nil {
 			return errors.New("hide " + folder + ": " + err.Error())
 		}
+		covered = true
+	}
+	if !covered {
+		return nil
+	}
+	if err := t.lock(); err != nil {
+		return errors.New("lock the mounts in " + source + ": " + err.Error())
 	}
 	return nil
 }

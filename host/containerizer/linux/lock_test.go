@@ -46,14 +46,3 @@ func TestCoversOutliveContainer(t *testing.T) {
 		}
 	}
 }
-
-// keepOpen opens a folder until the test ends, and returns a path that leads to it.
-func keepOpen(t *testing.T, path string) string {
-	t.Helper()
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = f.Close() })
-	return "/proc/self/fd/" + itoa(int(f.Fd()))
-}
