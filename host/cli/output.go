@@ -52,15 +52,12 @@ func (r *Rows) Fact(name, value string) {
 // Print writes the rows in the format that --output selects.
 func (o *Options) Print(w io.Writer, r Rows) error {
 	if o.Output == "json" {
-		return PrintJSON(w, r.Value)
+		return safejson.Print(w, r.Value)
 	}
 	r.colors = paletteOf(w)
 	_, err := io.WriteString(w, r.table(o.Output == "wide"))
 	return err
 }
-
-// PrintJSON writes a value as JSON that is safe to print in a terminal.
-func PrintJSON(w io.Writer, value any) error { return safejson.Print(w, value) }
 
 // table renders the rows, with the facts above and the notes below them.
 func (r Rows) table(wide bool) string {

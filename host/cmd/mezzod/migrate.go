@@ -10,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cli"
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/migrate"
+	"github.com/mezzo-cluster/mezzo/internal/safejson"
 )
 
 func newMigrate(o *cli.Options) *cobra.Command {
@@ -51,7 +52,7 @@ func runMigration(o *cli.Options, cmd *cobra.Command, what migrate.Options) erro
 		return err
 	}
 	if o.Output == "json" {
-		err = cli.PrintJSON(cmd.OutOrStdout(), m.Report)
+		err = safejson.Print(cmd.OutOrStdout(), m.Report)
 	} else {
 		_, err = fmt.Fprint(cmd.OutOrStdout(), m.Report)
 	}
