@@ -33,7 +33,7 @@ func TestOnePool(t *testing.T) {
 	l, _ := c.Listed()
 	expect(t, "attributes", fmt.Sprint(l.Attributes), "map[os:windows os_version:"+version+" rack:r7]")
 	matches(t, c.Mezzo("agents"), 0, `linux .* linux `, c.Agent.Name+` .* windows +rack`)
-	contains(t, firstEvent(t, "http://"+c.Address+"/ui/live?view=agents", c.Agent.Name), `"os":"windows"`, `"os":"linux"`)
+	contains(t, eventsUntil(t, "http://"+c.Address+"/ui/live?view=agents", c.Agent.Name), `"os":"windows"`, `"os":"linux"`)
 
 	example := cluster.Command(t, "framework", "--master", c.Address, "--os", "linux,windows", "--tasks", "4")
 	matches(t, example, 0, `task-1 +linux `, `task-2 +`+c.Agent.Name, `task-3 +linux `, `task-4 +`+c.Agent.Name)
@@ -61,18 +61,20 @@ func TestJobs(t *testing.T) {
 	}
 }
 
-// firstEvent returns the first line of one of the web UI's streams that contains a text.
-func firstEvent(t *testing.T, url, text string) string {
+// eventsUntil reads one of the web UI's streams up to the first event that contains a text. It returns all the events, because
+// each has only what has changed.
+func eventsUntil(t *testing.T, url, text string) string {
 	t.Helper()
 	resp, err := cluster.Client.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	lines := bufio.NewScanner(resp.Body)
-	for lines.Scan() && !strings.Contains(lines.Text(), text) {
+	events := ""
+	for lines := bufio.NewScanner(resp.Body); !strings.Contains(events, text) && lines.Scan(); {
+		events += lines.Text() + "\n"
 	}
-	return lines.Text()
+	return events
 }
 
 // matches checks a command's exit status, and that its output has each of the patterns.
