@@ -4,6 +4,7 @@ package hostile
 
 import (
 	"archive/tar"
+	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
@@ -89,6 +90,31 @@ func TestStalledExecutorStartsWithLess(t *testing.T) {
 		cluster.Shell("large", "", requesting(256), cluster.Using(v), cluster.In(e)),
 		cluster.Shell("stays", "test -s file && ! test -e d", requesting(16), cluster.In(e))))
 	awaitSome(t, "the download starts", &s.waiting)
+	f.Kill("large", 0)
+	awaitSome(t, "the download is interrupted", &s.dropped)
+	s.release()
+	checkEnd(f, "stays", "")
+}
+
+// A download that starts over must not find the files of its first attempt. They could be read-only, and wouldn't count toward its limits.
+func TestStalledExecutorFetchesAgain(t *testing.T) {
+	c := start(t, cluster.Site{})
+	f, s := cluster.Subscribe(t, c, as(mallory)), newStaller(t)
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	if err := errors.Join(w.WriteHeader(&tar.Header{Name: "lib/", Mode: 0o555}), w.WriteHeader(&tar.Header{Name: "lib/a", Mode: 0o444}), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	prompt := newStaller(t)
+	prompt.release()
+	e := stalledExecutor("e", exampleExecutor("e").GetCommand().GetValue(), func(t *mesos.TaskInfo) {
+		prompt.uri("lib.tar", archive.Bytes())(t)
+		first := t.Command.Uris
+		s.uri("file", nil)(t)
+		t.Command.Uris = append(first, t.Command.Uris...)
+	})
+	f.LaunchIn(e, cluster.Shell("large", "", requesting(256)), cluster.Shell("stays", "test -f lib/a && test -w . && test -s stderr", requesting(16)))
+	awaitSome(t, "the second download starts", &s.waiting)
 	f.Kill("large", 0)
 	awaitSome(t, "the download is interrupted", &s.dropped)
 	s.release()

@@ -9,10 +9,13 @@ import (
 	"io"
 	"math"
 	"os"
+	"path/filepath"
 	goruntime "runtime"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/host/trash"
 )
 
 // fetchEnv is mezzo-fetch's environment.
@@ -50,15 +53,47 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 	if err := checkURIText(c.spec.URIs); err != nil {
 		return err
 	}
-	return l.withMemory(ctx, c, l.fetchCgroups(c), func(ctx context.Context, limits fetchLimits) error { return l.fetchWithin(ctx, c, plan, limits) })
+	again := false
+	return l.withMemory(ctx, c, l.fetchCgroups(c), func(ctx context.Context, limits fetchLimits) error {
+		done, err := l.fetching.take(ctx, &c.spec, fetchesAtOnce)
+		if err != nil {
+			return err
+		}
+		defer done()
+		if again {
+			if err := removeFetched(ctx, c.spec.Sandbox); err != nil {
+				return fmt.Errorf("remove the files of an interrupted download: %w", err)
+			}
+		}
+		again = true
+		return l.fetchWithin(ctx, c, plan, limits)
+	})
+}
+
+// removeFetched removes everything but the command's output from a sandbox. Otherwise, the next attempt would fail at read-only folders, and
+// the files of all attempts together could exceed the fetcher's limits.
+func removeFetched(ctx context.Context, sandbox string) error {
+	for {
+		folder, err := os.Open(sandbox) // again each time: while files are being removed, some file systems skip others in the listing
+		if err != nil {
+			return err
+		}
+		names, err := folder.Readdirnames(1024)
+		if _ = folder.Close(); err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if names = slices.DeleteFunc(names, func(name string) bool { return name == "stdout" || name == "stderr" }); len(names) == 0 {
+			return nil
+		}
+		for _, name := range names {
+			if err := cmp.Or(ctx.Err(), trash.Remove(sandbox, filepath.Join(sandbox, name))); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 func (l *Launcher) fetchWithin(ctx context.Context, c *container, plan *merged, limits fetchLimits) error {
-	done, err := l.fetching.take(ctx, &c.spec, fetchesAtOnce)
-	if err != nil {
-		return err
-	}
-	defer done()
 	var uris []fetcher.URI
 	var open []*os.File
 	defer func() {
