@@ -23,24 +23,8 @@ func reopenNull(null *os.File) (*os.File, error) {
 }
 
 func openOwnNull() (int, error) {
-	fs, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)
-	if err != nil {
-		return -1, err
-	}
-	defer unix.Close(fs) //nolint:errcheck // the open device keeps the file system
-	if err := unix.FsconfigCreate(fs); err != nil {
-		return -1, err
-	}
-	top, err := unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, 0)
-	if err != nil {
-		return -1, err
-	}
-	defer unix.Close(top)                     //nolint:errcheck // as above
 	const path, number = "dev/null", 1<<8 | 3 // the folder gives it its usual name in /proc
-	err = errors.Join(unix.Mkdirat(top, "dev", 0o755), unix.Mknodat(top, path, unix.S_IFCHR, number), unix.Fchmodat(top, path, 0o666, 0),
-		unix.MountSetattr(top, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}))
-	if err != nil {
-		return -1, err
-	}
-	return unix.Openat(top, path, unix.O_RDWR|unix.O_CLOEXEC, 0)
+	return openOnOwnMount(path, unix.O_RDWR, func(top int) error {
+		return errors.Join(unix.Mkdirat(top, "dev", 0o755), unix.Mknodat(top, path, unix.S_IFCHR, number), unix.Fchmodat(top, path, 0o666, 0))
+	})
 }
