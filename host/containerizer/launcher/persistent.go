@@ -145,6 +145,9 @@ func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resourc
 			return sdk.Errorf(sdk.ResourceExhausted, "take persistent volume %q away: %w", a.ID, err)
 		}
 	}
+	if c.wasDestroyed() { // it runs until it's its turn to be killed, and the volumes may have another owner by now
+		return nil
+	}
 	if had.Launcher != "" {
 		if slices.Equal(want, had.Persistent) {
 			return nil
