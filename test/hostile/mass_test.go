@@ -4,6 +4,7 @@ package hostile
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -12,13 +13,30 @@ import (
 
 // Starting and ending containers is mostly the kernel's work, and all tenants share its locks.
 func TestManyTasksStartAndEnd(t *testing.T) {
+	const groupSize = 40
+	for name, launch := range map[string]func(*cluster.Framework, []*mesos.TaskInfo){
+		"alone": func(f *cluster.Framework, tasks []*mesos.TaskInfo) { f.Run(tasks...) },
+		"in groups": func(f *cluster.Framework, tasks []*mesos.TaskInfo) {
+			for group := range slices.Chunk(tasks, groupSize) {
+				f.LaunchGroup(cluster.DefaultExecutor("of-"+group[0].GetName()), group...)
+				for _, task := range group {
+					f.Await(task.GetTaskId().GetValue(), mesos.TaskState_TASK_RUNNING)
+				}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) { startAndEnd(t, launch) })
+	}
+}
+
+func startAndEnd(t *testing.T, launch func(*cluster.Framework, []*mesos.TaskInfo)) {
 	c := start(t, cluster.Site{Resources: "cpus:100;mem:100000;disk:10000"})
 	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
 	tasks := make([]*mesos.TaskInfo, map[bool]int{false: 300, true: 1500}[*exact])
 	for n := range tasks {
 		tasks[n] = cluster.Shell(fmt.Sprint(n), "exec sleep 1000", cluster.Resources(cluster.Scalar("cpus", 0.01), cluster.Scalar("mem", 32)))
 	}
-	b.endures(func() { f.Run(tasks...) })
+	b.endures(func() { launch(f, tasks) })
 	b.endures(func() {
 		f.Teardown()
 		cluster.Eventually(t, "only the bystander's executors are left", func() error {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"time"
 
@@ -23,67 +22,28 @@ type controlled struct {
 	*osProcess
 	launcher *initRuntime
 	c        *container
-
-	mu      sync.Mutex
-	waiting []syscall.Signal // not yet sent; the first one is being sent
+	signals  signalQueue
 }
-
-// maxWaiting is how many signals may wait for a mezzo-init that doesn't answer.
-const maxWaiting = 32
 
 // controlPatience is how long mezzo-init may take to answer. It answers at once unless the machine is overloaded or the container's
 // processes are stopped.
 const controlPatience = 10 * time.Second
-
-const (
-	// signalsAtOnce is how many signals can be in flight to one principal's containers. Each wakes up threads that compete with the agent.
-	signalsAtOnce = 4
-	// signalTurn is how long a signal keeps its turn. It's short because the grace periods of the waiting containers are already running.
-	signalTurn = 10 * time.Millisecond
-)
 
 // signal sends a signal in the background, after those before it.
 func (p *controlled) signal(s syscall.Signal) error {
 	if s == syscall.SIGKILL {
 		return p.osProcess.signal(s)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.waiting) == maxWaiting {
-		return fmt.Errorf("%d signals are already waiting for mezzo-init", maxWaiting)
-	}
-	p.waiting = append(p.waiting, s)
-	if len(p.waiting) == 1 {
-		p.launcher.spawn(p.sendSignals)
-	}
-	return nil
+	return p.signals.add(p.launcher.Launcher, p.c, s, p.send)
 }
 
-func (p *controlled) sendSignals() {
-	for {
-		p.mu.Lock()
-		s := p.waiting[0]
-		p.mu.Unlock()
-		err := p.send(s)
-		if err != nil && !p.ending() {
-			p.launcher.log(p.c).Error("signal not delivered", "signal", s.String(), "error", err)
-		}
-		p.mu.Lock()
-		p.waiting = p.waiting[1:]
-		last := len(p.waiting) == 0
-		p.mu.Unlock()
-		if last {
-			return
-		}
-	}
-}
-
-// send waits for a turn, and then asks mezzo-init to forward a signal.
+// send asks mezzo-init to forward a signal.
 func (p *controlled) send(s syscall.Signal) error {
-	l := p.launcher
-	done, _ := l.signaling.takeBriefly(l.ctx, p.c, signalsAtOnce, signalTurn) // if the launcher is closed, the request reports it
-	defer done()
-	return l.request(p.c, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
+	err := p.launcher.request(p.c, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
+	if err != nil && p.ending() {
+		return nil
+	}
+	return err
 }
 
 // ending reports whether mezzo-init ends within a second. Its socket is closed a little earlier.

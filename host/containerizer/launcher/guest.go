@@ -21,20 +21,33 @@ import (
 
 // guestProcess is the command of a nested container without a mezzo-init of its own; see initproto.Host.
 type guestProcess struct {
-	c       *container
-	command *osProcess // nil if it ended before this agent started
+	launcher *Launcher
+	c        *container
+	command  *osProcess // nil if it ended before this agent started
+	signals  signalQueue
 }
 
 // signal sends a signal to the command's process group. After SIGKILL, the host kills the other processes.
-func (p guestProcess) signal(s syscall.Signal) error {
+func (p *guestProcess) signal(s syscall.Signal) error {
 	if p.ended() {
 		return nil
 	}
 	if s == syscall.SIGKILL {
 		return p.command.signal(s)
 	}
-	if err := syscall.Kill(-p.command.pid, s); !errors.Is(err, syscall.ESRCH) {
+	return p.signals.add(p.launcher, p.c, s, p.send)
+}
+
+// send sends a signal, and gives the command a moment to end. Most do, and their exits would otherwise all compete with other tasks at once.
+func (p *guestProcess) send(s syscall.Signal) error {
+	if p.ended() {
+		return nil
+	}
+	if err := syscall.Kill(-p.command.pid, s); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
+	}
+	for begun := time.Now(); !p.ended() && time.Since(begun) < signalTurn/4; {
+		time.Sleep(signalTurn / 20)
 	}
 	return nil
 }
@@ -74,7 +87,7 @@ func (l *initRuntime) createGuest(ctx context.Context, c *container, plan *merge
 	c.mu.Lock()
 	c.record.HostPid, c.record.HostStart = host.Pid, host.Start
 	c.mu.Unlock()
-	c.adopt(guestProcess{c, p}, p.pid, p.start)
+	c.adopt(&guestProcess{launcher: l.Launcher, c: c, command: p}, p.pid, p.start)
 	if message != nil {
 		_, _ = ours.Write(message) // if this fails, ready returns the reason
 	}
@@ -165,7 +178,7 @@ func findGuest(socket *os.File) (*osProcess, error) {
 }
 
 // wait returns when the command has ended and the host has recorded that, or takes too long.
-func (p guestProcess) wait(ctx context.Context) error {
+func (p *guestProcess) wait(ctx context.Context) error {
 	if p.command != nil {
 		if err := p.command.wait(ctx); err != nil {
 			return err
@@ -181,16 +194,16 @@ func (p guestProcess) wait(ctx context.Context) error {
 }
 
 // unrecorded reports whether the host has yet to kill what the command leaves behind, and to record its end.
-func (p guestProcess) unrecorded() bool {
+func (p *guestProcess) unrecorded() bool {
 	s, _ := readStatus(p.c.file)
 	return s.Released && !s.Exited && !s.Newer && runs(p.c.record.HostPid, p.c.record.HostStart)
 }
 
-func (p guestProcess) number() int { return p.c.record.Pid }
+func (p *guestProcess) number() int { return p.c.record.Pid }
 
-func (p guestProcess) ended() bool { return p.command == nil || p.command.ended() }
+func (p *guestProcess) ended() bool { return p.command == nil || p.command.ended() }
 
-func (p guestProcess) close() {
+func (p *guestProcess) close() {
 	if p.command != nil {
 		p.command.close()
 	}

@@ -101,7 +101,7 @@ func (l *initRuntime) find(c *container) error {
 		return nil
 	}
 	p, err := findProcess(c.record.Pid, c.record.Start, c.file)
-	if guest := (guestProcess{c, p}); err == nil && c.record.Guest && (p != nil || guest.unrecorded()) {
+	if guest := (&guestProcess{launcher: l.Launcher, c: c, command: p}); err == nil && c.record.Guest && (p != nil || guest.unrecorded()) {
 		c.process = guest
 		return nil
 	}

@@ -118,15 +118,16 @@ func TestSignalsTakeTurns(t *testing.T) {
 		l := &Launcher{ctx: t.Context(), folder: t.TempDir()}
 		var sent atomic.Int64
 		send := func(principal string) {
-			p := &controlled{launcher: &initRuntime{l}, c: l.newContainer("a", record{Principal: principal})}
-			_ = p.send(syscall.SIGTERM) // there is no control socket
-			sent.Add(1)
+			c := l.newContainer("a", record{Principal: principal})
+			if err := new(signalQueue).add(l, c, syscall.SIGTERM, func(syscall.Signal) error { sent.Add(1); return nil }); err != nil {
+				t.Error(err)
+			}
 		}
 		for range signalsAtOnce {
 			_, _ = l.signaling.takeBriefly(l.ctx, l.newContainer("stuck", record{Principal: "mallory"}), signalsAtOnce, signalTurn)
 		}
-		go send("mallory")
-		go send("shop")
+		send("mallory")
+		send("shop")
 		expectCount(t, "signals while mallory has no turn", &sent, 1)
 		time.Sleep(signalTurn)
 		expectCount(t, "signals after the first turns", &sent, 2)

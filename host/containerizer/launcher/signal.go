@@ -1,0 +1,57 @@
+//go:build unix
+
+package launcher
+
+import (
+	"fmt"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// maxWaiting is how many signals may wait to be sent to one container.
+	maxWaiting = 32
+	// signalsAtOnce is how many signals can be in flight to one principal's containers. Each wakes up threads that compete with the agent.
+	signalsAtOnce = 4
+	// signalTurn is how long a signal keeps its turn. It's short because the grace periods of the waiting containers are already running.
+	signalTurn = 10 * time.Millisecond
+)
+
+// signalQueue sends a container's signals in the background and in order. A principal's containers take turns.
+type signalQueue struct {
+	mu      sync.Mutex
+	waiting []syscall.Signal // not yet sent; the first one is being sent
+}
+
+// add queues a signal. send delivers it when it has a turn.
+func (q *signalQueue) add(l *Launcher, c *container, s syscall.Signal, send func(syscall.Signal) error) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.waiting) == maxWaiting {
+		return fmt.Errorf("%d signals are already waiting", maxWaiting)
+	}
+	if q.waiting = append(q.waiting, s); len(q.waiting) > 1 {
+		return nil
+	}
+	l.spawn(func() {
+		for more := true; more; s, more = q.next() {
+			done, _ := l.signaling.takeBriefly(l.ctx, c, signalsAtOnce, signalTurn) // if the launcher is closed, send goes ahead
+			err := send(s)
+			if done(); err != nil {
+				l.log(c).Error("signal not delivered", "signal", s.String(), "error", err)
+			}
+		}
+	})
+	return nil
+}
+
+// next removes the signal that was sent, and returns the next one, if there is one.
+func (q *signalQueue) next() (s syscall.Signal, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting = q.waiting[1:]; len(q.waiting) == 0 {
+		return 0, false
+	}
+	return q.waiting[0], true
+}
