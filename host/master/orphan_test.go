@@ -106,3 +106,37 @@ func TestNewOwnerGetsNoUpdatesOfEndedTasks(t *testing.T) {
 		t.Error("the master hasn't acknowledged the update")
 	}
 }
+
+// An acknowledgement gets lost, so two agents report the same task ID after a failover, and the running task becomes an orphan. If a small task
+// could get its ID, the large one would drop out of the books when its agent reconnects.
+func TestLaunchCannotReplaceOrphan(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withSecret)
+	connA, a := r.agent("h1")
+	connB, b := r.agent("h2")
+	stream, id := r.subscribe(of("mallory", ""))
+	launch := func(agent, uses string) {
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, uses)}, command("x", agent, uses)))
+	}
+	finish := func() {
+		r.say(connA, update(id, a, "x", 1, mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FINISHED))
+		r.call(id, stream, acking(a, "x", 1))
+	}
+	launch(a, "cpus:1")
+	finish()
+	launch(b, "cpus:6")
+	reportA, reportB := r.reportOf(connA, a, "h1", of("mallory", id)), r.reportOf(connB, b, "h2", of("mallory", id))
+	reportA.Tasks[0].LatestState = int32(mesos.TaskState_TASK_FINISHED)
+
+	r.failOver()
+	connA = r.connect("instance-h1")
+	r.say(connA, reportA)
+	r.say(r.connect("instance-h2"), reportB)
+	stream, _ = r.subscribe(of("mallory", id))
+	finish()
+	launch(b, "cpus:1")
+	r.say(r.connect("instance-h2"), reportB)
+	if used := r.m.State().Agent(b).Used(); used.Amount("cpus").Float() != 6 {
+		t.Errorf("the master counts %s, but the task has 6 cpus", used)
+	}
+}

@@ -95,6 +95,12 @@ func (x *acceptance) checkUnique(id string) error {
 	if t := x.m.unreachableTasks.get(key); t != nil && !t.yieldsTo(x.agent.ID) {
 		return mesosErrorf("Task reuses the ID of an unreachable task: %s", id)
 	}
+	// The agent would ignore the launch. At its next registration, the master would take the old task for the new one.
+	if o := x.m.orphans[x.agent.ID]; o != nil {
+		if _, found := o.tasks[taskRef{x.f.ID, id}]; found {
+			return mesosErrorf("Task reuses the ID of a task that is still on this agent: %s", id)
+		}
+	}
 	return nil
 }
 
