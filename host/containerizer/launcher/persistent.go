@@ -145,7 +145,7 @@ func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resourc
 			return sdk.Errorf(sdk.ResourceExhausted, "take persistent volume %q away: %w", a.ID, err)
 		}
 	}
-	if c.wasDestroyed() { // it runs until it's its turn to be killed, and the volumes may have another owner by now
+	if c.wasDestroyed() { // it still runs while it waits to be killed, and the volumes may have another owner by now
 		return nil
 	}
 	if had.Launcher != "" {

@@ -16,7 +16,7 @@ type forgetful struct{}
 func (forgetful) Put(string, []byte) error { return nil }
 func (forgetful) Delete(string) error      { return nil }
 
-// A destroyed executor keeps running until it's its turn to be killed. By then, a disk that it was about to get may have another owner.
+// A destroyed executor keeps running while it waits to be killed. By then, a disk that it was about to get may have another owner.
 func TestDestroyedContainerGetsNoVolumes(t *testing.T) {
 	t.Parallel()
 	r, err := resource.Parse(`[{"name":"disk","type":"SCALAR","scalar":{"value":10},"role":"db",

@@ -25,8 +25,8 @@ func seal(path string) (string, *os.File, error) {
 		return "", nil, err
 	}
 	defer unix.Close(low) //nolint:errcheck // nothing is lost
-	// Between fork and exec, a child gives the lowest numbers to its own descriptors, and others to copies of them. So the path leads to
-	// this process's descriptor and not to the child's.
+	// Between fork and exec, a child renumbers its descriptors and may overwrite this one. So the path goes through
+	// this process's folder in /proc, not through /proc/self.
 	const clear = 100
 	high, err := unix.FcntlInt(uintptr(low), unix.F_DUPFD_CLOEXEC, clear)
 	if err != nil {
@@ -78,7 +78,7 @@ func writeProgram(fd int, program []byte) error {
 	return unix.Fchmod(fd, 0o555)
 }
 
-// openOnOwnMount makes a file system in memory, has fill create files in it, makes it read-only, and opens one of the files. It isn't mounted
+// openOnOwnMount opens a file on a new, read-only tmpfs. It calls fill first, to create the file. The tmpfs isn't mounted
 // anywhere, and lasts as long as the file is open.
 func openOnOwnMount(path string, flags int, fill func(top int) error) (int, error) {
 	fs, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)

@@ -24,7 +24,7 @@ type signalQueue struct {
 	waiting []syscall.Signal // not yet sent; the first one is being sent
 }
 
-// add queues a signal. send delivers it when it has a turn.
+// add queues a signal. When the container's turn comes, the queue calls send to deliver it.
 func (q *signalQueue) add(l *Launcher, c *container, s syscall.Signal, send func(syscall.Signal) error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()

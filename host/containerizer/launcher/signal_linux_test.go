@@ -31,7 +31,7 @@ func TestSignalsToGuestsTakeTurns(t *testing.T) {
 	if err := guest.signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	// The first deadly signal decides how a process ends.
+	// If SIGTERM was already sent, the process ends with that instead of SIGUSR1.
 	if err := cmd.Process.Signal(syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
