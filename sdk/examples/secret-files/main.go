@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -38,10 +39,15 @@ func New(_ context.Context, h sdk.Host, c Config) (*files, error) {
 // Resolve reads a file in the role's folder. Neither .. nor links lead out of it.
 func (f *files) Resolve(_ context.Context, r secret.ResolveRequest) ([]byte, error) {
 	missing := sdk.Errorf(sdk.NotFound, "role %q has no such secret", r.Role)
-	if r.Role == "" {
+	role := strings.NewReplacer("%", "%25", "/", "%2F").Replace(r.Role)
+	// Look for the exact name first. Windows would also open the folder db for the roles DB, db. and web\..\db.
+	folders, err := os.ReadDir(f.Folder)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(folders, func(e os.DirEntry) bool { return e.Name() == role }) {
 		return nil, missing
 	}
-	role := strings.NewReplacer("%", "%25", "/", "%2F").Replace(r.Role)
 	root, err := os.OpenRoot(filepath.Join(f.Folder, role))
 	if err != nil {
 		return nil, missing
