@@ -30,7 +30,8 @@ type holder struct {
 type holderKind uint8
 
 const (
-	// aPrincipal pays for the frameworks that it has subscribed, and the tasks that they have launched.
+	// aPrincipal pays for the frameworks that it has subscribed, and the tasks that they have launched. It also pays for what it has
+	// from before a failover, if agents can prove that; see chargePrincipal.
 	aPrincipal holderKind = iota
 	// anAgent pays for its description, and for the tasks that this master knows only from its report.
 	anAgent
@@ -118,6 +119,24 @@ func (m *Master) chargeAgent(a *Agent) {
 	a.charged = size
 }
 
+// chargePrincipal charges a principal for something from before a failover. Otherwise, each failover would give it its whole limit again.
+// The agent that has reported it pays as well.
+func (m *Master) chargePrincipal(principal string, size int) {
+	m.charge(m.accountOf(principal), size, 0)
+}
+
+// inheritFramework charges a principal for a framework that hasn't subscribed yet. Call it when an agent has proved one of its tasks or executors.
+func (m *Master) inheritFramework(f *Framework) {
+	if f.Recovered && f.inherited == 0 {
+		m.setInherited(m.editFramework(f.ID), f.charged)
+	}
+}
+
+func (m *Master) setInherited(f *Framework, size int) {
+	m.chargePrincipal(f.Principal, size-f.inherited)
+	f.inherited = size
+}
+
 // charge adds to an account, or subtracts from it, and drops the account once it is empty.
 func (m *Master) charge(a *account, present, past int) {
 	for ; a != nil; a = a.shared {
@@ -186,17 +205,12 @@ func (m *Master) present(of holder) int {
 
 // checkMemory returns an error if a principal may not use that much more memory.
 func (m *Master) checkMemory(principal string, more int) error {
-	return m.checkLimit(principal, m.present(holder{aPrincipal, principal}), more)
+	return m.checkLimit(principal, more, m.cfg.MaxPrincipalBytes)
 }
 
-// checkLaunchMemory is checkMemory for a launch. It includes tasks from before a failover; otherwise, each failover would give a
-// principal its whole limit again. Those tasks don't count for subscriptions, so a framework can always come back and kill them.
-func (m *Master) checkLaunchMemory(principal string, more int) error {
-	return m.checkLimit(principal, m.present(holder{aPrincipal, principal})+m.inherited[principal], more)
-}
-
-func (m *Master) checkLimit(principal string, used, more int) error {
-	if more <= 0 || used+more <= m.cfg.MaxPrincipalBytes {
+func (m *Master) checkLimit(principal string, more, limit int) error {
+	used := m.present(holder{aPrincipal, principal})
+	if more <= 0 || used+more <= limit {
 		return nil
 	}
 	return mesosErrorf("The frameworks, tasks and open requests of principal '%s' take %d of the %d bytes of the master's memory that they may use, so there is no room for %d more (an operator can raise max_principal_memory)",

@@ -224,6 +224,9 @@ func (m *Master) adoptTask(a *Agent, f *Framework, rt *reportedTask) *Task {
 		State: forFramework(f, rt.state), UpdateState: mesos.TaskState_TASK_STAGING, Resources: m.intern(rt.resources),
 		reported: true, proven: rt.proven, inheritedBy: inheritedBy(f, a),
 	}
+	if t.proven {
+		m.inheritFramework(f)
+	}
 	t.freed = Terminal(t.State)
 	if !t.freed {
 		t.Resources = m.adoptUsed(a, t.Framework, t.Resources)

@@ -196,7 +196,9 @@ func (m *Master) reconcileExecutors(agent string, r *registration) {
 			a := m.editAgent(agent)
 			e.account, e.Resources = m.agentAccount(a), m.adoptUsed(a, e.Framework, e.Resources)
 			e.inheritedBy, e.proven = inheritedBy(f, a), re.proof != nil && hmac.Equal(re.proof, m.executorProof(&e))
-			m.executors.put(&e)
+			if m.executors.put(&e); e.proven {
+				m.inheritFramework(f)
+			}
 		}
 	})
 }

@@ -82,6 +82,7 @@ type Framework struct {
 	leaving     bool     // the framework is being removed
 	account     *account // the account of its principal
 	charged     int      // memory charged to the account, without tasks
+	inherited   int      // memory charged to its principal while it's Recovered
 	past        string   // sorts completed frameworks
 	constraints allocatorParts
 	// strayUpdates counts the updates of unknown tasks that agents have sent, and that the framework hasn't acknowledged.

@@ -182,6 +182,38 @@ func checkTable[T any](t failer, x *table[T]) {
 	}
 }
 
+// inheritedBytes adds up what each principal has from before a failover.
+func (r *rig) inheritedBytes(s *State) map[string]int {
+	sizes := map[string]int{}
+	tasks, executors := slices.AppendSeq(slices.Collect(s.Tasks("")), s.UnreachableTasks("")), slices.Collect(s.Executors(""))
+	for _, on := range r.m.orphans {
+		for _, o := range on.tasks {
+			tasks, executors = append(tasks, o.task), append(executors, o.executor)
+		}
+	}
+	for _, t := range tasks {
+		if t != nil && t.proven {
+			sizes[t.inheritedBy.Value().principal] += t.launchedSize()
+		}
+	}
+	for _, e := range executors {
+		if e != nil && e.proven {
+			sizes[e.inheritedBy.Value().principal] += e.launchedSize()
+		}
+	}
+	for o := range s.Operations() {
+		if o.proven {
+			sizes[o.principal] += o.size()
+		}
+	}
+	for f := range s.Frameworks() {
+		if f.Recovered {
+			addTo(sizes, f.Principal, f.inherited)
+		}
+	}
+	return sizes
+}
+
 // checkAccounts checks that everybody is charged for what they make the master keep.
 func (r *rig) checkAccounts(s *State) {
 	r.t.Helper()
@@ -236,6 +268,9 @@ func (r *rig) checkAccounts(s *State) {
 	}
 	for o := range s.Operations() {
 		add(o.account, o.size(), 0)
+	}
+	for principal, size := range r.inheritedBytes(s) {
+		add(&account{holder: holder{aPrincipal, principal}}, size, 0)
 	}
 	if len(want) != len(r.m.accounts) {
 		r.t.Fatalf("there are %d accounts, want %d", len(r.m.accounts), len(want))

@@ -93,7 +93,7 @@ func (x *acceptance) launch(l *launching) error {
 	if l.executor != nil {
 		size, parts = size+l.executor.size(), append(parts, l.executor.Resources)
 	}
-	if err := cmp.Or(x.m.checkLaunchMemory(x.f.Principal, size), x.checkRolesInUse(parts), x.checkTenancy(l), x.checkCaps(true, parts...)); err != nil {
+	if err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.checkRolesInUse(parts), x.checkTenancy(l), x.checkCaps(true, parts...)); err != nil {
 		return err
 	}
 	if l.executor != nil {

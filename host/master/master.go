@@ -61,8 +61,6 @@ type Master struct {
 	incoming map[string]int
 	// waiting has the size of the messages that wait in backlogs, by peer.
 	waiting map[string]int
-	// inherited has the size of the tasks and executors that earlier masters have launched, by principal.
-	inherited map[string]int
 	// excess is the sum of Agent.excess, by principal.
 	excess map[string]int
 	// large counts the amounts that make NearLimit true.
@@ -108,7 +106,7 @@ func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 		},
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),
-		waiting: map[string]int{}, inherited: map[string]int{}, excess: map[string]int{},
+		waiting: map[string]int{}, excess: map[string]int{},
 		timers: map[TimerID]time.Duration{}, backlogs: map[subject]*work.Backlog[Event]{},
 	}
 	m.tables.init(m)

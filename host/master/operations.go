@@ -98,7 +98,9 @@ func (t *tables) initOperations(m *Master) {
 	t.pendingBytes, t.makingDisks = map[string]int{}, map[string]int{}
 	t.operations.rev = func(o *Operation) *uint64 { return &o.rev }
 	t.operations.count = func(o *Operation, n int) {
-		m.charge(o.account, n*o.size(), 0)
+		if m.charge(o.account, n*o.size(), 0); o.proven {
+			m.chargePrincipal(o.principal, n*o.size())
+		}
 		m.launched.add(occupant{principal: o.principal, peer: o.peer}, n*o.reportSize)
 		if o.State == mesos.OperationState_OPERATION_PENDING {
 			addTo(t.pendingBytes, o.queue(), n*len(o.Encoded))

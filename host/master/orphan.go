@@ -68,11 +68,15 @@ type orphan struct {
 
 // countPaid charges an orphan's principal for it, or removes the charge if n is -1.
 func (m *Master) countPaid(t orphan, n int) {
-	if t.task != nil && t.task.account.kind == aPrincipal {
-		m.tasks.count(t.task, n)
-	}
-	if t.executor != nil && t.executor.account.kind == aPrincipal {
-		m.executors.count(t.executor, n)
+	switch task, e := t.task, t.executor; {
+	case task != nil && task.account.kind == aPrincipal:
+		m.tasks.count(task, n)
+	case task != nil:
+		m.countInherited(task.inheritedBy, task.proven, task.launchedSize(), task.Resources, n)
+	case e != nil && e.account.kind == aPrincipal:
+		m.executors.count(e, n)
+	case e != nil:
+		m.countInherited(e.inheritedBy, e.proven, e.launchedSize(), e.Resources, n)
 	}
 }
 

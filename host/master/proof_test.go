@@ -182,21 +182,23 @@ func TestEverythingInheritedCounts(t *testing.T) {
 			FrameworkId: id, TaskInfo: encode(linkv1.Shrunk(task)), LatestState: int32(mesos.TaskState_TASK_FAILED),
 			Proof: r.links[conn][len(r.links[conn])-1].GetRunGroup().GetTasks()[0].GetShrunkProof(),
 		}
-		bytes, roles := 2*taskOverhead+len(report.Tasks[0].GetTaskInfo())+len(report.Executors[0].GetExecutorInfo()), 1
+		described := sizeOf(of("web", id), nil)
+		bytes, roles := described+2*taskOverhead+len(report.Tasks[0].GetTaskInfo())+len(report.Executors[0].GetExecutorInfo()), 1
 		if !proven {
 			report.Tasks[0].Proof[0]++
 			report.Executors[0].Proof[0]++
-			bytes, roles = 0, 0
+			described, bytes, roles = 0, 0, 0
 		}
 		r.elect()
 		r.say(r.connect("instance-h1"), report)
 		full := r.m.checkTaskCount(occupant{principal: "web", agent: agent}, maxTenantTasks-1) != nil
-		if l := r.m.launched; r.m.inherited["web"] != bytes || len(l.roles["web"]) != roles || !full {
-			t.Errorf("proven: %t; the master counts %v bytes, the roles %v and the tasks %v", proven, r.m.inherited, l.roles, l.onAgent)
+		web := holder{aPrincipal, "web"}
+		if l := r.m.launched; r.m.present(web) != bytes || len(l.roles["web"]) != roles || !full {
+			t.Errorf("proven: %t; the master counts %v bytes, the roles %v and the tasks %v", proven, r.m.present(web), l.roles, l.onAgent)
 		}
 		r.markGone(agent, 1)
-		if l := r.m.launched; len(r.m.inherited)+len(l.roles)+len(l.onAgent) > 0 {
-			t.Errorf("without the agent, the master still counts %v and %v", r.m.inherited, l)
+		if l := r.m.launched; r.m.present(web) != described || len(l.roles)+len(l.onAgent) > 0 {
+			t.Errorf("without the agent, the master still counts %v and %v", r.m.present(web), l)
 		}
 	}
 }

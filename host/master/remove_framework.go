@@ -52,6 +52,7 @@ func (m *Master) disconnectFramework(f *Framework) {
 func (m *Master) dropFramework(f *Framework) {
 	m.frameworks.remove(f.ID)
 	m.charge(f.account, -f.charged, 0)
+	m.setInherited(f, 0)
 	m.updateAllocator(allocator.FrameworkRemoved{ID: f.ID})
 }
 

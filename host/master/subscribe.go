@@ -172,6 +172,7 @@ func (m *Master) connect(f *Framework, stream StreamID, added bool) {
 		m.charge(f.account, -f.charged, 0)
 		f.account = m.accountOf(f.Principal)
 		m.charge(f.account, f.charged, 0)
+		m.setInherited(f, 0)
 	}
 	f.Connected, f.Active, f.Stream = true, true, stream
 	if added {

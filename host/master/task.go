@@ -54,9 +54,9 @@ type Task struct {
 	reported bool
 	// proven is set if the agent that reported the task has proved that a master launched it there.
 	proven bool
-	// inheritedBy is set for a reported task. The task is charged to its agent, but still counts when the principal launches more.
+	// inheritedBy is set for a reported task. Its agent pays for it, and so does its principal if it is proven.
 	inheritedBy tenancy
-	// account is the account of the framework's principal.
+	// account is the account of the framework's principal, or of the agent that has reported the task.
 	account *account
 	// past sorts a framework's completed tasks, and its unreachable ones.
 	past string

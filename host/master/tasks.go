@@ -101,6 +101,10 @@ func (m *Master) nextPlace() string {
 
 // keepCompleted adds a task to the completed ones, and forgets the oldest if there are too many.
 func (m *Master) keepCompleted(t *Task) {
+	if t.proven { // it's part of its principal's history, not its agent's
+		t = new(*t) // an orphan may refer to the original
+		t.account = m.accountOf(t.inheritedBy.Value().principal)
+	}
 	t.past, t.kill = m.nextPlace(), nil
 	m.completedTasks.put(t)
 	if m.hasTooMuchPast(t.account) { // older ones may be in any framework

@@ -79,7 +79,7 @@ func (m *Master) countInherited(of tenancy, proven bool, size int, r resource.Re
 	t := of.Value()
 	m.launched.countOnAgent(t, n)
 	if proven {
-		addTo(m.inherited, t.principal, n*size)
+		m.chargePrincipal(t.principal, n*size)
 		m.launched.countRole(t.principal, r, n)
 	}
 }

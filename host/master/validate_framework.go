@@ -43,13 +43,16 @@ func (m *Master) checkSubscription(ev Subscribe) (allocatorParts, error) {
 	return parts, m.checkRoom(ev)
 }
 
-// checkRoom returns an error if the framework's principal has too little memory left for it.
+// checkRoom returns an error if the framework's principal has too little memory left for it. A framework that returns after a failover can
+// exceed the limit by a quarter: it may be larger than agents have reported, and its principal's other frameworks may have taken the room.
 func (m *Master) checkRoom(ev Subscribe) error {
-	more := sizeOf(ev.Info, ev.Constraints)
-	if f := m.frameworks.get(ev.Info.GetId().GetValue()); f != nil && !f.Recovered {
+	more, limit := sizeOf(ev.Info, ev.Constraints), m.cfg.MaxPrincipalBytes
+	if f := m.frameworks.get(ev.Info.GetId().GetValue()); f != nil && f.Recovered {
+		more, limit = more-f.inherited, limit+limit/4
+	} else if f != nil {
 		more -= f.charged
 	}
-	return m.checkMemory(ev.Info.GetPrincipal(), more)
+	return m.checkLimit(ev.Info.GetPrincipal(), more, limit)
 }
 
 // checkUpdate validates an UPDATE_FRAMEWORK call.

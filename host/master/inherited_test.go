@@ -1,0 +1,167 @@
+package master
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+const heirLimit = 128 << 10
+
+// heir is a cluster in which the principal "web" has heirLimit bytes. Its agent is on the master's machine, so it has no limit of its own.
+type heir struct {
+	*rig
+	conn   ConnID
+	agent  string
+	report *linkv1.Register
+}
+
+func newHeir(t *testing.T) *heir {
+	h := &heir{rig: newRig(t, withSecret, func(c *Config) { c.MaxPrincipalBytes = heirLimit })}
+	h.conn, h.agent = h.rig.agent("h1")
+	h.report = registering(agentInfo(h.agent, "h1"), nil)
+	return h
+}
+
+// launch reports whether the task was launched. If so, the agent reports it from now on.
+func (h *heir) launch(stream StreamID, id string, task *mesos.TaskInfo) bool {
+	h.links[h.conn] = nil
+	h.call(id, stream, accepting([]string{h.mustOffer(id, "eng/web", h.agent, "mem:1")}, task))
+	if h.m.State().Task(id, task.GetName()) == nil {
+		return false
+	}
+	h.report.Tasks = append(h.report.Tasks, h.launched(h.conn, id))
+	if info := h.m.State().Framework(id).Encoded; !slices.ContainsFunc(h.report.GetFrameworkInfos(), func(b []byte) bool { return slices.Equal(b, info) }) {
+		h.report.FrameworkInfos = append(h.report.FrameworkInfos, info)
+	}
+	return true
+}
+
+// fill launches small tasks until the master refuses one.
+func (h *heir) fill(stream StreamID, id string) {
+	for h.launch(stream, id, command(fmt.Sprint(len(h.report.GetTasks())), h.agent, "mem:1")) {
+	}
+}
+
+func (h *heir) failOver() {
+	h.cfg.ID += "x"
+	h.elect()
+	h.conn = h.connect("instance-h1")
+	h.say(h.conn, h.report)
+}
+
+// kept returns a lower bound for the memory that frameworks, tasks and operations take.
+func (h *heir) kept() (size int) {
+	s := h.m.State()
+	for f := range s.Frameworks() {
+		size += sizeOf(f.Info(), nil)
+	}
+	for _, t := range slices.AppendSeq(slices.Collect(s.Tasks("")), s.CompletedTasks("")) {
+		size += t.launchedSize()
+	}
+	for o := range s.Operations() {
+		size += o.size()
+	}
+	return size
+}
+
+func TestFailoversMakeNoRoomForFrameworks(t *testing.T) {
+	t.Parallel()
+	h, info := newHeir(t), tenant("web")
+	info.Labels = labels(10 << 10)
+	for range 4 {
+		for stream, id := h.subscribe(info); id != "" && h.launch(stream, id, command("t", h.agent, "mem:1")); {
+			stream, id = h.subscribe(info)
+		}
+		if h.failOver(); h.kept() > heirLimit {
+			t.Fatalf("the master keeps %d bytes", h.kept())
+		}
+	}
+	for _, f := range slices.Collect(h.m.State().Frameworks()) {
+		if stream, id := h.subscribe(f.Info()); id == "" {
+			t.Errorf("a framework can't come back: %s", h.refused(stream))
+		}
+	}
+}
+
+func TestFailoversMakeNoRoomForOperations(t *testing.T) {
+	t.Parallel()
+	h, kept := newHeir(t), reservedFor("mem:1", "web", "eng/web")
+	stream, id := h.subscribe(tenant("web"))
+	for n := range 4 {
+		var ops []*mesos.Offer_Operation
+		for i := range 75 {
+			ops = append(ops, reserving(fmt.Sprint("r", n, "-", i), kept), unreserving(fmt.Sprint("u", n, "-", i), kept))
+		}
+		h.call(id, stream, acceptingOps([]string{h.mustOffer(id, "eng/web", h.agent, "mem:1")}, ops...))
+		for _, op := range h.ordered(h.conn) {
+			op.Operation.Status = operationEnded(op, finished, 1).GetStatus()
+			h.report.Operations = append(h.report.Operations, op.GetOperation())
+		}
+		h.failOver()
+		if stream, _ = h.subscribe(withID(tenant("web"), id)); h.kept() > heirLimit || h.kept() < heirLimit/2 {
+			t.Fatalf("the master keeps %d bytes", h.kept())
+		}
+	}
+}
+
+// Tasks from before a failover count for subscriptions and requests. But their framework can come back, even if it has grown a little.
+func TestInheritedTasksLeaveRoomOnlyForTheirFrameworks(t *testing.T) {
+	t.Parallel()
+	h := newHeir(t)
+	stream, id := h.subscribe(tenant("web"))
+	h.fill(stream, id)
+	h.failOver()
+	if _, other := h.subscribe(tenant("web")); other != "" {
+		t.Error("there is room for another framework")
+	}
+	if !h.m.NearLimit() {
+		t.Error("the principal's account is empty")
+	}
+	for _, tt := range []struct {
+		labels int
+		want   string
+	}{{heirLimit / 2, ""}, {heirLimit / 8, id}} {
+		info := withID(tenant("web"), id)
+		info.Labels = labels(tt.labels)
+		if _, got := h.subscribe(info); got != tt.want {
+			t.Errorf("with %d bytes of labels, the framework got the ID %q, want %q", tt.labels, got, tt.want)
+		}
+	}
+}
+
+func TestInheritedTasksCountOnceTheyAreHistory(t *testing.T) {
+	t.Parallel()
+	h := newHeir(t)
+	stream, id := h.subscribe(tenant("web"))
+	h.fill(stream, id)
+	h.failOver()
+	stream, _ = h.subscribe(withID(tenant("web"), id))
+	for n := range h.report.GetTasks() {
+		h.say(h.conn, update(id, h.agent, fmt.Sprint(n), 1, mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FINISHED))
+		h.call(id, stream, acking(h.agent, fmt.Sprint(n), 1))
+	}
+	h.fill(stream, id)
+	if h.advance(0); h.kept() > heirLimit+heirLimit/leastHistoryShare {
+		t.Errorf("the master keeps %d bytes", h.kept())
+	}
+}
+
+func TestInheritedTasksCountAsOrphans(t *testing.T) {
+	t.Parallel()
+	h := newHeir(t)
+	stream, id := h.subscribe(tenant("web"))
+	h.fill(stream, id)
+	h.failOver()
+	h.step(Teardown{Framework: id})
+	before := len(h.report.GetTasks())
+	if stream, id = h.subscribe(tenant("web")); id != "" {
+		h.fill(stream, id)
+	}
+	if more := len(h.report.GetTasks()) - before; more > 1 {
+		t.Errorf("%d tasks were launched while the old ones are ending", more)
+	}
+}
