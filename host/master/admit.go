@@ -262,6 +262,7 @@ func (m *Master) takeStatuses(f *Framework, t *Task, rt *reportedTask) {
 			t.appendStatus(s)
 		}
 	}
+	m.trimStatuses(t)
 	if rt.updateUUID != nil {
 		t.UpdateUUID, t.UpdateState, t.acknowledged = [16]byte(rt.updateUUID), forFramework(f, rt.updateState), false
 	}

@@ -1,8 +1,9 @@
 package master
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/excerpt"
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // A principal's completed tasks get only the memory that its frameworks, tasks and open requests don't use, so that the total stays within
@@ -14,15 +15,32 @@ func (m *Master) hasTooMuchHistory(a *account) bool {
 	return a != nil && a.past > max(m.cfg.MaxPrincipalBytes/leastHistoryShare, m.cfg.MaxPrincipalBytes-a.present)
 }
 
-// affordable returns the status to keep with a task. Most tasks aren't charged for their statuses, but a tenant can make its tasks fail with long
-// messages. So long messages are truncated once the principal uses a quarter of its memory.
-func (m *Master) affordable(t *Task, s *mesos.TaskStatus) *mesos.TaskStatus {
-	const longest = 512
-	if a := t.account; len(s.GetMessage()) > longest && a.kind == aPrincipal && a.present+a.past > m.cfg.MaxPrincipalBytes/4 {
-		s = shortStatus(s) // a copy
-		s.Message = new(excerpt.Of(s.GetMessage(), longest))
+// unpaidStatuses is how many bytes of statuses a task can always keep without being charged for them.
+const unpaidStatuses = 1024
+
+// trimStatuses shortens a task's statuses once its principal uses a quarter of its memory. Most tasks aren't charged for them, but a tenant
+// can make them long, for example with the labels of a network or the reason for a failure. The oldest ones are dropped first.
+func (m *Master) trimStatuses(t *Task) {
+	room, a := unpaidStatuses+int(t.extra), t.account
+	if len(t.statuses) <= room {
+		return
 	}
-	return s
+	if t.proven {
+		a = m.accounts[holder{aPrincipal, t.inheritedBy.Value().principal}]
+	}
+	if a == nil || a.kind != aPrincipal || a.present+a.past <= m.cfg.MaxPrincipalBytes/4 {
+		return
+	}
+	s := t.LatestStatus()
+	if s.Message != nil {
+		s.Message = new(excerpt.Of(s.GetMessage(), room/2))
+	}
+	if proto.Size(s) > room {
+		for _, n := range s.GetContainerStatus().GetNetworkInfos() {
+			n.Groups, n.Labels, n.PortMappings = nil, nil, nil // the task's description has them, too
+		}
+	}
+	t.appendShort(encode(shortStatus(s, room)), room)
 }
 
 // trimHistoryLater sets a timer if a principal has too many completed tasks. It can't remove them right away, because accounts are updated

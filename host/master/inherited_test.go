@@ -3,6 +3,7 @@ package master
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
@@ -163,5 +164,50 @@ func TestInheritedTasksCountAsOrphans(t *testing.T) {
 	}
 	if more := len(h.report.GetTasks()) - before; more > 1 {
 		t.Errorf("%d tasks were launched while the old ones are ending", more)
+	}
+}
+
+// A tenant can choose much of what is in its tasks' statuses, and doesn't pay for them.
+func TestStatusesStayNearTheLimit(t *testing.T) {
+	t.Parallel()
+	for name, grow := range map[string]func(*mesos.TaskStatus){
+		"message":  func(s *mesos.TaskStatus) { s.Message = new(strings.Repeat("x", 2800)) },
+		"networks": func(s *mesos.TaskStatus) { s.ContainerStatus.NetworkInfos[0].Labels = labels(2800) },
+		"labels":   func(s *mesos.TaskStatus) { s.Labels = labels(2800) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newHeir(t)
+			stream, id := h.subscribe(tenant("web"))
+			h.fill(stream, id)
+			send := func(state mesos.TaskState) {
+				for n, task := range h.report.GetTasks() {
+					u, s := update(id, h.agent, fmt.Sprint(n), int(state), state, state), &mesos.TaskStatus{}
+					mustDecode(u.GetStatus(), s)
+					s.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{Name: new("net")}}}
+					grow(s)
+					u.Status = encode(s)
+					task.Statuses = append(task.Statuses, u.GetStatus())
+					h.say(h.conn, u)
+				}
+			}
+			expect := func(when string) {
+				size := 0
+				for task := range h.m.State().Tasks(id) {
+					if size += len(task.statuses); name != "labels" && len(task.LatestStatus().GetContainerStatus().GetNetworkInfos()) != 1 {
+						t.Fatalf("%s, a task has lost its network", when)
+					}
+				}
+				if size > heirLimit*3/2 {
+					t.Errorf("%s, the statuses take %d bytes", when, size)
+				}
+			}
+			send(mesos.TaskState_TASK_RUNNING)
+			expect("at first")
+			h.failOver()
+			expect("after a failover")
+			send(mesos.TaskState_TASK_FAILED)
+			expect("after more updates")
+		})
 	}
 }

@@ -108,7 +108,7 @@ func (t *Task) appendReported(data []byte) {
 		return
 	}
 	if short, ok := shortEncoded(make([]byte, 0, 512), data, t.ID); ok {
-		t.appendShort(short)
+		t.appendShort(short, maxStatuses)
 		return
 	}
 	s := &mesos.TaskStatus{}

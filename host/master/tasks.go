@@ -175,15 +175,15 @@ func (m *Master) awayElsewhere(ref taskRef, agent string) bool {
 const maxStatuses = 3072
 
 // shortStatus returns the part of a status that a task keeps. Data is left out, because readers never see it. Of a status
-// that is too long, only the essential parts remain. shortEncoded must keep the same fields.
-func shortStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
+// that is longer than room, only the essential parts remain. shortEncoded must keep the same fields.
+func shortStatus(s *mesos.TaskStatus, room int) *mesos.TaskStatus {
 	short := &mesos.TaskStatus{
 		State: s.State, Message: s.Message, Source: s.Source, Reason: s.Reason, Timestamp: s.Timestamp,
 		Uuid: s.GetUuid(), Healthy: s.Healthy, CheckStatus: s.GetCheckStatus(), Labels: s.GetLabels(),
 		ContainerStatus: s.GetContainerStatus(), UnreachableTime: s.GetUnreachableTime(), Limitation: s.GetLimitation(),
 		ExecutorId: s.GetExecutorId(),
 	}
-	if proto.Size(short) <= maxStatuses {
+	if proto.Size(short) <= room {
 		return short
 	}
 	short.CheckStatus, short.Labels, short.ContainerStatus, short.Limitation, short.ExecutorId = nil, nil, nil, nil, nil
@@ -191,7 +191,7 @@ func shortStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 		short.Uuid = nil
 	}
 	if s.Message != nil {
-		short.Message = proto.String(excerpt.Of(s.GetMessage(), maxStatuses/2))
+		short.Message = proto.String(excerpt.Of(s.GetMessage(), room/2))
 	}
 	return short
 }
@@ -199,21 +199,21 @@ func shortStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 // appendStatus adds a status to the task. It replaces the last one if both have the same state. The oldest ones are
 // dropped if there are too many. Fields that the Task already has are left out.
 func (t *Task) appendStatus(s *mesos.TaskStatus) {
-	short := shortStatus(s)
+	short := shortStatus(s, maxStatuses)
 	if short.GetExecutorId().GetValue() == t.ID {
 		short.ExecutorId = nil
 	}
-	t.appendShort(encode(short))
+	t.appendShort(encode(short), maxStatuses)
 }
 
-// appendShort does the rest of appendStatus with what is kept of a status.
-func (t *Task) appendShort(one []byte) {
+// appendShort does the rest of appendStatus with what is kept of a status. room limits the size of all statuses together.
+func (t *Task) appendShort(one []byte, room int) {
 	kept := t.statuses
 	_, _, state := protowire.ConsumeField(one) // the state is the first field
 	if at, last := t.lastStatus(); bytes.HasPrefix(last, one[:state]) {
 		kept = kept[:at]
 	}
-	for len(kept)+len(one)+binary.MaxVarintLen32 > maxStatuses && len(kept) > 0 {
+	for len(kept)+len(one)+binary.MaxVarintLen32 > room && len(kept) > 0 {
 		_, kept = nextStatus(kept)
 	}
 	buf := make([]byte, 0, len(kept)+len(one)+binary.MaxVarintLen32)

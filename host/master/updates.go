@@ -64,7 +64,8 @@ func (m *Master) takeUpdate(f *Framework, t *Task, status *mesos.TaskStatus, lat
 	again := [16]byte(status.GetUuid()) == t.UpdateUUID
 	t.UpdateState, t.UpdateUUID, t.acknowledged = status.GetState(), [16]byte(status.GetUuid()), false
 	if !again {
-		t.appendStatus(m.affordable(t, status))
+		t.appendStatus(status)
+		m.trimStatuses(t)
 	}
 	if Terminal(status.GetState()) || latest == mesos.TaskState_TASK_STARTING {
 		latest = status.GetState()
