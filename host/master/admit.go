@@ -197,7 +197,7 @@ func (m *Master) adoptTasks(agent string, r *registration, back *[]taskRef) {
 				slog.String("task", ref.task))
 			m.adoptOrphan(agent, r, ref, rt.uses(), false)
 		case t != nil || m.completed(ref) != nil || m.awayElsewhere(ref, agent):
-			m.stopEndedTask(m.editAgent(agent), rt)
+			m.stopEndedTask(m.editAgent(agent), r, rt)
 		default:
 			was := m.takeUnreachable(ref)
 			t := m.adoptTask(m.editAgent(agent), f, rt)

@@ -15,8 +15,8 @@ import (
 
 // An orphan is a task on an agent that belongs to none of the master's frameworks: its framework was removed, perhaps only
 // a moment ago, or the framework's id belongs to another principal. So is a task that another agent has already reported as its own, since
-// the master can't know who is right. Orphans keep running. Until they end, the master doesn't offer their
-// resources, and acknowledges their updates itself. It keeps no more of them than the agent reports.
+// the master can't know who is right, and a task that is being killed because it has already ended for its framework. Until orphans end,
+// the master doesn't offer their resources, and acknowledges their updates itself. It keeps no more of them than the agent reports.
 //
 // What orphans use still counts for their roles. Otherwise a tenant could exceed its quota by removing one framework after another, or by
 // giving up a framework's id while an agent is away. But if an agent doesn't describe an orphan's framework, the orphan's resources are

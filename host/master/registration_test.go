@@ -203,8 +203,7 @@ func TestReregistersWithOtherResources(t *testing.T) {
 	info := agentInfo(agent, "h1")
 	info.Resources[0].Scalar.Value = proto.Float64(4)
 	c := r.connect("instance-h1")
-	lt := linkTask(id, "t", agent, mesos.TaskState_TASK_RUNNING, 1)
-	r.say(c, registering(info, []*linkv1.Task{lt}))
+	r.say(c, registering(info, []*linkv1.Task{r.launched(conn, id)}))
 	if a := r.m.State().Agent(agent); !a.overcommitted || a.Free.Amount("cpus") != 0 || a.Free.Amount("mem") == 0 || string(r.reg.Agents[agent].Info) != string(a.Encoded) {
 		t.Fatalf("agent is %+v", a)
 	}

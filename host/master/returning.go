@@ -1,6 +1,7 @@
 package master
 
 import (
+	"bytes"
 	"net"
 	"strconv"
 
@@ -17,13 +18,18 @@ func (m *Master) reconcileTasks(agent string, r *registration) {
 	m.tasksOn.each(agent, func(t *Task) {
 		f, ref := m.frameworks.get(t.Framework), t.ref()
 		t = m.editTask(ref)
-		if rt := reported[ref]; rt != nil && m.isOwners(r, f) {
+		if rt := reported[ref]; rt != nil && m.isOwners(r, f) && !rt.replaces(t) {
 			a := m.agents.get(agent)
 			m.reconcileTask(a, f, t, rt)
 		} else {
 			m.endUnreported(f, t)
 		}
 	})
+}
+
+// replaces reports whether the agent runs another task with t's ID, and with other resources. If so, it has ignored t's launch.
+func (rt *reportedTask) replaces(t *Task) bool {
+	return !Terminal(rt.state) && !bytes.Equal(rt.encoded, t.Encoded) && !rt.resources.Equal(t.Resources)
 }
 
 // reconcileTask reconciles a task that both know.
@@ -57,13 +63,14 @@ func (m *Master) endUnreported(f *Framework, t *Task) {
 }
 
 // stopEndedTask handles an agent's task that has already ended for its framework. It tells the agent to kill the
-// task and to stop repeating its updates.
-func (m *Master) stopEndedTask(a *Agent, rt *reportedTask) {
+// task and to stop repeating its updates. Until the task ends there too, it's an orphan.
+func (m *Master) stopEndedTask(a *Agent, r *registration, rt *reportedTask) {
 	if rt.updateUUID != nil {
 		m.tell(a, acknowledgement(rt.framework, rt.task, rt.updateUUID))
 	}
 	if !Terminal(rt.state) {
 		m.tell(a, killMessage(rt.framework, rt.task))
+		m.adoptOrphan(a.ID, r, rt.taskRef, rt.resources, false)
 	}
 }
 
