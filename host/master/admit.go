@@ -196,7 +196,7 @@ func (m *Master) adoptTasks(agent string, r *registration, back *[]taskRef) {
 			m.warn("task is already on another agent", slog.String("agent", agent), slog.String("framework", ref.framework),
 				slog.String("task", ref.task))
 			m.adoptOrphan(agent, r, ref, rt.uses(), false)
-		case t != nil || m.completed(ref) != nil || m.awayElsewhere(ref, agent):
+		case t != nil || m.cannotReturn(ref, agent):
 			m.stopEndedTask(m.editAgent(agent), r, rt)
 		default:
 			was := m.takeUnreachable(ref)

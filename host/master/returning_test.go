@@ -83,3 +83,22 @@ func TestReportedTaskMustBeTheLaunchedOne(t *testing.T) {
 		t.Errorf("the framework got %v", s)
 	}
 }
+
+func TestUnreachableTaskWithReusedIDReturns(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withSecret)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x", partitionAware))
+	r.launchX(stream, id, agent, "cpus:1")
+	r.say(conn, update(id, agent, "x", 1, mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FINISHED))
+	r.call(id, stream, acking(agent, "x", 1))
+	r.links[conn] = nil
+	r.launchX(stream, id, agent, "cpus:2")
+	report := r.reportOf(conn, agent, "h1", r.m.State().Framework(id).Info())
+	r.step(AgentGone{Conn: conn})
+	r.advance(r.m.cfg.ReregisterTimeout)
+	conn = r.connect("instance-h1")
+	if r.say(conn, report); r.wasToldToKill(conn) || r.lastStatus(stream).GetState() != mesos.TaskState_TASK_RUNNING {
+		t.Errorf("killed: %t; the framework got %v", r.wasToldToKill(conn), r.lastStatus(stream))
+	}
+}

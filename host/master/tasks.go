@@ -164,10 +164,13 @@ func (m *Master) takeUnreachable(ref taskRef) *Task {
 	return t
 }
 
-// awayElsewhere reports whether a task is on another agent that is unreachable. It can only come back with that agent.
-func (m *Master) awayElsewhere(ref taskRef, agent string) bool {
-	t := m.unreachableTasks.get(taskKey(ref.framework, ref.task))
-	return t != nil && t.Agent != agent
+// cannotReturn reports whether a task has completed, or is unreachable and can only come back with another agent. A completed task with the
+// ID of an unreachable one is an earlier task, and doesn't matter.
+func (m *Master) cannotReturn(ref taskRef, agent string) bool {
+	if t := m.unreachableTasks.get(taskKey(ref.framework, ref.task)); t != nil {
+		return t.Agent != agent
+	}
+	return m.completed(ref) != nil
 }
 
 // maxStatuses is how many bytes of statuses a task keeps. Tasks need a few hundred, but an agent that was taken over could

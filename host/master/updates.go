@@ -38,7 +38,7 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 	ref := taskRef{f.ID, status.GetTaskId().GetValue()}
 	t := m.editTask(ref)
 	if t == nil || t.Agent != a.ID {
-		if m.completed(ref) != nil || t != nil || m.awayElsewhere(ref, a.ID) {
+		if t != nil || m.cannotReturn(ref, a.ID) {
 			m.lateUpdate(a, u, status)
 			return
 		}
