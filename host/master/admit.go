@@ -195,6 +195,7 @@ func (m *Master) adoptTasks(agent string, r *registration, back *[]taskRef) {
 		case m.disputed(ref, agent):
 			m.warn("task is already on another agent", slog.String("agent", agent), slog.String("framework", ref.framework),
 				slog.String("task", ref.task))
+			m.editFramework(f.ID).disputed = true
 			m.adoptOrphan(agent, r, ref, rt.uses(), false)
 		case t != nil || m.cannotReturn(ref, agent):
 			m.stopEndedTask(m.editAgent(agent), r, rt)

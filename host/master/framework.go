@@ -80,6 +80,7 @@ type Framework struct {
 	TasksByState TaskCounts
 
 	leaving     bool     // the framework is being removed
+	disputed    bool     // one of its tasks has become an orphan because another agent had reported it first
 	account     *account // the account of its principal
 	charged     int      // memory charged to the account, without tasks
 	inherited   int      // memory charged to its principal while it's Recovered

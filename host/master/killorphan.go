@@ -9,6 +9,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/work"
 )
 
+// shutDownOrphans shuts a framework down on the agents where it has only orphans. It may take several steps.
+func (m *Master) shutDownOrphans(f *Framework) {
+	work.Each(m.budget, slices.Sorted(maps.Keys(m.orphans)), func(agent string) {
+		a := m.agents.get(agent)
+		if a == nil || m.runsOn(f.ID, agent) {
+			return
+		}
+		if i, found := slices.BinarySearchFunc(a.Uses, f.ID, compareUse); found && a.Uses[i].principal == f.Principal {
+			m.tell(a, shutdownFramework(f.ID))
+		}
+	})
+}
+
 // killOrphan kills a task that belongs to none of the master's frameworks. Several agents may have one with the same ids.
 func (m *Master) killOrphan(ev KillTask) {
 	ref := taskRef{ev.Framework, ev.Task}

@@ -15,6 +15,9 @@ func (m *Master) removeFramework(f *Framework) {
 	id := f.ID
 	m.returnOffers(m.offersOf, id, false)
 	m.eachAgentOf(id, func(a *Agent) { m.tell(a, shutdownFramework(id)) })
+	if f.disputed {
+		m.shutDownOrphans(f)
+	}
 	m.budget.Do(func() bool {
 		t := m.tasks.first(taskPrefix(id))
 		if t != nil {

@@ -102,3 +102,25 @@ func TestUnreachableTaskWithReusedIDReturns(t *testing.T) {
 		t.Errorf("killed: %t; the framework got %v", r.wasToldToKill(conn), r.lastStatus(stream))
 	}
 }
+
+// Two agents report the same task ID after a failover, so the second task becomes an orphan.
+func TestDisputedTaskEndsWithItsFramework(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, a := r.agent("h1")
+	_, b := r.agent("h2")
+	_, id := r.subscribe(of("web", ""))
+	r.failOver()
+	var conns []ConnID
+	for _, on := range []struct{ agent, host string }{{a, "h1"}, {b, "h2"}} {
+		c, task := r.connect("instance-"+on.host), linkTask(id, "x", on.agent, mesos.TaskState_TASK_RUNNING, 1)
+		r.say(c, registering(agentInfo(on.agent, on.host), []*linkv1.Task{task}, of("web", id)))
+		conns = append(conns, c)
+	}
+	r.step(Teardown{Framework: id})
+	for _, c := range conns {
+		if last := r.links[c][len(r.links[c])-1]; last.GetShutdownFramework() == nil {
+			t.Errorf("the last message on %s is %v", c, last)
+		}
+	}
+}
