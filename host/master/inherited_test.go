@@ -211,3 +211,39 @@ func TestStatusesStayNearTheLimit(t *testing.T) {
 		})
 	}
 }
+
+// Agents don't report a framework without tasks. It can come back all the same, even if a faster one has taken its room.
+func TestIdleFrameworkReturnsAtTheLimit(t *testing.T) {
+	t.Parallel()
+	h := newHeir(t)
+	_, idle := h.subscribe(tenant("web"))
+	_, busy := h.subscribe(tenant("web"))
+	h.failOver()
+	stream, _ := h.subscribe(withID(tenant("web"), busy))
+	h.fill(stream, busy)
+	if _, id := h.subscribe(withID(tenant("web"), "new")); id != "" {
+		t.Error("there is room for a new framework")
+	}
+	info := withID(tenant("web"), idle)
+	info.FailoverTimeout = new(1234.0) // so its owner is recorded again
+	if stream, id := h.subscribe(info); id == "" {
+		t.Errorf("the framework can't come back: %s", h.refused(stream))
+	}
+}
+
+// Otherwise, another principal could take its ID before its agents are back.
+func TestRefusedFrameworkKeepsItsID(t *testing.T) {
+	t.Parallel()
+	h := newHeir(t)
+	_, id := h.subscribe(tenant("web"))
+	h.failOver()
+	busyStream, busy := h.subscribe(tenant("web"))
+	info := withID(tenant("web"), id)
+	info.Labels, info.FailoverTimeout, h.held = labels(heirLimit/2), new(1234.0), true
+	stream, _ := h.subscribe(info)
+	h.fill(busyStream, busy)
+	h.settle()
+	if _, stolen := h.subscribe(of("mallory", id)); stolen != "" || !h.ended[stream] {
+		t.Errorf("the owner got %v, and another principal got the ID %q", h.types(stream), stolen)
+	}
+}

@@ -142,7 +142,7 @@ func (m *Master) recover(reg *registry.State) {
 		m.goneAgents.put(&lostAgent{id, at})
 	}
 	for id, f := range reg.Frameworks {
-		m.owners.put(&owner{id: id, Framework: f, recorded: true})
+		m.owners.put(&owner{id: id, Framework: f, recorded: true, inherited: true})
 	}
 }
 

@@ -22,6 +22,8 @@ type owner struct {
 	registry.Framework
 	// recorded is set once the registry has this owner.
 	recorded bool
+	// inherited is set if the registry had this ID before this master was elected.
+	inherited bool
 	// peer pays for the memory, if the master has learned of the owner from one of its agents.
 	peer string
 }
@@ -87,7 +89,7 @@ func (m *Master) claimsAreFinal() bool {
 func (m *Master) recordOwner(id string, f registry.Framework, then func()) {
 	o := &owner{id: id, Framework: f}
 	if old := m.owners.tree.get(id); old != nil {
-		o.peer = old.peer
+		o.peer, o.inherited = old.peer, old.inherited
 	}
 	m.putOwner(o, then)
 }
@@ -117,7 +119,7 @@ func (m *Master) claimed(s subscription) {
 	}
 	if err := m.checkRoom(s.Subscribe); err != nil {
 		m.refuse(s.Subscribe, err)
-		if f := m.frameworks.get(id); f == nil && o.recorded {
+		if f := m.frameworks.get(id); f == nil && o.recorded && !o.inherited { // agents may still report an inherited one's tasks
 			m.forgetOwner(id)
 		}
 		return

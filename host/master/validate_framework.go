@@ -46,11 +46,14 @@ func (m *Master) checkSubscription(ev Subscribe) (allocatorParts, error) {
 // checkRoom returns an error if the framework's principal has too little memory left for it. A framework that returns after a failover can
 // exceed the limit by a quarter: it may be larger than agents have reported, and its principal's other frameworks may have taken the room.
 func (m *Master) checkRoom(ev Subscribe) error {
-	more, limit := sizeOf(ev.Info, ev.Constraints), m.cfg.MaxPrincipalBytes
-	if f := m.frameworks.get(ev.Info.GetId().GetValue()); f != nil && f.Recovered {
+	id, more, limit := ev.Info.GetId().GetValue(), sizeOf(ev.Info, ev.Constraints), m.cfg.MaxPrincipalBytes
+	switch f, o := m.frameworks.get(id), m.owners.get(id); {
+	case f != nil && f.Recovered:
 		more, limit = more-f.inherited, limit+limit/4
-	} else if f != nil {
+	case f != nil:
 		more -= f.charged
+	case o != nil && o.inherited: // it has no tasks, or their agents aren't back yet
+		limit += limit / 4
 	}
 	return m.checkLimit(ev.Info.GetPrincipal(), more, limit)
 }
