@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"time"
 )
@@ -69,6 +70,18 @@ func (b *Budget) addRequest(principal string, bytes int) bool {
 		s.requests += bytes
 		return true
 	})
+}
+
+// CheckStream returns an *Error if a request, which is already counted, would leave too little room for calls if it stayed open. The
+// state machine usually refuses a framework earlier, but not one that returns after a failover.
+func (b *Budget) CheckStream(principal string) (err error) {
+	b.change(principal, func(s *spending) bool {
+		if principal != "" && s.stored+s.requests+s.buffers+forCalls/2 > b.limit {
+			err = Errorf(http.StatusTooManyRequests, noMemory, principal)
+		}
+		return false
+	})
+	return err
 }
 
 // AddBuffer counts memory for a response, and reports whether there was room. A negative amount gives it back. Buffers get only three

@@ -115,6 +115,9 @@ func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who access.
 	if err := bindPrincipal(who, info); err != nil {
 		return err
 	}
+	if err := e.Calls.Budget.CheckStream(who.Name); err != nil {
+		return err
+	}
 	id := master.StreamID(uuid.NewString())
 	events := e.streams.begin(id, who.Name)
 	defer e.streams.leave(who.Name)
