@@ -184,7 +184,7 @@ func (m *Master) adoptTasks(agent string, r *registration, back *[]taskRef) {
 	work.Each(m.budget, r.tasks, func(rt *reportedTask) {
 		ref := rt.taskRef
 		f := m.frameworks.get(ref.framework)
-		if rt.proven = m.isProven(agent, rt); rt.proven {
+		if rt.proven = m.isProven(f, agent, rt); rt.proven {
 			m.dropClaims(ref, agent)
 		}
 		t := m.tasks.get(taskKey(ref.framework, ref.task))

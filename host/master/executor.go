@@ -195,7 +195,7 @@ func (m *Master) reconcileExecutors(agent string, r *registration) {
 		default:
 			a := m.editAgent(agent)
 			e.account, e.Resources = m.agentAccount(a), m.adoptUsed(a, e.Framework, e.Resources)
-			e.inheritedBy, e.proven = inheritedBy(f, a), re.proof != nil && hmac.Equal(re.proof, m.executorProof(&e))
+			e.inheritedBy, e.proven = inheritedBy(f, a), re.proof != nil && hmac.Equal(re.proof, m.executorProof(f.Principal, &e))
 			if m.executors.put(&e); e.proven {
 				m.inheritFramework(f)
 			}

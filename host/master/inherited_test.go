@@ -247,3 +247,31 @@ func TestRefusedFrameworkKeepsItsID(t *testing.T) {
 		t.Errorf("the owner got %v, and another principal got the ID %q", h.types(stream), stolen)
 	}
 }
+
+// Once a framework is forgotten, an agent can report it with any principal. But its proofs are only valid for the real one.
+func TestAgentCannotChargeAnotherPrincipal(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withSecret, func(c *Config) { c.MaxPrincipalBytes, c.MaxCompletedFrameworks = heirLimit, -1 })
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(tenant("web"))
+	task := command("t", agent, "cpus:1")
+	task.Data = make([]byte, heirLimit*3/4)
+	r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "eng/web", agent, "cpus:2;mem:33;disk:1")},
+		reserving("r", reservedFor("mem:1", "web", "eng/web")), grouping("e", task)))
+	forged := withID(tenant("victim"), id)
+	forged.Labels = labels(heirLimit / 4)
+	report, op := r.reportOf(conn, agent, "h1", forged), r.ordered(conn)[0]
+	op.Operation.Status, op.Operation.Principal = operationEnded(op, finished, 1).GetStatus(), "victim"
+	report.Operations = append(report.Operations, op.GetOperation())
+	r.step(Teardown{Framework: id})
+	r.say(r.connect("instance-h1"), report)
+	if s := r.m.State(); s.Task(id, "t") == nil || r.m.executors.len() != 1 || r.m.operations.len() != 1 {
+		t.Fatal("the master has ignored part of the report")
+	}
+	if charged := r.m.present(holder{aPrincipal, "victim"}); charged > 0 {
+		t.Errorf("the victim pays for %d bytes", charged)
+	}
+	if stream, id := r.subscribe(tenant("victim")); id == "" {
+		t.Errorf("the victim can't subscribe: %s", r.refused(stream))
+	}
+}

@@ -79,7 +79,8 @@ func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resou
 	}
 	l.tasks = append(l.tasks, t)
 	l.runs = append(l.runs, &linkv1.RunTask{
-		TaskInfo: t.Encoded, Secrets: secrets, Proof: x.m.proofOf(t.Framework, t.Encoded), ShrunkProof: x.m.proofOf(t.Framework, encode(linkv1.Shrunk(info))),
+		TaskInfo: t.Encoded, Secrets: secrets, Proof: x.m.proofOf(x.f.Principal, x.f.ID, t.Encoded),
+		ShrunkProof: x.m.proofOf(x.f.Principal, x.f.ID, encode(linkv1.Shrunk(info))),
 	})
 }
 
@@ -99,7 +100,7 @@ func (x *acceptance) launch(l *launching) error {
 	if l.executor != nil {
 		x.use(l.executor.Resources)
 		x.m.executors.put(l.executor)
-		l.runs[0].ExecutorProof = x.m.executorProof(l.executor)
+		l.runs[0].ExecutorProof = x.m.executorProof(x.f.Principal, l.executor)
 	}
 	x.m.nextLaunch++
 	l.runs[0].Number = x.m.nextLaunch

@@ -154,7 +154,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	}
 	o.account = m.accountOf(principal)
 	m.nextOperation++
-	o.UUID = m.operationUUID(sha256.Sum256(fmt.Appendf(nil, "%s-operation-%d", m.cfg.ID, m.nextOperation)), a.ID, o.Framework, o.Encoded)
+	o.UUID = m.operationUUID(sha256.Sum256(fmt.Appendf(nil, "%s-operation-%d", m.cfg.ID, m.nextOperation)), a.ID, o)
 	a.convert(o.Framework, c)
 	m.countReserved(a, a.reported)
 	m.operations.put(o)
@@ -199,12 +199,12 @@ func (m *Master) weighUse(a *Agent, framework string) {
 
 // operationUUID returns an operation's id. The first half comes from unique, and the second half proves to later masters that
 // a master has sent the operation to that agent. See proof.go.
-func (m *Master) operationUUID(unique [32]byte, agent, framework string, info []byte) [16]byte {
+func (m *Master) operationUUID(unique [32]byte, agent string, o *Operation) [16]byte {
 	unique[6] = unique[6]&0x0f | 0x80 // version 8: the contents are up to us
 	h := hmac.New(sha256.New, m.secret)
 	h.Write(unique[:8])
-	h.Write([]byte(agent + "\x00" + framework + "\x00")) // ids never contain a zero byte
-	h.Write(info)
+	h.Write([]byte(agent + "\x00" + ownedID(o.principal, o.Framework))) // ids never contain a zero byte
+	h.Write(o.Encoded)
 	u := [16]byte(append(unique[:8:8], h.Sum(nil)[:8]...))
 	u[8] = u[8]&0x3f | 0x80
 	return u

@@ -6,12 +6,14 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"log/slog"
+	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/host/registry"
 )
 
 // An agent that was taken over can report tasks that nobody has launched. So the master sends a proof with each task,
-// which the agent returns when it registers. Only masters can make proofs, with a secret from the registry.
+// which the agent returns when it registers. Only masters can make proofs, with a secret from the registry. A proof covers the
+// principal, who pays for what is proven: once a framework is forgotten, an agent can report its ID with any principal.
 //
 // A task without a valid proof still belongs to its framework, because a master of an earlier release may have launched
 // it. But it gives way as soon as the framework launches a task with its ID, or another agent proves that it has the
@@ -36,7 +38,7 @@ func (m *Master) keepSecret() {
 
 // proofOf returns the proof that a master has launched a task. The encoded TaskInfo names the agent. It returns nil if the
 // master has no secret. It ends the step if the task is large.
-func (m *Master) proofOf(framework string, task []byte) []byte {
+func (m *Master) proofOf(principal, framework string, task []byte) []byte {
 	if len(task) > largeTask {
 		m.budget.End()
 	}
@@ -46,13 +48,18 @@ func (m *Master) proofOf(framework string, task []byte) []byte {
 	if len(task) > hugeTask {
 		task = append([]byte{0}, m.condense(task)...) // no TaskInfo begins with a zero byte
 	}
-	return m.sign(framework+"\x00", task)[:proofSize] // ids never contain a zero byte
+	return m.sign(ownedID(principal, framework), task)[:proofSize]
+}
+
+// ownedID joins a principal and a framework's ID for signing. IDs never contain a zero byte, but principals can.
+func ownedID(principal, framework string) string {
+	return "\x00" + strconv.Quote(principal) + framework + "\x00"
 }
 
 // executorProof is proofOf for an executor, whose description doesn't name the agent. It can't be mistaken for a task's proof, because IDs
 // have no slashes.
-func (m *Master) executorProof(e *Executor) []byte {
-	return m.proofOf(e.Framework+"/"+e.Agent, e.Encoded)
+func (m *Master) executorProof(principal string, e *Executor) []byte {
+	return m.proofOf(principal, e.Framework+"/"+e.Agent, e.Encoded)
 }
 
 func (m *Master) sign(prefix string, data []byte) []byte {
@@ -70,9 +77,9 @@ func (m *Master) condense(data []byte) []byte {
 	return gcm.Seal(nil, make([]byte, gcm.NonceSize()), nil, data)
 }
 
-// isProven reports whether a master has launched a task on the agent that reports it.
-func (m *Master) isProven(agent string, rt *reportedTask) bool {
-	return rt.agent == agent && len(rt.proof) == proofSize && hmac.Equal(rt.proof, m.proofOf(rt.framework, rt.encoded))
+// isProven reports whether a master has launched a task for f's principal on the agent that reports it. f may be nil.
+func (m *Master) isProven(f *Framework, agent string, rt *reportedTask) bool {
+	return f != nil && rt.agent == agent && len(rt.proof) == proofSize && hmac.Equal(rt.proof, m.proofOf(f.Principal, f.ID, rt.encoded))
 }
 
 // dropClaims makes room for a task on the given agent: tasks with the same ID that other agents have reported without

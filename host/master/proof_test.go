@@ -104,12 +104,13 @@ func TestProofsCoverWholeTasks(t *testing.T) {
 	m, other := newRig(t, withSecret).m, newRig(t, func(c *Config) { c.Secret = []byte("another secret") }).m
 	for _, size := range []int{100, hugeTask, hugeTask + 1} {
 		task := bytes.Repeat([]byte("x"), size)
-		proof := m.proofOf("f", task)
-		if !bytes.Equal(proof, m.proofOf("f", task)) || bytes.Equal(proof, m.proofOf("g", task)) || bytes.Equal(proof, other.proofOf("f", task)) {
-			t.Errorf("%d bytes: the proof doesn't depend on just the secret, the framework and the task", size)
+		proof := m.proofOf("p", "f", task)
+		if !bytes.Equal(proof, m.proofOf("p", "f", task)) || bytes.Equal(proof, m.proofOf("p", "g", task)) ||
+			bytes.Equal(proof, m.proofOf("q", "f", task)) || bytes.Equal(proof, other.proofOf("p", "f", task)) {
+			t.Errorf("%d bytes: the proof doesn't depend on just the secret, the principal, the framework and the task", size)
 		}
 		for _, i := range []int{0, size / 2, size - 1} {
-			if task[i]++; bytes.Equal(proof, m.proofOf("f", task)) {
+			if task[i]++; bytes.Equal(proof, m.proofOf("p", "f", task)) {
 				t.Errorf("%d bytes: the proof doesn't cover byte %d", size, i)
 			}
 			task[i]--

@@ -90,7 +90,7 @@ func (m *Master) adoptOperation(agent, peer string, ro *reportedOperation) {
 		Encoded: ro.GetInfo(), principal: ro.GetPrincipal(), provider: ro.provider, reported: true,
 	}
 	unique := [32]byte(append(ro.GetUuid()[:8:8], make([]byte, 24)...))
-	o.proven = m.operationUUID(unique, agent, o.Framework, o.Encoded) == o.UUID
+	o.proven = m.operationUUID(unique, agent, o) == o.UUID
 	if o.proven {
 		m.evictClaimant(&mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &o.Framework}, Principal: &o.principal}, peer)
 	}
