@@ -31,7 +31,7 @@ func (m *Master) trimStatuses(t *Task) {
 	if a == nil || a.kind != aPrincipal || a.present+a.past <= m.cfg.MaxPrincipalBytes/4 {
 		return
 	}
-	s := t.LatestStatus()
+	s := m.decodeLatest(t)
 	if s.Message != nil {
 		s.Message = new(excerpt.Of(s.GetMessage(), room/2))
 	}

@@ -275,3 +275,27 @@ func TestAgentCannotChargeAnotherPrincipal(t *testing.T) {
 		t.Errorf("the victim can't subscribe: %s", r.refused(stream))
 	}
 }
+
+// A status with many parts is slow to trim, so a step must handle fewer such tasks.
+func TestTrimmingStatusesCountsAsWork(t *testing.T) {
+	t.Parallel()
+	steps := func(networks int) (n int) {
+		h := newHeir(t)
+		stream, id := h.subscribe(tenant("web"))
+		h.fill(stream, id)
+		for _, task := range h.report.GetTasks() {
+			task.Statuses = [][]byte{encode(&mesos.TaskStatus{
+				TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_RUNNING.Enum(),
+				ContainerStatus: &mesos.ContainerStatus{NetworkInfos: slices.Repeat([]*mesos.NetworkInfo{{}}, networks)},
+			})}
+		}
+		h.paced = true
+		for h.failOver(); h.more(); {
+			n++
+		}
+		return n
+	}
+	if few, many := steps(1), steps(1400); many < few+2 {
+		t.Errorf("small statuses take %d more steps, and those with many parts %d", few, many)
+	}
+}

@@ -28,15 +28,20 @@ func (m *Master) latest(t *Task) *mesos.TaskStatus {
 		state = t.State
 	}
 	s := m.ownStatus(t.ID, t.Agent, state, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: Latest task state")
+	if last := m.decodeLatest(t); last != nil {
+		s.ContainerStatus, s.CheckStatus, s.Healthy = last.GetContainerStatus(), last.GetCheckStatus(), last.Healthy
+	}
+	return s
+}
+
+// decodeLatest is like Task.LatestStatus, but counts toward the step's budget.
+func (m *Master) decodeLatest(t *Task) *mesos.TaskStatus {
 	const perTouch = 128 // an executor can pack a thousand parts into a status, which makes it a hundred times slower to decode
 	_, encoded := t.lastStatus()
 	for range len(encoded) / perTouch {
 		m.budget.Touch()
 	}
-	if last := t.LatestStatus(); last != nil {
-		s.ContainerStatus, s.CheckStatus, s.Healthy = last.GetContainerStatus(), last.GetCheckStatus(), last.Healthy
-	}
-	return s
+	return t.LatestStatus()
 }
 
 // reconciled returns the status of one of the framework's tasks, or nil if it isn't known yet.

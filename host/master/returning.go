@@ -37,7 +37,7 @@ func (m *Master) reconcileTask(a *Agent, f *Framework, t *Task, rt *reportedTask
 	t.launch = 0
 	m.takeStatuses(f, t, rt)
 	state := forFramework(f, rt.state)
-	if last := t.LatestStatus(); last != nil {
+	if last := m.decodeLatest(t); last != nil {
 		m.setState(t, state, last)
 	} else {
 		m.setState(t, state, &mesos.TaskStatus{State: state.Enum()})
