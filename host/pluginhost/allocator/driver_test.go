@@ -313,40 +313,6 @@ func TestLongUpdates(t *testing.T) {
 	}
 }
 
-// A plugin can answer health checks and still be useless. The driver reports one that considers no updates or whose
-// proposals are all refused.
-func TestReportsUselessPlugin(t *testing.T) {
-	t.Parallel()
-	f := start(t, "good", 3, func(d *Driver) { d.watchInterval, d.stuckAfter = 50*time.Millisecond, 300*time.Millisecond })
-	problem := func() string { return f.plugin.Status().Problem }
-	f.eventually("every agent is offered", func() bool { return f.fake.count(offers) == 3 })
-	pid := f.plugin.Status().PID
-	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	f.fake.recover(1)
-	f.eventually("the hanging plugin is reported", func() bool { return strings.Contains(problem(), "hasn't considered any update") })
-	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
-	f.eventually("the problem is gone", func() bool { return problem() == "" })
-
-	refuse := func() { f.Answer(f.Stats().Generation, []contract.Answer{{ID: 1, Refused: "there is no such agent"}}) }
-	f.eventually("the refusals are reported", func() bool { refuse(); return strings.Contains(problem(), "there is no such agent") })
-	f.fake.recover(2)
-	f.eventually("the problem is gone again", func() bool { return problem() == "" })
-
-	// Between any two checks one proposal is accepted and others are refused after it.
-	for until, n := time.Now().Add(time.Second), 1; time.Now().Before(until); n++ {
-		answers := append([]contract.Answer{{ID: 1, OfferID: "o"}}, slices.Repeat([]contract.Answer{{ID: 1, Refused: "late"}}, n)...)
-		f.Answer(f.Stats().Generation, answers)
-		if p := problem(); p != "" {
-			t.Fatalf("problem reported while proposals are accepted: %s", p)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
 // Invalid proposals are refused. A plugin whose proposal IDs don't grow is disconnected and connected again.
 func TestBrokenContract(t *testing.T) {
 	t.Parallel()

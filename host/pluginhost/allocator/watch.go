@@ -15,11 +15,13 @@ const (
 )
 
 // watch reports a plugin that runs but does nothing useful. Nothing else would notice: the stream has no deadline, and
-// a refused proposal isn't an error.
+// a refused proposal isn't an error. Refusals are only logged, because a tenant can cause them, and a leader whose plugin
+// has a problem hands over.
 func (d *Driver) watch(ctx context.Context) error {
 	ticker := time.NewTicker(d.watchInterval)
 	defer ticker.Stop()
-	var told string
+	defer d.plugin.Report("")
+	warned := false
 	last, considered, useful := d.Stats(), time.Now(), time.Now()
 	for {
 		select {
@@ -35,19 +37,17 @@ func (d *Driver) watch(ctx context.Context) error {
 			useful = now
 		}
 		last = s
-		problem := ""
+		problem, warning := "", ""
 		switch {
 		case now.Sub(considered) >= d.stuckAfter:
 			problem = fmt.Sprintf("it hasn't considered any update for %v: it hangs or is too slow", d.stuckAfter)
+			warning = problem
 		case now.Sub(useful) >= d.stuckAfter:
-			problem = fmt.Sprintf("the master has refused all its proposals for %v; the latest reason: %s", d.stuckAfter, s.Refusal)
+			warning = fmt.Sprintf("the master has refused all its proposals for %v; the latest reason: %s", d.stuckAfter, s.Refusal)
 		}
-		if (problem == "") != (told == "") {
-			told = problem
-			d.plugin.Report(problem)
-			if problem != "" {
-				d.logger.Warn("allocator makes no progress", "problem", problem)
-			}
+		if d.plugin.Report(problem); warning != "" && !warned {
+			d.logger.Warn("allocator makes no progress", "problem", warning)
 		}
+		warned = warning != ""
 	}
 }
