@@ -112,3 +112,23 @@ func TestPromptAnswersKeepShares(t *testing.T) {
 		t.Errorf("got tasks %v, want 30 and 10", got)
 	}
 }
+
+// A tenant can have its proposals refused, for example by reusing the ID of a framework whose tasks are still ending. Each refusal
+// filters only one of its frameworks for one interval.
+func TestRefusedProposalsUseUpTurns(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.frameworkOf("victim", "busy", "a")
+	w.agent("x", "cpus:1;mem:100")
+	w.one()
+	for n := range 100 {
+		w.frameworkOf("tenant", fmt.Sprint(n), "c")
+	}
+	w.agent("y", "cpus:1;mem:100")
+	for range maxRound / turnCost {
+		w.refuseAll()
+	}
+	if all := w.tick(); len(all) != 1 || all[0].Framework != "busy" {
+		t.Errorf("got %v, want an offer to the victim", all)
+	}
+}
