@@ -199,10 +199,11 @@ func (c *Core) collect() {
 		if reflect.DeepEqual(&e.Job, &e.stored) {
 			continue
 		}
-		before := e.stored.Versions
+		before := e.stored
 		e.stored = clone(e.Job)
 		j := e.stored
-		j.Versions = c.unstored(e, before)
+		j.Versions = c.unstored(e, before.Versions)
+		c.dropStoredHistory(&j, &before)
 		c.out.Change.Jobs = append(c.out.Change.Jobs, &j)
 	}
 	var events []job.Event
@@ -232,6 +233,28 @@ func (c *Core) unstored(e *entry, stored []*job.Version) (fresh []*job.Version) 
 		c.out.Change.Kept = union(c.out.Change.Kept, map[string][]int{e.Name: kept})
 	}
 	return fresh
+}
+
+// dropStoredHistory removes the runs and ended instances that are stored already, and notes which those are. They are most of a
+// job, and one small request can change 1,000 jobs.
+func (c *Core) dropStoredHistory(j, stored *job.Job) {
+	h := job.History{Runs: overlap(stored.Runs, j.Runs), Ended: overlap(stored.Ended, j.Ended)}
+	if h != (job.History{}) {
+		j.Runs, j.Ended = j.Runs[h.Runs.Keep:], j.Ended[h.Ended.Keep:]
+		c.out.Change.History = union(c.out.Change.History, map[string]job.History{j.Name: h})
+	}
+}
+
+// overlap returns the part of old that a list begins with.
+func overlap[T any](old, list []T) (s job.Span) {
+	for n := range old {
+		if s.Keep < len(list) && reflect.DeepEqual(&old[n], &list[s.Keep]) {
+			s.Skip, s.Keep = n-s.Keep, s.Keep+1
+		} else if s.Keep > 0 {
+			break
+		}
+	}
+	return s
 }
 
 // touch makes the next step store a job, and queues it for review.

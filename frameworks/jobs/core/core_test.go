@@ -381,7 +381,7 @@ func TestMessagesAreCutInBytes(t *testing.T) {
 	w.equal(w.state.Job("web").LastFailure.Message, long[:497])
 }
 
-// Every change stores the whole job, while other teams wait. So failures must not make the job much larger, whatever the team does.
+// A job counts as a fixed size, and every snapshot stores all of it. So failures must not make the job much larger, whatever the team does.
 func TestFailuresLeaveLittleInJob(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
@@ -389,6 +389,25 @@ func TestFailuresLeaveLittleInJob(t *testing.T) {
 	if data, _ := json.Marshal(w.state.Job("cron")); len(data) > 40<<10 {
 		t.Errorf("the job has %d KiB", len(data)>>10)
 	}
+}
+
+// One small request can change 1,000 jobs. With their histories, other teams would wait for seconds until all schedulers have them.
+func TestChangeStoresOnlyNewHistory(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.failOften()
+	w.always = func() {
+		if data, _ := json.Marshal(w.last.Change.Jobs); len(data) > 4<<10 {
+			t.Fatalf("the change has %d KiB", len(data)>>10)
+		}
+		stored, _ := json.Marshal(w.state.Job("cron"))
+		own, _ := json.Marshal(w.jobs["cron"].Job)
+		w.equal(string(stored), string(own))
+	}
+	w.pass(5)
+	w.restart()
+	w.done(w.Submit(job.Submission{Stop: []string{"cron"}}))
+	w.pass(2)
 }
 
 // failOften fills the history of a job with long port names, and with messages that get longer when they're escaped for JSON.

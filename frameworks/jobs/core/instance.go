@@ -245,7 +245,7 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 	}
 	c.enter(i, phase)
 	delete(c.instances, i.ID)
-	// Every change stores the whole job, so keep it small: users only see the first port.
+	// Keep the job small: users only see the first port.
 	kept := new(*i)
 	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])
 	e.Ended, e.revived = last(append(e.Ended, kept), keptEnded), false

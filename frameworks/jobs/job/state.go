@@ -29,10 +29,30 @@ type Change struct {
 	// A job without Versions keeps those that it has.
 	Jobs []*Job `json:"jobs,omitempty"`
 	// Kept has the numbers of the earlier versions that jobs keep besides their Versions.
-	Kept    map[string][]int `json:"kept,omitempty"`
-	Removed []string         `json:"removed,omitempty"`
+	Kept map[string][]int `json:"kept,omitempty"`
+	// History says which of their earlier runs and ended instances jobs keep. Those come before the ones in Jobs.
+	History map[string]History `json:"history,omitempty"`
+	Removed []string           `json:"removed,omitempty"`
 	// Instances that have ended are removed.
 	Instances []*Instance `json:"instances,omitempty"`
+}
+
+// History is a part of a job's Runs and of its Ended.
+type History struct {
+	Runs  Span `json:"runs,omitzero"`
+	Ended Span `json:"ended,omitzero"`
+}
+
+// Span is a part of a list.
+type Span struct {
+	Skip int `json:"skip,omitempty"`
+	Keep int `json:"keep"`
+}
+
+// extend returns a new list with a part of old, followed by more.
+func extend[T any](old []T, s Span, more []T) []T {
+	old = old[min(s.Skip, len(old)):]
+	return slices.Concat(old[:min(s.Keep, len(old))], more)
 }
 
 // IsEmpty reports whether nothing has changed.
@@ -75,15 +95,8 @@ func (s *State) Export() Change {
 func (s *State) Apply(c Change) *State {
 	jobs, instances := s.jobs.Txn(), s.instances.Txn()
 	for _, j := range c.Jobs {
-		switch old, kept := s.Job(j.Name), c.Kept[j.Name]; {
-		case old == nil:
-		case j.Versions == nil:
-			j = new(*j)
-			j.Versions = old.Versions
-		case kept != nil:
-			earlier := slices.DeleteFunc(slices.Clone(old.Versions), func(v *Version) bool { return !slices.Contains(kept, v.Number) })
-			j = new(*j)
-			j.Versions = append(earlier, j.Versions...)
+		if old := s.Job(j.Name); old != nil {
+			j = c.complete(*j, old)
 		}
 		jobs.Insert([]byte(j.Name), j)
 	}
@@ -107,6 +120,20 @@ func (s *State) Apply(c Change) *State {
 		next.Framework = *c.Framework
 	}
 	return next
+}
+
+// complete adds to one of the change's jobs what it keeps of the old one.
+func (c Change) complete(j Job, old *Job) *Job {
+	if kept := c.Kept[j.Name]; j.Versions == nil {
+		j.Versions = old.Versions
+	} else if kept != nil {
+		earlier := slices.DeleteFunc(slices.Clone(old.Versions), func(v *Version) bool { return !slices.Contains(kept, v.Number) })
+		j.Versions = append(earlier, j.Versions...)
+	}
+	if h, found := c.History[j.Name]; found {
+		j.Runs, j.Ended = extend(old.Runs, h.Runs, j.Runs), extend(old.Ended, h.Ended, j.Ended)
+	}
+	return &j
 }
 
 // mergeInstances returns a new sorted list with the changes applied. It sorts changes in place. If an instance changes twice,

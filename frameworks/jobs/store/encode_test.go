@@ -12,6 +12,7 @@ func TestRecordsSurviveEncoding(t *testing.T) {
 	full := job.Change{
 		Framework: new("f"), Secrets: map[string][]byte{"s": {1}}, Notes: map[string]string{"n": ""}, Kept: map[string][]int{"a": {1}},
 		Removed: []string{"c"}, Jobs: []*job.Job{{Name: "a"}, {Name: "b"}}, Instances: []*job.Instance{{ID: "1"}, {ID: "2"}},
+		History: map[string]job.History{"a": {Runs: job.Span{Skip: 1, Keep: 2}}},
 	}
 	for _, r := range []record{{Format: format}, {format, 3, leader{"id", "api"}, map[string]job.Change{`"`: {}, "full": full}}} {
 		var data []byte
