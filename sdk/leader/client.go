@@ -47,6 +47,8 @@ type Config struct {
 	// TLS has the settings for HTTPS. If it is nil, the client uses HTTP for addresses without a scheme, otherwise
 	// HTTPS.
 	TLS *tls.Config
+	// Dial connects to a master. It should give up after a few seconds, so that the client tries the next. It may be nil.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Client connects to the leading master of a cluster. It is safe for concurrent use.
@@ -64,8 +66,11 @@ type Client struct {
 
 // New returns a client without connecting. It returns an error if an address is invalid.
 func New(c Config) (*Client, error) {
+	if c.Dial == nil {
+		c.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	}
 	transport := &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		DialContext:         c.Dial,
 		TLSClientConfig:     c.TLS,
 		TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConnsPerHost: 8,

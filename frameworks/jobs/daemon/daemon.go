@@ -99,10 +99,10 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 		return nil, err
 	}
 	server := &api.Server{Store: s, Admins: c.Admins, Insecure: c.Insecure, Peers: &http.Transport{
-		TLSClientConfig: trust, DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
+		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}
-	login := leader.Config{Masters: c.Masters, TLS: trust}
+	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
 	if server.Masters, err = leader.New(login); err != nil {
 		return nil, err
 	}
@@ -114,6 +114,16 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 		server.Teams = append(server.Teams, team)
 	}
 	return server, nil
+}
+
+// dial returns a connection that is reset when it's closed. Otherwise, it would keep its port for a minute, and a client that has 500
+// connections closed each second would leave no ports for other teams.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only if the connection is gone
+	}
+	return conn, err
 }
 
 func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.Team, error) {

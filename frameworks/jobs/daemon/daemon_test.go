@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bufio"
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -44,6 +45,43 @@ func oneTeam(t *testing.T, master string, h http.Handler) *api.Server {
 	team.Routes.Handle("GET /v1/endpoints/web/", h)
 	team.Routes.Handle("GET /v1/endpoints/web", h)
 	return &api.Server{Masters: masters, Teams: []*api.Team{team}}
+}
+
+// Teams decide how many connections the scheduler closes. None of them may keep its port, or all teams would run out of ports.
+func TestClosedConnectionsAreReset(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	s, err := (&Config{Masters: []string{l.Addr().String()}, Teams: []Team{{Name: "a"}}}).newServer(nil, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	get := leader.Request{Method: http.MethodGet, Path: "/"}
+	for name, send := range map[string]func(context.Context) (*http.Response, error){
+		"sign-in": func(ctx context.Context) (*http.Response, error) { return s.Masters.Do(ctx, get) },
+		"team":    func(ctx context.Context) (*http.Response, error) { return s.Teams[0].Masters.Do(ctx, get) },
+		"leader": func(ctx context.Context) (*http.Response, error) {
+			r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+l.Addr().String(), nil)
+			return s.Peers.RoundTrip(r)
+		},
+	} {
+		ctx, hangUp := context.WithCancel(t.Context())
+		defer hangUp()
+		go send(ctx) //nolint:errcheck // there is no response
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_, _ = conn.Read(make([]byte, 1))
+		hangUp()
+		if _, err := io.ReadAll(conn); err == nil {
+			t.Errorf("%s: the connection wasn't reset", name)
+		}
+	}
 }
 
 // Only admitted clients can send several requests on one connection.
