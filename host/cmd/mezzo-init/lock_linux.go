@@ -36,8 +36,8 @@ func (r root) lockCovers(proc, sys tree) error {
 	return errors.Join(r.replace("proc", proc, tree(copies[0])), r.replace("sys", sys, tree(copies[1])))
 }
 
-// lock mounts a locked copy on top of a mounted tree. It does nothing if the machine allows no user namespaces.
-func (t tree) lock() error {
+// lock unmounts a tree, and calls mount with a locked copy. It does nothing if the machine allows no user namespaces.
+func (t tree) lock(mount func(tree) error) error {
 	before, err := openRoot(".")
 	if err != nil {
 		return err
@@ -50,12 +50,16 @@ func (t tree) lock() error {
 	s.must(copying, unix.SYS_UNSHARE, unix.CLONE_NEWNS)
 	copies, err := s.lockedCopies("")
 	defer closeAll(copies...)
-	if err == nil {
-		err = tree(copies[0]).attach(int(t))
-	} else if errors.Is(err, errNoUserNamespace) {
-		err = nil
+	if errors.Is(err, errNoUserNamespace) {
+		return unix.Fchdir(int(before))
 	}
-	return errors.Join(err, unix.Fchdir(int(before)))
+	if err == nil {
+		err = unix.Unmount(".", unix.MNT_DETACH)
+	}
+	if err = errors.Join(err, unix.Fchdir(int(before))); err != nil {
+		return err
+	}
+	return mount(tree(copies[0]))
 }
 
 const copying = "copy mounts"

@@ -55,13 +55,13 @@ func useOwnRoot(plan *initproto.Plan) error {
 		}
 		defer r.close()
 		for i, v := range plan.Volumes {
-			if err := r.mountAll(plan.Volumes[i:i+1], volumes[i:i+1]); err != nil {
-				return err
-			}
-			if !isWorkingFolder(plan.Root.Sandbox) {
+			err := volumes[i].mountVolume(v.Source, plan.Hidden, func(t tree) error {
+				if err := r.mountAll(plan.Volumes[i:i+1], []tree{t}); err != nil || isWorkingFolder(plan.Root.Sandbox) {
+					return err
+				}
 				return errors.New("mount a volume at " + v.Target + ": " + hidesSandbox)
-			}
-			if err := volumes[i].hideFolders(v.Source, plan.Hidden); err != nil {
+			})
+			if err != nil {
 				return err
 			}
 		}

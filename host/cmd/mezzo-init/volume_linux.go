@@ -93,20 +93,18 @@ const hidesSandbox = "it would hide the sandbox: use another container_path"
 // mountVolumes makes bind mounts in a container that sees the machine's files. None may cover the sandbox: root enters it later by its
 // path, and a link in the volume could lead anywhere on the machine.
 func mountVolumes(plan *initproto.Plan, trees []tree) error {
-	hidden, sandbox := plan.Hidden, plan.Dir
 	for i, v := range plan.Volumes {
-		target, err := volumeTarget(v.Target, sandbox, trees[i])
-		if err == nil {
-			if leadsThrough(sandbox, target) {
-				err = errors.New(hidesSandbox)
-			} else {
-				err = trees[i].attach(target)
+		err := trees[i].mountVolume(v.Source, plan.Hidden, func(t tree) error {
+			target, err := volumeTarget(v.Target, plan.Dir, t)
+			if err != nil {
+				return err
 			}
-			_ = unix.Close(target)
-		}
-		if err == nil {
-			err = trees[i].hideFolders(v.Source, hidden)
-		}
+			defer closeAll(target)
+			if leadsThrough(plan.Dir, target) {
+				return errors.New(hidesSandbox)
+			}
+			return t.attach(target)
+		})
 		if err != nil {
 			return errors.New("mount a volume at " + v.Target + ": " + err.Error())
 		}
@@ -140,9 +138,12 @@ func leadsThrough(path string, folder int) bool {
 	return false
 }
 
-// hideFolders covers the folders that a mounted volume must not show, and mounts a locked copy on top. source is the volume's path on the
-// machine.
-func (t tree) hideFolders(source string, hidden []string) error {
+// mountVolume calls mount, and covers the folders that the volume must not show. If there are any, it replaces the volume with a locked
+// copy, and calls mount again. source is the volume's path on the machine.
+func (t tree) mountVolume(source string, hidden []string, mount func(tree) error) error {
+	if err := mount(t); err != nil {
+		return err
+	}
 	covered := false
 	for _, folder := range hidden {
 		below, ok := strings.CutPrefix(folder, strings.TrimSuffix(source, "/")+"/")
@@ -165,7 +166,7 @@ func (t tree) hideFolders(source string, hidden []string) error {
 	if !covered {
 		return nil
 	}
-	if err := t.lock(); err != nil {
+	if err := t.lock(mount); err != nil {
 		return errors.New("lock the mounts in " + source + ": " + err.Error())
 	}
 	return nil

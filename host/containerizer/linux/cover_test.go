@@ -22,8 +22,9 @@ func TestVolumeStaysCovered(t *testing.T) {
 	spec := r.shell("c", "exec sleep 1000")
 	spec.LocalVolumes = []containerizer.LocalVolume{{HostPath: r.folder, Path: "v"}}
 	process, volume := "/proc/"+itoa(r.launch(spec)), spec.Sandbox+"/v"
-	if mounts, _ := os.ReadFile(process + "/mounts"); !strings.Contains(string(mounts), " "+volume+"/run ") {
-		t.Fatalf("the runtime folder isn't covered:\n%s", mounts)
+	// A second cover would belong to an unlocked copy of the volume, which unmounting the volume would reveal.
+	if mounts, _ := os.ReadFile(process + "/mounts"); strings.Count(string(mounts), " "+volume+"/run ") != 1 {
+		t.Fatalf("the runtime folder must have exactly one cover:\n%s", mounts)
 	}
 	// Newer kernels show nothing after the end, even without locks. So check a lock, too: not even root can remove such a mount.
 	out, _ := exec.Command("/bin/busybox", "nsenter", "-m"+process+"/ns/mnt", "/bin/busybox", "umount", volume+"/run").CombinedOutput()
