@@ -67,6 +67,8 @@ type container struct {
 	started   time.Time
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
+	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
+	endReportTurn func()
 	// While startSocket is open, mezzo-init doesn't exit; see takeExitTurn. Only the container's own goroutine sets it.
 	startSocket *os.File
 }
@@ -95,7 +97,9 @@ func (c *container) destroy() (done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.phase >= ended {
-		c.dismissed = true
+		if c.dismissed = true; c.endReportTurn != nil {
+			c.endReportTurn()
+		}
 		return c.phase == cleaned
 	}
 	c.killLocked()
@@ -302,6 +306,7 @@ func (l *Launcher) ended(c *container) {
 	cleaned := l.cleanUpInBackground(c, isolatorPatience)
 	l.awaitLeftovers(c, cleaned)
 	c.report()
+	l.takeReportTurn(c)
 	l.emit(exited)
 	l.leaveParent(c)
 	l.finish(c, <-cleaned)

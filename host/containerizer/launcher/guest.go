@@ -184,7 +184,8 @@ func (p *guestProcess) wait(ctx context.Context) error {
 			return err
 		}
 	}
-	pause := backoff.Backoff{First: 200 * time.Microsecond, Last: 50 * time.Millisecond}
+	defer p.launcher.takeEndTurn(p.c)() // polling for thousands of guests at once would keep the agent busy
+	pause := backoff.Backoff{First: 200 * time.Microsecond, Last: lastBackoff}
 	for begun := time.Now(); p.unrecorded() && time.Since(begun) < killPatience; {
 		if err := pause.Wait(ctx); err != nil {
 			return err

@@ -40,6 +40,7 @@ type Launcher struct {
 	launching turns
 	signaling turns
 	ending    turns
+	reporting turns
 	releasing turns
 	holding   turns
 	probing   probe.Budget

@@ -45,6 +45,17 @@ func (l *Launcher) takeEndTurn(c *container) (done func()) {
 	return done
 }
 
+// takeReportTurn waits until the container's end may be reported, or the launcher is closed. The turn lasts until the agent dismisses the
+// container. The agent handles events in order, so otherwise everybody would wait behind the ends of thousands of containers.
+func (l *Launcher) takeReportTurn(c *container) {
+	done, _ := l.reporting.takeBriefly(l.ctx, c, endsAtOnce, endTurn)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.endReportTurn = done; c.dismissed {
+		done()
+	}
+}
+
 // takeExitTurn waits until the container's command has ended or the container is destroyed. Then it waits for a turn, and lets mezzo-init
 // exit or kills it. The caller calls done when mezzo-init is gone. A container without a start socket, such as a recovered one, needs no turn.
 func (l *Launcher) takeExitTurn(c *container) (done func()) {
