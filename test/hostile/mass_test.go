@@ -4,7 +4,10 @@ package hostile
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -13,29 +16,18 @@ import (
 
 // Starting and ending containers is mostly the kernel's work, and all tenants share its locks.
 func TestManyTasksStartAndEnd(t *testing.T) {
-	const groupSize = 40
 	for name, launch := range map[string]func(*cluster.Framework, []*mesos.TaskInfo){
-		"alone": func(f *cluster.Framework, tasks []*mesos.TaskInfo) { f.Run(tasks...) },
-		"in groups": func(f *cluster.Framework, tasks []*mesos.TaskInfo) {
-			for group := range slices.Chunk(tasks, groupSize) {
-				f.LaunchGroup(cluster.DefaultExecutor("of-"+group[0].GetName()), group...)
-				for _, task := range group {
-					f.Await(task.GetTaskId().GetValue(), mesos.TaskState_TASK_RUNNING)
-				}
-			}
-		},
+		"alone":     func(f *cluster.Framework, tasks []*mesos.TaskInfo) { f.Run(tasks...) },
+		"in groups": runInGroups,
 	} {
 		t.Run(name, func(t *testing.T) { startAndEnd(t, launch) })
 	}
 }
 
 func startAndEnd(t *testing.T, launch func(*cluster.Framework, []*mesos.TaskInfo)) {
-	c := start(t, cluster.Site{Resources: "cpus:100;mem:100000;disk:10000"})
+	c := start(t, cluster.Site{Resources: roomForMany})
 	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
-	tasks := make([]*mesos.TaskInfo, map[bool]int{false: 300, true: 1500}[*exact])
-	for n := range tasks {
-		tasks[n] = cluster.Shell(fmt.Sprint(n), "exec sleep 1000", cluster.Resources(cluster.Scalar("cpus", 0.01), cluster.Scalar("mem", 32)))
-	}
+	tasks := manyTasks("exec sleep 1000")
 	b.endures(func() { launch(f, tasks) })
 	b.endures(func() {
 		f.Teardown()
@@ -50,4 +42,45 @@ func startAndEnd(t *testing.T, launch func(*cluster.Framework, []*mesos.TaskInfo
 			return nil
 		})
 	})
+}
+
+// The agent can't spread out exits that it doesn't cause. They cost the most in task groups.
+func TestManyTasksExitTogether(t *testing.T) {
+	c := start(t, cluster.Site{Resources: roomForMany})
+	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
+	gate, err := os.Create(filepath.Join(c.Dir, "gate"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer gate.Close()
+	if err := syscall.Flock(int(gate.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatal(err)
+	}
+	tasks := manyTasks("exec flock --shared 0 <" + gate.Name())
+	runInGroups(f, tasks)
+	b.endures(func() {
+		_ = gate.Close()
+		for _, task := range tasks {
+			f.Await(task.GetTaskId().GetValue(), mesos.TaskState_TASK_FINISHED)
+		}
+	})
+}
+
+const roomForMany = "cpus:100;mem:100000;disk:10000"
+
+func manyTasks(command string) []*mesos.TaskInfo {
+	tasks := make([]*mesos.TaskInfo, map[bool]int{false: 300, true: 1500}[*exact])
+	for n := range tasks {
+		tasks[n] = cluster.Shell(fmt.Sprint(n), command, cluster.Resources(cluster.Scalar("cpus", 0.01), cluster.Scalar("mem", 32)))
+	}
+	return tasks
+}
+
+func runInGroups(f *cluster.Framework, tasks []*mesos.TaskInfo) {
+	for group := range slices.Chunk(tasks, 40) {
+		f.LaunchGroup(cluster.DefaultExecutor("of-"+group[0].GetName()), group...)
+		for _, task := range group {
+			f.Await(task.GetTaskId().GetValue(), mesos.TaskState_TASK_RUNNING)
+		}
+	}
 }
