@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
@@ -60,7 +59,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	s.server.ConnContext, s.server.ConnState = stream.ConnContext, turn.AfterRequest
 	httpconn.Configure(s.server)
 	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), log: log}
-	limited.Listener = turn.Listener{Listener: strangers.CloseAbandoned(unsentListener{strangers.Queue(l, limited.unused)}), TLS: settings != nil}
+	limited.Listener = turn.Listener{Listener: strangers.CloseAbandoned(strangers.Queue(l, limited.unused)), TLS: settings != nil}
 	spare := httpconn.Spare(limited, spareMemory)
 	if l, limited.room = spare, spare.CloseOne; settings != nil {
 		l = pacedListener{l, newPacer()}
@@ -93,17 +92,4 @@ func (s *webServer) stop() {
 	if s.server.Shutdown(ctx) != nil {
 		_ = s.server.Close()
 	}
-}
-
-// unsentListener limits how much the kernel buffers for each client that doesn't read. The default is up to 4 MB, so a few hundred such
-// clients could use up the memory that the machine allows for all its connections. Data in flight doesn't count, so fast clients stay fast.
-type unsentListener struct{ net.Listener }
-
-// Accept implements net.Listener. Go listens with Multipath TCP, whose connections don't inherit the limit from their listener.
-func (l unsentListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if tcp, ok := conn.(syscall.Conn); ok && l.Addr().Network() == "tcp" {
-		limitUnsent(tcp, 32<<10)
-	}
-	return conn, err
 }

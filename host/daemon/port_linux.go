@@ -156,11 +156,3 @@ func canRefuseFiles() bool {
 	defer unix.Close(fd) //nolint:errcheck // it was never used
 	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PASSRIGHTS, 0) == nil
 }
-
-// limitUnsent makes writes block once the kernel holds the given number of unsent bytes. It ignores errors, because the connection works
-// without the limit.
-func limitUnsent(conn syscall.Conn, most int) {
-	if raw, err := conn.SyscallConn(); err == nil {
-		_ = withDescriptor(raw, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most) })
-	}
-}

@@ -19,5 +19,3 @@ func keepPort(net.Listener) (*os.File, error) { return nil, nil } //nolint:nilni
 func refuseFiles(_, _ string, _ syscall.RawConn) error { return nil }
 
 func canRefuseFiles() bool { return true } // these systems don't isolate tenants anyway
-
-func limitUnsent(syscall.Conn, int) {}

@@ -23,7 +23,7 @@ const (
 
 // Queue returns a listener whose clients take turns by Source. room says how many file descriptors it may use at the moment. It never
 // uses more than a quarter of the process's limit. Only one goroutine may call Accept. It works only for TCP on Linux, and returns
-// other listeners as they are.
+// other listeners as they are. It also limits the kernel's buffers for each connection.
 //
 // The kernel has one queue for all clients, and drops everybody's new connections while it's full. So Accept first moves them into
 // a line for each source. They wait there as bare descriptors, which take less work to accept and close than a client needs to open them.

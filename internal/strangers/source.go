@@ -12,9 +12,10 @@ func Source(c net.Conn) string {
 	return host
 }
 
-// sourceAddr carries the source, because every wrapper around a connection forwards RemoteAddr.
+// sourceAddr carries the source and the socket, because every wrapper around a connection forwards RemoteAddr.
 type sourceAddr struct {
 	*net.TCPAddr
 
 	source string
+	socket *net.TCPConn
 }

@@ -17,11 +17,12 @@ type sourceConn struct {
 	from sourceAddr
 }
 
-// withSource sets the Source of a TCP connection.
+// withSource sets the Source of a TCP connection, and limits its buffers.
 func withSource(c net.Conn, source string) net.Conn {
 	tcp, _ := c.(*net.TCPConn)
 	from, _ := c.RemoteAddr().(*net.TCPAddr)
-	return &sourceConn{tcp, sourceAddr{from, source}}
+	limitBuffers(tcp)
+	return &sourceConn{tcp, sourceAddr{from, source, tcp}}
 }
 
 // RemoteAddr implements net.Conn.

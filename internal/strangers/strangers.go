@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -67,7 +68,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: raw, of: l, host: Source(raw)}
+	from, _ := raw.RemoteAddr().(sourceAddr)
+	c := &conn{Conn: raw, of: l, host: Source(raw), socket: from.socket}
 	c.doubt()
 	return c, nil
 }
@@ -107,7 +109,7 @@ func (l *Listener) forget(c *conn) {
 
 func (l *Listener) trim() {
 	for c := l.excess(l.budget.Total); c != nil; c = l.excess(l.budget.Total) {
-		_ = c.Close()
+		c.abort()
 	}
 }
 
@@ -115,7 +117,7 @@ func (l *Listener) trim() {
 func (l *Listener) CloseOne() bool {
 	c := l.excess(0)
 	if c != nil {
-		_ = c.Close()
+		c.abort()
 	}
 	return c != nil
 }
@@ -141,8 +143,10 @@ func (l *Listener) excess(total int) *conn {
 type conn struct {
 	net.Conn
 
-	of   *Listener
-	host string
+	of     *Listener
+	host   string
+	socket *net.TCPConn // nil unless the connection came through a Queue
+	closed atomic.Bool  // set with the listener's lock; the socket may still be open, see Close
 	// The listener's lock protects the rest. place is nil while the connection is trusted.
 	place  *list.Element // among those of its host
 	age    *list.Element // among all
@@ -151,7 +155,6 @@ type conn struct {
 	read   int // bytes
 	extra  int // what it takes besides used; see Budget.Begun
 	held   int // see Hold
-	closed bool
 	cancel context.CancelFunc
 }
 
@@ -160,7 +163,14 @@ func (c *conn) doubt() {
 	defer l.trim()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c.closed || c.place != nil {
+	if !c.closed.Load() {
+		l.add(c)
+	}
+}
+
+// add counts a connection toward the budget, unless it counts already. It must be called with the lock.
+func (l *Listener) add(c *conn) {
+	if c.place != nil {
 		return
 	}
 	if l.hosts[c.host] == nil {
@@ -172,7 +182,13 @@ func (c *conn) doubt() {
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
+	if c.closed.Load() {
+		return 0, net.ErrClosed
+	}
 	n, err := c.Conn.Read(b)
+	if c.closed.Load() {
+		return 0, net.ErrClosed
+	}
 	l := c.of
 	l.mu.Lock()
 	counts := c.place != nil
@@ -190,6 +206,14 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	if c.closed.Load() {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
+}
+
 // count charges for bytes that were read. It must be called with the lock.
 func (c *conn) count(n int) {
 	l := c.of
@@ -201,15 +225,60 @@ func (c *conn) count(n int) {
 	c.read, c.extra, l.used = c.read+n, c.extra+extra, l.used+extra
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn. It doesn't wait. If the client has yet to take much of what was written, the socket stays open and counts toward the
+// budget until then. Otherwise, the kernel would keep the data for minutes, for any number of clients that don't read.
 func (c *conn) Close() error {
-	c.of.mu.Lock()
-	c.of.forget(c)
-	if c.closed = true; c.cancel != nil {
+	lingers := hasBacklog(c.socket)
+	l := c.of
+	l.mu.Lock()
+	first := c.markClosed()
+	if first && lingers {
+		l.add(c)
+	} else if first {
+		l.forget(c)
+	}
+	l.mu.Unlock()
+	switch {
+	case !first:
+		return net.ErrClosed
+	case !lingers:
+		return c.Conn.Close()
+	}
+	_ = c.socket.SetDeadline(time.Now()) // ends reads and writes; after a shutdown, CloseAbandoned would think that the client is gone
+	go c.linger()
+	l.trim()
+	return nil
+}
+
+// markClosed reports whether the connection was still open. It must be called with the lock.
+func (c *conn) markClosed() bool {
+	if c.cancel != nil {
 		c.cancel()
 	}
+	return !c.closed.Swap(true)
+}
+
+// maxLinger is how long a client has to take the rest of the data after Close.
+const maxLinger = 5 * time.Minute
+
+// linger closes the socket once the client has taken the data, or the time is up.
+func (c *conn) linger() {
+	defer c.abort()
+	for began := time.Now(); hasBacklog(c.socket) && time.Since(began) < maxLinger; {
+		time.Sleep(min(10*time.Millisecond+time.Since(began), time.Second))
+	}
+}
+
+// abort closes the socket at once. If the client has yet to take much of the data, that data is dropped.
+func (c *conn) abort() {
+	c.of.mu.Lock()
+	c.markClosed()
+	c.of.forget(c)
 	c.of.mu.Unlock()
-	return c.Conn.Close()
+	if hasBacklog(c.socket) {
+		_ = c.socket.SetLinger(0) // fails only if the socket is closed
+	}
+	_ = c.Conn.Close()
 }
 
 // find returns the connection of a Limit that is below some layers such as TLS, or nil.
@@ -232,7 +301,9 @@ func Trust(c net.Conn) (doubt func()) {
 	}
 	found.of.mu.Lock()
 	defer found.of.mu.Unlock()
-	found.of.forget(found)
+	if !found.closed.Load() {
+		found.of.forget(found)
+	}
 	found.of.trusted = time.Now()
 	return found.doubt
 }
@@ -262,7 +333,7 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if found := find(c); found != nil {
 		found.of.mu.Lock()
 		defer found.of.mu.Unlock()
-		if ctx, found.cancel = context.WithCancel(ctx); found.closed {
+		if ctx, found.cancel = context.WithCancel(ctx); found.closed.Load() {
 			found.cancel()
 		}
 	}
