@@ -149,6 +149,9 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 	if err := makeNamespace(namespacePath(s.Container)); err != nil {
 		return nil, full(err)
 	}
+	if err := i.takeSlot(s.Container, s.Principal); err != nil {
+		return nil, err
+	}
 	var dns types.DNS
 	for n := range r.Connections {
 		told, err := i.connect(ctx, s.Container, r, &r.Connections[n])

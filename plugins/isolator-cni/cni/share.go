@@ -66,6 +66,18 @@ func (h *holders) mappingsOf(principal string) (n int) {
 	return n
 }
 
+// containersOf returns how many containers a principal has.
+func (h *holders) containersOf(principal string) (n uint32) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, one := range h.all {
+		if one.principal == principal {
+			n++
+		}
+	}
+	return n
+}
+
 // recount counts a container that an earlier process has connected.
 func (i *Isolator) recount(c isolator.Container) {
 	i.holders.mu.Lock()

@@ -1,0 +1,55 @@
+//go:build linux
+
+package cni
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk"
+)
+
+// A principal can keep only so many network namespaces of ended containers alive, even if the plugin restarts.
+func TestLingeringNamespaces(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	var kept []*os.File
+	release := func() {
+		for _, file := range kept {
+			_ = file.Close()
+		}
+	}
+	defer release()
+	runAndKeep := func(principal string) error {
+		s := f.spec(fmt.Sprint("linger", len(kept)), noNetwork)
+		s.Principal = principal
+		defer f.cleanup(s)
+		if _, err := f.i.Prepare(t.Context(), s); err != nil {
+			return err
+		}
+		file, err := os.Open(namespacePath(s.Container))
+		kept = append(kept, file)
+		return err
+	}
+	for range maxLingering + 1 {
+		if err := runAndKeep("mallory"); err != nil {
+			t.Fatalf("with %d namespaces: %v", len(kept), err)
+		}
+	}
+	f.restart()
+	if err := runAndKeep("mallory"); sdk.CodeOf(err) != sdk.FailedPrecondition || !strings.Contains(err.Error(), "still have network namespaces") {
+		t.Fatalf("with %d namespaces: got %v, want a refusal", len(kept), err)
+	}
+	if err := runAndKeep("shop"); err != nil {
+		t.Errorf("another principal: %v", err)
+	}
+	release()
+	for deadline := time.Now().Add(time.Minute); runAndKeep("mallory") != nil; time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the principal is still refused after its namespaces were closed")
+		}
+	}
+}
