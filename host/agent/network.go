@@ -41,7 +41,7 @@ func checkNetworks(c *mesos.ContainerInfo, has resource.Resources) error {
 		}
 		names[n.Name] = true
 		for _, a := range n.Addresses {
-			if _, err := netip.ParseAddr(a); err != nil {
+			if ip, err := netip.ParseAddr(a); err != nil || ip.Zone() != "" { // with a zone, CNI plugins can't even disconnect
 				return fmt.Errorf("network %q: %q is not an IP address", n.Name, a)
 			}
 		}

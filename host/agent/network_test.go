@@ -67,6 +67,7 @@ func TestNetworksAreRefused(t *testing.T) {
 		`{"type": "MESOS", "hostname": "db"}`:                                                                  "no network of its own",
 		`{"type": "MESOS", "network_infos": [{"name": "a"}, {"name": "a"}]}`:                                   `network "a" is listed twice`,
 		`{"type": "MESOS", "network_infos": [{"name": "a", "ip_addresses": [{"ip_address": "x"}]}]}`:           `"x" is not an IP address`,
+		`{"type": "MESOS", "network_infos": [{"name": "a", "ip_addresses": [{"ip_address": "fe80::1%x"}]}]}`:   `"fe80::1%x" is not an IP address`,
 		port(`{"host_port": 22, "container_port": 22}`):                                                        "host_port 22 is not among the task's resources",
 		port(`{"host_port": 31000, "container_port": 0}`):                                                      "0 is not a port of a container",
 		port(`{"host_port": 31000, "container_port": 1, "protocol": "icmp"}`):                                  `protocol "icmp"`,

@@ -128,7 +128,8 @@ func (i *Isolator) restarted(ctx context.Context, client isolatorv1.IsolatorServ
 	for _, c := range unknown {
 		i.logger.Warn("cleaning up a container that only the plugin knows", "container", c.ID)
 		if err := i.cleanup(ctx, client, contract.CleanupRequest{Container: c}); err != nil {
-			return err
+			// No container can be launched without the plugin, so it must start anyway. Its next process tries again.
+			i.logger.Error("could not clean up an unknown container", "container", c.ID, "error", err)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -145,6 +146,24 @@ func TestRestart(t *testing.T) {
 	f.restart()
 	if got := f.files(); !slices.Equal(got, []string{"kept"}) {
 		t.Errorf("the plugin has data of %v, want only kept", got)
+	}
+}
+
+// A container that can't be cleaned up doesn't keep the plugin from starting again.
+func TestRestartWithStuckContainer(t *testing.T) {
+	t.Parallel()
+	f, ctx := start(t, "good"), t.Context()
+	if _, err := f.Recover(ctx, contract.RecoverRequest{Instance: "agent-1"}); err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range []string{"stuck/not-empty", "unknown"} {
+		if err := os.MkdirAll(filepath.Join(f.data, folder), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.restart()
+	if got := f.files(); !slices.Equal(got, []string{"stuck"}) {
+		t.Errorf("the plugin has data of %v, want only stuck", got)
 	}
 }
 
