@@ -11,7 +11,11 @@ import (
 var sharedLimits = []struct {
 	name  string
 	least uint64
-}{{"kernel.pty.max", 1 << 18}, {"fs.aio-max-nr", 1 << 30}, {"kernel.pid_max", 1 << 20}}
+}{
+	{"kernel.pty.max", 1 << 18}, {"fs.aio-max-nr", 1 << 30}, {"kernel.pid_max", 1 << 20},
+	{"user.max_pid_namespaces", 1 << 30}, {"user.max_mnt_namespaces", 1 << 30}, {"user.max_ipc_namespaces", 1 << 30},
+	{"user.max_uts_namespaces", 1 << 30}, {"user.max_cgroup_namespaces", 1 << 30},
+}
 
 // warnOfLowLimits logs a warning for each of them that is too low. settings is Linux's /proc/sys; other systems have none.
 func warnOfLowLimits(settings fs.FS, log *slog.Logger) {
