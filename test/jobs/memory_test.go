@@ -49,6 +49,7 @@ func attack(t *testing.T, attacks map[string]func(victim)) {
 			if status := v.send("POST", "/v1/jobs", "{}"); status != http.StatusOK {
 				t.Errorf("another client got status %d", status)
 			}
+			t.Log("took", v.PeakMemory()-before, "MB")
 			if taken := v.PeakMemory() - before; taken > 200 {
 				t.Errorf("it took %d MB", taken)
 			}
@@ -120,6 +121,12 @@ func TestMemoryOfTeams(t *testing.T) {
 			}
 		},
 		"listings of large apps": listLargeApps,
+		"plans with long names": func(v victim) {
+			planAgainst(v, `"task":{"command":"x","env":{"`+strings.Repeat("A", 60_000)+`":""}}`)
+		},
+		"plans with many changes": func(v victim) {
+			planAgainst(v, `"task":{"args":`+list(500, `"`+strings.Repeat("x", 70)+`"`)+`}`)
+		},
 		"event streams": func(v victim) {
 			for range 490 {
 				_, err := v.hold(1, v.Address, "GET /v2/events HTTP/1.1\r\nHost: localhost\r\n\r\n").Read(make([]byte, 1))
@@ -130,6 +137,28 @@ func TestMemoryOfTeams(t *testing.T) {
 			}
 		},
 	})
+}
+
+// planAgainst stores as many large jobs as fit, and asks several times at once what would change if they were small.
+func planAgainst(v victim, fields string) {
+	var small []string
+	for n := 0; v.submit(fmt.Sprint(n), 10, `"count":0,`+fields); n++ {
+		for i := range 10 {
+			small = append(small, fmt.Sprintf(`{"name":"%d-%d","count":0,"task":{"command":"x"}}`, n, i))
+		}
+	}
+	if len(small) < 100 {
+		v.Fatalf("only %d jobs were accepted", len(small))
+	}
+	body := `{"jobs":[` + strings.Join(small, ",") + `]}`
+	request := fmt.Sprintf("POST /v1/plan HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	for range 4 {
+		conn := v.hold(1, v.Address, request)
+		defer conn.Close() // the team's other requests wait for it
+		if line, _ := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, "200") {
+			v.Errorf("got %q", line)
+		}
+	}
 }
 
 func listLargeApps(v victim) {

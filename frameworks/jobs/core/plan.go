@@ -8,6 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
+// maxListedChanges is how many changes the plans for one submission list. A small one can differ from megabytes of stored jobs.
+const maxListedChanges = 5000
+
 // Planner says what a submission would do to a state. After each job it calls next, where slow means the same as Output.Slow.
 // If next returns an error, planning stops.
 type Planner func(state *job.State, s job.Submission, next func(slow bool) error) ([]job.Plan, error)
@@ -27,9 +30,13 @@ func (c *Core) Planner() Planner {
 		if err != nil {
 			return nil, err
 		}
-		sites := trial.vacancies()
+		sites, room := trial.vacancies(), maxListedChanges
 		for _, v := range versions {
-			plans = append(plans, trial.plan(v, sites))
+			plan := trial.plan(v, sites)
+			if left := len(plan.Changes) - room; left > 0 {
+				plan.Changes = append(plan.Changes[:room:room], fmt.Sprintf("(changes not shown: %d)", left))
+			}
+			plans, room = append(plans, plan), max(0, room-len(plan.Changes))
 			if err := next(trial.wasSlow()); err != nil {
 				return nil, err
 			}

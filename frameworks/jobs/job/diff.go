@@ -15,7 +15,7 @@ func Diff(from, to *Version) (lines []string) {
 	for key := range Merge(before, after) {
 		if a, b := before[key], after[key]; a != b {
 			a, b = excerpts(a, b)
-			lines = append(lines, fmt.Sprintf("%s: %s -> %s", key, cmp.Or(a, "none"), cmp.Or(b, "none")))
+			lines = append(lines, fmt.Sprintf("%.200s: %s -> %s", key, cmp.Or(a, "none"), cmp.Or(b, "none")))
 		}
 	}
 	for name, value := range to.Secrets {
