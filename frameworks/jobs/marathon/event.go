@@ -24,6 +24,9 @@ const (
 	backlog = 256
 	// maxStreams is how many clients a team can have. Each takes up to a megabyte.
 	maxStreams = 64
+	// maxFollowed is how many apps a stream's unfinished deployments can have together. It's twice as many as a team can have, because a
+	// deployment keeps those that are done. A stream with more is closed.
+	maxFollowed = 4000
 )
 
 // event is a server-sent event.
@@ -188,8 +191,19 @@ func (s *stream) began(state *job.State, e job.Event) {
 		d := cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time)}).clone()
 		s.deployments[id] = d
 		s.add("deployment_info", e.Time, d.event())
+		if s.followed() > maxFollowed {
+			s.hangUp()
+		}
 	}
 	s.deployments[id].setOpen(e.Job, true)
+}
+
+// followed returns how many apps the stream's deployments take memory for.
+func (s *stream) followed() (n int) {
+	for _, d := range s.deployments {
+		n += max(len(d.actions), cap(d.open))
+	}
+	return n
 }
 
 // ended notes that a job's part in a deployment is over.

@@ -64,6 +64,29 @@ func TestEventsCostTheSameWithManyApps(t *testing.T) {
 	}
 }
 
+// A team can leave one app of each large deployment unfinished, and deploy the others again.
+func TestStreamsFollowOnlySoManyApps(t *testing.T) {
+	t.Parallel()
+	const apps = 1000
+	ctx, end := context.WithCancel(t.Context())
+	defer end()
+	out := &stream{server: &server{}, w: httptest.NewRecorder(), deployments: map[string]*deployment{}, end: end}
+	for round := 1; round <= maxFollowed/apps+1; round++ {
+		var c job.Change
+		d := job.Deployment{ID: fmt.Sprint(round), Phase: job.Running}
+		for n := range apps {
+			c.Jobs = append(c.Jobs, &job.Job{Name: fmt.Sprint(n), Deployment: d, Versions: []*job.Version{{Spec: job.Spec{Meta: map[string]string{job.AppKey: "{}"}}}}})
+		}
+		out.inTurn(func() { out.translate(job.NewState().Apply(c), job.Event{Job: "0", Deployment: d}) })
+		if round <= 2 && ctx.Err() != nil {
+			t.Fatalf("the stream was closed after %d deployments", round)
+		}
+	}
+	if ctx.Err() == nil {
+		t.Errorf("the stream follows %d deployments", len(out.deployments))
+	}
+}
+
 // watchedWriter calls a function for each write.
 type watchedWriter struct {
 	http.ResponseWriter
