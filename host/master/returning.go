@@ -27,9 +27,9 @@ func (m *Master) reconcileTasks(agent string, r *registration) {
 	})
 }
 
-// replaces reports whether the agent runs another task with t's ID, and with other resources. If so, it has ignored t's launch.
-func (rt *reportedTask) replaces(t *Task) bool {
-	return !Terminal(rt.state) && !bytes.Equal(rt.encoded, t.Encoded) && !rt.resources.Equal(t.Resources)
+// replaces reports whether t is running and has other resources than the known task with its ID. If so, the agent has ignored that launch.
+func (t *reportedTask) replaces(known *Task) bool {
+	return !Terminal(t.state) && !bytes.Equal(t.encoded, known.Encoded) && !t.resources.Equal(known.Resources)
 }
 
 // reconcileTask reconciles a task that both know.

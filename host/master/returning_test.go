@@ -70,11 +70,11 @@ func TestSmallTaskCannotStandInForLargeOne(t *testing.T) {
 func TestReportedTaskMustBeTheLaunchedOne(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withSecret)
-	conn, agent := r.agent("h1")
+	_, agent := r.agent("h1")
 	stream, id := r.subscribe(of("mallory", ""))
 	r.launchX(stream, id, agent, "cpus:0.1")
 	other := linkTask(id, "x", agent, mesos.TaskState_TASK_RUNNING, 1)
-	conn = r.connect("instance-h1")
+	conn := r.connect("instance-h1")
 	r.say(conn, registering(agentInfo(agent, "h1"), []*linkv1.Task{other}, of("mallory", id)))
 	if used := r.m.State().Agent(agent).Used(); used.Amount("cpus").Float() != 1 || !r.wasToldToKill(conn) {
 		t.Errorf("the master counts %q; killed: %t", used, r.wasToldToKill(conn))
