@@ -27,7 +27,7 @@ func newHeir(t *testing.T) *heir {
 	return h
 }
 
-// launch reports whether the task was launched. If so, the agent reports it from now on.
+// launch returns true if the master accepts the task, and then adds the task to the agent's later registrations.
 func (h *heir) launch(stream StreamID, id string, task *mesos.TaskInfo) bool {
 	h.links[h.conn] = nil
 	h.call(id, stream, accepting([]string{h.mustOffer(id, "eng/web", h.agent, "mem:1")}, task))
@@ -117,7 +117,7 @@ func TestInheritedTasksLeaveRoomOnlyForTheirFrameworks(t *testing.T) {
 	h.fill(stream, id)
 	h.failOver()
 	if _, other := h.subscribe(tenant("web")); other != "" {
-		t.Error("there is room for another framework")
+		t.Error("a new framework subscribed although the principal is at its limit")
 	}
 	if !h.m.NearLimit() {
 		t.Error("the principal's account is empty")

@@ -27,7 +27,7 @@ func (m *Master) reconcileTasks(agent string, r *registration) {
 	})
 }
 
-// replaces reports whether t is running and has other resources than the known task with its ID. If so, the agent has ignored that launch.
+// replaces reports whether t is running with different resources than known, which has the same ID. If so, the agent ignored known's launch.
 func (t *reportedTask) replaces(known *Task) bool {
 	return !Terminal(t.state) && !bytes.Equal(t.encoded, known.Encoded) && !t.resources.Equal(known.Resources)
 }

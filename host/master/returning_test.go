@@ -66,7 +66,7 @@ func TestSmallTaskCannotStandInForLargeOne(t *testing.T) {
 	}
 }
 
-// However an agent came to have another task with the same ID, the master counts the one that runs.
+// If an agent runs a different task with the same ID, the master counts the one that is running.
 func TestReportedTaskMustBeTheLaunchedOne(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withSecret)

@@ -235,7 +235,7 @@ func (c *Core) unstored(e *entry, stored []*job.Version) (fresh []*job.Version) 
 	return fresh
 }
 
-// dropStoredHistory removes the runs and ended instances that are stored already, and notes which those are. They are most of a
+// dropStoredHistory replaces the runs and ended instances that are already stored with a reference to them. They make up most of a
 // job, and one small request can change 1,000 jobs.
 func (c *Core) dropStoredHistory(j, stored *job.Job) {
 	h := job.History{Runs: overlap(stored.Runs, j.Runs), Ended: overlap(stored.Ended, j.Ended)}

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// maxListedChanges is how many changes the plans for one submission list. A small one can differ from megabytes of stored jobs.
+// maxListedChanges limits the changes that are listed for one submission. Even a small submission can replace megabytes of stored jobs.
 const maxListedChanges = 5000
 
 // Planner says what a submission would do to a state. After each job it calls next, where slow means the same as Output.Slow.

@@ -122,7 +122,7 @@ func (s *State) Apply(c Change) *State {
 	return next
 }
 
-// complete adds to one of the change's jobs what it keeps of the old one.
+// complete returns j with the versions and history that it keeps from old.
 func (c Change) complete(j Job, old *Job) *Job {
 	if kept := c.Kept[j.Name]; j.Versions == nil {
 		j.Versions = old.Versions

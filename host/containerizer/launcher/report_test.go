@@ -55,7 +55,7 @@ func TestReportsTakeTurns(t *testing.T) {
 	})
 }
 
-// The agent waits for a turn before it polls for the record of a guest's end.
+// The agent waits for a turn before it checks whether a guest's exit has been recorded.
 func TestGuestsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -40,7 +40,7 @@ func New(_ context.Context, h sdk.Host, c Config) (*files, error) {
 func (f *files) Resolve(_ context.Context, r secret.ResolveRequest) ([]byte, error) {
 	missing := sdk.Errorf(sdk.NotFound, "role %q has no such secret", r.Role)
 	role := strings.NewReplacer("%", "%25", "/", "%2F").Replace(r.Role)
-	// Look for the exact name first. Windows would also open the folder db for the roles DB, db. and web\..\db.
+	// The name must match exactly. On Windows, "DB", "db." and "web\..\db" would all open the folder "db".
 	folders, err := os.ReadDir(f.Folder)
 	if err != nil {
 		return nil, err
