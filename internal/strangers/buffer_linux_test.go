@@ -2,11 +2,15 @@ package strangers
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // connect returns both ends of a connection through a Queue and a budget for one connection. The client has a tiny receive buffer.
@@ -102,4 +106,99 @@ func TestReceiveBufferDoesNotGrow(t *testing.T) {
 			t.Errorf("the buffer has %d bytes: %v", size, err)
 		}
 	})
+}
+
+// pairs returns a function that opens connections to one Queue.
+func pairs(t testing.TB) func() (client *net.TCPConn, server *sourceConn) {
+	raw, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := Queue(raw, func() int { return 10 })
+	t.Cleanup(func() { _ = l.Close() })
+	return func() (*net.TCPConn, *sourceConn) {
+		dialed, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		accepted, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		client, _ := dialed.(*net.TCPConn)
+		server, _ := accepted.(*sourceConn)
+		t.Cleanup(func() { _, _, _ = server.SetLinger(0), server.Close(), client.Close() })
+		return client, server
+	}
+}
+
+func download(t testing.TB, client, server net.Conn, size int) {
+	go server.Write(make([]byte, size)) //nolint:errcheck // the client would miss the data
+	if _, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, io.LimitReader(client, int64(size)), make([]byte, 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// goSilent reads a long response, so that the kernel lets much data be in flight. Then it drops all packets while the server writes more.
+func goSilent(t testing.TB, client *net.TCPConn, server *sourceConn) {
+	download(t, client, server, 16<<20)
+	raw, _ := client.SyscallConn()
+	_ = raw.Control(func(fd uintptr) {
+		dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+		if err := unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll); err != nil {
+			t.Error(err)
+		}
+	})
+	for backlog(server.TCPConn) <= smallBacklog {
+		_ = server.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
+		_, _ = server.Write(make([]byte, 8<<20))
+	}
+}
+
+func TestFewClientsHaveMuchInFlight(t *testing.T) {
+	t.Parallel()
+	open := pairs(t)
+	for n := range 3 * len(fastLanes{}.conns) {
+		client, server := open()
+		goSilent(t, client, server)
+		const packet = 64 << 10 // the kernel fills the last one, even if that exceeds the buffer
+		if got := backlog(server.TCPConn); n >= len(fastLanes{}.conns) && got > mostUnacked+packet {
+			t.Errorf("the kernel keeps %d bytes for connection %d", got, n)
+		}
+	}
+}
+
+// Connections that are idle or closed make room for others.
+func TestFastLanesAreReused(t *testing.T) {
+	t.Parallel()
+	open := pairs(t)
+	for n := range 4 * len(fastLanes{}.conns) {
+		client, server := open()
+		if n%2 == 0 {
+			download(t, client, server, 1<<20)
+		} else {
+			goSilent(t, client, server)
+			_, _ = server.SetLinger(0), server.Close()
+		}
+		if !slices.Contains(server.fast.conns[:], server) {
+			t.Fatalf("connection %d has no fast lane", n)
+		}
+	}
+}
+
+func BenchmarkDownload(b *testing.B) {
+	for _, silent := range []int{0, len(fastLanes{}.conns)} {
+		b.Run(fmt.Sprint("silent=", silent), func(b *testing.B) {
+			open := pairs(b)
+			for range silent {
+				client, server := open()
+				goSilent(b, client, server)
+			}
+			client, server := open()
+			b.SetBytes(4 << 20)
+			for b.Loop() {
+				download(b, client, server, 4<<20)
+			}
+		})
+	}
 }

@@ -48,6 +48,7 @@ type queue struct {
 	room   func() int
 	most   int // an upper limit, regardless of room
 	rushed int // connections returned from long lines since Accept last yielded
+	fast   fastLanes
 
 	mu      sync.Mutex
 	owners  *owners
@@ -88,7 +89,7 @@ func (q *queue) await() (net.Conn, error) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return withSource(conn, q.owners.source(ends{addrPort(conn.RemoteAddr()), addrPort(conn.LocalAddr())})), nil
+	return q.wrap(conn, q.owners.source(ends{addrPort(conn.RemoteAddr()), addrPort(conn.LocalAddr())})), nil
 }
 
 // next returns the connection whose turn it is. If there is none, empty says whether the kernel had none either.
@@ -110,7 +111,7 @@ func (q *queue) next() (_ net.Conn, empty bool) {
 			if len(own.fds) > fewWaiting {
 				q.rushed++
 			}
-			return withSource(conn, own.source), false
+			return q.wrap(conn, own.source), false
 		}
 	}
 	return nil, taken == 0

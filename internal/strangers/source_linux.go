@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -15,14 +16,19 @@ type sourceConn struct {
 	*net.TCPConn
 
 	from sourceAddr
+	fast *fastLanes
+
+	writing sync.Mutex // protects the rest
+	unacked int        // at least as much as the client has yet to acknowledge; not updated while settled
+	settled bool       // it has a fast lane, or a send buffer of a fixed size
 }
 
-// withSource sets the Source of a TCP connection, and limits its buffers.
-func withSource(c net.Conn, source string) net.Conn {
+// wrap sets the Source of a TCP connection, and limits its buffers.
+func (q *queue) wrap(c net.Conn, source string) net.Conn {
 	tcp, _ := c.(*net.TCPConn)
 	from, _ := c.RemoteAddr().(*net.TCPAddr)
 	limitBuffers(tcp)
-	return &sourceConn{tcp, sourceAddr{from, source, tcp}}
+	return &sourceConn{TCPConn: tcp, from: sourceAddr{from, source, tcp}, fast: &q.fast}
 }
 
 // RemoteAddr implements net.Conn.
