@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -47,7 +48,14 @@ func startAndEnd(t *testing.T, launch func(*cluster.Framework, []*mesos.TaskInfo
 // The agent can't spread out exits that it doesn't cause. They cost the most in task groups.
 func TestManyTasksExitTogether(t *testing.T) {
 	c := start(t, cluster.Site{Resources: roomForMany})
-	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
+	b := newBystander(t, c)
+	// The exits keep the CPUs busy, and the kernel shares them in proportion to the requests. This agent offers far more CPUs than it has, so
+	// the bystander's usual request would give its processes almost no time. A tenth of the agent is 0.2 CPUs on a machine with two.
+	b.framework.StepBack()
+	b.framework.LaunchIn(b.executor.Info, cluster.Shell("share", "", cluster.Resources(cluster.Scalar("cpus", 10), cluster.Scalar("mem", 32))))
+	b.executor.Await(executorv1.Event_LAUNCH)
+	b.framework.StepAside()
+	f := cluster.Subscribe(t, c, as(mallory))
 	gate, err := os.Create(filepath.Join(c.Dir, "gate"))
 	if err != nil {
 		t.Fatal(err)
