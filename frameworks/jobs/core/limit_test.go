@@ -2,7 +2,9 @@ package core
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -62,4 +64,43 @@ func TestJobsAndInstancesShareMemory(t *testing.T) {
 		w.contains(err, "a team can have 64 MiB")
 	}
 	newWorld(t).submit("%s", spec("a", port, "")+spec("b", port, "")+spec("c", port, ""))
+}
+
+// Short items take many times more memory than JSON.
+func TestListsAndMapsCountAsTheirMemory(t *testing.T) { //nolint:paralleltest // it measures the process
+	list := func(item string) string { return "[" + strings.Repeat(item+",", 16) + item + "]" } // one more than a power of two
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc) //nolint:gosec // it fits
+	}
+	w := newWorld(t)
+	measure := func(fields string) (taken, counted int) {
+		before, versions := heap(), make([]*job.Version, 200)
+		for n := range versions {
+			versions[n] = &job.Version{}
+			w.must(json.Unmarshal([]byte(`{"name": "a", `+fields+`}`), &versions[n].Spec))
+			w.must(versions[n].Spec.Normalize())
+		}
+		return (heap() - before) / len(versions), sizeOf(versions) / len(versions)
+	}
+	const plain = `"task": {"command": "x"}`
+	measure(plain) // fills the caches of package json
+	plainTaken, plainCounted := measure(plain)
+	for name, fields := range map[string]string{
+		"constraints": plain + `, "constraint": ` + list(`{"attribute": "a", "is": "b"}`),
+		"affinities":  plain + `, "affinity": ` + list(`{"attribute": "a", "is": "b"}`),
+		"downloads":   `"task": {"command": "x", "fetch": ` + list(`{}`) + `}`,
+		"secrets":     `"task": {"command": "x", "secret": ` + list(`{"env": "A"}`) + `}`,
+		"volumes":     `"task": {"command": "x", "volume": ` + list(`{"path": "a", "name": "b", "options": {"": ""}}`) + `}`,
+		"texts":       `"task": {"command": "x", "networks": ` + list(`""`) + `}, "spread": ` + list(`""`),
+		"maps":        `"task": {"command": "x", "env": {"A": ""}, "labels": {"": ""}, "files": {"": ""}, "env_aliases": {"A": ""}}`,
+	} {
+		taken, counted := measure(fields)
+		if taken, counted = taken-plainTaken, counted-plainCounted; taken > counted*5/4 {
+			t.Errorf("%s: they add %d bytes to a version, but count as %d", name, taken, counted)
+		}
+	}
 }

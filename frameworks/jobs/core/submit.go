@@ -192,25 +192,42 @@ func (e *entry) remember(v *job.Version) {
 func sizeOf(versions []*job.Version) (size int) {
 	for n := 0; n < len(versions) && size <= maxHistory; n++ {
 		data, _ := json.Marshal(versions[n]) // valid jobs can be encoded
-		size += len(data) + itemSize*itemsOf(&versions[n].Spec)
+		size += len(data) + overheadOf(reflect.ValueOf(&versions[n].Spec)) + itemSize*len(versions[n].Secrets)
 	}
 	return size
 }
 
-// itemSize is about how many bytes an item of a list or a map takes in memory, even if it has only three in JSON.
-const itemSize = 64
+const (
+	// itemSize is about how many bytes an item of a list or a map takes in memory, even if it has only three in JSON.
+	itemSize = 64
+	// mapSize is for the map itself. Even the smallest has room for eight items.
+	mapSize = 256
+)
 
-// itemsOf counts the items of the lists and maps that can have thousands.
-func itemsOf(s *job.Spec) int {
-	t := &s.Task
-	n := len(s.Meta) + len(t.Args) + len(t.Env) + len(t.Labels) + len(t.DockerParameters)
-	for _, v := range t.Volumes {
-		n += len(v.Options)
+// overheadOf estimates the memory of all lists and maps in a value, without their text. It uses reflection so that no field is left out.
+func overheadOf(v reflect.Value) (size int) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		size = overheadOf(v.Elem())
+	case reflect.Struct:
+		for n := range v.NumField() {
+			size += overheadOf(v.Field(n))
+		}
+	case reflect.Slice:
+		each := max(itemSize, 2*int(v.Type().Elem().Size())) // a decoded list can be half empty
+		for n := range v.Len() {
+			size += each + overheadOf(v.Index(n))
+		}
+	case reflect.Map:
+		if v.Len() > 0 {
+			size = mapSize
+		}
+		for items := v.MapRange(); items.Next(); {
+			size += itemSize + overheadOf(items.Value())
+		}
+	default:
 	}
-	if t.Ready != nil {
-		n += len(t.Ready.Statuses)
-	}
-	return n
+	return size
 }
 
 func (c *Core) job(name string) (*entry, error) {
