@@ -55,7 +55,7 @@ func resolve(group, id string) string {
 
 // below reports whether an app or a group is in a group, directly or not.
 func below(id, group string) bool {
-	return id != group && strings.HasPrefix(id, strings.TrimSuffix(group, "/")+"/")
+	return id != group && strings.HasPrefix(id, prefixOf(group))
 }
 
 // lineage returns an ID and those of the groups that it's in, without the root.

@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"encoding/json"
-	"maps"
 	"math"
 	"net/http"
 	"path"
@@ -20,69 +19,91 @@ func groupsIn(notes map[string]string) map[string][]string {
 	groups := map[string][]string{}
 	for name, text := range notes {
 		if id, ok := strings.CutPrefix(name, groupNote); ok {
-			dependencies := []string{}
-			_ = json.Unmarshal([]byte(text), &dependencies) // only this package writes them
-			groups[id] = dependencies
+			groups[id] = dependenciesIn(text)
 		}
 	}
 	return groups
 }
 
+func dependenciesIn(note string) (dependencies []string) {
+	_ = json.Unmarshal([]byte(note), &dependencies) // only this package writes them
+	return dependencies
+}
+
+// group has the apps and notes of a group and of all groups below it. Each can be 60 levels deep, so a whole tree could have 250,000
+// groups. That's why inner groups are only made while they're written.
 type group struct {
-	id, version  string
-	apps         []*job.Job
-	groups       []*group
-	dependencies []string
+	id string
+	// members is sorted by prefix, so the members of each inner group are next to each other.
+	members []member
+}
+
+// member is an app, or the note of a group.
+type member struct {
+	prefix  string // of the group that it's directly in
+	app     *job.Job
+	version string
+}
+
+// prefixOf returns what the IDs in a group begin with.
+func prefixOf(group string) string { return strings.TrimSuffix(group, "/") + "/" }
+
+// group returns the group with an ID, or nil.
+func (c *call) group(id string) *group {
+	members := each(c.apps(id), func(j *job.Job) member { return member{prefixOf(path.Dir("/" + j.Name)), j, stamp(j.Current().Time)} })
+	for name := range c.state.Notes {
+		if noted, ok := strings.CutPrefix(name, groupNote); ok && (noted == id || below(noted, id)) {
+			members = append(members, member{prefix: prefixOf(noted)})
+		}
+	}
+	if len(members) == 0 && id != "/" {
+		return nil
+	}
+	slices.SortStableFunc(members, func(a, b member) int { return strings.Compare(a.prefix, b.prefix) })
+	return &group{id, members}
+}
+
+// split returns the apps and the groups that are directly in g.
+func (g *group) split() (apps []*job.Job, groups []*group) {
+	prefix, first := prefixOf(g.id), 0
+	for n, m := range g.members {
+		if end := strings.IndexByte(m.prefix[len(prefix):], '/'); end >= 0 {
+			if id := m.prefix[:len(prefix)+end]; len(groups) == 0 || groups[len(groups)-1].id != id {
+				groups, first = append(groups, &group{id: id}), n
+			}
+			groups[len(groups)-1].members = g.members[first : n+1]
+		} else if m.app != nil {
+			apps = append(apps, m.app)
+		}
+	}
+	slices.SortFunc(groups, func(a, b *group) int { return strings.Compare(a.id, b.id) })
+	return apps, groups
 }
 
 func (c *call) describe(g *group) object {
+	apps, groups := g.split()
 	o := object{
-		"id": g.id, "apps": lazily(g.apps, c.statusOf), "groups": lazily(g.groups, c.describe), "pods": []object{},
-		"dependencies": append([]string{}, g.dependencies...),
+		"id": g.id, "apps": lazily(apps, c.statusOf), "groups": lazily(groups, c.describe), "pods": []object{},
+		"dependencies": append([]string{}, dependenciesIn(c.state.Notes[groupNote+g.id])...),
 	}
-	if g.version != "" {
-		o["version"] = g.version
+	version := ""
+	for _, m := range g.members {
+		version = max(version, m.version)
+	}
+	if version != "" {
+		o["version"] = version
 	}
 	return o
-}
-
-// tree returns all groups by ID, without their apps.
-func (c *call) tree() map[string]*group {
-	noted, tree := groupsIn(c.state.Notes), map[string]*group{}
-	ids := slices.AppendSeq(each(c.apps("/"), func(j *job.Job) string { return path.Dir("/" + j.Name) }), maps.Keys(noted))
-	slices.Sort(ids)
-	var add func(id string) *group
-	add = func(id string) *group {
-		if tree[id] == nil {
-			tree[id] = &group{id: id, dependencies: noted[id]}
-			if id != "/" {
-				parent := add(path.Dir(id))
-				parent.groups = append(parent.groups, tree[id])
-			}
-		}
-		return tree[id]
-	}
-	for _, id := range append(ids, "/") {
-		add(id)
-	}
-	return tree
 }
 
 func noGroup(id string) error { return refuse(http.StatusNotFound, "Group '%s' does not exist", id) }
 
 func (c *call) getGroup() (any, error) {
-	tree := c.tree()
-	if tree[c.id] == nil {
+	g := c.group(c.id)
+	if g == nil {
 		return nil, noGroup(c.id)
 	}
-	for _, j := range c.apps(c.id) {
-		g := tree[path.Dir("/"+j.Name)]
-		g.apps = append(g.apps, j)
-		for _, id := range append(lineage(g.id), "/") {
-			tree[id].version = max(tree[id].version, stamp(j.Current().Time))
-		}
-	}
-	return c.describe(tree[c.id]), nil
+	return c.describe(g), nil
 }
 
 // groupUpdate describes a group. The lists that it has replace those of the group; the others stay.
@@ -104,7 +125,7 @@ func (c *call) updateGroup() (any, error) {
 	if creating || c.id == "/" {
 		c.id = resolve(c.id, u.ID)
 	}
-	switch exists := c.tree()[c.id] != nil; {
+	switch exists := c.group(c.id) != nil; {
 	case creating && exists, c.app(c.id) != nil:
 		return nil, refuse(http.StatusConflict, "%s already exists; use PUT to change it", c.id)
 	case u.Version != "" && u.Apps == nil && u.Groups == nil:
@@ -198,7 +219,7 @@ func (c *call) removeOthers(ch *change, described map[string]*groupUpdate) {
 }
 
 func (c *call) deleteGroup() (any, error) {
-	if c.tree()[c.id] == nil {
+	if c.group(c.id) == nil {
 		return nil, noGroup(c.id)
 	}
 	ch := newChange()
