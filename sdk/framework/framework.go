@@ -26,6 +26,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -67,7 +68,8 @@ type Handlers struct {
 	Update func(*mesos.TaskStatus)
 	// Operation is called for each status update of an operation that has an ID.
 	Operation func(*mesos.OperationStatus)
-	// Event gets the events that have no other handler, except for HEARTBEAT and ERROR.
+	// Event gets the events that have no other handler, except for HEARTBEAT and ERROR. If the handlers fall behind by 16 MiB of
+	// messages from executors, further messages are dropped.
 	Event func(*scheduler.Event)
 	// Rejected is called for a call that the master didn't take, and that isn't repeated. The tasks and operations of such an
 	// ACCEPT also get an update, and its offers are declined.
@@ -87,6 +89,7 @@ type Framework struct {
 	calls    *queue[*scheduler.Call]
 	acks     *queue[*scheduler.Call]
 	inbox    *queue[func()] // what Run's goroutine has to do
+	unread   atomic.Int64   // the size of the executors' messages in inbox
 
 	mu        sync.Mutex
 	subscribe *scheduler.Call_Subscribe // for the next subscription
@@ -182,9 +185,31 @@ func (f *Framework) receive(ctx context.Context, s *Subscription) error {
 		if err != nil {
 			return err
 		}
-		if e.GetType() != scheduler.Event_HEARTBEAT {
-			f.inbox.push(func() { f.handle(e) })
-		}
+		f.enqueue(e)
+	}
+}
+
+const (
+	// maxUnread limits the executors' messages that wait for a handler, in bytes. Nothing else slows down an executor, and Mesos
+	// doesn't promise to deliver messages.
+	maxUnread = 16 << 20
+	// messageOverhead is about how much memory an empty message takes.
+	messageOverhead = 512
+)
+
+// enqueue passes an event on to Run's goroutine.
+func (f *Framework) enqueue(e *scheduler.Event) {
+	switch {
+	case e.GetType() == scheduler.Event_HEARTBEAT:
+	case e.GetType() != scheduler.Event_MESSAGE:
+		f.inbox.push(func() { f.handle(e) })
+	case f.unread.Load() < maxUnread:
+		size := int64(messageOverhead + proto.Size(e))
+		f.unread.Add(size)
+		f.inbox.push(func() {
+			f.handle(e)
+			f.unread.Add(-size)
+		})
 	}
 }
 
