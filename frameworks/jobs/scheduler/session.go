@@ -221,12 +221,18 @@ func (s *session) handlers() framework.Handlers {
 				s.framework.Acknowledge(status) // another update follows, and waits for this
 				return
 			}
+			status.Data = nil // it can have megabytes, and isn't used
 			s.post(func() {
 				s.core.Update(status)
 				s.updates = append(s.updates, status)
 			})
 		},
-		Event: func(e *calls.Event) { s.post(func() { s.handle(e) }) },
+		Event: func(e *calls.Event) {
+			// Jobs have no executors, but whoever has the team's secret can take over the framework for a moment, and launch one.
+			if e.Message == nil {
+				s.post(func() { s.handle(e) })
+			}
+		},
 	}
 }
 

@@ -1,0 +1,21 @@
+package scheduler
+
+import (
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+// The inbox has room for 1,000 events, whatever their size.
+func TestDataOfExecutorsIsNotQueued(t *testing.T) {
+	t.Parallel()
+	s, data := &session{inbox: make(chan func(), inboxSize)}, []byte("data")
+	if s.handlers().Event(&calls.Event{Message: &calls.Event_Message{Data: data}}); len(s.inbox) > 0 {
+		t.Error("a message was queued")
+	}
+	status := &mesos.TaskStatus{State: mesos.TaskState_TASK_RUNNING.Enum(), Data: data}
+	if s.handlers().Update(status); len(s.inbox) != 1 || status.Data != nil {
+		t.Errorf("%d events are queued, with the data %q", len(s.inbox), status.Data)
+	}
+}
