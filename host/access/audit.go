@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"strconv"
@@ -10,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // maxText is the maximum length of a text in a record, in bytes. Clients can send texts of any length.
@@ -122,15 +121,4 @@ func ID(id string) string {
 		return strconv.Quote(short(id))
 	}
 	return id
-}
-
-// maxListed is how many items a record lists.
-const maxListed = 5
-
-// List joins the first few items for a record and says how many more there are: a call may launch 100,000 tasks.
-func List(all []string) string {
-	if len(all) <= maxListed {
-		return strings.Join(all, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
 }

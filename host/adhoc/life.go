@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // maxFailure limits the text of End.Failure, in bytes. An image can make it long.

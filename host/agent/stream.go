@@ -11,10 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/wirecheck"
 	"github.com/mezzo-cluster/mezzo/host/work"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

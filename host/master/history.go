@@ -3,7 +3,7 @@ package master
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // A principal's completed tasks get only the memory that its frameworks, tasks and open requests don't use, so that the total stays within

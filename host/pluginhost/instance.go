@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/cgroup"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/process"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake/clientcert"
 )

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/process"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // A plugin may log this many lines per second and in one burst. The rest is dropped and counted, so that a plugin gone

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/web/census"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

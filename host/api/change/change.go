@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // Master gives access to the state machine. It must be safe for concurrent use.
@@ -105,7 +106,7 @@ func (s *Sender) Send(ctx context.Context, c Change) error {
 	}
 	if c.Object != "" {
 		s.audit.Record(ctx, access.Entry{
-			Principal: c.Who, Address: c.Address, Action: c.Name, Object: c.Object, Denied: access.List(decision.Denied),
+			Principal: c.Who, Address: c.Address, Action: c.Name, Object: c.Object, Denied: excerpt.List(decision.Denied),
 			Revision: decision.Revision, Told: decision.Refusal == nil || endpoint.IsForbidden(decision.Refusal),
 		})
 	}

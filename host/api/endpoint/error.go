@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // Error is an HTTP error response: a status and one line of text.

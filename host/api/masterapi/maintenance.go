@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/view"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/maintenance"
@@ -179,7 +180,7 @@ func (l *machineList) target(action master.MaintenanceAction, needs authorizer.A
 		pages = append(pages, view.Permission{Action: needs, Objects: objects})
 	}
 	return &target{
-		name: "machines " + cmp.Or(access.List(names), "(none)"), needs: pages,
+		name: "machines " + cmp.Or(excerpt.List(names), "(none)"), needs: pages,
 		event: func(_ string, reply master.ReplyID) master.Event {
 			return master.ChangeMaintenance{Action: action, Machines: l.machines, Reply: reply}
 		},

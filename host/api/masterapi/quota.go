@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/view"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/quota"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -61,7 +62,7 @@ func rolesTarget(action authorizer.Action, changes map[string]string, plan func(
 		need.Objects, names[i] = append(need.Objects, &access.Role{Name: role}), fmt.Sprintf("role %s (%s)", access.ID(role), changes[role])
 	}
 	return &target{
-		name: access.List(names), needs: []view.Permission{need},
+		name: excerpt.List(names), needs: []view.Permission{need},
 		plan: func(s *master.State) (err error) {
 			ev, err = plan(s)
 			return err

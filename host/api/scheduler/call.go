@@ -7,6 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -166,7 +167,7 @@ func launched(call *scheduler.Call) string {
 		}
 	}
 	if len(others) > 0 {
-		return framework(call) + " tasks " + access.List(ids) + " operations " + access.List(others)
+		return framework(call) + " tasks " + excerpt.List(ids) + " operations " + excerpt.List(others)
 	}
-	return framework(call) + " tasks " + access.List(ids)
+	return framework(call) + " tasks " + excerpt.List(ids)
 }

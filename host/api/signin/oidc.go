@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/access/bearer"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 const (

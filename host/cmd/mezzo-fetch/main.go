@@ -12,8 +12,8 @@ import (
 	"os"
 	"sync"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 func main() {

@@ -3,7 +3,7 @@ package linkv1
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
 	"github.com/mezzo-cluster/mezzo/host/timing"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/allocatorconv"

@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authorizerconv"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 

@@ -21,8 +21,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
-	"github.com/mezzo-cluster/mezzo/host/excerpt"
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // Pull makes sure that all layers of an image are in the store, and passes the image to deliver. The layers may be removed as soon

@@ -1,0 +1,27 @@
+// Package excerpt shortens long texts and lists. It uses only the standard library.
+package excerpt
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Of returns the text if it has at most that many bytes. Otherwise it returns the beginning, followed by "...". No character
+// is cut in two.
+func Of(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	return strings.ToValidUTF8(text[:most], "") + "..."
+}
+
+// maxListed is how many items List shows.
+const maxListed = 5
+
+// List joins the first few items for a log line, and says how many more there are: a call may launch 100,000 tasks.
+func List(all []string) string {
+	if len(all) <= maxListed {
+		return strings.Join(all, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
+}
