@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -113,9 +115,18 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 	}
 	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
 	if err == nil {
-		t.Log.Info("jobs submitted", "principal", s.Author, "versions", r.Versions, "stop", s.Stop, "kill", s.Kill, "secrets", len(s.Secrets))
+		t.logSubmission(s, r)
 	}
 	return r, err
+}
+
+func (t *Team) logSubmission(s job.Submission, r job.Receipt) {
+	var versions []string
+	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
+		versions = append(versions, fmt.Sprintf("%s:%d", name, r.Versions[name]))
+	}
+	t.Log.Info("jobs submitted", "principal", s.Author,
+		"versions", excerpt.List(versions), "stop", excerpt.List(s.Stop), "kill", excerpt.List(s.Kill), "secrets", len(s.Secrets))
 }
 
 // Plan says what Submit would do.
