@@ -49,8 +49,8 @@ func Check(t *testing.T, s Server) {
 	for name, settings := range map[string]*tls.Config{"plain": nil, "TLS": client()} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := start(t, s, settings != nil)
-				r.requests(settings)
+				r := start(t, s, settings)
+				r.requests()
 				if settings != nil {
 					r.handshakes()
 				}
@@ -68,13 +68,14 @@ type rig struct {
 	Server
 
 	t        *testing.T
+	settings *tls.Config // of an ordinary client; nil without TLS
 	listener *Listener
 	conns    sync.Map // the contexts of the server's connections, by connection
 }
 
-func start(t *testing.T, s Server, secure bool) *rig {
-	r := &rig{Server: s, t: t, listener: Listen()}
-	server := s.Start(t, r.listener, secure, http.HandlerFunc(r.handle))
+func start(t *testing.T, s Server, settings *tls.Config) *rig {
+	r := &rig{Server: s, t: t, settings: settings, listener: Listen()}
+	server := s.Start(t, r.listener, settings != nil, http.HandlerFunc(r.handle))
 	synctest.Wait()
 	connContext, connState := server.ConnContext, server.ConnState
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
@@ -112,36 +113,36 @@ func (r *rig) request(s shape, handler, credentials string) string {
 		"\r\n" + s.fields + "\r\n"
 }
 
-func (r *rig) requests(settings *tls.Config) {
+func (r *rig) requests() {
 	first := r.request(shape{}, "answer", Credentials)
-	if answer := r.ask(settings, first); !strings.Contains(answer, " 200 ") {
-		r.t.Fatalf("an ordinary request gets %q", answer)
-	}
 	for _, s := range shapes() {
 		for _, at := range stages() {
 			if at.body && s.body == "" {
 				continue
 			}
 			name := s.name + ", " + at.name
-			r.measure(name, settings, at.text(first, r.request(s, at.handler, Credentials), s.body), at.reads)
+			r.measure(name, r.settings, at.text(first, r.request(s, at.handler, Credentials), s.body), at.reads)
 			if at.stranger {
-				r.measure(name+", stranger", settings, at.text(first, r.request(s, at.handler, "none"), s.body), at.reads)
+				r.measure(name+", stranger", r.settings, at.text(first, r.request(s, at.handler, "none"), s.body), at.reads)
 			}
 		}
 	}
 }
 
-// ask returns the first line of the answer to a request.
-func (r *rig) ask(settings *tls.Config, request string) string {
+// signIn makes an ordinary request, and waits until the server is done with it. A server may check credentials again from time to time.
+// During a measurement, any number of connections would do that at once, and leave stopped timers and unused stacks behind.
+func (r *rig) signIn() {
+	defer synctest.Wait()
 	raw := r.listener.Dial()
 	defer raw.Close()
 	conn := raw
-	if settings != nil {
-		conn = tls.Client(raw, settings)
+	if r.settings != nil {
+		conn = tls.Client(raw, r.settings)
 	}
-	_, _ = io.WriteString(conn, request)
-	line, _ := bufio.NewReader(conn).ReadString('\n')
-	return line
+	_, _ = io.WriteString(conn, r.request(shape{}, "answer", Credentials))
+	if answer, _ := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(answer, " 200 ") {
+		r.t.Fatalf("an ordinary request gets %q", answer)
+	}
 }
 
 func (r *rig) handshakes() {
@@ -157,6 +158,7 @@ func (r *rig) handshakes() {
 
 // measure compares the memory of connections that have sent text with the amount that httpconn counts. The clock doesn't advance meanwhile.
 func (r *rig) measure(name string, settings *tls.Config, text string, reads bool) {
+	r.signIn()
 	before, clients := live(), make([]net.Conn, each)
 	for i := range clients {
 		clients[i] = r.listener.Dial()
