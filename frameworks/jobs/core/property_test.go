@@ -36,7 +36,7 @@ func TestUpdatesKeepTheirLimits(t *testing.T) {
 	})
 }
 
-// After any history, jobs become what was submitted last, and stopping them leaves nothing.
+// After any history, jobs become what was submitted last, and stopping them leaves nothing. The store always has what the core has.
 func TestJobsConverge(t *testing.T) {
 	t.Parallel()
 	names := []string{"web", "all", "work"}
@@ -50,7 +50,15 @@ func TestJobsConverge(t *testing.T) {
 				w.web(pick(t, 0, 1, 4), pick(t, "v1", "v2", "liar", "sick"), pick(t, "", `update { strategy = "blue-green" }`, `update { strategy = "canary" }`,
 					`update { auto_rollback = false }`, `rebalance = true`, `constraint "rack" { max_per = 1 }`))
 			},
-			"others":   func(t *rapid.T) { others(pick(t, "v1", "v2", "false"), pick(t, "true", "false", "endless")) },
+			"others": func(t *rapid.T) { others(pick(t, "v1", "v2", "false"), pick(t, "true", "false", "endless")) },
+			"burst": func(t *rapid.T) { // several changes in one step, which can push versions and runs out of the history
+				s := w.parse(`job "work" { type = "batch"; count = 3; task { command = "true" } }`)
+				s.Restart, s.Secrets = true, map[string][]byte{"s": []byte(pick(t, "", "a", "b"))}
+				for range pick(t, 2, keptVersions/2) {
+					w.Submit(s)
+				}
+			},
+			"compact":  func(*rapid.T) { w.compact() },
 			"rollback": func(t *rapid.T) { w.Rollback(pick(t, names...), pick(t, 0, 1, 2), "") },
 			"promote":  func(*rapid.T) { w.Promote("web") },
 			"stop": func(t *rapid.T) {
@@ -63,7 +71,7 @@ func TestJobsConverge(t *testing.T) {
 					w.report(pick(t, sorted(w.tasks)...).Instance.ID, pick(t, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_GONE), nil)
 				}
 			},
-			"": func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1, 8)) },
+			"": func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1, 8)); w.checkStore() },
 		})
 		for n := range w.machines {
 			w.machines[n].Draining, w.machines[n].Closed = false, false
@@ -71,6 +79,7 @@ func TestJobsConverge(t *testing.T) {
 		w.web(3, "last", "")
 		others("last", "true")
 		w.pass(70)
+		w.checkStore()
 		w.equal([]any{w.serving("web"), w.serving("all"), w.state.Job("work").LastRun().Phase, len(w.tasks)}, "[map[last:3] map[last:3] succeeded 6]")
 		w.done(w.Submit(job.Submission{Stop: names, Purge: true}))
 		w.pass(7)

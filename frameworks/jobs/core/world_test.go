@@ -221,6 +221,25 @@ func (w *world) checkCommitted() {
 	}
 }
 
+// checkStore checks that the next leader would have the same jobs, instances and secrets as this core.
+func (w *world) checkStore() {
+	describe := func(c *Core) string {
+		data, err := json.Marshal([]any{c.jobs, c.instances, fmt.Sprint(c.secrets)})
+		w.must(err)
+		return string(data)
+	}
+	w.Helper()
+	w.equal(describe(New(w.state, "")), describe(w.Core))
+}
+
+// compact replaces the state with one that is read from a snapshot.
+func (w *world) compact() {
+	var snapshot job.Change
+	data, _ := json.Marshal(w.state.Export())
+	w.must(json.Unmarshal(data, &snapshot))
+	w.state = job.NewState().Apply(snapshot)
+}
+
 // keep checks from now on that web has enough instances that serve, and not too many tasks.
 func (w *world) keep(least, most int) {
 	w.always = func() {
