@@ -110,6 +110,9 @@ func (d *deployment) clone() *deployment {
 	return &deployment{id: d.id, version: d.version, actions: d.actions, open: slices.Clone(d.open)}
 }
 
+// size returns how many apps the deployment takes memory for. It never shrinks.
+func (d *deployment) size() int { return max(len(d.actions), cap(d.open)) }
+
 func (d *deployment) setOpen(name string, open bool) {
 	switch at, found := slices.BinarySearch(d.open, name); {
 	case open && !found:

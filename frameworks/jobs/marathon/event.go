@@ -47,6 +47,8 @@ type stream struct {
 	end      context.CancelFunc
 	// deployments has those whose end the client hasn't been told.
 	deployments map[string]*deployment
+	// followed is the sum of their sizes.
+	followed int
 	// unsent has the events from the current turn.
 	unsent []event
 }
@@ -118,7 +120,7 @@ func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	defer end()
 	changes := s.team.Events(ctx)
 	out := &stream{server: s, w: w, kinds: r.URL.Query()["event_type"], requests: make(chan event, backlog), end: end}
-	out.inTurn(func() { out.deployments = underWay(s.sharedDeployments(s.team.State())) })
+	out.inTurn(func() { out.start(s.team.State()) })
 	s.streams.Store(out, nil)
 	defer s.streams.Delete(out)
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -140,6 +142,14 @@ func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// start follows the deployments that are under way.
+func (s *stream) start(state *job.State) {
+	s.deployments = underWay(s.server.sharedDeployments(state))
+	for _, d := range s.deployments {
+		s.followed += d.size()
+	}
+}
+
 func (s *stream) send(e event) {
 	if e.kind != "" && len(s.kinds) > 0 && !slices.Contains(s.kinds, e.kind) {
 		return
@@ -158,7 +168,7 @@ func (s *stream) translate(state *job.State, e job.Event) {
 	case e.Instance != nil:
 		s.taskChanged(j, e)
 	case s.server.abandoned(state, e.Deployment.ID):
-		delete(s.deployments, e.Deployment.ID)
+		s.forget(e.Deployment.ID)
 	case e.Deployment.Phase.Active():
 		s.began(state, e)
 	default:
@@ -187,23 +197,25 @@ func (s *stream) taskChanged(j *job.Job, e job.Event) {
 // began notes that a job takes part in a deployment. All its jobs do so before the first one is done.
 func (s *stream) began(state *job.State, e job.Event) {
 	id := e.Deployment.ID
-	if s.deployments[id] == nil {
-		d := cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time)}).clone()
+	d := s.deployments[id]
+	if d == nil {
+		d = cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time)}).clone()
 		s.deployments[id] = d
 		s.add("deployment_info", e.Time, d.event())
-		if s.followed() > maxFollowed {
+		if s.followed += d.size(); s.followed > maxFollowed {
 			s.hangUp()
 		}
 	}
-	s.deployments[id].setOpen(e.Job, true)
+	before := d.size()
+	d.setOpen(e.Job, true)
+	s.followed += d.size() - before
 }
 
-// followed returns how many apps the stream's deployments take memory for.
-func (s *stream) followed() (n int) {
-	for _, d := range s.deployments {
-		n += max(len(d.actions), cap(d.open))
+func (s *stream) forget(id string) {
+	if d := s.deployments[id]; d != nil {
+		s.followed -= d.size()
+		delete(s.deployments, id)
 	}
-	return n
 }
 
 // ended notes that a job's part in a deployment is over.
@@ -213,7 +225,7 @@ func (s *stream) ended(e job.Event) {
 		return
 	}
 	if d.setOpen(e.Job, false); len(d.open) == 0 {
-		delete(s.deployments, d.id)
+		s.forget(d.id)
 	}
 	switch {
 	case d.failed:

@@ -87,6 +87,28 @@ func TestStreamsFollowOnlySoManyApps(t *testing.T) {
 	}
 }
 
+// However a stream learns of a deployment, and however it ends, it no longer counts afterwards.
+func TestStreamsCountWhatTheyFollow(t *testing.T) {
+	t.Parallel()
+	early, _ := manyDeployments(1)
+	state, events := manyDeployments(3)
+	events = append(events, job.Event{Job: "purged", Deployment: job.Deployment{ID: "unknown", Phase: job.Running}})
+	out := &stream{server: &server{}}
+	out.start(early)
+	for _, e := range events {
+		out.translate(state, e)
+	}
+	most := out.followed
+	state = state.Apply(job.Change{Notes: map[string]string{abandonedNote: "of-app1"}})
+	for _, e := range slices.Concat(events, events) {
+		e.Deployment.Phase = job.Succeeded
+		out.translate(state, e)
+	}
+	if most != len(events) || out.followed != 0 {
+		t.Errorf("the stream has counted %d apps, and %d after their deployments", most, out.followed)
+	}
+}
+
 // watchedWriter calls a function for each write.
 type watchedWriter struct {
 	http.ResponseWriter
