@@ -143,6 +143,15 @@ func TestDiff(t *testing.T) {
 	}
 }
 
+func TestDiffCutsLongNames(t *testing.T) {
+	t.Parallel()
+	name := strings.Repeat("A", 1000)
+	got := Diff(&Version{}, &Version{Spec: Spec{Task: Task{Env: map[string]string{name: "1"}}}})
+	if want := []string{("task.env." + name)[:200] + `: none -> "1"`}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestApply(t *testing.T) {
 	t.Parallel()
 	describe := func(s *State) string {

@@ -1,0 +1,27 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The jobs of a submission share the limit.
+func TestPlansListOnlySoManyChanges(t *testing.T) {
+	t.Parallel()
+	jobs := func(arg string) (text string) {
+		for n, args := range []int{2500, 2499, 3, 2, 0} {
+			text += fmt.Sprintf(`job "%d" { count = 0; task { args = ["x"%s] } }`, n, strings.Repeat(`, "`+arg+`"`, args))
+		}
+		return text
+	}
+	w := newWorld(t)
+	w.submit("%s", jobs("old"))
+	plans, err := w.Planner()(w.state, w.parse(jobs("new")), func(bool) error { return nil })
+	w.must(err)
+	w.equal([]int{len(plans[0].Changes), len(plans[1].Changes), len(plans[2].Changes)}, "[2500 2499 2]")
+	w.equal(
+		[][]string{plans[2].Changes, plans[3].Changes, plans[4].Changes},
+		`[[task.args[1]: "old" -> "new" (changes not shown: 2)] [(changes not shown: 2)] []]`,
+	)
+}
