@@ -141,14 +141,18 @@ func TestMemoryOfTeams(t *testing.T) {
 
 // planAgainst stores as many large jobs as fit, and asks several times at once what would change if they were small.
 func planAgainst(v victim, fields string) {
-	var small []string
+	var names, small []string
 	for n := 0; v.submit(fmt.Sprint(n), 10, `"count":0,`+fields); n++ {
 		for i := range 10 {
-			small = append(small, fmt.Sprintf(`{"name":"%d-%d","count":0,"task":{"command":"x"}}`, n, i))
+			names = append(names, fmt.Sprintf(`"%d-%d"`, n, i))
 		}
 	}
-	if len(small) < 100 {
-		v.Fatalf("only %d jobs were accepted", len(small))
+	if len(names) < 100 {
+		v.Fatalf("only %d jobs were accepted", len(names))
+	}
+	v.send("POST", "/v1/jobs", `{"purge":true,"stop":[`+strings.Join(names[:10], ",")+`]}`) // the small versions need room, too
+	for _, name := range names[10:] {
+		small = append(small, `{"name":`+name+`,"count":0,"task":{"command":"x"}}`)
 	}
 	body := `{"jobs":[` + strings.Join(small, ",") + `]}`
 	request := fmt.Sprintf("POST /v1/plan HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
