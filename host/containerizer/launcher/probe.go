@@ -64,12 +64,17 @@ func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Prob
 		result.Outcome, result.Message = containerizer.ProbeSkipped, err.Error()
 	case ctx.Err() != nil:
 		result.Outcome, result.Message = containerizer.ProbeTimedOut, fmt.Sprintf("timed out after %v", p.Timeout)
-	case errors.Is(err, errNoProbe), errors.Is(err, probe.ErrBusy), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+	case errors.Is(err, errNoProbe), errors.Is(err, probe.ErrBusy), lacksSocket(err):
 		result.Outcome, result.Message = containerizer.ProbeSkipped, err.Error()
 	default:
 		result.Outcome, result.Message = containerizer.ProbeFailed, err.Error()
 	}
 	return result
+}
+
+// lacksSocket reports whether an error means that no descriptor or no port was left for a connection. Other tasks can cause that.
+func lacksSocket(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 func (l *Launcher) probeNetwork(ctx context.Context, c *container, p containerizer.Probe) (int, error) {
