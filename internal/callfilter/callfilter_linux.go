@@ -31,8 +31,11 @@ const (
 	// Counters is the call that opens performance events. No cgroup counts their buffers: each process can have as much as its
 	// RLIMIT_MEMLOCK, which a task can choose.
 	Counters
-	// Delegations is the call that takes a delegation on a file or folder. The agent would wait 45 seconds to delete or move each of them.
-	Delegations
+	// Delays are the calls that make others wait when they use a file or folder:
+	//
+	//   - F_SETDELEG takes a delegation. The agent would wait 45 seconds to delete or move each file that has one.
+	//   - F_NOTIFY asks for a signal whenever a folder's files are used. Whoever reads one would have to send millions of signals.
+	Delays
 )
 
 // Available reports whether the kernel has filters.
@@ -111,8 +114,8 @@ func refuse(n numbers, calls Calls) []unix.SockFilter {
 	if calls&Counters != 0 {
 		always(unix.EPERM, n.perf)
 	}
-	if calls&Delegations != 0 {
-		when(n.fcntl, n.otherFcntl, second, equal, unix.F_SETDELEG)
+	if calls&Delays != 0 {
+		when(n.fcntl, n.otherFcntl, second, equal, unix.F_SETDELEG, unix.F_NOTIFY)
 	}
 	if calls&Projects != 0 {
 		const setAttributes, setFlags, setFlags32 = 0x401c5820, 0x40086602, 0x40046602 // FS_IOC_FSSETXATTR, FS_IOC_SETFLAGS

@@ -24,7 +24,7 @@ func forbiddenCalls(plan *initproto.Plan) callfilter.Calls {
 	if !plan.Namespaces || !plan.SwitchUser {
 		return 0
 	}
-	calls := callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes | callfilter.Delegations
+	calls := callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes | callfilter.Delays
 	if plan.NoUserNamespaces { // so no profile decides
 		calls |= callfilter.Counters
 	}

@@ -129,3 +129,15 @@ func TestTasksCannotHoldDelegations(t *testing.T) {
 		t.Errorf("got the errors %q, %q", stdout, stderr)
 	}
 }
+
+// With thousands of these requests for /etc, a task could make every read of a file there take a fraction of a second.
+func TestTasksCannotRequestSignalsForFolders(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	// The descriptor is invalid, so the calls that get past the filter fail with EBADF.
+	s := r.shell("task", fmt.Sprintf(`perl -e 'for $c (%d, %d) { syscall(%d, -1, $c + 0, 0); print $!+0, " " }'`, unix.F_NOTIFY, unix.F_SETOWN, unix.SYS_FCNTL))
+	s.User = "nobody"
+	if _, stdout, stderr := r.runToEnd(s); stdout != fmt.Sprintf("%d %d ", unix.EPERM, unix.EBADF) {
+		t.Errorf("got the errors %q, %q", stdout, stderr)
+	}
+}

@@ -79,7 +79,7 @@ func (c *Container) Create() (int, error) {
 		return 0, err
 	}
 	if c.Root.UID != 0 { // the container inherits this; a runtime's profile can't name calls that are newer than the runtime
-		if err := callfilter.Forbid(callfilter.Projects | callfilter.Subvolumes | callfilter.Delegations); err != nil {
+		if err := callfilter.Forbid(callfilter.Projects | callfilter.Subvolumes | callfilter.Delays); err != nil {
 			return 0, err
 		}
 	}
