@@ -112,3 +112,42 @@ func TestBehindAnOperation(t *testing.T) {
 		t.Errorf("it's still %d behind", r.a.Behind())
 	}
 }
+
+// A tenant can't release hundreds of updates with many labels at once. Others' updates would wait until the master has handled them all.
+func TestUpdatesWithManyPartsArePaced(t *testing.T) {
+	t.Parallel()
+	const tasks, few, many = 100, 10, 900
+	r := crowdedRig(t)
+	c := r.a.State().Framework("f1").Executor("e").Container
+	reportAll := func(round, labels int) {
+		for n := range tasks {
+			s := &mesos.TaskStatus{
+				TaskId: &mesos.TaskID{Value: new(fmt.Sprint(n + 1))}, State: mesos.TaskState_TASK_RUNNING.Enum(), Uuid: fmt.Appendf(nil, "%016d", round),
+				Labels: &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, labels)},
+			}
+			r.step(ExecutorCall{ID: 2, Container: c, Call: &executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{Status: s}}})
+		}
+	}
+	acknowledgeAll := func(round int) {
+		for n := range tasks {
+			ack := &linkv1.Acknowledge{FrameworkId: "f1", TaskId: fmt.Sprint(n + 1), Uuid: fmt.Appendf(nil, "%016d", round)}
+			r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: ack}})
+		}
+	}
+	check := func(what string, paced bool, release func()) {
+		sent := func() int {
+			return len(slices.DeleteFunc(slices.Clone(r.log), func(e Effect) bool { return statusIn(e) == nil }))
+		}
+		r.log = nil
+		release()
+		atOnce := sent()
+		if r.pass(5 * time.Second); sent() != tasks || paced && atOnce > tasks/10 || !paced && atOnce < tasks {
+			t.Errorf("%s: %d of %d were sent at once, and %d in all", what, atOnce, tasks, sent())
+		}
+	}
+	check("ordinary updates", false, func() { reportAll(1, few) })
+	reportAll(2, many)
+	check("updates that waited", true, func() { acknowledgeAll(1) })
+	acknowledgeAll(2)
+	check("new updates", true, func() { reportAll(3, many) })
+}

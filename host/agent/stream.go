@@ -45,6 +45,11 @@ type update struct {
 	status []byte // encoded
 }
 
+func (u *update) parts() int {
+	parts, _ := wirecheck.Check(u.status, (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
+	return parts
+}
+
 // add adds the next update. Readers may hold the old statuses, so they're copied.
 func (s *stream) add(u update, status *mesos.TaskStatus) {
 	s.waiting = append(s.waiting, u)
@@ -97,7 +102,7 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 	a.setState(t, u.state)
 	a.chargeUpdates(t)
 	if len(t.stream.waiting) == 1 {
-		a.sendFirst(t)
+		a.sendNew(t)
 	}
 }
 
@@ -125,6 +130,19 @@ func (a *Agent) newUpdate(task, executor string, uuid [16]byte, status *mesos.Ta
 		status.AgentId = &mesos.AgentID{Value: proto.String(a.agentID)}
 	}
 	return update{state: status.GetState(), uuid: uuid[:], status: encode(status)}
+}
+
+// ordinaryParts is how many labels and other parts an update can have and still be sent at once.
+const ordinaryParts = 100
+
+// sendNew sends the oldest unacknowledged update for the first time. One with many parts is paced like a repeat, because a tenant can
+// release thousands at once. That doesn't apply if its framework was removed: the agent may be about to forget the task.
+func (a *Agent) sendNew(t *task) {
+	if u := t.stream.first(); u != nil && !t.framework().terminating && u.parts() > ordinaryParts {
+		a.repeatSoon(t)
+		return
+	}
+	a.sendFirst(t)
 }
 
 // sendFirst sends the oldest unacknowledged update, and starts over with the shortest wait.
@@ -187,9 +205,8 @@ func (a *Agent) repeatWait(f *framework) time.Duration {
 
 // countRepeat charges the principal for repeating a task's oldest update, which delays the principal's later repeats.
 func (a *Agent) countRepeat(t *task) {
-	status := t.stream.first().status
-	parts, _ := wirecheck.Check(status, (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
-	principal, size := t.framework().principal, repeatOverhead+min(len(status), repeatMostBytes)+repeatPerPart*parts
+	u := t.stream.first()
+	principal, size := t.framework().principal, repeatOverhead+min(len(u.status), repeatMostBytes)+repeatPerPart*u.parts()
 	if _, known := a.repeating[principal]; !known {
 		maps.DeleteFunc(a.repeating, func(_ string, until time.Duration) bool { return until < a.now.Mono })
 	}
@@ -266,7 +283,7 @@ func (a *Agent) acknowledge(m *linkv1.Acknowledge) {
 		return
 	}
 	a.writeAcknowledged(t)
-	a.sendFirst(t)
+	a.sendNew(t)
 	a.reportChecks(t)
 }
 
