@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,13 +23,22 @@ type envelope struct {
 	Fields  json.RawMessage `json:"f"`
 }
 
+// marshal is json.Marshal without the escapes for HTML. They would take six bytes for each "<" in an ID that a tenant has chosen.
+func marshal(v any) ([]byte, error) {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n")), err
+}
+
 // EncodeOp encodes an operation for the log.
 func EncodeOp(op Op) ([]byte, error) {
-	fields, err := json.Marshal(op)
+	fields, err := marshal(op)
 	if err != nil {
 		return nil, fmt.Errorf("encode registry operation %s: %w", op.name(), err)
 	}
-	return json.Marshal(envelope{Version: FormatVersion, Op: op.name(), Fields: fields})
+	return marshal(envelope{Version: FormatVersion, Op: op.name(), Fields: fields})
 }
 
 // DecodeOp decodes an operation from the log. It returns ErrNewerFormat if this release doesn't know its version or
@@ -69,7 +79,7 @@ type Snapshot struct {
 // Encode encodes the snapshot.
 func (s Snapshot) Encode() ([]byte, error) {
 	s.Version = FormatVersion
-	return json.Marshal(s)
+	return marshal(s)
 }
 
 // DecodeSnapshot decodes a snapshot. It returns ErrNewerFormat if this release doesn't know its version.

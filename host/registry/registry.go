@@ -8,7 +8,6 @@
 package registry
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"time"
@@ -140,7 +139,7 @@ func sizeOf[T any](entries map[string]T) (size int) {
 
 // entrySize returns the size of `"id":value,`.
 func entrySize(id string, value any) int {
-	a, _ := json.Marshal(id)
-	b, _ := json.Marshal(value) // all types of entries can be encoded
+	a, _ := marshal(id)
+	b, _ := marshal(value) // all types of entries can be encoded
 	return len(a) + len(b) + 2
 }

@@ -3,6 +3,7 @@ package registry_test
 import (
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,5 +110,17 @@ func TestOldSnapshotLoads(t *testing.T) {
 	}
 	if err := s.Apply(registry.PutFramework{ID: "f", Framework: registry.Framework{Principal: "web"}}); err != nil || len(s.Frameworks) != 1 {
 		t.Fatalf("frameworks are %v, %v", s.Frameworks, err)
+	}
+}
+
+// Tenants choose the IDs of their frameworks, so an ID mustn't take many times its length.
+func TestIDsDontGrowMuch(t *testing.T) {
+	t.Parallel()
+	op, s := registry.PutFramework{ID: strings.Repeat("<&>", 85)}, registry.NewState()
+	entry, err := registry.EncodeOp(op)
+	err = errors.Join(err, s.Apply(op))
+	snapshot, failed := registry.Snapshot{State: s}.Encode()
+	if err = errors.Join(err, failed); err != nil || max(len(entry), len(snapshot), s.Size()) > 2*len(op.ID) {
+		t.Errorf("the entry has %d bytes, the snapshot %d, and the state %d; error %v", len(entry), len(snapshot), s.Size(), err)
 	}
 }
