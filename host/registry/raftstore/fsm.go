@@ -19,9 +19,16 @@ type fsm struct {
 	state *registry.State
 	// broken is set if an operation couldn't be read. The state is then incomplete.
 	broken error
+	// grown has a value when a snapshot is due. logged is how many bytes the log has gained since it last got one.
+	logged int
+	grown  chan struct{}
 }
 
-func newFSM() *fsm { return &fsm{state: registry.NewState()} }
+// A snapshot is due when the log has gained leastLogged bytes, and half as many as the snapshot will have. Each entry counts as
+// entryOverhead more than its data.
+const leastLogged, entryOverhead = 2 << 20, 100
+
+func newFSM() *fsm { return &fsm{state: registry.NewState(), grown: make(chan struct{}, 1)} }
 
 // applied is the result of an operation.
 type applied struct {
@@ -43,6 +50,10 @@ func (f *fsm) Apply(l *raft.Log) any {
 		// Without this operation, the state would differ from that of other masters.
 		f.broken = fmt.Errorf("registry entry %d: %w", l.Index, err)
 		return applied{l.Term, f.broken}
+	}
+	if f.logged += entryOverhead + len(l.Data); f.logged > max(leastLogged, f.state.Size()/2) && len(f.grown) == 0 {
+		f.logged = 0
+		f.grown <- struct{}{}
 	}
 	return applied{l.Term, f.state.Apply(op)}
 }

@@ -105,6 +105,7 @@ func Open(o Options) (_ *Store, err error) {
 	}
 	close(s.started)
 	s.done.Go(s.watch)
+	s.done.Go(s.compact)
 	if s.net != nil {
 		s.done.Go(func() { s.net.listener.Serve(s.greeted) })
 		s.done.Go(func() { s.net.Receive(s.raft) })
@@ -242,6 +243,19 @@ func (s *Store) watch() {
 			case <-s.ctx.Done():
 				return
 			}
+		}
+	}
+}
+
+// compact takes a snapshot whenever one is due, which shortens the log. Raft's own timer can take a minute, and a tenant can add over 100 MB
+// in that time. Deleting entries maps all of them into memory, and commits have to wait for it.
+func (s *Store) compact() {
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-s.fsm.grown:
+			_ = s.await(s.raft.Snapshot()) // Raft logs errors
 		}
 	}
 }

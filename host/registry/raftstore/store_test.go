@@ -2,7 +2,9 @@ package raftstore
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -293,5 +295,27 @@ func TestRegistryThatNamesAnAddressElects(t *testing.T) {
 	}
 	if m, ok := s.Leader(); !ok || m.HTTP != "127.0.0.1:5050" {
 		t.Errorf("leader = %v %v", m, ok)
+	}
+}
+
+// A log that grows fast is shortened without Raft's timer, which this test turns off.
+func TestFloodOfChangesIsCompacted(t *testing.T) {
+	t.Parallel()
+	s := open(t, t.TempDir())
+	defer s.Close()
+	conf := s.raft.ReloadableConfig()
+	conf.SnapshotThreshold = math.MaxUint64
+	must(t, s.raft.ReloadConfig(conf))
+	epoch, op := nextEpoch(t, s).Number, registry.PutFramework{ID: strings.Repeat("x", 255)}
+	for round := range 2 {
+		before := s.raft.LastIndex()
+		for range leastLogged / len(op.ID) {
+			s.Commit(epoch, op, func(error) {})
+		}
+		must(t, commit(t, s, op))
+		eventually(t, fmt.Sprint("the log is shortened in round ", round), func() bool {
+			first, _ := s.db.FirstIndex()
+			return first > before
+		})
 	}
 }
