@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -266,7 +267,7 @@ func TestEndedRequestsDontWaitForKeys(t *testing.T) {
 		ended, end := context.WithTimeout(t.Context(), time.Millisecond)
 		defer end()
 		began := time.Now()
-		_, _, err = j.verify(ended, "", token)
+		_, _, err = j.verify(ended, sender{}, token)
 		if revoked := who.Revoked(ended); !errors.Is(err, access.ErrCantAuthenticate) || revoked || time.Since(began) > time.Millisecond {
 			t.Errorf("got %v after %v; revoked: %t", err, time.Since(began), revoked)
 		}
@@ -282,7 +283,7 @@ func TestTokensTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, step, began := &Keys{}, make(chan struct{}), make(chan string, 1000)
 		send := func(from string) {
-			_ = k.inTurn(t.Context(), from, func() error { began <- from; <-step; return nil })
+			_ = k.inTurn(t.Context(), sender{remote: from}, func() error { began <- from; <-step; return nil })
 		}
 		defer close(step)
 		for range 500 {
@@ -301,4 +302,42 @@ func TestTokensTakeTurns(t *testing.T) {
 			t.Error("the flood goes first")
 		}
 	})
+}
+
+// Once a token has been accepted, it doesn't wait behind a flood from the same address, whether that has forged tokens or those of a tenant.
+func TestAcceptedTokensPassFloods(t *testing.T) {
+	t.Parallel()
+	for _, flooder := range []string{"", "mallory"} {
+		synctest.Test(t, func(t *testing.T) {
+			key, public := newKey()
+			keys, _ := KeyFile(file(t, public), quiet)
+			j, token := &JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}, sign(t, other.SigningMethodEdDSA, key, nil)
+			if _, err := present(j, token); err != nil {
+				t.Fatal(err)
+			}
+			var flood sync.WaitGroup
+			defer flood.Wait()
+			for range 100 * runtime.GOMAXPROCS(0) {
+				flood.Go(func() {
+					_ = keys.inTurn(t.Context(), sender{principal: flooder}, func() error { time.Sleep(time.Millisecond); return nil })
+				})
+			}
+			synctest.Wait()
+			began := time.Now()
+			if who, err := present(j, token); err != nil || who.Revoked(t.Context()) || time.Since(began) > 10*time.Millisecond {
+				t.Errorf("behind the tokens of %q: error %v after %v", flooder, err, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestFewTokensAreRemembered(t *testing.T) {
+	t.Parallel()
+	var all turns
+	for n := range maxAccepted + 10 {
+		all.remember(fmt.Sprint(n), "web")
+	}
+	if len(all.accepted) != maxAccepted || all.senderOf("", fmt.Sprint(maxAccepted+9)).principal != "web" {
+		t.Errorf("%d tokens are remembered, or the last one isn't", len(all.accepted))
+	}
 }

@@ -49,26 +49,30 @@ func (j *JWT) Authenticate(r *http.Request) (access.Principal, error) {
 	if !ok {
 		return access.Anonymous, access.ErrNoCredentials
 	}
-	remote := r.RemoteAddr
-	who, _, err := j.verify(r.Context(), remote, text)
+	from := j.Keys.senderOf(r.RemoteAddr, text)
+	who, _, err := j.verify(r.Context(), from, text)
 	if err != nil {
 		return access.Anonymous, err
 	}
-	who.Revoked = func(ctx context.Context) bool { return j.Keys.verify(ctx, remote, text) != nil && ctx.Err() == nil }
+	if from.principal == "" {
+		from.principal = fmt.Sprintf("%.255s", who.Name) // nobody has checked its length yet
+		j.Keys.remember(text, from.principal)
+	}
+	who.Revoked = func(ctx context.Context) bool { return j.Keys.verify(ctx, from, text) != nil && ctx.Err() == nil }
 	return who, nil
 }
 
 // verify checks a token. It looks at the claims before the signature, so that the tokens of one issuer don't wait for the
-// keys of another. remote is the client's address.
-func (j *JWT) verify(ctx context.Context, remote, text string) (access.Principal, claims, error) {
+// keys of another.
+func (j *JWT) verify(ctx context.Context, from sender, text string) (access.Principal, claims, error) {
 	var payload []byte
 	var expires time.Time
-	err := j.Keys.inTurn(ctx, remote, func() (err error) {
+	err := j.Keys.inTurn(ctx, from, func() (err error) {
 		payload, expires, err = j.checkClaims(text)
 		return err
 	})
 	if err == nil {
-		err = j.Keys.verify(ctx, remote, text)
+		err = j.Keys.verify(ctx, from, text)
 	}
 	if err != nil {
 		return access.Anonymous, nil, err

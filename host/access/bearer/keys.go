@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -21,7 +20,6 @@ import (
 	exactjson "github.com/go-jose/go-jose/v4/json"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 const (
@@ -45,10 +43,10 @@ const (
 // Keys are the keys that sign tokens. They're read again from time to time, so they can be rotated. Keys is safe for
 // concurrent use.
 type Keys struct {
+	turns
+
 	read func(context.Context) (*jose.JSONWebKeySet, error)
 	log  *slog.Logger
-	// See inTurn for these.
-	sources, cpus turn.Lines
 
 	mu            sync.Mutex
 	set           *jose.JSONWebKeySet
@@ -163,8 +161,8 @@ func signedBy(set *jose.JSONWebKeySet, token string) bool {
 }
 
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
-func (k *Keys) verify(ctx context.Context, remote, token string) error {
-	if err := k.inTurn(ctx, remote, func() error { return checkHeader(token) }); err != nil {
+func (k *Keys) verify(ctx context.Context, from sender, token string) error {
+	if err := k.inTurn(ctx, from, func() error { return checkHeader(token) }); err != nil {
 		return err
 	}
 	var tried *jose.JSONWebKeySet
@@ -178,22 +176,11 @@ func (k *Keys) verify(ctx context.Context, remote, token string) error {
 		}
 		tried = set
 		signed := false
-		if err := k.inTurn(ctx, remote, func() error { signed = signedBy(set, token); return nil }); err != nil || signed {
+		if err := k.inTurn(ctx, from, func() error { signed = signedBy(set, token); return nil }); err != nil || signed {
 			return err
 		}
 	}
 	return errors.New("the token isn't signed with a trusted key")
-}
-
-// inTurn calls check, which must not wait for anything. Anybody can send tokens, and each can take a millisecond. So they get only half of
-// the CPUs, and each source waits in its own line.
-func (k *Keys) inTurn(ctx context.Context, remote string, check func() error) error {
-	atOnce := max(1, runtime.GOMAXPROCS(0)/2)
-	err := k.sources.Do(ctx, turn.Source(remote), atOnce, func() error { return k.cpus.Do(ctx, "", atOnce, check) })
-	if ctx.Err() != nil {
-		return fmt.Errorf("%w: %w", access.ErrCantAuthenticate, ctx.Err())
-	}
-	return err
 }
 
 // current returns the keys, and first reads them again if the last attempt is older than age. While reading fails, it doesn't

@@ -127,7 +127,7 @@ func (p *Provider) exchange(ctx context.Context, remote string, a Attempt, callb
 		return access.Anonymous, fmt.Errorf("ask the provider for a token: %w", err)
 	}
 	text, _ := tokens.Extra("id_token").(string)
-	who, all, err := p.verify(ctx, remote, text)
+	who, all, err := p.verify(ctx, sender{remote: remote}, text)
 	if err == nil && (a.Nonce == "" || all.text("nonce") != a.Nonce || all["azp"] != nil && all.text("azp") != p.Audience) {
 		return access.Anonymous, errors.New("the provider's token is for another sign-in")
 	}

@@ -1,0 +1,71 @@
+package bearer
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"runtime"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+)
+
+// maxAccepted limits how many accepted tokens are remembered.
+const maxAccepted = 10_000
+
+// turns decides whose token is checked next. Anybody can send tokens, and each can take milliseconds. So they get only half of the CPUs,
+// and each source waits in its own line. The zero value is ready.
+type turns struct {
+	principals, sources, cpus turn.Lines
+
+	acceptedMu sync.Mutex
+	// accepted has the principals of tokens by their hash. It only decides where they wait: they're checked in full each time.
+	accepted map[[sha256.Size]byte]string
+}
+
+// sender is who has sent a token. principal is empty unless the token was accepted before.
+type sender struct{ remote, principal string }
+
+// senderOf returns the sender of a token. remote is the client's address.
+func (t *turns) senderOf(remote, token string) sender {
+	hash := sha256.Sum256([]byte(token))
+	t.acceptedMu.Lock()
+	defer t.acceptedMu.Unlock()
+	return sender{remote, t.accepted[hash]}
+}
+
+// remember notes that a token was accepted. If there is no room, it forgets a random one.
+func (t *turns) remember(token, principal string) {
+	hash := sha256.Sum256([]byte(token))
+	t.acceptedMu.Lock()
+	defer t.acceptedMu.Unlock()
+	if t.accepted == nil {
+		t.accepted = map[[sha256.Size]byte]string{}
+	}
+	for old := range t.accepted {
+		if len(t.accepted) < maxAccepted {
+			break
+		}
+		delete(t.accepted, old)
+	}
+	t.accepted[hash] = principal
+}
+
+// inTurn calls check, which must not wait for anything. Tasks on one machine, and clients behind a proxy, are the same source. So tokens that
+// were accepted before have a second line for each source, in which principals take turns.
+func (t *turns) inTurn(ctx context.Context, from sender, check func() error) (err error) {
+	atOnce := max(1, runtime.GOMAXPROCS(0)/2)
+	inLine := func(line string) error {
+		return t.sources.Do(ctx, line, atOnce, func() error { return t.cpus.Do(ctx, "", atOnce, check) })
+	}
+	if source := turn.Source(from.remote); from.principal == "" {
+		err = inLine(source)
+	} else {
+		err = t.principals.Do(ctx, from.principal, atOnce, func() error { return inLine("accepted " + source) })
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", access.ErrCantAuthenticate, ctx.Err())
+	}
+	return err
+}
