@@ -72,9 +72,12 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 	return limitHandshakes(limited, budget)
 }
 
-// limitMasters limits the listener for other masters in the same way.
+// limitMasters limits the listener for other masters in the same way. Sources also take turns, because an election needs new connections,
+// and masters don't wait long for them.
 func limitMasters(l net.Listener, most int, log *slog.Logger) net.Listener {
-	return limitHandshakes(&limitedListener{Listener: l, most: int64(most), log: log}, strangers.Handshakes(8<<20))
+	limited := &limitedListener{most: int64(most), log: log}
+	limited.Listener = strangers.Queue(l, limited.unused)
+	return limitHandshakes(limited, strangers.Handshakes(8<<20))
 }
 
 func limitHandshakes(limited *limitedListener, budget strangers.Budget) net.Listener {

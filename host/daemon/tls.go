@@ -52,7 +52,7 @@ func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handsha
 	}
 	agents := certificate.SignedBy(cas)
 	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
-	conf.VerifyPeerCertificate = strangers.FewURIs
+	conf.CurvePreferences, conf.VerifyPeerCertificate = strangers.FastCurves(), strangers.FewURIs
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		if s.DidResume && agents.StillValid(s.PeerCertificates) {
 			return nil

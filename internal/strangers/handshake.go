@@ -1,6 +1,7 @@
 package strangers
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 )
@@ -10,6 +11,12 @@ import (
 // that asks for certificates also needs FewURIs.
 func Handshakes(total int) Budget {
 	return Budget{Each: 8 << 10, PerByte: 2, Total: total, Begun: 6 << 10, Parsed: 10, Longest: 40 << 10}
+}
+
+// FastCurves is for tls.Config.CurvePreferences, on ports that only our own programs use. Otherwise, a stranger could choose P-384 or P-521,
+// and keep a server busy with a few hundred handshakes a second.
+func FastCurves() []tls.CurveID {
+	return []tls.CurveID{tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.X25519, tls.CurveP256}
 }
 
 // FewURIs is for tls.Config.VerifyPeerCertificate. It refuses certificates that would take megabytes for as long as the connection
