@@ -76,7 +76,7 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 // and masters don't wait long for them.
 func limitMasters(l net.Listener, most int, log *slog.Logger) net.Listener {
 	limited := &limitedListener{most: int64(most), log: log}
-	limited.Listener = strangers.Queue(l, limited.unused)
+	limited.Listener = strangers.PeerQueue(l, limited.unused)
 	return limitHandshakes(limited, strangers.Handshakes(8<<20))
 }
 

@@ -70,12 +70,12 @@ func TestStrangersAtRaftListen(t *testing.T) {
 	}
 }
 
-// A master doesn't wait behind a flood from another address. During an election, it would give up before its turn.
+// A master doesn't wait behind a flood from another address, even if that fills the queue. During an election, it would give up before its turn.
 func TestFloodAtRaftListenWaitsInItsOwnLine(t *testing.T) {
 	t.Parallel()
-	l := limitMasters(tcpListener(t), mostRaft, slog.New(slog.DiscardHandler))
+	l := limitMasters(tcpListener(t), 50, slog.New(slog.DiscardHandler))
 	defer l.Close()
-	for _, last := range append(slices.Repeat([]byte{2}, 50), 3) {
+	for _, last := range append(slices.Repeat([]byte{2}, 100), 3) {
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, last)}}
 		conn, err := from.Dial("tcp", l.Addr().String())
 		if err != nil {

@@ -27,7 +27,12 @@ const (
 //
 // The kernel has one queue for all clients, and drops everybody's new connections while it's full. So Accept first moves them into
 // a line for each source. They wait there as bare descriptors, which take less work to accept and close than a client needs to open them.
-func Queue(l net.Listener, room func() int) net.Listener {
+func Queue(l net.Listener, room func() int) net.Listener { return newQueue(l, room, leastToDrop) }
+
+// PeerQueue is Queue for a port whose few clients never come in bursts. So it drops a flood's connections even if it has little room.
+func PeerQueue(l net.Listener, room func() int) net.Listener { return newQueue(l, room, 0) }
+
+func newQueue(l net.Listener, room func() int, burst int) net.Listener {
 	tcp, ok := l.(*net.TCPListener)
 	if !ok {
 		return l
@@ -38,7 +43,7 @@ func Queue(l net.Listener, room func() int) net.Listener {
 		return l
 	}
 	most := int(min(files.Cur/4, mostWaiting)) //nolint:gosec // it's small
-	return &queue{Listener: l, socket: socket, room: room, most: most, owners: newOwners(), lines: map[string]*line{}, longest: &line{}}
+	return &queue{Listener: l, socket: socket, room: room, most: most, burst: burst, owners: newOwners(), lines: map[string]*line{}, longest: &line{}}
 }
 
 type queue struct {
@@ -47,6 +52,7 @@ type queue struct {
 	socket syscall.RawConn
 	room   func() int
 	most   int // an upper limit, regardless of room
+	burst  int // see leastToDrop
 	rushed int // connections returned from long lines since Accept last yielded
 	fast   fastLanes
 
@@ -121,7 +127,7 @@ func (q *queue) next() (_ net.Conn, empty bool) {
 func (q *queue) fill(listener int) (taken int) {
 	for room := min(q.room(), q.most); taken < intake; taken++ {
 		full := q.waiting >= room
-		if full && (q.waiting < leastToDrop || len(q.longest.fds) <= fewWaiting) {
+		if full && (q.waiting < q.burst || len(q.longest.fds) <= fewWaiting) {
 			break
 		}
 		fd, _, err := syscall.Accept4(listener, syscall.SOCK_CLOEXEC)
