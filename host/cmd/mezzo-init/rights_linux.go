@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -25,17 +26,18 @@ func (s *script) applyRights(plan *initproto.Plan, dieWithParent bool) error {
 			return err
 		}
 	}
-	if plan.Capabilities != nil {
-		s.dropBounding(plan.Capabilities.Bounding)
+	capabilities := capabilitiesUntilExec(plan)
+	if capabilities != nil {
+		s.dropBounding(capabilities.Bounding)
 	}
 	if plan.SwitchUser {
-		if plan.Capabilities != nil {
+		if capabilities != nil {
 			s.must("keep capabilities", unix.SYS_PRCTL, unix.PR_SET_KEEPCAPS, 1)
 		}
 		s.switchUser(plan.UID, plan.GID, plan.Groups)
 	}
-	if plan.Capabilities != nil {
-		s.setCapabilities(plan.Capabilities)
+	if capabilities != nil {
+		s.setCapabilities(capabilities)
 	}
 	if dieWithParent { // again, because new IDs reset it
 		s.try(unix.SYS_PRCTL, unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL))
@@ -45,6 +47,31 @@ func (s *script) applyRights(plan *initproto.Plan, dieWithParent bool) error {
 		return s.checkCalls(plan.Seccomp)
 	}
 	return nil
+}
+
+// capabilitiesUntilExec returns the plan's capabilities, plus CAP_BPF if the seccomp profile is loaded last. Any task can use up the machine's
+// memory for compiled filters (net.core.bpf_jit_limit), and some kernels then load filters only for processes with CAP_BPF. The command
+// doesn't get it: exec drops a capability that is neither inheritable nor in the bounding set.
+func capabilitiesUntilExec(plan *initproto.Plan) *initproto.Capabilities {
+	const bpf = 1 << unix.CAP_BPF
+	c := initproto.Capabilities{Bounding: math.MaxUint64}
+	if plan.Capabilities != nil {
+		c = *plan.Capabilities
+	} else if !plan.SwitchUser || plan.UID == 0 {
+		return nil
+	}
+	if !plan.NoNewPrivs || plan.Seccomp == "" || (c.Permitted|c.Inheritable)&bpf != 0 || !hasCapability(unix.CAP_BPF) {
+		return plan.Capabilities
+	}
+	c.Effective, c.Permitted, c.Bounding = c.Effective|bpf, c.Permitted|bpf, c.Bounding&^bpf
+	return &c
+}
+
+// hasCapability reports whether this thread has a capability. Old kernels lack some, and so do agents in containers.
+func hasCapability(n int) bool {
+	var sets [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
+	return err == nil && sets[n/32].Permitted&(1<<(n%32)) != 0
 }
 
 func (s *script) switchUser(uid, gid uint32, groups []uint32) {
