@@ -59,9 +59,6 @@ func (c *Container) Create() (int, error) {
 	if err := keeper.Join(c.Cgroups); err != nil {
 		return 0, err
 	}
-	if err := c.surviveShortage(); err != nil {
-		return 0, err
-	}
 	if err := c.Root.mount(filepath.Join(c.Folder, rootFolder)); err != nil {
 		return 0, err
 	}
@@ -84,6 +81,9 @@ func (c *Container) Create() (int, error) {
 		}
 	}
 	if err := c.create(); err != nil {
+		return 0, err
+	}
+	if err := surviveShortage(); err != nil {
 		return 0, err
 	}
 	if err := c.find(); err != nil {
@@ -117,19 +117,10 @@ func (c *Container) addCgroupNamespace() error {
 	return nil
 }
 
-// surviveShortage keeps the kernel from killing the holder when the container runs out of memory. The container doesn't inherit this.
-func (c *Container) surviveShortage() error {
-	const file = "/proc/self/oom_score_adj"
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	usual, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		return err
-	}
-	c.Spec.Process.OOMScoreAdj = &usual
-	if err := os.WriteFile(file, []byte("-1000"), 0); err != nil && !errors.Is(err, os.ErrPermission) { // without CAP_SYS_RESOURCE
+// surviveShortage keeps the kernel from killing the holder when the container runs out of memory. Call it only once the container exists,
+// which would inherit it. Setting oomScoreAdj in the bundle doesn't undo that: some versions of crun ignore a 0.
+func surviveShortage() error {
+	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0); !errors.Is(err, os.ErrPermission) { // without CAP_SYS_RESOURCE
 		return err
 	}
 	return nil

@@ -46,11 +46,11 @@ func leaveTopCgroup() error {
 	return err
 }
 
-// withoutPivot returns runc for a machine that runs from its initial RAM disk, whose root can't be replaced.
-func withoutPivot(t *testing.T, runc string) string {
+// withoutPivot returns a runtime for a machine that runs from its initial RAM disk, whose root can't be replaced.
+func withoutPivot(t *testing.T, program string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "runc")
-	script := fmt.Sprintf("#!/bin/sh\nfor a; do shift; set -- \"$@\" \"$a\"; [ \"$a\" = create ] && set -- \"$@\" --no-pivot; done\nexec %s \"$@\"\n", runc)
+	path := filepath.Join(t.TempDir(), "runtime")
+	script := fmt.Sprintf("#!/bin/sh\nfor a; do shift; set -- \"$@\" \"$a\"; [ \"$a\" = create ] && set -- \"$@\" --no-pivot; done\nexec %s \"$@\"\n", program)
 	if err := os.WriteFile(path, []byte(script), 0o755); err != nil { //nolint:gosec // a program
 		t.Fatal(err)
 	}
@@ -61,14 +61,20 @@ func withoutPivot(t *testing.T, runc string) string {
 // after the test.
 func prepared(t *testing.T, sandbox, line string) (*Isolator, isolator.LaunchRequest) {
 	t.Helper()
-	runc, err := exec.LookPath("runc")
+	return preparedFor(t, "runc", sandbox, line)
+}
+
+// preparedFor is like prepared, with any runtime.
+func preparedFor(t *testing.T, name, sandbox, line string) (*Isolator, isolator.LaunchRequest) {
+	t.Helper()
+	path, err := exec.LookPath(name)
 	if err != nil {
 		t.Fatalf("%v: run make deps", err)
 	}
 	if os.Getenv("MEZZO_TEST_CGROUP2") != "" {
-		runc = withoutPivot(t, runc)
+		path = withoutPivot(t, path)
 	}
-	i, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.Default()}, Config{Label: "runtime", Runtimes: map[string]Settings{"runc": {Path: runc}}})
+	i, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.Default()}, Config{Label: "runtime", Runtimes: map[string]Settings{name: {Path: path}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +84,7 @@ func prepared(t *testing.T, sandbox, line string) (*Isolator, isolator.LaunchReq
 		}
 	}
 	c := isolator.Container{ID: strings.ToLower(t.Name()), Instance: "test"}
-	s := isolator.Spec{Container: c, Sandbox: sandbox, Path: "/bin/sh", Args: []string{"sh", "-c", line}, Labels: map[string]string{"runtime": "runc"}}
+	s := isolator.Spec{Container: c, Sandbox: sandbox, Path: "/bin/sh", Args: []string{"sh", "-c", line}, Labels: map[string]string{"runtime": name}}
 	if _, err := i.Prepare(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
@@ -166,6 +172,19 @@ func runInCgroup(t *testing.T, i *Isolator, r isolator.LaunchRequest) {
 		t.Errorf("Wait returns %+v, %v", got, err)
 	}
 	removed(t, i, c)
+}
+
+// The kernel spares the holder when memory runs out, but not the container. A task can't change that. This matters only if the holder has
+// CAP_SYS_RESOURCE, as it does in the virtual machine.
+func TestContainerCanRunOutOfMemory(t *testing.T) {
+	t.Parallel()
+	own, err := os.ReadFile("/proc/self/oom_score_adj")
+	if err != nil {
+		t.Fatal(err)
+	}
+	i, r := preparedFor(t, "crun", t.TempDir(), "echo -1000 >/proc/self/oom_score_adj; [ $(cat /proc/self/oom_score_adj) = "+strings.TrimSpace(string(own))+" ] && exit 7")
+	r.Confinement = isolator.Confinement{UID: 65534, GID: 65534, Cwd: "/"}
+	runInCgroup(t, i, r)
 }
 
 // The plugin was killed while it prepared a container.
