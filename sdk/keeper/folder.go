@@ -44,7 +44,7 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	if err := syscall.Mkfifo(f.path(startFile), 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("make the named pipe: %w", err)
 	}
-	plan, err := json.Marshal(r)
+	plan, err := encode(r)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	defer answers.Close()
 	cmd := &exec.Cmd{
 		Path: "/proc/self/exe", Args: []string{filepath.Base(os.Args[0]), holdCommand, string(f)}, Env: []string{}, Dir: "/",
-		Stdin: bytes.NewReader(plan), Stdout: theirs, Stderr: theirs, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+		Stdin: plan, Stdout: theirs, Stderr: theirs, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
 	err = cmd.Start()
 	theirs.Close()
@@ -80,6 +80,14 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	default:
 		return sdk.Errorf(sdk.FailedPrecondition, "%s", text)
 	}
+}
+
+// encode returns a runner as JSON. Escaping HTML would make some text six times as long.
+func encode(r Runner) (*bytes.Buffer, error) {
+	var plan bytes.Buffer
+	e := json.NewEncoder(&plan)
+	e.SetEscapeHTML(false)
+	return &plan, e.Encode(r)
 }
 
 // process returns the process that a file names, or an error if there is no such file yet.

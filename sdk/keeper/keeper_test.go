@@ -161,3 +161,12 @@ func TestFailingRunner(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Tasks choose the text in a runner, and no task is charged for the memory that it takes to pass it on.
+func TestRunnerIsNotInflated(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20
+	if plan, err := encode(&Command{Env: []string{strings.Repeat("<", size)}}); err != nil || plan.Len() > 2*size {
+		t.Errorf("%d bytes, %v", plan.Len(), err)
+	}
+}

@@ -24,6 +24,9 @@ import (
 // newContainer translates a request of the agent into a container for a runtime.
 func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Container, error) {
 	s, p, limits := request.Spec, request.Plan, request.Confinement
+	if err := checkLength(s); err != nil {
+		return nil, err
+	}
 	c := &Container{
 		Runtime: r, Folder: folder, Sandbox: s.Sandbox, Cgroups: p.CgroupPaths,
 		Command: first.Command{Path: s.Path, Args: s.Args, Env: s.Env, Groups: append([]uint32{limits.GID}, limits.GIDs...), InImage: len(p.RootFS) > 0},
@@ -56,6 +59,20 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 	}
 	c.Spec.Mounts = systemMounts(len(p.RootFS) > 0, limits)
 	return c, c.addMounts(p.Mounts)
+}
+
+// maxCommand limits a command and its variables. The plugin and the holder copy them several times, outside of the task's cgroups.
+const maxCommand = 256 << 10
+
+func checkLength(s isolator.Spec) error {
+	size := 0
+	for _, text := range slices.Concat([]string{s.Path}, s.Args, s.Env) {
+		size += len(text) + 1
+	}
+	if size > maxCommand {
+		return sdk.Errorf(sdk.FailedPrecondition, "the command and its variables have %d bytes; with other runtimes, the limit is %d KiB", size, maxCommand>>10)
+	}
+	return nil
 }
 
 // covers returns the mounts that keep a container without an image from using memory beyond its limit.

@@ -5,6 +5,7 @@ package oci
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -58,5 +59,18 @@ func TestNoPerformanceEvents(t *testing.T) {
 		return slices.Contains(rule.Names, "perf_event_open") && rule.Action == specs.ActErrno
 	}) {
 		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+// The plugin and the holder copy a command several times, and no task is charged for that memory.
+func TestLongCommand(t *testing.T) {
+	t.Parallel()
+	for n, fits := range map[int]bool{2: true, 3: false} {
+		long := slices.Repeat([]string{strings.Repeat("x", 100<<10)}, n)
+		for _, s := range []isolator.Spec{{Args: long}, {Env: long}, {Path: long[0], Env: long[1:]}} {
+			if _, err := newContainer(runtime{}, t.TempDir(), isolator.LaunchRequest{Spec: s}); (err == nil) != fits {
+				t.Errorf("%d arguments and %d variables of 100 KiB: %v", len(s.Args), len(s.Env), err)
+			}
+		}
 	}
 }
