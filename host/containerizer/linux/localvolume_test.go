@@ -4,6 +4,7 @@ package linux_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -70,6 +71,7 @@ func TestHostPathRefusals(t *testing.T) {
 	if err := os.Symlink("file", filepath.Join(folder, "link")); err != nil {
 		t.Fatal(err)
 	}
+	launches := 0
 	for _, image := range []bool{false, true} {
 		r := newRigFor(t, image, func(*launcher.Config) {})
 		for says, v := range map[string]containerizer.LocalVolume{
@@ -82,9 +84,12 @@ func TestHostPathRefusals(t *testing.T) {
 			if err := os.MkdirAll(r.sandbox("x"), 0o755); err != nil {
 				t.Fatal(err)
 			}
-			spec := r.shell("refused", "true")
+			launches++ // an ID can still be in use for a moment after Cleaned
+			spec := r.shell(fmt.Sprint("refused", launches), "true")
 			spec.LocalVolumes = []containerizer.LocalVolume{v}
-			r.c.Launch(t.Context(), spec)
+			if err := r.c.Launch(t.Context(), spec); err != nil {
+				t.Fatal(err)
+			}
 			if failed := want[containerizer.Failed](r, spec.ID); !strings.Contains(failed.Message, says) {
 				t.Errorf("%s, image %t: message %q", says, image, failed.Message)
 			}
