@@ -34,7 +34,7 @@ const (
 	// Delays are the calls that make others wait when they use a file or folder:
 	//
 	//   - F_SETDELEG takes a delegation. The agent would wait 45 seconds to delete or move each file that has one.
-	//   - F_NOTIFY asks for a signal whenever a folder's files are used. Whoever reads one would have to send millions of signals.
+	//   - F_NOTIFY asks for a signal whenever a folder's files are used. Each read of such a file could trigger millions of signals.
 	Delays
 )
 

@@ -18,7 +18,7 @@ func Of(text string, most int) string {
 // maxListed is how many items List shows.
 const maxListed = 5
 
-// List joins the first few items for a log line, and says how many more there are: a call may launch 100,000 tasks.
+// List joins the first few items for a log line, and says how many more there are.
 func List(all []string) string {
 	if len(all) <= maxListed {
 		return strings.Join(all, ", ")

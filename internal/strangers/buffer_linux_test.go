@@ -139,7 +139,7 @@ func download(t testing.TB, client, server net.Conn, size int) {
 	}
 }
 
-// goSilent reads a long response, so that the kernel lets much data be in flight. Then it drops all packets while the server writes more.
+// goSilent reads a long response, so that the kernel allows a lot of data in flight. Then it drops all packets while the server writes more.
 func goSilent(t testing.TB, client *net.TCPConn, server *sourceConn) {
 	download(t, client, server, 16<<20)
 	raw, _ := client.SyscallConn()

@@ -36,7 +36,7 @@ func TestUpdatesKeepTheirLimits(t *testing.T) {
 	})
 }
 
-// After any history, jobs become what was submitted last, and stopping them leaves nothing. The store always has what the core has.
+// Whatever happened before, each job ends up as last submitted, and stopping it leaves nothing behind. The store always matches the core.
 func TestJobsConverge(t *testing.T) {
 	t.Parallel()
 	names := []string{"web", "all", "work"}

@@ -142,7 +142,7 @@ func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// start follows the deployments that are under way.
+// start begins to track the deployments that are in progress.
 func (s *stream) start(state *job.State) {
 	s.deployments = underWay(s.server.sharedDeployments(state))
 	for _, d := range s.deployments {

@@ -87,7 +87,7 @@ func TestStreamsFollowOnlySoManyApps(t *testing.T) {
 	}
 }
 
-// However a stream learns of a deployment, and however it ends, it no longer counts afterwards.
+// A deployment stops counting toward a stream's limit when it ends, no matter how the stream learned of it.
 func TestStreamsCountWhatTheyFollow(t *testing.T) {
 	t.Parallel()
 	early, _ := manyDeployments(1)
@@ -105,7 +105,7 @@ func TestStreamsCountWhatTheyFollow(t *testing.T) {
 		out.translate(state, e)
 	}
 	if most != len(events) || out.followed != 0 {
-		t.Errorf("the stream has counted %d apps, and %d after their deployments", most, out.followed)
+		t.Errorf("the stream counted %d apps during the deployments, and %d after they ended", most, out.followed)
 	}
 }
 

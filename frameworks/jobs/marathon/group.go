@@ -31,7 +31,7 @@ func dependenciesIn(note string) (dependencies []string) {
 }
 
 // group has the apps and notes of a group and of all groups below it. Each can be 60 levels deep, so a whole tree could have 250,000
-// groups. That's why inner groups are only made while they're written.
+// groups. So inner groups are built one at a time, as the response is written.
 type group struct {
 	id string
 	// members is sorted by prefix, so the members of each inner group are next to each other.

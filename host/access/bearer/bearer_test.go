@@ -304,7 +304,7 @@ func TestTokensTakeTurns(t *testing.T) {
 	})
 }
 
-// Once a token has been accepted, it doesn't wait behind a flood from the same address, whether that has forged tokens or those of a tenant.
+// Once a token has been accepted, it doesn't wait behind a flood from the same address, whether the flood's tokens are forged or valid.
 func TestAcceptedTokensPassFloods(t *testing.T) {
 	t.Parallel()
 	for _, flooder := range []string{"", "mallory"} {
@@ -338,6 +338,6 @@ func TestFewTokensAreRemembered(t *testing.T) {
 		all.remember(fmt.Sprint(n), "web")
 	}
 	if len(all.accepted) != maxAccepted || all.senderOf("", fmt.Sprint(maxAccepted+9)).principal != "web" {
-		t.Errorf("%d tokens are remembered, or the last one isn't", len(all.accepted))
+		t.Errorf("the cache has the wrong size (%d), or lacks the newest token", len(all.accepted))
 	}
 }

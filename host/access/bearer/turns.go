@@ -20,11 +20,11 @@ type turns struct {
 	principals, sources, cpus turn.Lines
 
 	acceptedMu sync.Mutex
-	// accepted has the principals of tokens by their hash. It only decides where they wait: they're checked in full each time.
+	// accepted maps a token's hash to its principal. It only decides which line a token waits in; every token is still checked in full.
 	accepted map[[sha256.Size]byte]string
 }
 
-// sender is who has sent a token. principal is empty unless the token was accepted before.
+// sender identifies the client that sent a token. principal is empty unless the token was accepted before.
 type sender struct{ remote, principal string }
 
 // senderOf returns the sender of a token. remote is the client's address.

@@ -19,7 +19,7 @@ type fsm struct {
 	state *registry.State
 	// broken is set if an operation couldn't be read. The state is then incomplete.
 	broken error
-	// grown has a value when a snapshot is due. logged is how many bytes the log has gained since it last got one.
+	// grown signals that a snapshot is due. logged is how many bytes the log has gained since the last signal.
 	logged int
 	grown  chan struct{}
 }

@@ -117,8 +117,8 @@ func (c *Container) addCgroupNamespace() error {
 	return nil
 }
 
-// surviveShortage keeps the kernel from killing the holder when the container runs out of memory. Call it only once the container exists,
-// which would inherit it. Setting oomScoreAdj in the bundle doesn't undo that: some versions of crun ignore a 0.
+// surviveShortage keeps the kernel from killing the holder when the container runs out of memory. Call it after creating the container,
+// or the container inherits the protection. Setting oomScoreAdj in the bundle doesn't undo that: some versions of crun ignore a 0.
 func surviveShortage() error {
 	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0); !errors.Is(err, os.ErrPermission) { // without CAP_SYS_RESOURCE
 		return err
