@@ -151,3 +151,26 @@ func TestUpdatesWithManyPartsArePaced(t *testing.T) {
 	acknowledgeAll(2)
 	check("new updates", true, func() { reportAll(3, many) })
 }
+
+// A TEARDOWN releases the last updates of all tasks, so those with many labels must lose them.
+func TestTeardownShortensUpdates(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor()
+	r.report(c, 0, mesos.TaskState_TASK_RUNNING, nil)
+	r.step(ExecutorCall{ID: 2, Container: c, Call: &executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{
+		Status: &mesos.TaskStatus{
+			TaskId: &mesos.TaskID{Value: new("t1")}, State: mesos.TaskState_TASK_FAILED.Enum(), Message: new("why"), Uuid: fmt.Appendf(nil, "%016d", 1),
+			Labels: &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, 900)},
+		},
+	}}})
+	r.log = nil
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+	sent := slices.DeleteFunc(r.log, func(e Effect) bool { return statusIn(e) == nil })
+	if len(sent) != 1 {
+		t.Fatalf("%d updates were sent", len(sent))
+	}
+	if s := statusIn(sent[0]); s.GetState() != mesos.TaskState_TASK_FAILED || s.GetMessage() != "why" || s.Labels != nil {
+		t.Errorf("got %s, %q and %d labels", s.GetState(), s.GetMessage(), len(s.GetLabels().GetLabels()))
+	}
+}

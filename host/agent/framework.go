@@ -112,8 +112,10 @@ func (a *Agent) forgetEnded(f *framework) {
 	now := f.ended[:min(len(f.ended), forgetAtOnce)]
 	f.ended = f.ended[len(now):]
 	work.Each(a.budget, now, func(t *task) {
-		if len(t.stream.waiting) == 1 { // a busy master may have dropped it, and would then hold the task's resources forever
+		if len(t.stream.waiting) > 0 {
 			a.countRepeat(t)
+		}
+		if len(t.stream.waiting) == 1 { // a busy master may have dropped it, and would then hold the task's resources forever
 			a.sendUpdate(t)
 		}
 		a.forget(t)

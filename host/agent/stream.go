@@ -50,6 +50,14 @@ func (u *update) parts() int {
 	return parts
 }
 
+// brief returns the status without the fields that can have many parts.
+func (u *update) brief() []byte {
+	var s mesos.TaskStatus
+	_ = proto.Unmarshal(u.status, &s) // the agent has encoded it
+	s.Labels, s.ContainerStatus, s.Limitation, s.Data = nil, nil, nil, nil
+	return encode(&s)
+}
+
 // add adds the next update. Readers may hold the old statuses, so they're copied.
 func (s *stream) add(u update, status *mesos.TaskStatus) {
 	s.waiting = append(s.waiting, u)
@@ -136,7 +144,7 @@ func (a *Agent) newUpdate(task, executor string, uuid [16]byte, status *mesos.Ta
 const ordinaryParts = 100
 
 // sendNew sends the oldest unacknowledged update for the first time. One with many parts is paced like a repeat, because a tenant can
-// release thousands at once. That doesn't apply if its framework was removed: the agent may be about to forget the task.
+// release thousands at once. If its framework was removed, it can't wait, so sendStatus shortens it.
 func (a *Agent) sendNew(t *task) {
 	if u := t.stream.first(); u != nil && !t.framework().terminating && u.parts() > ordinaryParts {
 		a.repeatSoon(t)
@@ -245,8 +253,11 @@ func (a *Agent) sendUpdate(t *task) {
 
 func (a *Agent) sendStatus(framework, principal, executor string, u update, latest mesos.TaskState) {
 	var next uint64
-	if a.frameworks[framework] != nil {
+	if f := a.frameworks[framework]; f != nil {
 		next = a.link.launches[framework] + 1
+		if f.terminating && u.parts() > ordinaryParts { // one TEARDOWN can release thousands, and only the master reads them
+			u.status = u.brief()
+		}
 	}
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
 		FrameworkId: framework,
