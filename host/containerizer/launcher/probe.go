@@ -92,8 +92,24 @@ func (l *Launcher) probeNetwork(ctx context.Context, c *container, p containeriz
 		if own, ok := windowsAddress(c.recorded().Networks); ok {
 			address = netip.AddrPortFrom(own, address.Port())
 		}
-		return dialer.DialContext(ctx, "tcp", address.String())
+		conn, err := dialer.DialContext(ctx, "tcp", address.String())
+		if errors.Is(err, syscall.EADDRNOTAVAIL) && lacksAddress(ctx, dialer, address) {
+			return nil, fmt.Errorf("the container's network doesn't have the address %s", address.Addr())
+		}
+		return conn, err
 	}, p)
+}
+
+// lacksAddress reports whether a network doesn't have a loopback address, such as ::1. Connecting fails the same way if no port is free, but binding doesn't.
+func lacksAddress(ctx context.Context, dialer net.Dialer, address netip.AddrPort) bool {
+	if !address.Addr().IsLoopback() {
+		return false
+	}
+	socket, err := (&net.ListenConfig{Control: dialer.Control}).Listen(ctx, "tcp", netip.AddrPortFrom(address.Addr(), 0).String())
+	if err == nil {
+		_ = socket.Close()
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 // windowsAddress returns the address of a Windows container. The agent can't enter one to reach its loopback interface.

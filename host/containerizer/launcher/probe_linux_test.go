@@ -51,4 +51,12 @@ func TestProbeWithoutPorts(t *testing.T) {
 	if got := l.probe(c, p); got.Outcome != containerizer.ProbeSkipped {
 		t.Errorf("without ports: %+v", got)
 	}
+	// A missing address gives the same error, but waiting doesn't help.
+	if err := os.WriteFile("/proc/sys/net/ipv6/conf/lo/disable_ipv6", []byte("1"), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
+	}
+	p.IPv6 = true
+	if got := l.probe(c, p); got.Outcome != containerizer.ProbeFailed {
+		t.Errorf("without IPv6: %+v", got)
+	}
 }
