@@ -86,14 +86,15 @@ func (a *Agent) killUnknown(m *linkv1.KillTask) {
 	}
 	a.log(slog.LevelWarn, "asked to kill an unknown task", slog.String("framework", m.GetFrameworkId()),
 		slog.String("task", m.GetTaskId()))
-	a.sendDropped(m.GetFrameworkId(), m.GetTaskId(), "The agent does not know the task")
+	a.sendDropped(m.GetFrameworkId(), m.GetTaskId(), m.GetLaunch(), "The agent does not know the task")
 }
 
 // sendDropped reports a task that the agent doesn't keep. The master replaces the state for frameworks that don't know it.
-func (a *Agent) sendDropped(framework, task, message string) {
+// launch is the number of the task's launch, or 0 if that isn't known.
+func (a *Agent) sendDropped(framework, task string, launch uint64, message string) {
 	u := a.newUpdate(task, task, a.unknownUUID(framework, task),
 		agentStatus(mesos.TaskState_TASK_DROPPED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, message))
-	a.sendStatus(framework, "", task, u, u.state)
+	a.sendStatus(framework, "", task, launch, u, u.state)
 }
 
 // endTask kills a task, which has a grace period to end by itself. Another call can only shorten that period.

@@ -88,7 +88,7 @@ func (a *Agent) frameworkFor(m *linkv1.RunTask, fi *mesos.FrameworkInfo, tasks .
 func (a *Agent) dropLaunch(f *framework, m *linkv1.RunTask, tasks []*mesos.TaskInfo) {
 	for _, ti := range tasks {
 		if id := ti.GetTaskId().GetValue(); f.tasks[id] == nil {
-			a.sendDropped(f.id, id, "The agent is still ending an earlier framework with this ID")
+			a.sendDropped(f.id, id, m.GetNumber(), "The agent is still ending an earlier framework with this ID")
 		}
 	}
 	if m.GetLaunchExecutor() {

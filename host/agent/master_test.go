@@ -227,7 +227,7 @@ func TestUpdatesNameTheirFrameworksLatestLaunch(t *testing.T) {
 	r.step(MasterGone{Conn: testConn})
 	r.register()
 	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: "f3", TaskId: "t1"}}})
-	check("on the next connection", map[string]uint64{"f1": 1, "f2": 1, "f3": 0})
+	check("on the next connection", map[string]uint64{"f1": 1, "f2": 1, "f3": 1})
 }
 
 // Every agent reports its own copy of a framework's description, so a principal must not be able to make a report much larger than its tasks.
@@ -266,5 +266,24 @@ func TestReregistrationShortensManyLongDescriptions(t *testing.T) {
 	}
 	if len(want) > 0 {
 		t.Errorf("not reported: %v", slices.Sorted(maps.Keys(want)))
+	}
+}
+
+// The agent can drop a launch, forget the framework, and only then get the KILL. By then, the master may have launched another task with that ID.
+func TestAnswerToLateKillNamesItsLaunch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	for _, launch := range []uint64{7, 0} { // the master has no number for a task that was launched on an earlier connection
+		r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_KillTask{KillTask: &linkv1.KillTask{FrameworkId: "f1", TaskId: "t1", Launch: launch}}})
+	}
+	var got []uint64
+	for _, e := range r.log {
+		if statusIn(e) != nil {
+			got = append(got, e.(SendMaster).Msg.GetUpdate().GetNextLaunch())
+		}
+	}
+	if want := []uint64{8, 1}; !slices.Equal(got, want) {
+		t.Errorf("the updates say that the next launch is %v, want %v", got, want)
 	}
 }

@@ -242,7 +242,7 @@ func (a *Agent) sendUpdate(t *task) {
 	if u == nil || !a.reportsOn(t.framework()) {
 		return
 	}
-	a.sendStatus(t.framework().id, t.framework().principal, t.executor.id, *u, t.state)
+	a.sendStatus(t.framework().id, t.framework().principal, t.executor.id, 0, *u, t.state)
 	t.stream.sentState, t.stream.sentUUID, t.stream.paced = u.state, u.uuid, false
 	a.touch(t.executor)
 	if t.framework().terminating {
@@ -251,13 +251,11 @@ func (a *Agent) sendUpdate(t *task) {
 	a.setTimer(t.timer(TimerUpdate), t.stream.backoff)
 }
 
-func (a *Agent) sendStatus(framework, principal, executor string, u update, latest mesos.TaskState) {
-	var next uint64
-	if f := a.frameworks[framework]; f != nil {
-		next = a.link.launches[framework] + 1
-		if f.terminating && u.parts() > ordinaryParts { // one TEARDOWN can release thousands, and only the master reads them
-			u.status = u.brief()
-		}
+// sendStatus sends an update to the master. launch is the number of the task's launch, or 0. It matters only once the agent has forgotten the
+// framework's launches. Even then, the update must not count for a later task with the same ID: the master would stop counting that task.
+func (a *Agent) sendStatus(framework, principal, executor string, launch uint64, u update, latest mesos.TaskState) {
+	if f := a.frameworks[framework]; f != nil && f.terminating && u.parts() > ordinaryParts {
+		u.status = u.brief() // one TEARDOWN can release thousands, and only the master reads them
 	}
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
 		FrameworkId: framework,
@@ -265,7 +263,7 @@ func (a *Agent) sendStatus(framework, principal, executor string, u update, late
 		Status:      u.status,
 		Uuid:        u.uuid,
 		LatestState: int32(latest),
-		NextLaunch:  next,
+		NextLaunch:  max(a.link.launches[framework], launch) + 1,
 		Principal:   []byte(principal),
 	}}})
 }

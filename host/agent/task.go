@@ -161,7 +161,7 @@ func (a *Agent) forget(t *task) {
 		return
 	}
 	if n := len(t.stream.waiting); n > 1 && f.terminating && a.reportsOn(f) {
-		a.sendStatus(f.id, f.principal, e.id, t.stream.waiting[n-1], t.state)
+		a.sendStatus(f.id, f.principal, e.id, 0, t.stream.waiting[n-1], t.state)
 	}
 	a.cancelTimer(t.timer(TimerUpdate))
 	a.eraseTask(f.id, t.id, t.stream.dropped, len(t.stream.statuses))

@@ -61,7 +61,7 @@ func (ev KillTask) by() string {
 // tellKill asks a task's agent to kill it, now or when the agent reregisters. by says who asked; it is empty
 // for the framework.
 func (m *Master) tellKill(t *Task, policy *mesos.KillPolicy, by string) {
-	msg := &linkv1.KillTask{FrameworkId: t.Framework, TaskId: t.ID, KilledBy: by}
+	msg := &linkv1.KillTask{FrameworkId: t.Framework, TaskId: t.ID, KilledBy: by, Launch: t.launch}
 	if policy != nil {
 		msg.KillPolicy = encode(policy)
 	}

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -100,5 +102,20 @@ func TestKillDoesNotReachOrphans(t *testing.T) {
 	r.say(r.connect("instance-h2"), registering(agentInfo("", "h2"), linkTasks("F1", "", 1), of("web", "F1")))
 	if r.step(KillTask{Framework: "F1", Task: "t1", Owner: "web", Reply: 1000}); r.replies[1000].Code != ReplyNotFound {
 		t.Errorf("got %+v", r.replies[1000])
+	}
+}
+
+// The agent needs the number to say which task with that ID it doesn't know.
+func TestKillNamesItsLaunch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	last := func() *linkv1.ToAgent { return r.links[conn][len(r.links[conn])-1] }
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:64")}, command("t", agent, "cpus:1;mem:64")))
+	want := last().GetRunTask().GetNumber()
+	r.call(id, stream, &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{TaskId: taskID("t")}})
+	if got := last().GetKillTask().GetLaunch(); got != want || want == 0 {
+		t.Errorf("the KILL names launch %d, want %d", got, want)
 	}
 }

@@ -1723,7 +1723,7 @@ type StatusUpdate struct {
 	// The task's latest state, a mesos.v1.TaskState. It may be newer than this update.
 	LatestState int32 `protobuf:"varint,5,opt,name=latest_state,json=latestState,proto3" json:"latest_state,omitempty"`
 	// One more than the number of the framework's latest launch that the agent has handled on this connection. The update isn't about a task
-	// of this launch or a later one, even if that has the same ID. It's 0 if the agent doesn't know the framework, or is older.
+	// of this launch or a later one, even if that has the same ID. Older agents may send 0, which rules out no task.
 	NextLaunch uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
 	// The principal of the task's framework. It's empty if there is none, if the agent doesn't keep the task, or if the agent is older.
 	Principal     []byte `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
@@ -1984,7 +1984,10 @@ type KillTask struct {
 	// An encoded mesos.v1.KillPolicy. If it's empty, the task's own policy applies.
 	KillPolicy []byte `protobuf:"bytes,3,opt,name=kill_policy,json=killPolicy,proto3" json:"kill_policy,omitempty"`
 	// Who killed the task, for the message of its last status. Empty for the task's framework.
-	KilledBy      string `protobuf:"bytes,4,opt,name=killed_by,json=killedBy,proto3" json:"killed_by,omitempty"`
+	KilledBy string `protobuf:"bytes,4,opt,name=killed_by,json=killedBy,proto3" json:"killed_by,omitempty"`
+	// The number of the task's launch, or 0 if the master doesn't know it. If the agent answers that it doesn't know the task, next_launch
+	// is at least one more, so that the answer can't end a later task with the same ID.
+	Launch        uint64 `protobuf:"varint,5,opt,name=launch,proto3" json:"launch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2045,6 +2048,13 @@ func (x *KillTask) GetKilledBy() string {
 		return x.KilledBy
 	}
 	return ""
+}
+
+func (x *KillTask) GetLaunch() uint64 {
+	if x != nil {
+		return x.Launch
+	}
+	return 0
 }
 
 // Acknowledge forwards a framework's acknowledgement of a status update.
@@ -2691,13 +2701,14 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x0eexecutor_proof\x18\b \x01(\fR\rexecutorProof\x12!\n" +
 	"\fshrunk_proof\x18\t \x01(\fR\vshrunkProof\"8\n" +
 	"\bRunGroup\x12,\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x16.mezzo.link.v1.RunTaskR\x05tasks\"\x84\x01\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x16.mezzo.link.v1.RunTaskR\x05tasks\"\x9c\x01\n" +
 	"\bKillTask\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1f\n" +
 	"\vkill_policy\x18\x03 \x01(\fR\n" +
 	"killPolicy\x12\x1b\n" +
-	"\tkilled_by\x18\x04 \x01(\tR\bkilledBy\"]\n" +
+	"\tkilled_by\x18\x04 \x01(\tR\bkilledBy\x12\x16\n" +
+	"\x06launch\x18\x05 \x01(\x04R\x06launch\"]\n" +
 	"\vAcknowledge\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x12\n" +
