@@ -1,6 +1,9 @@
 package master
 
-import mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+import (
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
 
 // A framework's description can take megabytes, and can grow after its tasks were launched. If agents were charged for all of it, a tenant
 // could make the master refuse them. So once agents have used a certain share of their budget, the master keeps only a brief description of
@@ -10,7 +13,30 @@ const (
 	briefSize = 8 << 10
 	// Descriptions are kept in full until 1/fullShare of the budget is used.
 	fullShare = 8
+	// maxReportedFramework is the longest description that is kept. Masters add to what a call may have, such as the user of the first subscription.
+	maxReportedFramework = 2 * linkv1.MaxFramework
 )
+
+// decodeFramework returns the report entry for a description, or nil if it's malformed. One that is too long is only shortened: without it, the
+// framework's tasks would count toward no quota.
+func decodeFramework(data []byte) *reportedFramework {
+	info := &mesos.FrameworkInfo{}
+	if decodeReported(data, info) != nil || validateID(info.GetId().GetValue()) != nil {
+		return nil
+	}
+	rf := readFramework(info, data)
+	if rf.size > briefSize {
+		brief := linkv1.Brief(info)
+		rf.brief = readFramework(brief, encode(brief))
+	}
+	if len(data) > maxReportedFramework {
+		rf = rf.brief
+	}
+	if len(rf.encoded) > maxReportedFramework { // the agent has made up the principal
+		return nil
+	}
+	return rf
+}
 
 // readFramework returns the report entry for a framework. data is info in encoded form.
 func readFramework(info *mesos.FrameworkInfo, data []byte) *reportedFramework {

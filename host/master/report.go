@@ -189,15 +189,10 @@ func readReport(chunk *linkv1.Register) (*report, error) {
 		}
 	}
 	for _, data := range chunk.GetFrameworkInfos() {
-		info := &mesos.FrameworkInfo{}
-		if len(data) > maxReportedFramework || decodeReported(data, info) != nil || validateID(info.GetId().GetValue()) != nil {
+		rf := decodeFramework(data)
+		if rf == nil {
 			r.malformed++
 			continue
-		}
-		rf := readFramework(info, data)
-		if rf.size > briefSize {
-			brief := linkv1.Brief(info)
-			rf.brief = readFramework(brief, encode(brief))
 		}
 		r.frameworks, r.size = append(r.frameworks, rf), r.size+rf.size
 	}
@@ -219,9 +214,6 @@ func readReport(chunk *linkv1.Register) (*report, error) {
 	}
 	return r, r.readOperations(chunk.GetOperations())
 }
-
-// maxReportedFramework leaves room for what masters add to the description of a framework.
-const maxReportedFramework = 2 * linkv1.MaxFramework
 
 func (r *report) addExcess(used resource.Resources) error {
 	if r.excess += excessOf(used); r.excess > maxExcess {
