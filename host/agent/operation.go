@@ -48,6 +48,9 @@ func (o *operation) linkMessage() *linkv1.Operation {
 }
 
 func (a *Agent) keepOperation(o *operation) {
+	if !o.waits() { // decoded resources take much more memory than the master counts, and a tenant may never acknowledge the end
+		o.conversion = conversion.Conversion{}
+	}
 	a.operations[o.key()] = o
 	a.view.operations, _, _ = a.view.operations.Insert([]byte(o.key()), new(o.Operation))
 }

@@ -183,3 +183,16 @@ func TestOperationsAreSavedTogether(t *testing.T) {
 		t.Errorf("afterwards: %v", did)
 	}
 }
+
+// A tenant can leave thousands of operations unacknowledged, and the master counts only their encoded size.
+func TestEndedOperationIsKeptOnlyEncoded(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.say(reserveMessage(t, "op-1", "op", dynamic(t, "cpus:2", "eng"), 1))
+	id, _ := saving(t, r.did)
+	r.step(Synced{ID: id})
+	if c := r.a.operations[operationKey([]byte("op-1"))].conversion; !c.From.IsEmpty() || !c.To.IsEmpty() {
+		t.Errorf("the agent keeps %v", c)
+	}
+}
