@@ -237,13 +237,15 @@ func limits(info *mesos.TaskInfo) authorizer.Value {
 		if limit == nil {
 			continue
 		}
-		request := 0.0
+		var request resource.Scalar
 		for _, r := range info.GetResources() {
 			if r.GetName() == name {
-				request += r.GetScalar().GetValue()
+				// The task gets each part rounded, which can add up to much less than their sum. Masters and agents refuse invalid parts.
+				part, _ := resource.ParseScalar(r.GetScalar().GetValue())
+				request, _ = request.Add(part)
 			}
 		}
-		if limit.GetValue() > request {
+		if most, err := resource.ParseScalar(limit.GetValue()); err != nil || most > request {
 			names = append(names, name)
 		}
 	}
