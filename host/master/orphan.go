@@ -273,6 +273,9 @@ func (m *Master) orphanStatus(a *Agent, u *linkv1.StatusUpdate, status *mesos.Ta
 		return false
 	}
 	m.count(countInvalidUpdates)
+	if t.task != nil && t.task.launchedAfter(u) {
+		return true
+	}
 	m.tell(a, acknowledgement(ref.framework, ref.task, u.GetUuid()))
 	switch {
 	case Terminal(status.GetState()):

@@ -140,3 +140,28 @@ func TestLaunchCannotReplaceOrphan(t *testing.T) {
 		t.Errorf("the master counts %s, but the task has 6 cpus", used)
 	}
 }
+
+// A task's last update is repeated while its framework launches another task with that ID, and is removed.
+func TestRepeatedUpdateDoesNotEndALaterOrphan(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(of("mallory", ""))
+	launch := func() (end *linkv1.StatusUpdate) {
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:6")}, command("x", agent, "cpus:6")))
+		end = update(id, agent, "x", 1, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED)
+		end.NextLaunch = r.m.nextLaunch + 1
+		return end
+	}
+	first := launch()
+	r.say(conn, first)
+	r.call(id, stream, acking(agent, "x", 1))
+	second := launch()
+	r.step(Teardown{Framework: id})
+	if r.say(conn, first); r.m.State().Agent(agent).Used().IsEmpty() {
+		t.Error("the master no longer counts the second task")
+	}
+	if r.say(conn, second); !r.m.State().Agent(agent).Used().IsEmpty() {
+		t.Error("the master still counts the second task after its end")
+	}
+}

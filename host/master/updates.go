@@ -50,13 +50,18 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 		m.sendStatus(f, status)
 		return
 	}
-	if next := u.GetNextLaunch(); next != 0 && next <= t.launch { // it's about an earlier task with this ID
+	if t.launchedAfter(u) {
 		m.count(countInvalidUpdates)
 		return
 	}
 	m.count(countValidUpdates)
 	m.takeUpdate(f, t, status, stateOf(u.GetLatestState()))
 	m.sendStatus(f, status)
+}
+
+// launchedAfter reports whether the agent sent an update before it got the task's launch. If so, the update is about an earlier task with this ID.
+func (t *Task) launchedAfter(u *linkv1.StatusUpdate) bool {
+	return u.GetNextLaunch() != 0 && u.GetNextLaunch() <= t.launch
 }
 
 // takeUpdate applies an update to a task. latest is the task's latest state, which may be newer than the update.
