@@ -172,3 +172,24 @@ func TestUserNamespaceTakesNothingFromOthers(t *testing.T) {
 		f.End(mapped, "STARTING RUNNING FINISHED")
 	}
 }
+
+// What root writes to a volume belongs to root on the machine. A task without an image must not become root by running it.
+func TestUserNamespaceLeavesNoWayToRoot(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	if err := errors.Join(os.Chmod(folder, 0o755), os.Chmod(filepath.Dir(folder), 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	volumes := func(t *mesos.TaskInfo) {
+		t.Container.Volumes = []*mesos.Volume{
+			{Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("/data"), HostPath: &folder},
+			{Mode: mesos.Volume_RO.Enum(), ContainerPath: proto.String("/id"), HostPath: proto.String("/usr/bin/id")},
+		}
+	}
+	c := cluster.Start(t, cluster.Site{Agent: "user_namespaces = true"})
+	f := cluster.Subscribe(t, c)
+	f.Output(c.Agents[0], "plant", "busybox cp /id /data/id && busybox chmod 4755 /data/id", cluster.User("root"), inImage(imageWithUsers(t)), volumes)
+	if out := f.Output(c.Agents[0], "run", folder+"/id -un", cluster.User("nobody")); strings.TrimSpace(out) != "nobody" {
+		t.Errorf("the program runs as %q", out)
+	}
+}

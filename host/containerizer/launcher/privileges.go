@@ -63,7 +63,8 @@ func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containeriz
 	if p.Capabilities, err = m.capabilities(site, s); err != nil {
 		return err
 	}
-	p.NoNewPrivs = site.NoNewPrivs || m.owner != nil && m.misleadsPrograms(s)
+	// Root in a user namespace must not get to be root on the machine, but it can leave a setuid program of root's in a host path.
+	p.NoNewPrivs = site.NoNewPrivs || m.owner != nil && (site.UserNamespaces || m.misleadsPrograms(s))
 	site.ShareIPC = site.ShareIPC || s.Parent != ""
 	if p.SharedIPC, p.ShmSize, err = sharedMemory(site, s.Linux); err != nil {
 		return err
