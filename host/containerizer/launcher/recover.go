@@ -48,14 +48,7 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 	if err := l.destroyOrphans(ctx); err != nil {
 		return nil, err
 	}
-	recovered := make([]containerizer.Recovered, 0, len(found))
-	for _, c := range found {
-		r, err := l.resume(ctx, c)
-		if err != nil {
-			return nil, fmt.Errorf("recover container %q: %w", c.id, err)
-		}
-		recovered = append(recovered, r)
-	}
+	recovered := l.resumeAll(ctx, found)
 	for _, s := range l.stages() {
 		if s.recover != nil {
 			s.recover()
@@ -97,19 +90,33 @@ func (l *Launcher) restore(id string, r record) (_ *container, err error) {
 	return c, c.runtime.find(c)
 }
 
-// resume finds out the state of a container and continues from there in the background.
-func (l *Launcher) resume(ctx context.Context, c *container) (containerizer.Recovered, error) {
+// settlePatience is how long containers that were being launched may take to notice that the agent is gone. Those that take longer are
+// killed. It's short and shared by all of them, because everybody waits for the agent, and a task can make its own setup take minutes.
+const settlePatience = 500 * time.Millisecond
+
+// resumeAll resumes containers, and returns their states.
+func (l *Launcher) resumeAll(ctx context.Context, found []*container) []containerizer.Recovered {
+	ctx, stop := context.WithTimeout(ctx, settlePatience)
+	defer stop()
+	recovered := make([]containerizer.Recovered, 0, len(found))
+	for _, c := range found {
+		recovered = append(recovered, l.resume(ctx, c))
+	}
+	return recovered
+}
+
+// resume finds out the state of a container and continues from there in the background. It waits no longer than ctx lasts.
+func (l *Launcher) resume(ctx context.Context, c *container) containerizer.Recovered {
 	released := c.runtime.settled(ctx, c)
 	if c.process != nil && !released {
-		if err := endProcess(ctx, c.process); err != nil {
-			return containerizer.Recovered{}, err
-		}
-		c.release()
+		// A process records the release before it runs the command, and it takes no further step once it's killed. So the next answer is
+		// final, even if the process gets too little CPU time to end soon.
+		c.kill()
 		released = c.runtime.settled(ctx, c)
 	}
 	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass}
 	switch {
-	case c.process != nil:
+	case released && c.process != nil:
 		c.begin()
 		close(c.launched)
 		l.watch(c, l.isolatorsOf(c))
@@ -125,11 +132,25 @@ func (l *Launcher) resume(ctx context.Context, c *container) (containerizer.Reco
 		l.watch(c, l.isolatorsOf(c))
 		l.spawn(func() { l.ended(c) })
 	default:
-		c.failure = errUnstarted
-		c.end()
-		l.spawn(func() { l.fail(c, errUnstarted) })
+		l.failUnstarted(c)
 	}
-	return r, nil
+	return r
+}
+
+// failUnstarted ends a recovered container whose command never ran. The clean-up waits for its killed process, if it has one.
+func (l *Launcher) failUnstarted(c *container) {
+	c.mu.Lock()
+	killed := c.process
+	c.process, c.failure = nil, errUnstarted
+	c.mu.Unlock()
+	c.end()
+	l.spawn(func() {
+		if killed != nil {
+			_ = awaitEnd(l.ctx, killed) // if it's still there, the clean-up fails and is repeated
+			killed.close()
+		}
+		l.fail(c, errUnstarted)
+	})
 }
 
 var errUnstarted = errors.New("the agent ended while it was being launched")

@@ -16,7 +16,7 @@ type runtime interface {
 	create(ctx context.Context, c *container, plan *merged) (held, error)
 	// find sets c.process if a process that an earlier agent started may still run.
 	find(c *container) error
-	// settled reports whether an earlier agent released the container's command. It waits until that's certain.
+	// settled reports whether an earlier agent released the container's command. It waits until that's certain, or until ctx ends.
 	settled(ctx context.Context, c *container) (released bool)
 	// exit returns how a container ended, and records it if the next agent couldn't find out. No process is left.
 	exit(c *container) containerizer.Exited

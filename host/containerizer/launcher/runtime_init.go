@@ -119,29 +119,22 @@ func (l *initRuntime) find(c *container) error {
 // that the agent had released the command just before. If the status file was removed and mezzo-init doesn't end, the
 // command was released.
 func (l *initRuntime) settled(ctx context.Context, c *container) bool {
-	ctx, stop := context.WithTimeout(ctx, settlePatience)
-	defer stop()
 	own, _ := c.process.(interface{ ended() bool })
-	for begun := time.Now(); ; {
+	for {
 		status, exists := readStatus(c.file)
 		if own == nil || status.Released || own.ended() || exists && c.record.Guest { // a task may have stopped a guest
 			return status.Released
 		}
-		if !exists && time.Since(begun) > settlePatience/10 {
-			l.log(c).Warn("the status file is gone, so the container's exit status will be unknown", "file", c.file)
-			return true
-		}
 		select {
 		case <-time.After(time.Millisecond):
 		case <-ctx.Done():
-			return status.Released
+			if !exists {
+				l.log(c).Warn("the status file is gone, so the container's exit status will be unknown", "file", c.file)
+			}
+			return !exists
 		}
 	}
 }
-
-// settlePatience is how long mezzo-init may take to notice that the agent is gone. If it takes longer, because it or the
-// machine is stopped, it's killed.
-const settlePatience = 5 * time.Second
 
 func (l *initRuntime) exit(c *container) containerizer.Exited {
 	s, _ := readStatus(c.file)
