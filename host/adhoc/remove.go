@@ -41,6 +41,15 @@ func (t *Table) Remove(ctx context.Context, c *Container) error {
 	return nil
 }
 
+// RemoveUnstarted removes the container with a name if its launch has failed. Such a container is being removed anyway, but that can take long.
+// A client that tries again must wait for it, or it would be told that its container exists.
+func (t *Table) RemoveUnstarted(name string) error {
+	if c := t.Get(name); c != nil && c.cleaned.reached() && !c.started.reached() {
+		return t.erase(c)
+	}
+	return nil
+}
+
 // deletionsAtOnce is how many sandboxes of one owner are deleted at a time. Each deletion keeps a thread busy, and a container can make it take
 // arbitrarily long.
 const deletionsAtOnce = 4

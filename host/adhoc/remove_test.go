@@ -1,6 +1,7 @@
 package adhoc
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -51,6 +52,26 @@ func (s slowStore) Delete(id string) error {
 		<-s.released
 	}
 	return nil
+}
+
+// A container that was still being launched may have downloaded millions of files. The agent starts without waiting for their deletion.
+func TestRecoverDoesntWaitForDeletions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store, folder := slowStore{released: make(chan struct{})}, t.TempDir()
+		data, err := json.Marshal(record{Container: &Container{Name: "a.1", Sandbox: filepath.Join(folder, "a.1")}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		table, _ := Recover(t.Context(), Config{Folder: folder, Store: store}, map[string][]byte{"a.1": data}, nil)
+		if end := table.Get("a.1").End(); end == nil || end.Failure == "" {
+			t.Errorf("until it's removed, the container should look like one that failed, but its end is %+v", end)
+		}
+		close(store.released)
+		if synctest.Wait(); table.Get("a.1") != nil {
+			t.Error("the container wasn't removed")
+		}
+	})
 }
 
 func TestCollectDoesntWaitForOtherOwners(t *testing.T) {

@@ -106,6 +106,12 @@ func Recover(ctx context.Context, config Config, records map[string][]byte, foun
 			config.Containerizer.Destroy(ctx, f.ID)
 		}
 	}
+	// Nobody was told that these run, so their clients can try again. Their downloads can take any time to delete, and the agent has to go on.
+	for _, c := range t.All() {
+		if !c.started.reached() {
+			go t.eraseAll(ctx, []*Container{c})
+		}
+	}
 	return t, others
 }
 
@@ -117,7 +123,9 @@ func (t *Table) recover(id string, data []byte, started bool) error {
 	}
 	t.byName[c.Name], t.byID[id] = c, c
 	if r.Ended == nil && !started {
-		return t.erase(c) // nobody was told that it runs, so its client can try again
+		c.advance(containerizer.Failed{Message: "the agent was restarted"})
+		c.cleaned.reach()
+		return nil
 	}
 	c.started.reach()
 	if r.Ended != nil {

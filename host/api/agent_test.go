@@ -47,6 +47,7 @@ type machine struct {
 	unmeasured []string
 	usageErr   error
 	log        bytes.Buffer
+	launched   *adhoc.Table
 }
 
 // State implements agentapi.Agent.
@@ -63,7 +64,7 @@ func (m *machine) Status(_ context.Context, ids []string) (map[string]containeri
 
 // PruneImages implements agentapi.Agent.
 // Calls about containers need real ones, so test/e2e has their tests.
-func (m *machine) Launched() *adhoc.Table           { return new(adhoc.Table) }
+func (m *machine) Launched() *adhoc.Table           { return m.launched }
 func (m *machine) Attacher() containerizer.Attacher { return nil }
 func (m *machine) Authenticates() (yes, known bool) { return false, true }
 func (m *machine) AllowsRoot() (yes, known bool)    { return true, true }
@@ -92,7 +93,7 @@ func newMachine(t *testing.T, auth authorizer.Authorizer) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &machine{t: t, specs: map[string]containerizer.Spec{}}
+	m := &machine{t: t, specs: map[string]containerizer.Spec{}, launched: new(adhoc.Table)}
 	m.agent = agent.New(agent.Config{
 		Info: &mesos.AgentInfo{
 			Hostname: proto.String("localhost"), Port: proto.Int32(5051),

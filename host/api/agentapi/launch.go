@@ -71,6 +71,8 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 	switch err := e.permit(r, who, call, l.question(s)); {
 	case err != nil:
 		return nil, err
+	case e.Agent.Launched().RemoveUnstarted(l.Name) != nil: // the error may name another tenant's files
+		return nil, endpoint.Unavailable(access.RetryAfter, "An earlier container %s has failed, and could not be removed", l.Name)
 	case e.lookUp(s, l.Name) != nil:
 		return nil, adhoc.ErrExists
 	case s.Lacking != "" && !l.Spec.Debug: // somebody may need a shell to make room
