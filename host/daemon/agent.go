@@ -89,6 +89,7 @@ type agentDaemon struct {
 	recovered atomic.Pointer[agentLoop]
 	exited    chan agent.Exit
 	failed    chan error
+	last      bool // no other agent will continue its work
 }
 
 // ending is what happens to the agent's containers when the agent stops.
@@ -169,7 +170,7 @@ func (a *agentDaemon) runtimeDir() string {
 // run recovers, serves until ctx ends or something fails, and closes everything.
 func (a *agentDaemon) run(ctx context.Context, h *pluginhost.Host, end ending) (err error) {
 	defer func() { err = errors.Join(err, a.close()) }()
-	a.plugins = h
+	a.plugins, a.last = h, end == endTasks
 	a.control = control(h, a.Options)
 	a.providers, err = provider.Open(provider.Config{
 		Agent: a, WorkDir: a.conf.WorkDir, ConfigDir: a.conf.ResourceProviderConfigDir, Disks: a.disksOf, Log: a.Log,
@@ -236,6 +237,7 @@ func (a *agentDaemon) wait(ctx context.Context, end ending) error {
 		case <-a.leave:
 			a.loop.Post(agent.Shutdown{Reason: "asked to leave the cluster"})
 		case e := <-a.exited:
+			a.last = true
 			a.flush()
 			return errors.Join(a.endLaunched(ctx), a.ended(e))
 		case err := <-a.web.failed:
@@ -278,17 +280,42 @@ func (a *agentDaemon) close() error {
 	if a.timers != nil {
 		a.timers.stop()
 	}
-	var errs []error
-	if a.containers != nil {
-		errs = append(errs, a.containers.Close())
+	return a.closeState()
+}
+
+// closePatience is how long an agent that stops waits for its containerizer.
+const closePatience = 500 * time.Millisecond
+
+// closeState closes the containerizer and then the stores. It leaves slow work to the next agent, as a crash would: deleting a task's files
+// can take any time, and nobody is served until that agent has started. The stores then stay open and locked until the process exits, because
+// the containerizer still uses them.
+func (a *agentDaemon) closeState() error {
+	if a.containers == nil {
+		return a.closeStores()
 	}
+	closed := make(chan error, 1)
+	go func() { closed <- a.containers.Close() }()
+	var late <-chan time.Time
+	if !a.last {
+		late = time.After(closePatience)
+	}
+	select {
+	case err := <-closed:
+		return errors.Join(err, a.closeStores())
+	case <-late:
+		a.Log.Info("containers still being cleaned up; the next agent will continue")
+		return nil
+	}
+}
+
+func (a *agentDaemon) closeStores() (err error) {
 	if a.runs != nil {
-		errs = append(errs, a.runs.Close())
+		err = a.runs.Close()
 	}
 	// This removes only empty folders. The next agent needs the others.
 	_ = os.Remove(filepath.Join(a.runtimeDir(), a.durable.Instance()))
 	_ = os.Remove(runtimeRoot())
-	return errors.Join(append(errs, a.durable.Close())...)
+	return errors.Join(err, a.durable.Close())
 }
 
 // State returns the published state for the API. It is nil until the agent has recovered.

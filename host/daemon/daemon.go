@@ -157,7 +157,8 @@ func LoadAgent(path string, stderr io.Writer) (Options, error) {
 	return Options{Settings: settings, Path: path, Stderr: stderr}, err
 }
 
-// RunAgent runs an agent until ctx ends or it fails. Its containers keep running.
+// RunAgent runs an agent until ctx ends or it fails. Its containers keep running. The process must exit afterward, because
+// work_dir may still be locked.
 func RunAgent(ctx context.Context, o Options) (err error) {
 	hangups := cmp.Or(o.reload, hangupSignal())
 	if err := o.begin(ctx); err != nil {
