@@ -20,8 +20,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// drainTime is how long a stopping daemon waits for open requests.
+// drainTime is how long a stopping daemon waits for its last messages and traces to be sent.
 const drainTime = 2 * time.Second
+
+// answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep one open, and nobody is served
+// meanwhile. The requests are canceled first, so they only have to send their answers.
+const answerTime = 200 * time.Millisecond
 
 // listen opens a TCP listener. what describes it in errors.
 func listen(address, what string) (net.Listener, error) {
@@ -84,10 +88,10 @@ func afterHandshake(clients *certificate.Clients, log *handshakeLog) func(net.Co
 	}
 }
 
-// stop closes the listener, ends all streams, and waits up to drainTime for other requests.
+// stop closes the listener, ends all streams, and waits up to answerTime for other requests.
 func (s *webServer) stop() {
 	s.cancel()
-	ctx, cancel := context.WithTimeout(context.Background(), drainTime)
+	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
 	defer cancel()
 	if s.server.Shutdown(ctx) != nil {
 		_ = s.server.Close()
