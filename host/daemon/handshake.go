@@ -67,7 +67,6 @@ func (h *handshakeLog) failed(address, name, reason string) {
 
 // serve does a server's half of a handshake, and logs why it fails.
 func (h *handshakeLog) serve(conn net.Conn, conf *tls.Config) (*tls.Conn, error) {
-	defer endPacing(conn)
 	secure := tls.Server(conn, conf)
 	if err := secure.Handshake(); err != nil { //nolint:noctx // the connection has a deadline
 		h.failed(conn.RemoteAddr().String(), nameShown(err), err.Error())

@@ -64,11 +64,9 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	httpconn.Configure(s.server)
 	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), log: log}
 	limited.Listener = turn.Listener{Listener: strangers.CloseAbandoned(strangers.Queue(l, limited.unused)), TLS: settings != nil}
-	spare := httpconn.Spare(limited, spareMemory)
-	if l, limited.room = spare, spare.CloseOne; settings != nil {
-		l = pacedListener{l, newPacer()}
-	}
-	l = stream.Listener{Listener: httpconn.Listener{Listener: l, TLS: settings, Shaken: afterHandshake(clients, newHandshakeLog(log))}}
+	spare := httpconn.Spare(limited, spareMemory, settings != nil)
+	limited.room = spare.CloseOne
+	l = stream.Listener{Listener: httpconn.Listener{Listener: spare, TLS: settings, Shaken: afterHandshake(clients, newHandshakeLog(log))}}
 	go func() {
 		if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.failed <- fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)
@@ -80,7 +78,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 // afterHandshake returns a function for httpconn.Listener.Shaken.
 func afterHandshake(clients *certificate.Clients, log *handshakeLog) func(net.Conn, *tls.ConnectionState, error) {
 	return func(raw net.Conn, state *tls.ConnectionState, err error) {
-		if endPacing(raw); err != nil {
+		if err != nil {
 			log.failed(raw.RemoteAddr().String(), nameShown(err), err.Error())
 			return
 		}

@@ -83,7 +83,7 @@ func limitMasters(l net.Listener, most int, log *slog.Logger) net.Listener {
 func limitHandshakes(limited *limitedListener, budget strangers.Budget) net.Listener {
 	handshakes := strangers.Limit(limited, budget)
 	limited.room = handshakes.CloseOne
-	return pacedListener{handshakes, newPacer()}
+	return handshakes
 }
 
 // connectionsOn returns the limit of an HTTP listener. An agent serves the sockets for executors in addition to its port, so they get less.

@@ -142,7 +142,7 @@ func crowdedServer(t *testing.T, connections, spare int) (l net.Listener, refuse
 	server := &http.Server{Handler: mux} //nolint:gosec // without timeouts, only the connections' limits help
 	httpconn.Configure(server)
 	limited := &limitedListener{Listener: l, most: int64(connections), log: slog.New(slog.DiscardHandler)}
-	budget := httpconn.Spare(limited, spare*httpconn.Overhead)
+	budget := httpconn.Spare(limited, spare*httpconn.Overhead, false)
 	limited.room = budget.CloseOne
 	go server.Serve(httpconn.Listener{Listener: budget})
 	t.Cleanup(func() { _ = server.Close() })
@@ -211,7 +211,7 @@ func TestClosedStrangersDontWait(t *testing.T) {
 		requests <- r.Context()
 		<-t.Context().Done()
 	})}
-	spare := httpconn.Spare(l, spareMemory)
+	spare := httpconn.Spare(l, spareMemory, false)
 	httpconn.Configure(server)
 	go server.Serve(httpconn.Listener{Listener: spare})
 	defer server.Close()

@@ -5,33 +5,23 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/link"
+	"github.com/mezzo-cluster/mezzo/internal/strangers/pacetest"
 )
 
 func TestHandshakesTakeTurns(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		slots, working := make(pacer, 1), make(chan net.Conn, 2)
-		for range 2 {
-			client, server := net.Pipe()
-			go func() { _, _ = client.Write([]byte{0}) }()
-			go func() {
-				conn := &pacedConn{Conn: server, pacer: slots}
-				_, _ = conn.Read(make([]byte, 1))
-				working <- conn
-			}()
-		}
-		for range 2 {
-			if synctest.Wait(); len(working) != 1 {
-				t.Fatalf("%d handshakes are at work, want 1", len(working))
-			}
-			endPacing(<-working)
-		}
+	log := slog.New(slog.DiscardHandler)
+	pacetest.Check(t, func(l net.Listener, settings *tls.Config) net.Listener {
+		return tls.NewListener(limitAgents(l, mostAgents, true, log), settings)
+	})
+	pacetest.Check(t, func(l net.Listener, settings *tls.Config) net.Listener {
+		return tls.NewListener(limitMasters(l, mostRaft, log), settings)
 	})
 }
 
@@ -51,12 +41,12 @@ func TestStalledAndFailedHandshakesHoldNoSlot(t *testing.T) {
 	handshake, err := linkHandshake(files, nil, log)
 	check(err)
 	server := link.NewServer(handshake, 10, log)
-	go func() { _ = server.Serve(pacedListener{agents, newPacer()}) }()
+	go func() { _ = server.Serve(limitAgents(agents, mostAgents, true, log)) }()
 	defer server.Stop()
 	conf, _, err := mutualTLS(files)
 	check(err)
 	for _, l := range []net.Listener{web, agents} {
-		for i := range 4 * cap(newPacer()) {
+		for i := range 32 * runtime.GOMAXPROCS(0) {
 			conn, err := net.Dial("tcp", l.Addr().String())
 			check(err)
 			defer conn.Close()

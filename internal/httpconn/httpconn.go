@@ -56,6 +56,7 @@ func (l Listener) shake(conn *tls.Conn, c *Conn) error {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	err := conn.HandshakeContext(ctx)
+	strangers.EndPacing(c.raw)
 	other, _ := errors.AsType[tls.RecordHeaderError](err)
 	if other.Conn != nil && slices.Contains([]string{"GET /", "HEAD ", "POST ", "PUT /", "OPTIO"}, string(other.RecordHeader[:])) {
 		_, _ = io.WriteString(other.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")

@@ -23,7 +23,7 @@ func serve(t *testing.T, spare int, h http.HandlerFunc) (l *conntest.Listener, o
 		open.Add(map[http.ConnState]int64{http.StateNew: 1, http.StateClosed: -1}[s])
 	}}
 	httpconn.Configure(server)
-	go server.Serve(httpconn.Listener{Listener: httpconn.Spare(l, spare)})
+	go server.Serve(httpconn.Listener{Listener: httpconn.Spare(l, spare, false)})
 	t.Cleanup(func() { _ = server.Close(); time.Sleep(time.Second) }) // fake time, so that all goroutines end
 	return l, open
 }

@@ -41,8 +41,9 @@ var errNoText = errors.New("the client sends too many TLS messages without any d
 
 // Spare wraps l for use under a Listener. Connections that aren't serving a trusted client share a budget of total bytes. They may be new,
 // idle, refused, or waiting for the client to read the end of a response. Handlers must call strangers.TrustRequest and Charge.
-func Spare(l net.Listener, total int) *strangers.Listener {
-	return strangers.Limit(l, strangers.Budget{Each: Overhead, Total: total})
+// Set secure if the Listener uses TLS, so that handshakes take turns by source.
+func Spare(l net.Listener, total int, secure bool) *strangers.Listener {
+	return strangers.Limit(l, strangers.Budget{Each: Overhead, Total: total, Paced: secure})
 }
 
 func (t tally) memory() int { return perURLByte*t.url + perByte*t.bytes + perLine*(t.lines+t.commas) }

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"sync"
 	"syscall"
+	"time"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 	intake = 256
 	// batch is how many connections Accept returns from long lines before it lets their goroutines run.
 	batch = 8
+	// recheck is how often Accept looks for connections while it holds back a source.
+	recheck = 2 * time.Millisecond
 )
 
 // Queue returns a listener whose clients take turns by Source. room says how many file descriptors it may use at the moment. It never
@@ -43,7 +46,10 @@ func newQueue(l net.Listener, room func() int, burst int) net.Listener {
 		return l
 	}
 	most := int(min(files.Cur/4, mostWaiting)) //nolint:gosec // it's small
-	return &queue{Listener: l, socket: socket, room: room, most: most, burst: burst, owners: newOwners(), lines: map[string]*line{}, longest: &line{}}
+	return &queue{
+		Listener: l, socket: socket, room: room, most: most, burst: burst,
+		crowds: &crowds{waiting: map[string]int{}}, owners: newOwners(), lines: map[string]*line{}, longest: &line{},
+	}
 }
 
 type queue struct {
@@ -55,6 +61,7 @@ type queue struct {
 	burst  int // see leastToDrop
 	rushed int // connections returned from long lines since Accept last yielded
 	fast   fastLanes
+	crowds *crowds
 
 	mu      sync.Mutex
 	owners  *owners
@@ -81,10 +88,22 @@ func (q *queue) Accept() (net.Conn, error) {
 		if conn != nil {
 			return conn, nil
 		}
-		if empty {
-			return q.await()
+		if !empty {
+			continue
 		}
+		if q.holdsBack() {
+			time.Sleep(recheck)
+			continue
+		}
+		return q.await()
 	}
+}
+
+// holdsBack reports whether the listener is open, and has or may get connections that must stay in their line. await would return those.
+func (q *queue) holdsBack() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return (q.waiting > 0 || q.crowds.anyLarge()) && q.socket.Control(func(uintptr) {}) == nil
 }
 
 // await waits for a connection while the lines are empty.
@@ -104,8 +123,7 @@ func (q *queue) next() (_ net.Conn, empty bool) {
 	defer q.mu.Unlock()
 	taken := 0
 	_ = q.socket.Control(func(fd uintptr) { taken = q.fill(int(fd)) }) //nolint:gosec // a descriptor; await reports errors
-	for q.waiting > 0 {
-		turn := q.turns.Front()
+	for turn := q.front(); turn != nil; turn = q.front() {
 		own, _ := turn.Value.(*line)
 		fd := own.fds[0]
 		own.fds, q.waiting = own.fds[1:], q.waiting-1
@@ -123,13 +141,25 @@ func (q *queue) next() (_ net.Conn, empty bool) {
 	return nil, taken == 0
 }
 
+// front returns the first line that isn't held back, or nil. No line is held back if that would leave other clients in the kernel's queue.
+func (q *queue) front() *list.Element {
+	for turn := q.turns.Front(); turn != nil && q.waiting > 0; turn = turn.Next() {
+		if own, _ := turn.Value.(*line); !q.crowds.isLarge(own.source) || q.isStuck(min(q.room(), q.most)) {
+			return turn
+		}
+	}
+	return nil
+}
+
+// isStuck reports whether the queue is full, and may not drop a connection either.
+func (q *queue) isStuck(room int) bool {
+	return q.waiting >= room && (q.waiting < q.burst || len(q.longest.fds) <= fewWaiting)
+}
+
 // fill moves connections from the kernel into the lines, and returns how many it took.
 func (q *queue) fill(listener int) (taken int) {
-	for room := min(q.room(), q.most); taken < intake; taken++ {
+	for room := min(q.room(), q.most); taken < intake && !q.isStuck(room); taken++ {
 		full := q.waiting >= room
-		if full && (q.waiting < q.burst || len(q.longest.fds) <= fewWaiting) {
-			break
-		}
 		fd, _, err := syscall.Accept4(listener, syscall.SOCK_CLOEXEC)
 		if err != nil {
 			break

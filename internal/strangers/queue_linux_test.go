@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -163,4 +164,28 @@ func TestQueueTakesAQuarterOfTheFiles(t *testing.T) { //nolint:paralleltest // i
 	if own, _ := q.Listener.(*queue); own.waiting > 50 {
 		t.Errorf("the queue has %d descriptors", own.waiting)
 	}
+}
+
+// While many connections of a source wait for a turn, its new ones stay in the queue, where the budget doesn't close them.
+func TestCrowdedSourceIsHeldBack(t *testing.T) {
+	t.Parallel()
+	q := newQueued(t, leastToDrop)
+	crowds := q.Listener.(*queue).crowds //nolint:forcetypeassert // it's TCP
+	q.Listener = Limit(q.Listener, Budget{Paced: true})
+	n := turnsPerSource*runtime.GOMAXPROCS(0) + mostAwaitingTurn + 1
+	working := make(chan net.Conn, n)
+	for range n {
+		_, _ = q.dial("127.0.0.3", -1).Write([]byte{0})
+		conn := q.accept()
+		go func() { _, _ = conn.Read(make([]byte, 1)); working <- conn }()
+	}
+	for len(working) < n-mostAwaitingTurn-1 || !crowds.anyLarge() {
+		runtime.Gosched()
+	}
+	held := q.dial("127.0.0.3", -1)
+	for range 3 {
+		q.expect(q.dial("127.0.0.2", -1))
+	}
+	EndPacing(<-working)
+	q.expect(held)
 }

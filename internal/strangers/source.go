@@ -12,10 +12,11 @@ func Source(c net.Conn) string {
 	return host
 }
 
-// sourceAddr carries the source and the socket, because every wrapper around a connection forwards RemoteAddr.
+// sourceAddr carries what a Queue knows about a connection, because every wrapper around a connection forwards RemoteAddr.
 type sourceAddr struct {
 	*net.TCPAddr
 
 	source string
 	socket *net.TCPConn
+	crowds *crowds
 }

@@ -28,7 +28,7 @@ func (q *queue) wrap(c net.Conn, source string) net.Conn {
 	tcp, _ := c.(*net.TCPConn)
 	from, _ := c.RemoteAddr().(*net.TCPAddr)
 	limitBuffers(tcp)
-	return &sourceConn{TCPConn: tcp, from: sourceAddr{from, source, tcp}, fast: &q.fast}
+	return &sourceConn{TCPConn: tcp, from: sourceAddr{from, source, tcp, q.crowds}, fast: &q.fast}
 }
 
 // RemoteAddr implements net.Conn.

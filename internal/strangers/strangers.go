@@ -1,5 +1,5 @@
 // Package strangers limits the memory that clients take before they have shown credentials, and after they have hung up. It also keeps
-// a flood of connections from delaying others. It imports only the standard library and x/sys.
+// a flood of connections from delaying others. It imports only the standard library, x/sys and turn.
 package strangers
 
 import (
@@ -7,9 +7,12 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // Budget estimates memory, in bytes.
@@ -26,6 +29,9 @@ type Budget struct {
 	// New connections wait while there are Crowd others that are recent or making progress; 0 means they never wait. Otherwise, slow clients
 	// in a burst would push out each other's connections and keep starting over.
 	Crowd int
+	// Paced makes connections wait for a turn after each Read, until Trust or EndPacing. It's for ports where a few bytes cause much work,
+	// as in a TLS handshake. Each Source has its own line. Only one goroutine may read from a connection at a time.
+	Paced bool
 }
 
 // modest is how many times Budget.Each an honest host may need for signing in.
@@ -39,7 +45,7 @@ const patience, progress = time.Second, 250 * time.Millisecond
 // host can lock out the others. If all hosts are modest, it closes the oldest of all: one machine can have many addresses, and
 // take less with each than an honest client does.
 func Limit(l net.Listener, b Budget) *Listener {
-	return &Listener{Listener: l, budget: b, hosts: map[string]*host{}}
+	return &Listener{Listener: l, budget: b, hosts: map[string]*host{}, turns: make(chan struct{}, turnsInTotal*runtime.GOMAXPROCS(0))}
 }
 
 // Listener is a listener with a budget.
@@ -47,6 +53,9 @@ type Listener struct {
 	net.Listener
 
 	budget  Budget
+	sources turn.Lines    // see awaitTurn
+	turns   chan struct{} // that are in progress
+
 	mu      sync.Mutex
 	used    int
 	conns   list.List // oldest first
@@ -64,12 +73,14 @@ func (l *Listener) Accept() (net.Conn, error) {
 	for l.crowded() {
 		time.Sleep(2 * time.Millisecond)
 	}
+	l.pause()
 	raw, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 	from, _ := raw.RemoteAddr().(sourceAddr)
-	c := &conn{Conn: raw, of: l, host: Source(raw), socket: from.socket}
+	c := &conn{Conn: raw, of: l, host: Source(raw), socket: from.socket, crowds: from.crowds}
+	c.paced.Store(l.budget.Paced)
 	c.doubt()
 	return c, nil
 }
@@ -147,15 +158,21 @@ type conn struct {
 	host   string
 	socket *net.TCPConn // nil unless the connection came through a Queue
 	closed atomic.Bool  // set with the listener's lock; the socket may still be open, see Close
+
+	crowds   *crowds // nil unless the connection came through a Queue
+	paced    atomic.Bool
+	endsTurn atomic.Pointer[func()] // nil between turns
+
 	// The listener's lock protects the rest. place is nil while the connection is trusted.
-	place  *list.Element // among those of its host
-	age    *list.Element // among all
-	since  time.Time
-	used   int
-	read   int // bytes
-	extra  int // what it takes besides used; see Budget.Begun
-	held   int // see Hold
-	cancel context.CancelFunc
+	place *list.Element // among those of its host
+	age   *list.Element // among all
+	since time.Time
+	used  int
+	read  int // bytes
+	extra int // what it takes besides used; see Budget.Begun
+	held  int // see Hold
+	// Both are called when the connection is closed, unless they are nil; see ConnContext and awaitTurn.
+	cancel, stopWaiting context.CancelFunc
 }
 
 func (c *conn) doubt() {
@@ -182,7 +199,7 @@ func (l *Listener) add(c *conn) {
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
-	if c.closed.Load() {
+	if c.endTurn(); c.closed.Load() {
 		return 0, net.ErrClosed
 	}
 	n, err := c.Conn.Read(b)
@@ -203,12 +220,15 @@ func (c *conn) Read(b []byte) (int, error) {
 	if counts {
 		l.trim()
 	}
+	if err == nil && c.paced.Load() && !c.awaitTurn() {
+		return 0, net.ErrClosed
+	}
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
-	if c.closed.Load() {
+	if c.endTurn(); c.closed.Load() {
 		return 0, net.ErrClosed
 	}
 	return c.Conn.Write(b)
@@ -228,6 +248,7 @@ func (c *conn) count(n int) {
 // Close implements net.Conn. It doesn't wait. If the client has yet to take much of what was written, the socket stays open and counts toward the
 // budget until then. Otherwise, the kernel would keep the data for minutes, for any number of clients that don't read.
 func (c *conn) Close() error {
+	defer c.endTurn() // after markClosed; see awaitTurn
 	lingers := hasBacklog(c.socket)
 	l := c.of
 	l.mu.Lock()
@@ -254,6 +275,9 @@ func (c *conn) Close() error {
 func (c *conn) markClosed() bool {
 	if c.cancel != nil {
 		c.cancel()
+	}
+	if c.stopWaiting != nil {
+		c.stopWaiting()
 	}
 	return !c.closed.Swap(true)
 }
@@ -293,12 +317,13 @@ func find(c net.Conn) *conn {
 	}
 }
 
-// Trust takes a connection out of its listener's budget, until doubt is called. It ignores nil, and connections of other listeners.
+// Trust takes a connection out of its listener's budget, until doubt is called, and ends its pacing for good. It ignores nil, and connections of other listeners.
 func Trust(c net.Conn) (doubt func()) {
 	found := find(c)
 	if found == nil {
 		return func() {}
 	}
+	EndPacing(found)
 	found.of.mu.Lock()
 	defer found.of.mu.Unlock()
 	if !found.closed.Load() {

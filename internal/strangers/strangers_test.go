@@ -103,6 +103,7 @@ func TestLongHandshakes(t *testing.T) {
 		c, _ := l.Accept()
 		t.Cleanup(func() { c.Close() })
 		_, err := io.ReadFull(c, make([]byte, n))
+		EndPacing(c) // a server would answer, or wait for more
 		return err
 	}
 	for range 10 {

@@ -9,16 +9,12 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // greetingTime is how long a new connection may take for the handshake and the greeting.
 const greetingTime = 10 * time.Second
-
-// Limited is a connection from a listener that limits unfinished handshakes.
-type Limited interface {
-	// EndHandshake is called once, when the handshake has succeeded or failed.
-	EndHandshake(trusted bool)
-}
 
 // Listener is a net.Listener for the connections that masters open for Raft.
 type Listener struct {
@@ -34,7 +30,7 @@ type Listener struct {
 	warned time.Time
 }
 
-// NewListener wraps a TCP listener, which should return [Limited] connections. It accepts nothing until Serve is called.
+// NewListener wraps a TCP listener, which should come from [strangers.Limit]. It accepts nothing until Serve is called.
 func NewListener(l net.Listener, key *Key, log *slog.Logger) *Listener {
 	return &Listener{Listener: l, key: key, log: log, accepted: make(chan net.Conn), closed: make(chan struct{})}
 }
@@ -58,10 +54,8 @@ func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
 	conn, h := tls.Server(raw, l.key.tls), Hello{}
 	_ = conn.SetDeadline(time.Now().Add(greetingTime))
 	err := conn.Handshake() //nolint:noctx // the connection has a deadline
-	if limited, ok := raw.(Limited); ok {
-		limited.EndHandshake(err == nil)
-	}
 	if err == nil {
+		strangers.Trust(raw)
 		err = read(conn, &h)
 	}
 	if err == nil {

@@ -1,0 +1,109 @@
+package strangers
+
+import (
+	"context"
+	"net"
+	"runtime"
+	"sync"
+)
+
+// For each CPU, a listener with Budget.Paced works for up to turnsPerSource connections of one source at a time, and turnsInTotal of all
+// sources. Go runs goroutines in order, so Raft's heartbeats would otherwise wait behind thousands of TLS handshakes.
+const turnsPerSource, turnsInTotal = 2, 8
+
+// pause waits while all turns are taken. New connections then stay in the queue, where they have no deadline yet.
+func (l *Listener) pause() {
+	if l.budget.Paced {
+		l.turns <- struct{}{}
+		<-l.turns
+	}
+}
+
+// awaitTurn waits in the line of the connection's source, and then in the short line of all sources. It reports whether the turn has come
+// before the connection was closed. The turn lasts until the next Read, Write or Close, so a connection that waits for its client has none.
+func (c *conn) awaitTurn() bool {
+	l := c.of
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	l.mu.Lock()
+	c.stopWaiting = cancel
+	l.mu.Unlock()
+	if c.closed.Load() {
+		return false
+	}
+	c.crowds.add(c.host, 1)
+	defer c.crowds.add(c.host, -1)
+	done, err := l.sources.Take(ctx, c.host, cap(l.turns)/turnsInTotal*turnsPerSource)
+	if err != nil {
+		return false
+	}
+	select {
+	case l.turns <- struct{}{}:
+	case <-ctx.Done():
+		done()
+		return false
+	}
+	c.endsTurn.Store(&done)
+	runtime.Gosched() // other work goes first, and other connections move from Go's queue into the lines
+	if c.closed.Load() {
+		c.endTurn() // Close may have come too early to end it, and TLS doesn't pass on a second Close
+		return false
+	}
+	return true
+}
+
+// endTurn ends the connection's turn, if it has one. The budget doesn't call it when it closes a connection, because the work goes on.
+func (c *conn) endTurn() {
+	if done := c.endsTurn.Swap(nil); done != nil {
+		<-c.of.turns
+		(*done)()
+	}
+}
+
+// EndPacing lets a connection run freely, although it isn't trusted yet; see Budget.Paced. It ignores connections of other listeners.
+func EndPacing(c net.Conn) {
+	if found := find(c); found != nil {
+		found.paced.Store(false)
+		found.endTurn()
+	}
+}
+
+// mostAwaitingTurn is how many connections of a source can wait for a turn before its Queue holds back the rest.
+const mostAwaitingTurn = 32
+
+// crowds counts the connections of a Queue that wait for a turn, by source. Without it, a burst from a proxy would be accepted faster than it's
+// served, and the budget would close most of it.
+type crowds struct {
+	mu      sync.Mutex
+	waiting map[string]int
+	large   int // how many sources have more than mostAwaitingTurn
+}
+
+// add does nothing if c is nil.
+func (c *crowds) add(source string, n int) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.waiting[source] > mostAwaitingTurn {
+		c.large--
+	}
+	if c.waiting[source] += n; c.waiting[source] > mostAwaitingTurn {
+		c.large++
+	} else if c.waiting[source] == 0 {
+		delete(c.waiting, source)
+	}
+}
+
+func (c *crowds) isLarge(source string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.waiting[source] > mostAwaitingTurn
+}
+
+func (c *crowds) anyLarge() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.large > 0
+}
