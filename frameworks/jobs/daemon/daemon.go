@@ -183,7 +183,8 @@ func newHTTPServer(s *api.Server, l net.Listener, settings *tls.Config, log *slo
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnState: turn.AfterRequest,
 	}
 	httpconn.Configure(server)
-	return server, httpconn.Listener{Listener: httpconn.Spare(l, spareMemory, false), TLS: settings, Shaken: func(raw net.Conn, _ *tls.ConnectionState, err error) {
+	l = httpconn.Spare(l, spareMemory, settings != nil)
+	return server, httpconn.Listener{Listener: l, TLS: settings, Shaken: func(raw net.Conn, _ *tls.ConnectionState, err error) {
 		if err != nil {
 			log.Debug("TLS handshake failed", "client", raw.RemoteAddr(), "reason", err)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/httpconn/conntest"
+	"github.com/mezzo-cluster/mezzo/internal/strangers/pacetest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -158,4 +159,13 @@ func TestLongRequestsOfATeam(t *testing.T) {
 		}
 	}
 	t.Error("no request was refused")
+}
+
+// Otherwise, Raft's heartbeats would wait behind a burst of handshakes, and the scheduler would lose the lead.
+func TestHandshakesTakeTurns(t *testing.T) {
+	t.Parallel()
+	pacetest.Check(t, func(l net.Listener, settings *tls.Config) net.Listener {
+		_, l = newHTTPServer(&api.Server{}, l, settings, slog.New(slog.DiscardHandler))
+		return l
+	})
 }
