@@ -58,6 +58,13 @@ func (f *folder) dial(ctx context.Context, id, address string) (conn net.Conn, a
 	return conn, answer, err
 }
 
+// secure returns a TLS listener on which sources take turns, because an election needs new connections, and schedulers don't wait long for them.
+func secure(l net.Listener, settings *tls.Config) net.Listener {
+	const maxWaiting, memory = 1000, 4 << 20
+	l = strangers.PeerQueue(l, func() int { return maxWaiting })
+	return tls.NewListener(strangers.Limit(l, strangers.Handshakes(memory)), settings)
+}
+
 // links implements raft.StreamLayer.
 type links struct {
 	net.Listener

@@ -18,7 +18,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/raftfix"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // ErrNotLeader means that this scheduler doesn't lead, or no longer does. A change may have been committed anyway.
@@ -97,8 +96,7 @@ func (s *Store) startWithPeers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	listener = tls.NewListener(strangers.Limit(listener, strangers.Handshakes(4<<20)), s.options.TLS)
-	c, links := s.config(), newLinks(s, listener, ctx.Done())
+	c, links := s.config(), newLinks(s, secure(listener, s.options.TLS), ctx.Done())
 	transport := raftfix.NewTransport(raft.NewNetworkTransport(links, 2, 10*time.Second, c.LogOutput), s.snapshots, ctx.Done())
 	if s.raft, err = raft.NewRaft(c, s.fsm, s.db, s.db, s.snapshots, transport); err != nil {
 		return errors.Join(err, transport.Close())
