@@ -42,10 +42,10 @@ const (
 )
 
 // Untrusted connections use up these budgets before they reach maxConnections, which leaves room for others. DNS clients are never trusted,
-// and can make the server allocate 64 KiB by sending two bytes.
+// and can make the server allocate 64 KiB by sending two bytes. A short query can also need a long answer, so they take turns.
 const spareMemory = 40 << 20
 
-var dnsStrangers = strangers.Budget{Each: 96 << 10, Total: 48 << 20}
+var dnsStrangers = strangers.Budget{Each: 96 << 10, Total: 48 << 20, Paced: true}
 
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/httpconn/conntest"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/strangers/pacetest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -168,4 +169,10 @@ func TestHandshakesTakeTurns(t *testing.T) {
 		_, l = newHTTPServer(&api.Server{}, l, settings, slog.New(slog.DiscardHandler))
 		return l
 	})
+}
+
+// Otherwise, the API would wait behind an answer for each connection of a flood.
+func TestDNSQueriesTakeTurns(t *testing.T) {
+	t.Parallel()
+	pacetest.Check(t, func(l net.Listener, _ *tls.Config) net.Listener { return strangers.Limit(l, dnsStrangers) })
 }
