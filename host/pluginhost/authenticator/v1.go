@@ -5,10 +5,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"hash/maphash"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -17,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authenticatorconv"
 	authenticatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authenticator/v1"
@@ -25,8 +24,8 @@ import (
 const (
 	// maxCalls is how many credentials the plugin checks at a time. Anybody can send some.
 	maxCalls = 64
-	// maxAddressCalls is how many of them can be from one address. Addresses with the same hash share that.
-	maxAddressCalls, hashes = 8, 1024
+	// maxSourceCalls is how many of them can be from one source; see turn.Source.
+	maxSourceCalls = 8
 	// maxCached and maxValid limit how many accepted credentials are remembered, and for how long.
 	maxCached = 1024
 	maxValid  = 5 * time.Minute
@@ -34,12 +33,10 @@ const (
 
 // Client calls an authenticator plugin. It is safe for concurrent use.
 type Client struct {
-	plugin   *pluginhost.Plugin
-	scheme   *pluginhost.Fact[contract.Scheme]
-	calls    chan struct{}
-	byHash   [hashes]chan struct{}
-	seed     maphash.Seed
-	accepted *lru.Cache[question, accepted]
+	plugin         *pluginhost.Plugin
+	scheme         *pluginhost.Fact[contract.Scheme]
+	sources, calls turn.Lines
+	accepted       *lru.Cache[question, accepted]
 }
 
 // question identifies credentials. Answers of earlier processes don't count, so reloading the plugin revokes credentials.
@@ -56,10 +53,7 @@ type accepted struct {
 
 // New returns the Client of a plugin of kind authenticator.
 func New(p *pluginhost.Plugin) *Client {
-	c := &Client{plugin: p, calls: make(chan struct{}, maxCalls), seed: maphash.MakeSeed()}
-	for i := range c.byHash {
-		c.byHash[i] = make(chan struct{}, maxAddressCalls)
-	}
+	c := &Client{plugin: p}
 	c.accepted, _ = lru.New[question, accepted](maxCached) // the size is valid
 	c.scheme = pluginhost.NewFact(p, c.askScheme)
 	return c
@@ -82,15 +76,15 @@ func (c *Client) Challenge(realm string) string {
 // Authenticate returns what the plugin says about a request's credentials. The result is empty if the request has none in the
 // plugin's scheme, and must not be changed. An error means that the plugin can't tell.
 func (c *Client) Authenticate(r *http.Request) (contract.Result, error) {
-	return c.authenticate(r, time.After(time.Second))
+	return c.authenticate(r, time.Second)
 }
 
 // Recheck is like Authenticate, but waits for its turn as long as necessary. Sessions and streams stay open if the plugin doesn't answer,
 // so giving up would let anybody avoid revocation by keeping the plugin busy.
-func (c *Client) Recheck(r *http.Request) (contract.Result, error) { return c.authenticate(r, nil) }
+func (c *Client) Recheck(r *http.Request) (contract.Result, error) { return c.authenticate(r, 0) }
 
-// authenticate gives up waiting for its turn when late fires. If late is nil, it keeps waiting.
-func (c *Client) authenticate(r *http.Request, late <-chan time.Time) (contract.Result, error) {
+// authenticate gives up waiting for its turn after patience. If that is 0, it keeps waiting.
+func (c *Client) authenticate(r *http.Request, patience time.Duration) (contract.Result, error) {
 	scheme, err := c.scheme.Get(r.Context(), c.plugin.Conn())
 	credentials := credentialsIn(r.Header, scheme)
 	if err != nil || credentials == "" || !utf8.ValidString(credentials) {
@@ -101,7 +95,13 @@ func (c *Client) authenticate(r *http.Request, late <-chan time.Time) (contract.
 	if known, ok := c.accepted.Get(q); ok && time.Now().Before(known.until) {
 		return known.result, nil
 	}
-	result, err := c.ask(r.Context(), &authenticatorv1.AuthenticateRequest{Credentials: credentials, Address: address}, late)
+	ctx := r.Context()
+	if patience > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, patience, fmt.Errorf("%s is busy", c.plugin))
+		defer cancel()
+	}
+	result, err := c.ask(ctx, r.RemoteAddr, &authenticatorv1.AuthenticateRequest{Credentials: credentials, Address: address})
 	if err != nil {
 		return contract.Result{}, err
 	}
@@ -118,27 +118,16 @@ func credentialsIn(h http.Header, s contract.Scheme) string {
 	return h.Get(s.Header)
 }
 
-func (c *Client) ask(ctx context.Context, r *authenticatorv1.AuthenticateRequest, late <-chan time.Time) (contract.Result, error) {
-	for _, slots := range []chan struct{}{c.slotsOf(r.GetAddress()), c.calls} {
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		case <-late:
-			return contract.Result{}, fmt.Errorf("%s is busy", c.plugin)
-		case <-ctx.Done():
-			return contract.Result{}, ctx.Err()
-		}
-	}
-	response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(ctx, r)
-	result := authenticatorconv.ResultFromProto(response.GetResult())
-	return result, c.plugin.Check(err, result.Validate())
-}
-
-// slotsOf returns the calls in progress for an address. A host with IPv6 usually has a whole /64 network.
-func (c *Client) slotsOf(address string) chan struct{} {
-	ip, _ := netip.ParseAddr(address) // Unix sockets have none
-	if network, err := ip.WithZone("").Prefix(64); err == nil && !ip.Is4In6() {
-		ip = network.Addr()
-	}
-	return c.byHash[maphash.Comparable(c.seed, ip.As16())%hashes]
+// ask calls the plugin once it's the turn of the client at remote. It waits for that until ctx ends. A client that hangs up keeps
+// its turn, because the plugin is still working for it.
+func (c *Client) ask(ctx context.Context, remote string, r *authenticatorv1.AuthenticateRequest) (result contract.Result, err error) {
+	err = c.sources.Do(ctx, turn.Source(remote), maxSourceCalls, func() error {
+		return c.calls.Do(ctx, "", maxCalls, func() error {
+			// The plugin's timeout limits the call.
+			response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(context.WithoutCancel(ctx), r)
+			result = authenticatorconv.ResultFromProto(response.GetResult())
+			return c.plugin.Check(err, result.Validate())
+		})
+	})
+	return result, err
 }

@@ -1,6 +1,7 @@
 package authenticator
 
 import (
+	"context"
 	"crypto/sha256"
 	"log/slog"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/internal/testbinary"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
 
@@ -99,10 +101,7 @@ func TestBusyPluginStillRevokes(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.accepted.Purge()
-	slots := c.slotsOf(key.address)
-	for range maxAddressCalls {
-		slots <- struct{}{}
-	}
+	done := takeTurns(t, c, revoked.RemoteAddr)
 	result := make(chan bool, 1)
 	go func() { result <- who.Revoked(t.Context()) }()
 	for range 2 { // stay busy for longer than Authenticate waits
@@ -110,7 +109,54 @@ func TestBusyPluginStillRevokes(t *testing.T) {
 			t.Fatal("the plugin isn't busy")
 		}
 	}
-	if <-slots; !<-result {
+	if done(); !<-result {
 		t.Error("the credentials are still valid")
+	}
+}
+
+// takeTurns takes all turns of a client. done ends one of them.
+func takeTurns(t *testing.T, c *Client, remote string) (done func()) {
+	t.Helper()
+	for range maxSourceCalls {
+		var err error
+		if done, err = c.sources.Take(t.Context(), turn.Source(remote), maxSourceCalls); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return done
+}
+
+// A task can connect from any loopback address.
+func TestLoopbackIsOneSource(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "good")
+	takeTurns(t, c, "127.0.0.1:1")
+	r := request("X-Test", "guess")
+	if _, err := c.Authenticate(r); err != nil {
+		t.Errorf("another machine gets %v", err)
+	}
+	r.RemoteAddr = "127.1.2.3:1"
+	if _, err := c.Authenticate(r); err == nil || !strings.Contains(err.Error(), "is busy") {
+		t.Errorf("another loopback address gets %v", err)
+	}
+}
+
+// The plugin may go on working after a client has hung up. So the call must keep its turn until the plugin answers.
+func TestHangingUpDoesNotEndTheCall(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "good")
+	if _, err := c.Authenticate(request("X-Test", "guess")); err != nil { // the scheme is known from now on
+		t.Fatal(err)
+	}
+	gone, hangUp := context.WithCancel(t.Context())
+	hangUp()
+	answered := uint64(1)
+	for range 200 { // a request that has ended gets a free turn only by chance
+		if _, err := c.Authenticate(request("X-Test", "guess").WithContext(gone)); err == nil {
+			answered++
+		}
+	}
+	if calls := c.plugin.Status().RPCs[0].Count; calls != answered || calls == 1 {
+		t.Errorf("%d calls began, and %d waited for the answer", calls, answered)
 	}
 }
