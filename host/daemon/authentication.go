@@ -27,12 +27,13 @@ var signInTypes = map[string][]string{
 func authentication(blocks []*config.Authentication, plugins *pluginhost.Host, log *slog.Logger) (signin.Config, error) {
 	ways := signin.Config{Authenticator: access.NoAuthentication{}}
 	var chain access.Chain
+	var turns bearer.Turns
 	for _, c := range blocks {
 		if c.Scheme == "plugin" && plugins == nil {
 			continue
 		}
 		warnIfReadable(cmp.Or(c.CredentialsFile, c.KeyFile, c.ClientSecretFile), log)
-		a, err := authenticator(c, plugins, log)
+		a, err := authenticator(c, plugins, &turns, log)
 		if err != nil {
 			return ways, err
 		}
@@ -58,10 +59,10 @@ func warnIfReadable(path string, log *slog.Logger) {
 }
 
 // authenticator returns the authenticator for one block.
-func authenticator(c *config.Authentication, plugins *pluginhost.Host, log *slog.Logger) (access.Authenticator, error) {
+func authenticator(c *config.Authentication, plugins *pluginhost.Host, turns *bearer.Turns, log *slog.Logger) (access.Authenticator, error) {
 	switch c.Scheme {
 	case "jwt", "oidc":
-		return tokenAuthenticator(c, log)
+		return tokenAuthenticator(c, turns, log)
 	case "plugin":
 		p, err := plugins.Plugin("authenticator", c.Name)
 		if err != nil {
@@ -76,7 +77,7 @@ func authenticator(c *config.Authentication, plugins *pluginhost.Host, log *slog
 	return basic, c.At("credentials_file", err)
 }
 
-func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ access.Authenticator, err error) {
+func tokenAuthenticator(c *config.Authentication, turns *bearer.Turns, log *slog.Logger) (_ access.Authenticator, err error) {
 	var roots *x509.CertPool
 	if c.CAFile != "" {
 		roots = x509.NewCertPool()
@@ -84,7 +85,7 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ access.Au
 			return nil, c.At("ca_file", err)
 		}
 	}
-	tokens := &bearer.JWT{Issuer: c.Issuer, Audience: c.Audience, PrincipalClaim: c.PrincipalClaim, GroupsClaim: c.GroupsClaim}
+	tokens := &bearer.JWT{Turns: turns, Issuer: c.Issuer, Audience: c.Audience, PrincipalClaim: c.PrincipalClaim, GroupsClaim: c.GroupsClaim}
 	var secret []byte
 	switch {
 	case c.KeyFile != "":

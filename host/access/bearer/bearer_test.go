@@ -57,7 +57,7 @@ func sign(t *testing.T, method other.SigningMethod, key any, changes other.MapCl
 	return text
 }
 
-func present(j *JWT, token string) (access.Principal, error) {
+func present(j access.Authenticator, token string) (access.Principal, error) {
 	return access.Chain{j}.Authenticate(&http.Request{Header: http.Header{"Authorization": {"bearer " + token}}})
 }
 
@@ -69,7 +69,7 @@ func TestBadTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := &JWT{Keys: keys, Issuer: "us", Audience: "mezzo", PrincipalClaim: "sub", GroupsClaim: "realm.roles"}
+	j := &JWT{Turns: &Turns{}, Keys: keys, Issuer: "us", Audience: "mezzo", PrincipalClaim: "sub", GroupsClaim: "realm.roles"}
 	with := func(name string, value any) string {
 		return sign(t, other.SigningMethodEdDSA, key, other.MapClaims{name: value})
 	}
@@ -119,7 +119,7 @@ func TestForgedTokensAreNotDecoded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, encode := &JWT{Keys: keys, PrincipalClaim: "sub"}, base64.RawURLEncoding.EncodeToString
+	j, encode := &JWT{Turns: &Turns{}, Keys: keys, PrincipalClaim: "sub"}, base64.RawURLEncoding.EncodeToString
 	for name, value := range map[string]string{
 		"nested lists": strings.Repeat("[", 2000) + strings.Repeat("]", 2000),
 		"slow numbers": `{"a":[` + strings.Repeat("5e-324,", 2000) + "0]}",
@@ -143,7 +143,7 @@ func TestKeysInHeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := &JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
+	j := &JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
 	encode := base64.RawURLEncoding.EncodeToString
 	payload := strings.Split(sign(t, other.SigningMethodEdDSA, key, nil), ".")[1]
 	const private = `{"kty":"RSA","n":"____","e":"AQAB","d":"Aw","q":"Aw","p":"____"}`
@@ -189,7 +189,7 @@ func TestKindsOfKeys(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		if _, err := present(&JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}, sign(t, c.method, c.key, nil)); (err == nil) != c.accepted {
+		if _, err := present(&JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}, sign(t, c.method, c.key, nil)); (err == nil) != c.accepted {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -207,7 +207,7 @@ func TestKeysAreRotated(t *testing.T) {
 		first, served := newKey()
 		second, next := newKey()
 		reads := 0
-		j := &JWT{Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
+		j := &JWT{Turns: &Turns{}, Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
 			reads++
 			return publicKeys([]byte(`{"keys":[` + served + "]}"))
 		}}}
@@ -254,7 +254,7 @@ func TestEndedRequestsDontWaitForKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		key, public := newKey()
-		j := &JWT{Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
+		j := &JWT{Turns: &Turns{}, Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
 			time.Sleep(time.Second)
 			return publicKeys([]byte(public))
 		}}}
@@ -281,7 +281,7 @@ func TestEndedRequestsDontWaitForKeys(t *testing.T) {
 func TestTokensTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		k, step, began := &Keys{}, make(chan struct{}), make(chan string, 1000)
+		k, step, began := &Turns{}, make(chan struct{}), make(chan string, 1000)
 		send := func(from string) {
 			_ = k.inTurn(t.Context(), sender{remote: from}, func() error { began <- from; <-step; return nil })
 		}
@@ -309,22 +309,28 @@ func TestAcceptedTokensPassFloods(t *testing.T) {
 	t.Parallel()
 	for _, flooder := range []string{"", "mallory"} {
 		synctest.Test(t, func(t *testing.T) {
-			key, public := newKey()
-			keys, _ := KeyFile(file(t, public), quiet)
-			j, token := &JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}, sign(t, other.SigningMethodEdDSA, key, nil)
-			if _, err := present(j, token); err != nil {
+			turns := &Turns{}
+			var chain access.Chain
+			var token string // of the last authenticator
+			for range 2 {
+				key, public := newKey()
+				keys, _ := KeyFile(file(t, public), quiet)
+				chain = append(chain, &JWT{Turns: turns, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"})
+				token = sign(t, other.SigningMethodEdDSA, key, nil)
+			}
+			if _, err := present(chain, token); err != nil {
 				t.Fatal(err)
 			}
 			var flood sync.WaitGroup
 			defer flood.Wait()
 			for range 100 * runtime.GOMAXPROCS(0) {
 				flood.Go(func() {
-					_ = keys.inTurn(t.Context(), sender{principal: flooder}, func() error { time.Sleep(time.Millisecond); return nil })
+					_ = turns.inTurn(t.Context(), sender{principal: flooder}, func() error { time.Sleep(time.Millisecond); return nil })
 				})
 			}
 			synctest.Wait()
 			began := time.Now()
-			if who, err := present(j, token); err != nil || who.Revoked(t.Context()) || time.Since(began) > 10*time.Millisecond {
+			if who, err := present(chain, token); err != nil || who.Revoked(t.Context()) || time.Since(began) > 10*time.Millisecond {
 				t.Errorf("behind the tokens of %q: error %v after %v", flooder, err, time.Since(began))
 			}
 		})
@@ -333,11 +339,18 @@ func TestAcceptedTokensPassFloods(t *testing.T) {
 
 func TestFewTokensAreRemembered(t *testing.T) {
 	t.Parallel()
-	var all turns
+	var all Turns
+	all.remember("first", "db")
 	for n := range maxAccepted + 10 {
 		all.remember(fmt.Sprint(n), "web")
 	}
 	if len(all.accepted) != maxAccepted || all.senderOf("", fmt.Sprint(maxAccepted+9)).principal != "web" {
 		t.Errorf("the cache has the wrong size (%d), or lacks the newest token", len(all.accepted))
+	}
+	for n := range 10 * maxAccepted {
+		all.remember(fmt.Sprint("more", n), "web")
+	}
+	if all.senderOf("", "first").principal != "db" {
+		t.Error("one principal has pushed out the token of another")
 	}
 }

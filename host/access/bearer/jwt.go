@@ -23,6 +23,9 @@ import (
 // JWT is an access.Authenticator for signed tokens. It is safe for concurrent use.
 type JWT struct {
 	Keys *Keys
+	// Turns must be the same for all authenticators of a chain. Otherwise, a token that one of them has accepted would wait
+	// behind forged tokens in those before it.
+	Turns *Turns
 	// Issuer is the claim iss that tokens must have. If it is empty, any will do.
 	Issuer string
 	// Audience must be in a token's claim aud. If it is empty, tokens must have no such claim.
@@ -49,16 +52,19 @@ func (j *JWT) Authenticate(r *http.Request) (access.Principal, error) {
 	if !ok {
 		return access.Anonymous, access.ErrNoCredentials
 	}
-	from := j.Keys.senderOf(r.RemoteAddr, text)
+	from := j.Turns.senderOf(r.RemoteAddr, text)
 	who, _, err := j.verify(r.Context(), from, text)
 	if err != nil {
 		return access.Anonymous, err
 	}
 	if from.principal == "" {
-		from.principal = fmt.Sprintf("%.255s", who.Name) // nobody has checked its length yet
-		j.Keys.remember(text, from.principal)
+		// Another issuer may use the same name for somebody else. Nobody has checked the name's length yet.
+		from.principal = fmt.Sprintf("%p %.255s", j, who.Name)
+		j.Turns.remember(text, from.principal)
 	}
-	who.Revoked = func(ctx context.Context) bool { return j.Keys.verify(ctx, from, text) != nil && ctx.Err() == nil }
+	who.Revoked = func(ctx context.Context) bool {
+		return j.Keys.verify(ctx, j.Turns, from, text) != nil && ctx.Err() == nil
+	}
 	return who, nil
 }
 
@@ -67,12 +73,12 @@ func (j *JWT) Authenticate(r *http.Request) (access.Principal, error) {
 func (j *JWT) verify(ctx context.Context, from sender, text string) (access.Principal, claims, error) {
 	var payload []byte
 	var expires time.Time
-	err := j.Keys.inTurn(ctx, from, func() (err error) {
+	err := j.Turns.inTurn(ctx, from, func() (err error) {
 		payload, expires, err = j.checkClaims(text)
 		return err
 	})
 	if err == nil {
-		err = j.Keys.verify(ctx, from, text)
+		err = j.Keys.verify(ctx, j.Turns, from, text)
 	}
 	if err != nil {
 		return access.Anonymous, nil, err

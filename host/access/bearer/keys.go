@@ -43,8 +43,6 @@ const (
 // Keys are the keys that sign tokens. They're read again from time to time, so they can be rotated. Keys is safe for
 // concurrent use.
 type Keys struct {
-	turns
-
 	read func(context.Context) (*jose.JSONWebKeySet, error)
 	log  *slog.Logger
 
@@ -161,8 +159,8 @@ func signedBy(set *jose.JSONWebKeySet, token string) bool {
 }
 
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
-func (k *Keys) verify(ctx context.Context, from sender, token string) error {
-	if err := k.inTurn(ctx, from, func() error { return checkHeader(token) }); err != nil {
+func (k *Keys) verify(ctx context.Context, turns *Turns, from sender, token string) error {
+	if err := turns.inTurn(ctx, from, func() error { return checkHeader(token) }); err != nil {
 		return err
 	}
 	var tried *jose.JSONWebKeySet
@@ -176,7 +174,7 @@ func (k *Keys) verify(ctx context.Context, from sender, token string) error {
 		}
 		tried = set
 		signed := false
-		if err := k.inTurn(ctx, from, func() error { signed = signedBy(set, token); return nil }); err != nil || signed {
+		if err := turns.inTurn(ctx, from, func() error { signed = signedBy(set, token); return nil }); err != nil || signed {
 			return err
 		}
 	}

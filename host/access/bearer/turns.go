@@ -14,47 +14,63 @@ import (
 // maxAccepted limits how many accepted tokens are remembered.
 const maxAccepted = 10_000
 
-// turns decides whose token is checked next. Anybody can send tokens, and each can take milliseconds. So they get only half of the CPUs,
+// Turns decides whose token is checked next. Anybody can send tokens, and each can take milliseconds. So they get only half of the CPUs,
 // and each source waits in its own line. The zero value is ready.
-type turns struct {
+type Turns struct {
 	principals, sources, cpus turn.Lines
 
-	acceptedMu sync.Mutex
+	mu sync.Mutex
 	// accepted maps a token's hash to its principal. It only decides which line a token waits in; every token is still checked in full.
 	accepted map[[sha256.Size]byte]string
+	// tokens has the same hashes by principal, oldest first.
+	tokens map[string][][sha256.Size]byte
 }
 
 // sender identifies the client that sent a token. principal is empty unless the token was accepted before.
 type sender struct{ remote, principal string }
 
 // senderOf returns the sender of a token. remote is the client's address.
-func (t *turns) senderOf(remote, token string) sender {
+func (t *Turns) senderOf(remote, token string) sender {
 	hash := sha256.Sum256([]byte(token))
-	t.acceptedMu.Lock()
-	defer t.acceptedMu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	return sender{remote, t.accepted[hash]}
 }
 
-// remember notes that a token was accepted. If there is no room, it forgets a random one.
-func (t *turns) remember(token, principal string) {
+// remember notes that a token was accepted.
+func (t *Turns) remember(token, principal string) {
 	hash := sha256.Sum256([]byte(token))
-	t.acceptedMu.Lock()
-	defer t.acceptedMu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.accepted == nil {
-		t.accepted = map[[sha256.Size]byte]string{}
+		t.accepted, t.tokens = map[[sha256.Size]byte]string{}, map[string][][sha256.Size]byte{}
 	}
-	for old := range t.accepted {
-		if len(t.accepted) < maxAccepted {
-			break
+	if t.accepted[hash] != "" {
+		return
+	}
+	if len(t.accepted) >= maxAccepted {
+		t.forgetOne()
+	}
+	t.accepted[hash], t.tokens[principal] = principal, append(t.tokens[principal], hash)
+}
+
+// forgetOne forgets the oldest token of the principal that has the most, so that nobody can push out the tokens of others.
+func (t *Turns) forgetOne() {
+	largest, most := "", 0
+	for principal, hashes := range t.tokens {
+		if len(hashes) > most {
+			largest, most = principal, len(hashes)
 		}
-		delete(t.accepted, old)
 	}
-	t.accepted[hash] = principal
+	delete(t.accepted, t.tokens[largest][0])
+	if t.tokens[largest] = t.tokens[largest][1:]; most == 1 {
+		delete(t.tokens, largest)
+	}
 }
 
 // inTurn calls check, which must not wait for anything. Tasks on one machine, and clients behind a proxy, are the same source. So tokens that
 // were accepted before have a second line for each source, in which principals take turns.
-func (t *turns) inTurn(ctx context.Context, from sender, check func() error) (err error) {
+func (t *Turns) inTurn(ctx context.Context, from sender, check func() error) (err error) {
 	atOnce := max(1, runtime.GOMAXPROCS(0)/2)
 	inLine := func(line string) error {
 		return t.sources.Do(ctx, line, atOnce, func() error { return t.cpus.Do(ctx, "", atOnce, check) })

@@ -32,7 +32,7 @@ func withProvider(t *testing.T, check func(code string)) *API {
 		}
 	}))
 	t.Cleanup(server.Close)
-	p, err := bearer.NewProvider(bearer.JWT{Issuer: server.URL, Audience: "mezzo"}, bearer.Client{}, slog.New(slog.DiscardHandler))
+	p, err := bearer.NewProvider(bearer.JWT{Turns: &bearer.Turns{}, Issuer: server.URL, Audience: "mezzo"}, bearer.Client{}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
