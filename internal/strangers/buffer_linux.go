@@ -23,9 +23,11 @@ const (
 // that the machine allows for all its connections: by not reading, or by sending a long body and then data that the server doesn't read.
 //
 // Go listens with Multipath TCP, whose connections don't inherit all options from their listener. Errors are ignored, because the
-// connection works without the limits.
-func limitBuffers(c *net.TCPConn) {
-	_ = c.SetReadBuffer(mostUnread)
+// connection works without the limits. With bulk, it sets only the limit that costs no speed.
+func limitBuffers(c *net.TCPConn, bulk bool) {
+	if !bulk {
+		_ = c.SetReadBuffer(mostUnread)
+	}
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, mostUnsent) //nolint:gosec // a descriptor

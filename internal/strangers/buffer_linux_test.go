@@ -109,12 +109,12 @@ func TestReceiveBufferDoesNotGrow(t *testing.T) {
 }
 
 // pairs returns a function that opens connections to one Queue.
-func pairs(t testing.TB) func() (client *net.TCPConn, server *sourceConn) {
+func pairs(t testing.TB, queue func(net.Listener, func() int) net.Listener) func() (client *net.TCPConn, server *sourceConn) {
 	raw, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := Queue(raw, func() int { return 10 })
+	l := queue(raw, func() int { return 10 })
 	t.Cleanup(func() { _ = l.Close() })
 	return func() (*net.TCPConn, *sourceConn) {
 		dialed, err := net.Dial("tcp", l.Addr().String())
@@ -157,7 +157,7 @@ func goSilent(t testing.TB, client *net.TCPConn, server *sourceConn) {
 
 func TestFewClientsHaveMuchInFlight(t *testing.T) {
 	t.Parallel()
-	open := pairs(t)
+	open := pairs(t, Queue)
 	for n := range 3 * len(fastLanes{}.conns) {
 		client, server := open()
 		goSilent(t, client, server)
@@ -171,7 +171,7 @@ func TestFewClientsHaveMuchInFlight(t *testing.T) {
 // Connections that are idle or closed make room for others.
 func TestFastLanesAreReused(t *testing.T) {
 	t.Parallel()
-	open := pairs(t)
+	open := pairs(t, Queue)
 	for n := range 4 * len(fastLanes{}.conns) {
 		client, server := open()
 		if n%2 == 0 {
@@ -186,10 +186,26 @@ func TestFastLanesAreReused(t *testing.T) {
 	}
 }
 
+// A buffer of a fixed size limits a connection to that many bytes for each round trip.
+func TestProxyLeavesBuffersToTheKernel(t *testing.T) {
+	t.Parallel()
+	open := pairs(t, ProxyQueue)
+	for n := range len(fastLanes{}.conns) + 1 {
+		client, server := open()
+		goSilent(t, client, server)
+		raw, _ := server.SyscallConn()
+		_ = raw.Control(func(fd uintptr) {
+			if fixed, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_BUF_LOCK); fixed != 0 || err != nil {
+				t.Errorf("connection %d has buffers of a fixed size: flags %d, error %v", n, fixed, err)
+			}
+		})
+	}
+}
+
 func BenchmarkDownload(b *testing.B) {
 	for _, silent := range []int{0, len(fastLanes{}.conns)} {
 		b.Run(fmt.Sprint("silent=", silent), func(b *testing.B) {
-			open := pairs(b)
+			open := pairs(b, Queue)
 			for range silent {
 				client, server := open()
 				goSilent(b, client, server)

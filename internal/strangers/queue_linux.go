@@ -30,12 +30,20 @@ const (
 //
 // The kernel has one queue for all clients, and drops everybody's new connections while it's full. So Accept first moves them into
 // a line for each source. They wait there as bare descriptors, which take less work to accept and close than a client needs to open them.
-func Queue(l net.Listener, room func() int) net.Listener { return newQueue(l, room, leastToDrop) }
+func Queue(l net.Listener, room func() int) net.Listener {
+	return newQueue(l, room, leastToDrop, false)
+}
 
 // PeerQueue is Queue for a port whose few clients never come in bursts. So it drops a flood's connections even if it has little room.
-func PeerQueue(l net.Listener, room func() int) net.Listener { return newQueue(l, room, 0) }
+func PeerQueue(l net.Listener, room func() int) net.Listener { return newQueue(l, room, 0, false) }
 
-func newQueue(l net.Listener, room func() int, burst int) net.Listener {
+// ProxyQueue is Queue for a port that carries an application's traffic. It lets the kernel's buffers grow, because small ones would slow down
+// the uploads and downloads of distant clients.
+func ProxyQueue(l net.Listener, room func() int) net.Listener {
+	return newQueue(l, room, leastToDrop, true)
+}
+
+func newQueue(l net.Listener, room func() int, burst int, bulk bool) net.Listener {
 	tcp, ok := l.(*net.TCPListener)
 	if !ok {
 		return l
@@ -47,7 +55,7 @@ func newQueue(l net.Listener, room func() int, burst int) net.Listener {
 	}
 	most := int(min(files.Cur/4, mostWaiting)) //nolint:gosec // it's small
 	return &queue{
-		Listener: l, socket: socket, room: room, most: most, burst: burst,
+		Listener: l, socket: socket, room: room, most: most, burst: burst, bulk: bulk,
 		crowds: &crowds{waiting: map[string]int{}}, owners: newOwners(), lines: map[string]*line{}, longest: &line{},
 	}
 }
@@ -57,9 +65,10 @@ type queue struct {
 
 	socket syscall.RawConn
 	room   func() int
-	most   int // an upper limit, regardless of room
-	burst  int // see leastToDrop
-	rushed int // connections returned from long lines since Accept last yielded
+	most   int  // an upper limit, regardless of room
+	burst  int  // see leastToDrop
+	bulk   bool // see ProxyQueue
+	rushed int  // connections returned from long lines since Accept last yielded
 	fast   fastLanes
 	crowds *crowds
 

@@ -9,3 +9,6 @@ func Queue(l net.Listener, _ func() int) net.Listener { return l }
 
 // PeerQueue returns l, like Queue.
 func PeerQueue(l net.Listener, _ func() int) net.Listener { return l }
+
+// ProxyQueue returns l, like Queue.
+func ProxyQueue(l net.Listener, _ func() int) net.Listener { return l }

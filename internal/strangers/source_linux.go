@@ -20,15 +20,15 @@ type sourceConn struct {
 
 	writing sync.Mutex // protects the rest
 	unacked int        // at least as much as the client has yet to acknowledge; not updated while settled
-	settled bool       // it has a fast lane, or a send buffer of a fixed size
+	settled bool       // it has a fast lane, needs none, or has a send buffer of a fixed size
 }
 
 // wrap sets the Source of a TCP connection, and limits its buffers.
 func (q *queue) wrap(c net.Conn, source string) net.Conn {
 	tcp, _ := c.(*net.TCPConn)
 	from, _ := c.RemoteAddr().(*net.TCPAddr)
-	limitBuffers(tcp)
-	return &sourceConn{TCPConn: tcp, from: sourceAddr{from, source, tcp, q.crowds}, fast: &q.fast}
+	limitBuffers(tcp, q.bulk)
+	return &sourceConn{TCPConn: tcp, from: sourceAddr{from, source, tcp, q.crowds}, fast: &q.fast, settled: q.bulk}
 }
 
 // RemoteAddr implements net.Conn.

@@ -5,6 +5,7 @@ package strangers
 import (
 	"container/list"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"runtime"
@@ -232,6 +233,14 @@ func (c *conn) Write(b []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	return c.Conn.Write(b)
+}
+
+// CloseWrite lets a proxy pass on the end of one direction, and keep the other one open. It works only for connections from a Queue.
+func (c *conn) CloseWrite() error {
+	if c.socket == nil {
+		return errors.ErrUnsupported
+	}
+	return c.socket.CloseWrite()
 }
 
 // count charges for bytes that were read. It must be called with the lock.

@@ -1,4 +1,4 @@
-// Package balancer is a small HTTP load balancer that follows a job's endpoints. It uses only the scheduler's API.
+// Package balancer is a small HTTP load balancer that follows a job's endpoints. It talks to the scheduler only through its API.
 package balancer
 
 import (

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,16 +19,12 @@ func (a *app) newProxy() *cobra.Command {
 				return fmt.Errorf("%w; pass another address with --listen", err)
 			}
 			defer l.Close()
-			server := &http.Server{ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
-			if server.Handler, err = balancer.New(ctx, a.client, args[0], port); err != nil {
+			handler, err := balancer.New(ctx, a.client, args[0], port)
+			if err != nil {
 				return err
 			}
 			say("%s is at http://%s", args[0], l.Addr())
-			context.AfterFunc(ctx, func() { server.Close() })
-			if err := server.Serve(l); ctx.Err() == nil {
-				return err
-			}
-			return nil
+			return balancer.Serve(ctx, l, handler)
 		})
 	c.Flags().StringVar(&address, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on")
 	c.Flags().StringVar(&port, "port", "", "`NAME` of the job's port (default: the first)")
