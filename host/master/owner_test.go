@@ -227,6 +227,35 @@ func TestNoTaskRunsAsRoot(t *testing.T) {
 	}
 }
 
+// An agent would keep a copy of a framework's long user for each task and executor.
+func TestLongUserRunsNothing(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, agent := r.agent("h1")
+	info := of("web", "")
+	info.User = new(strings.Repeat("u", maxUser+1))
+	stream, id := r.subscribe(info)
+	task := func(name, user string) *mesos.TaskInfo {
+		ti := command(name, agent, "cpus:0.1;mem:32")
+		ti.Command.User = &user
+		return ti
+	}
+	custom := grouping("e", task("custom", "web"))
+	custom.LaunchGroup.Executor.Type, custom.LaunchGroup.Executor.Command = mesos.ExecutorInfo_CUSTOM.Enum(), &mesos.CommandInfo{Value: new("true")}
+	call := accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:256;disk:10")}, task("inherits", ""), task("own", "web"))
+	call.Accept.Operations = append(call.Accept.Operations, custom)
+	r.call(id, stream, call)
+	refused := r.statuses(stream)
+	if len(refused) != 2 || r.m.State().Task(id, "own") == nil {
+		t.Fatalf("the statuses are %v", refused)
+	}
+	for _, s := range refused {
+		if !strings.Contains(s.GetMessage(), "name of the user") {
+			t.Errorf("the status is %v", s)
+		}
+	}
+}
+
 // Agents may still be ending the tasks of a framework that the master has already forgotten.
 func TestForgottenIDIsNotGivenAway(t *testing.T) {
 	t.Parallel()

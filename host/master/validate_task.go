@@ -66,9 +66,17 @@ func (x *acceptance) checkAnyTask(info *mesos.TaskInfo, grouped bool) error {
 	return x.checkLimits(info, grouped)
 }
 
+// maxUser limits the name of a task's or an executor's user, in bytes. The agent keeps a copy for each of them, and a name that
+// comes from the framework isn't part of what they are charged for.
+const maxUser = 256
+
 func (x *acceptance) checkUser(info *mesos.TaskInfo) error {
-	if x.m.cfg.NoRootSubmissions && runas.Task(info, x.f.User, x.agent.TaskUser) == runas.Root {
+	user := runas.Task(info, x.f.User, x.agent.TaskUser)
+	if x.m.cfg.NoRootSubmissions && user == runas.Root {
 		return mesosErrorf("User 'root' is not allowed to run tasks without '--root_submissions' set")
+	}
+	if len(user) > maxUser {
+		return mesosErrorf("The name of the user that runs a task or an executor has more than %d bytes", maxUser)
 	}
 	return nil
 }
