@@ -172,6 +172,21 @@ const maxPending = 400
 // maxPendingBytes limits the total size of those operations, because one of them can create or destroy hundreds of volumes.
 const maxPendingBytes = 256 << 10
 
+// maxKeptBytes limits the memory for a principal's operations on one agent, including those that only wait for an acknowledgement. The
+// agent keeps them in memory and on disk. When it reconnects, it reports them all at once, and the master needs several times their size.
+const maxKeptBytes = 16 << 20
+
+// checkQueue returns an error if an operation's agent already has too many others of its principal.
+func (m *Master) checkQueue(o *Operation) error {
+	if n := m.operationsPending.size(o.queue()); n >= maxPending || m.pendingBytes[o.queue()] >= maxPendingBytes {
+		return mesosErrorf("%d operations are already waiting for agent %s: try again when they have ended", n, o.Agent)
+	}
+	if o.ID != "" && m.keptBytes[o.queue()] >= maxKeptBytes {
+		return mesosErrorf("The operations of principal '%s' on agent %s take %d bytes: acknowledge their statuses", o.principal, o.Agent, m.keptBytes[o.queue()])
+	}
+	return nil
+}
+
 // checkOperationID checks the id that a framework has given to an operation, if any.
 func (m *Master) checkOperationID(f *Framework, op *mesos.Offer_Operation) error {
 	if op.GetId() == nil {

@@ -90,18 +90,19 @@ func (o *Operation) size() int {
 
 func (o *Operation) key() string { return hex.EncodeToString(o.UUID[:]) }
 
-// queue names the operations that count together for maxPending.
+// queue names the operations that count together for maxPending and maxKeptBytes.
 func (o *Operation) queue() string { return o.Agent + "/" + cmp.Or(o.principal, o.operator) }
 
 func (t *tables) initOperations(m *Master) {
 	t.operations = newTable(m, (*Operation).key)
-	t.pendingBytes, t.makingDisks = map[string]int{}, map[string]int{}
+	t.keptBytes, t.pendingBytes, t.makingDisks = map[string]int{}, map[string]int{}, map[string]int{}
 	t.operations.rev = func(o *Operation) *uint64 { return &o.rev }
 	t.operations.count = func(o *Operation, n int) {
 		if m.charge(o.account, n*o.size(), 0); o.proven {
 			m.chargePrincipal(o.principal, n*o.size())
 		}
 		m.launched.add(occupant{principal: o.principal, peer: o.peer}, n*o.reportSize)
+		addTo(t.keptBytes, o.queue(), n*o.size())
 		if o.State == mesos.OperationState_OPERATION_PENDING {
 			addTo(t.pendingBytes, o.queue(), n*len(o.Encoded))
 		}
@@ -146,10 +147,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	if err := m.checkMemory(principal, o.size()); err != nil && (f != nil || principal != "") {
 		return err
 	}
-	if n := m.operationsPending.size(o.queue()); n >= maxPending || m.pendingBytes[o.queue()] >= maxPendingBytes {
-		return mesosErrorf("%d operations are already waiting for agent %s: try again when they have ended", n, a.ID)
-	}
-	if err := cmp.Or(m.checkOperationTenancy(a, o), m.checkDiskRoom(a, o, c)); err != nil {
+	if err := cmp.Or(m.checkQueue(o), m.checkOperationTenancy(a, o), m.checkDiskRoom(a, o, c)); err != nil {
 		return err
 	}
 	o.account = m.accountOf(principal)

@@ -56,3 +56,32 @@ func TestPendingOperationsOutliveTheirFramework(t *testing.T) {
 		t.Errorf("after an operation has ended, %d are left, and the agent is told %v", r.m.operations.len(), last)
 	}
 }
+
+// Operations that have ended count until they are acknowledged, because the agent keeps and reports them.
+func TestUnacknowledgedOperationsAreWeighed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(tenant("alice"))
+	cpu := reservedFor("cpus:1", "alice", "eng/web")
+	r.backAndForth(id, stream, agent, cpu, 1)
+	for n, op := range r.ordered(conn) {
+		r.say(conn, operationEnded(op, finished, n+1))
+	}
+	large := *r.m.operationsOf.find(id, "r0")
+	large.Encoded = append(encode(reserving(strings.Repeat("x", maxKeptBytes), cpu)), large.Encoded...) // the last ID wins
+	r.m.operations.put(&large)
+	reserve := func(op string) int {
+		r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "eng/web", agent, "cpus:1;mem:64")}, reserving(op, cpu)))
+		return len(r.ordered(conn))
+	}
+	if reserve("refused") != 2 {
+		t.Fatal("the agent got another operation")
+	}
+	r.call(id, stream, &scheduler.Call{Type: scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS.Enum(), AcknowledgeOperationStatus: &scheduler.Call_AcknowledgeOperationStatus{
+		AgentId: &mesos.AgentID{Value: &agent}, OperationId: &mesos.OperationID{Value: &large.ID}, Uuid: large.StatusUUID[:],
+	}})
+	if reserve("later") != 3 {
+		t.Error("an acknowledgement doesn't make room")
+	}
+}

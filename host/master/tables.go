@@ -56,6 +56,7 @@ type tables struct {
 	operationsOf      *index[Operation] // by framework and the id that it has given them; not those without one
 	makingDisks       map[string]int    // the room for the results of CREATE_DISK, by agent, and by Operation.queue
 	pendingBytes      map[string]int    // the size of each group in operationsPending
+	keptBytes         map[string]int    // the size of all operations, by Operation.queue
 
 	offers   table[Offer]
 	offersOn *index[Offer] // by agent
