@@ -265,8 +265,8 @@ func (b *operating) done() {
 		return
 	}
 	a.link.total, a.link.disagrees = b.known, a.link.disagrees || b.disagrees
+	a.sendTotal() // first, so that a new disk counts toward quotas before its source stops counting
 	a.reportOperations(b.changed)
-	a.sendTotal()
 }
 
 // sendOperation reports how an operation ended, and schedules a repeat if somebody has to acknowledge it.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -34,5 +35,33 @@ func TestProviderWithTakenVolumeID(t *testing.T) {
 	}, Total: provided}})
 	if got := r.a.State().Total.Intersect(provided); !got.Equal(provided.ReservedTo("shop")) {
 		t.Errorf("the agent has %s of the provider's disks", got)
+	}
+}
+
+// The master counts a disk's source toward quotas until the operation ends. So it must learn about the disk before that.
+func TestNewDiskIsReportedBeforeItsOperation(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	disk := func(source resource.DiskSource) resource.Resources {
+		all, err := resource.New(resource.Resource{Name: "disk", Scalar: 1000, Provider: "p", Disk: &resource.Disk{Source: &source}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	raw, made := disk(resource.DiskSource{Type: resource.DiskRaw, Profile: "fast"}), disk(resource.DiskSource{Type: resource.DiskBlock, ID: "new"})
+	r.step(ProviderChanged{Provider: Provider{Info: &mesos.ResourceProviderInfo{
+		Id: &mesos.ResourceProviderID{Value: new("p")}, Type: new("test"), Name: new("p"),
+	}, Total: raw}})
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE_DISK.Enum(), CreateDisk: &mesos.Offer_Operation_CreateDisk{
+		Source: wire.ToMesos(raw, wire.Format{RefinedReservations: true})[0], TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum(),
+	}})
+	r.step(ProviderStatus{Provider: "p", Operation: []byte("op"), State: mesos.OperationState_OPERATION_FINISHED, Converted: made})
+	id, _ := saving(t, r.did)
+	r.step(Synced{ID: id})
+	end := slices.IndexFunc(r.did, func(e Effect) bool { return len(ends([]Effect{e})) > 0 })
+	if end < 0 || len(told(t, r.did[:end])) != 1 {
+		t.Errorf("the agent does %v", describeAll(r.did))
 	}
 }

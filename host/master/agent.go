@@ -41,6 +41,7 @@ type Agent struct {
 	Uses []Use
 
 	reported      resource.Resources // what the agent says it has, after all operations: Total plus what orphans use
+	converting    resource.Resources // see reservedSource
 	excess        map[string]int     // see countReserved; replaced, never changed
 	totals        uint64             // the number of that total; see linkv1.ApplyOperation
 	overcommitted bool               // tasks use more than Total

@@ -2,6 +2,7 @@ package master
 
 import (
 	"github.com/mezzo-cluster/mezzo/host/conversion"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -36,4 +37,41 @@ func (m *Master) checkDiskRoom(a *Agent, o *Operation, c conversion.Conversion) 
 			"may take %d bytes. Disks take more while they are being created", a.ID, role, most)
 	}
 	return nil
+}
+
+// reservedSource returns the reserved space that CREATE_DISK or DESTROY_DISK takes out of the agent's total until it has ended. It still
+// counts toward quotas. Otherwise, a role could reserve its whole limit again while the driver is at work.
+func reservedSource(c conversion.Conversion) (space resource.Resources) {
+	if !c.To.IsEmpty() {
+		return space
+	}
+	for r := range c.From.Reserved().All() { // there is one at most, so the result is valid
+		space, _ = resource.New(resource.Resource{ // without details, so that the sum stays small
+			Name: r.Name, Scalar: r.Scalar, Reservations: []resource.Reservation{{Type: resource.Static, Role: r.ReservationRole()}},
+		})
+	}
+	return space
+}
+
+// countSource adds the source of an operation that waits, or subtracts it if n is -1.
+func (t *tables) countSource(o *Operation, n int) {
+	if o.source.IsEmpty() || !conversion.Waits(o.State) {
+		return
+	}
+	if n > 0 {
+		t.converting[o.Agent] = addOrKeep(t.converting[o.Agent], o.source)
+	} else if t.converting[o.Agent] = t.converting[o.Agent].Minus(o.source); t.converting[o.Agent].IsEmpty() {
+		delete(t.converting, o.Agent)
+	}
+}
+
+// updateConverting tells the allocator if the sources of an agent's waiting operations have changed.
+func (m *Master) updateConverting(agent string) {
+	if a := m.agents.tree.get(agent); a == nil || a.converting.Equal(m.converting[agent]) {
+		return
+	}
+	a := m.editAgent(agent)
+	if a.converting = m.converting[agent]; !a.joining {
+		m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
+	}
 }

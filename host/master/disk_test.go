@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/conversion"
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -61,4 +63,41 @@ func TestRoomForDisks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Reserved space counts toward its role's quota while it becomes a disk, even for the next master.
+func TestDisksInTheMakingCountTowardQuotas(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(tenant("alice"))
+	space := providedDisk(t, "one", "eng/web", "", 10)
+	source := wire.ToMesos(space, refined)[0]
+	r.say(conn, &linkv1.ResourcesChanged{Resources: [][]byte{encode(source)}})
+	r.mirror.proposed[1] = allocator.Allocation{ID: 1, Framework: id, Agent: agent, Role: "eng/web", Resources: space}
+	r.step(Allocations{Generation: 1, Batch: []allocator.Allocation{r.mirror.proposed[1]}})
+	r.call(id, stream, acceptingOps([]string{r.m.offersOn.first(agent).ID}, &mesos.Offer_Operation{
+		Id: &mesos.OperationID{Value: new("disk")}, Type: mesos.Offer_Operation_CREATE_DISK.Enum(),
+		CreateDisk: &mesos.Offer_Operation_CreateDisk{Source: source, TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum()},
+	}))
+	check := func(when string, want resource.Scalar) {
+		t.Helper()
+		told, shown := r.mirror.agents[agent].Converting.ReservedTo("eng/web").Amount("disk"), r.m.State().RoleUsage().Roles["eng"].Consumed.Get("disk")
+		if told != want || shown != want {
+			t.Errorf("%s, the allocator counts %s and readers see %s, want %s", when, told, shown, want)
+		}
+	}
+	check("at first", 10_000)
+
+	op := r.ordered(conn)[0]
+	op.Operation.Status = &linkv1.OperationStatus{State: int32(mesos.OperationState_OPERATION_PENDING)}
+	r.elect()
+	conn = r.connect("instance-h1")
+	reg := registering(agentInfo(agent, "h1"), nil)
+	reg.Operations = []*linkv1.Operation{op.GetOperation()}
+	r.say(conn, reg)
+	check("after a failover", 10_000)
+
+	r.say(conn, operationEnded(op, finished, 1))
+	check("after the end", 0)
 }

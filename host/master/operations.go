@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -46,8 +47,9 @@ type Operation struct {
 	principal string // of the framework
 	operator  string // the principal who has called the operator API, if this master knows it
 	account   *account
-	reported  bool // the master learned of it from its agent
-	proven    bool // the agent has proved that a master has sent it
+	source    resource.Resources // see reservedSource
+	reported  bool               // the master learned of it from its agent
+	proven    bool               // the agent has proved that a master has sent it
 	// The operation counts as reportSize bytes against its principal's limit on peer. Both are zero if it has no ID, because agents don't keep
 	// such operations.
 	peer       string
@@ -96,6 +98,7 @@ func (o *Operation) queue() string { return o.Agent + "/" + cmp.Or(o.principal, 
 func (t *tables) initOperations(m *Master) {
 	t.operations = newTable(m, (*Operation).key)
 	t.keptBytes, t.pendingBytes, t.makingDisks = map[string]int{}, map[string]int{}, map[string]int{}
+	t.converting = map[string]resource.Resources{}
 	t.operations.rev = func(o *Operation) *uint64 { return &o.rev }
 	t.operations.count = func(o *Operation, n int) {
 		if m.charge(o.account, n*o.size(), 0); o.proven {
@@ -106,6 +109,7 @@ func (t *tables) initOperations(m *Master) {
 		if o.State == mesos.OperationState_OPERATION_PENDING {
 			addTo(t.pendingBytes, o.queue(), n*len(o.Encoded))
 		}
+		t.countSource(o, n)
 		if o.Type == mesos.Offer_Operation_CREATE_DISK && conversion.Waits(o.State) {
 			addTo(t.makingDisks, o.Agent, n*o.diskRoom())
 			addTo(t.makingDisks, o.queue(), n*o.diskRoom())
@@ -137,7 +141,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	}
 	o := &Operation{
 		ID: op.GetId().GetValue(), Agent: a.ID, Type: op.GetType(), Encoded: encode(c.Normalize(op)),
-		State: mesos.OperationState_OPERATION_PENDING, provider: c.Provider(),
+		State: mesos.OperationState_OPERATION_PENDING, provider: c.Provider(), source: reservedSource(c),
 	}
 	if f == nil {
 		o.operator = principal
@@ -158,6 +162,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	m.operations.put(o)
 	if c.To.IsEmpty() { // the agent will report what its resource provider has made
 		m.updateAllocator(allocator.Recovered{Framework: o.Framework, Agent: a.ID, Resources: c.From})
+		a.converting = m.converting[a.ID]
 		m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
 	} else {
 		m.updateAllocator(allocator.Converted{Framework: o.Framework, Agent: a.ID, From: c.From, To: c.To})
@@ -237,6 +242,7 @@ func (m *Master) end(before *Operation, s *linkv1.OperationStatus) *Operation {
 		o.StatusUUID = [16]byte(s.GetUuid())
 	}
 	m.operations.put(o)
+	m.updateConverting(o.Agent)
 	return o
 }
 
@@ -342,6 +348,7 @@ func (m *Master) dropOperations(framework string) {
 			m.tell(a, operationAcknowledgement(o.UUID[:], o.StatusUUID[:]))
 		}
 		m.operations.remove(o.key())
+		m.updateConverting(o.Agent)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/registry"
 	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // reportedOperation is an operation on an agent whose end isn't acknowledged.
@@ -19,7 +20,8 @@ type reportedOperation struct {
 	*linkv1.Operation
 	info     *mesos.Offer_Operation
 	provider string
-	size     int // how much it adds to the report's size
+	source   resource.Resources // see reservedSource
+	size     int                // how much it adds to the report's size
 }
 
 // reportedOperationSize returns the memory that an operation takes in a report. parts is the number of parts in its description, which is
@@ -34,7 +36,7 @@ func readOperation(m *linkv1.Operation) (*reportedOperation, error) {
 		return nil, err
 	}
 	if c, err := conversion.Of(o.info); err == nil {
-		o.provider = c.Provider()
+		o.provider, o.source = c.Provider(), reservedSource(c)
 	}
 	if len(m.GetUuid()) != 16 || len(m.GetStatus().GetUuid()) != 16 && !conversion.Waits(endOf(m.GetStatus().GetState())) {
 		return nil, errors.New("the operation has no UUID")
@@ -81,6 +83,7 @@ func (m *Master) endUnreportedOperation(o *Operation) {
 	}
 	m.sendOperationStatus(o, ended.Status())
 	m.operations.remove(o.key())
+	m.updateConverting(o.Agent)
 }
 
 // adoptOperation adds an operation that the master doesn't know, unless its framework was removed.
@@ -92,6 +95,7 @@ func (m *Master) adoptOperation(agent, peer string, ro *reportedOperation) {
 	unique := [32]byte(append(ro.GetUuid()[:8:8], make([]byte, 24)...))
 	o.proven = m.operationUUID(unique, agent, o) == o.UUID
 	if o.proven {
+		o.source = ro.source
 		m.evictClaimant(&mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &o.Framework}, Principal: &o.principal}, peer)
 	}
 	m.budget.Then(func() {

@@ -55,7 +55,7 @@ func (s *State) RoleUsage() *quota.Usage {
 		if a.forAllocator(s.region).Active {
 			free = a.Free
 		}
-		u.AddAgent(a.Total, free)
+		u.AddAgent(addOrKeep(a.Total, a.converting), free)
 		for _, use := range a.Uses {
 			u.AddUse(use.Used, use.Offered)
 		}

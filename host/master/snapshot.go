@@ -60,7 +60,7 @@ func (f *Framework) forAllocator() allocator.Framework {
 func (a *Agent) forAllocator(region string) allocator.Agent {
 	out := allocator.Agent{
 		ID: a.ID, Hostname: a.Hostname, Region: a.Region, Zone: a.Zone, Remote: a.remote(region),
-		Attributes: a.Attributes, Total: a.Total, Active: a.Active,
+		Attributes: a.Attributes, Total: a.Total, Converting: a.converting, Active: a.Active,
 	}
 	if x := a.Maintenance; x != nil {
 		out.Unavailability = &allocator.Unavailability{Start: time.Unix(0, x.Start), Duration: x.Duration}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // tables has everything that the master knows about the cluster. To find objects by something else than their key, add
@@ -57,6 +58,8 @@ type tables struct {
 	makingDisks       map[string]int    // the room for the results of CREATE_DISK, by agent, and by Operation.queue
 	pendingBytes      map[string]int    // the size of each group in operationsPending
 	keptBytes         map[string]int    // the size of all operations, by Operation.queue
+
+	converting map[string]resource.Resources // the sources of the operations that wait, by agent
 
 	offers   table[Offer]
 	offersOn *index[Offer] // by agent

@@ -20,6 +20,9 @@ type Agent struct {
 	// Total is everything the agent has, including reserved resources and volumes. Its resources have no
 	// allocation role. What's free is Total minus what frameworks use.
 	Total resource.Resources
+	// Converting is reserved disk space that CREATE_DISK and DESTROY_DISK are working on. It isn't part of Total
+	// and can't be offered, but it counts toward the quotas of the roles that it's reserved for.
+	Converting resource.Resources
 	// Active is false if the agent is disconnected, draining or deactivated. It must not be offered then.
 	Active bool
 	// Unavailability is planned maintenance, or nil. The master asks frameworks to leave.

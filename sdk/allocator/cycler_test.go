@@ -223,6 +223,18 @@ func TestQuotaLimitsCutOffers(t *testing.T) {
 		"f/eng/web a3 cpus:2; mem:64", "f/eng/web a4 mem:64")
 }
 
+func TestConvertingDisksCountTowardsLimit(t *testing.T) {
+	t.Parallel()
+	limits, err := resource.NewLimits(resource.NamedLimit{Name: "disk", Limit: resource.Finite(10_000)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := agent(t, "a", "cpus:1;mem:64;disk:100")
+	a.Agent.Converting = agent(t, "a", "disk(dev):7").Agent.Total
+	w := newWorld(t, offerAll, allocator.QuotaChanged{Quotas: map[string]allocator.Quota{"dev": {Limits: limits}}}, scheduler("f"), a)
+	w.expect("f/dev a cpus:1; mem:64; disk:3")
+}
+
 func TestFilters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, offerAll, scheduler("f"), agent(t, "a", "cpus:4;mem:64"))

@@ -137,6 +137,9 @@ func (m *mirror) consumption() *consumption {
 		for x := range a.Total.Reserved().NonRevocable().All() {
 			c.add(x.ReservationRole(), x)
 		}
+		for x := range a.Converting.All() {
+			c.add(x.ReservationRole(), x)
+		}
 		for _, use := range a.uses {
 			for x := range use.Unreserved().NonRevocable().All() {
 				c.add(x.Role, x)

@@ -142,6 +142,9 @@ func (q *quotas) countTotal(n *names, ag *agent, sign int64) {
 			q.consume(q.of(owner), "", n.of(x.Name), sign*int64(x.Scalar))
 		}
 	}
+	for x := range ag.Converting.All() {
+		q.consume(q.of(ownerOf(&x)), "", n.of(x.Name), sign*int64(x.Scalar))
+	}
 }
 
 // spare changes how much of a resource is free and unreserved on an agent.

@@ -83,6 +83,17 @@ func TestReservationsCountTowardsLimit(t *testing.T) {
 	}
 }
 
+func TestConvertingDisksCountTowardsLimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.quota("a", "", "disk:10")
+	w.framework("f", "a")
+	w.agent("x", "cpus:1;mem:64;disk:100", func(a *allocator.Agent) { a.Converting = parse(t, "disk(a):7") })
+	if p := w.one(); p.Resources.Amount("disk") != 3000 {
+		t.Errorf("got %s, want 3 MB of disk", p.Resources)
+	}
+}
+
 func TestRoomUnderTheLimitIsOfferedOnOtherAgents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -41,6 +41,9 @@ func drawAgent(t *rapid.T) allocator.Agent {
 	if rapid.Bool().Draw(t, "attributes") {
 		a.Attributes = []resource.Attribute{{Name: "rack", Text: "r7"}, {Name: "n", Kind: resource.AttributeScalar, Scalar: 5}}
 	}
+	if rapid.Bool().Draw(t, "converting") {
+		a.Converting = drawResources(t).Unallocate()
+	}
 	if rapid.Bool().Draw(t, "unavailable") {
 		a.Unavailability = &allocator.Unavailability{Start: time.Unix(5, 7).UTC(), Duration: rapid.SampledFrom([]time.Duration{0, time.Hour}).Draw(t, "duration")}
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 func agentToProto(a *allocator.Agent) *allocatorv1.Agent {
-	return &allocatorv1.Agent{
+	out := &allocatorv1.Agent{
 		Id:         a.ID,
 		Hostname:   a.Hostname,
 		Region:     a.Region,
@@ -35,12 +35,20 @@ func agentToProto(a *allocator.Agent) *allocatorv1.Agent {
 		Active:         a.Active,
 		Unavailability: unavailabilityToProto(a.Unavailability),
 	}
+	if !a.Converting.IsEmpty() {
+		out.Converting = resourceconv.ToProto(a.Converting)
+	}
+	return out
 }
 
 func agentFromProto(p *allocatorv1.Agent) (allocator.Agent, error) {
 	total, err := resourceconv.FromProto(p.GetTotal())
 	if err != nil {
 		return allocator.Agent{}, fmt.Errorf("agent %q: total: %w", p.GetId(), err)
+	}
+	converting, err := resourceconv.FromProto(p.GetConverting())
+	if err != nil {
+		return allocator.Agent{}, fmt.Errorf("agent %q: converting: %w", p.GetId(), err)
 	}
 	attributes, err := resourceconv.AttributesFromProto(p.GetAttributes())
 	if err != nil {
@@ -59,6 +67,7 @@ func agentFromProto(p *allocatorv1.Agent) (allocator.Agent, error) {
 			ReservationRefinement: p.GetCapabilities().GetReservationRefinement(),
 		},
 		Total:          total,
+		Converting:     converting,
 		Active:         p.GetActive(),
 		Unavailability: unavailabilityFromProto(p.GetUnavailability()),
 	}, nil

@@ -213,6 +213,8 @@ func (d *Decoder) agent(a *allocator.Agent, b []byte) error {
 			var p allocatorv1.Unavailability
 			err = proto.Unmarshal(f.Bytes, &p)
 			a.Unavailability = unavailabilityFromProto(&p)
+		case 11:
+			a.Converting, err = d.resources.Resources(f.Bytes)
 		}
 		return err
 	})

@@ -216,6 +216,9 @@ func appendAgent(b []byte, number protowire.Number, a *allocator.Agent) []byte {
 	if a.Unavailability != nil {
 		b = appendMessage(b, 10, unavailabilityToProto(a.Unavailability))
 	}
+	if !a.Converting.IsEmpty() {
+		b = resourceconv.AppendField(b, 11, a.Converting)
+	}
 	return resourceconv.EndField(b, at)
 }
 

@@ -1538,8 +1538,11 @@ type Agent struct {
 	Active bool `protobuf:"varint,9,opt,name=active,proto3" json:"active,omitempty"`
 	// Planned maintenance.
 	Unavailability *Unavailability `protobuf:"bytes,10,opt,name=unavailability,proto3" json:"unavailability,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Reserved disk space that CREATE_DISK and DESTROY_DISK are working on. It isn't part of total and can't be offered,
+	// but it counts toward the quotas of the roles that it's reserved for.
+	Converting    *v1.Resources `protobuf:"bytes,11,opt,name=converting,proto3" json:"converting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
@@ -1638,6 +1641,13 @@ func (x *Agent) GetActive() bool {
 func (x *Agent) GetUnavailability() *Unavailability {
 	if x != nil {
 		return x.Unavailability
+	}
+	return nil
+}
+
+func (x *Agent) GetConverting() *v1.Resources {
+	if x != nil {
+		return x.Converting
 	}
 	return nil
 }
@@ -3080,7 +3090,7 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\tRequested\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
-	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\x98\x03\n" +
+	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\xd6\x03\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x16\n" +
@@ -3094,7 +3104,10 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x05total\x18\b \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\x05total\x12\x16\n" +
 	"\x06active\x18\t \x01(\bR\x06active\x12J\n" +
 	"\x0eunavailability\x18\n" +
-	" \x01(\v2\".mezzo.allocator.v1.UnavailabilityR\x0eunavailability\"\x96\x01\n" +
+	" \x01(\v2\".mezzo.allocator.v1.UnavailabilityR\x0eunavailability\x12<\n" +
+	"\n" +
+	"converting\x18\v \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\n" +
+	"converting\"\x96\x01\n" +
 	"\x11AgentCapabilities\x12\x1d\n" +
 	"\n" +
 	"multi_role\x18\x01 \x01(\bR\tmultiRole\x12+\n" +
@@ -3317,39 +3330,40 @@ var file_mezzo_allocator_v1_allocator_proto_depIdxs = []int32{
 	23, // 36: mezzo.allocator.v1.Agent.capabilities:type_name -> mezzo.allocator.v1.AgentCapabilities
 	48, // 37: mezzo.allocator.v1.Agent.total:type_name -> mezzo.resource.v1.Resources
 	24, // 38: mezzo.allocator.v1.Agent.unavailability:type_name -> mezzo.allocator.v1.Unavailability
-	53, // 39: mezzo.allocator.v1.Unavailability.start:type_name -> google.protobuf.Timestamp
-	49, // 40: mezzo.allocator.v1.Unavailability.duration:type_name -> google.protobuf.Duration
-	48, // 41: mezzo.allocator.v1.Use.resources:type_name -> mezzo.resource.v1.Resources
-	27, // 42: mezzo.allocator.v1.Framework.capabilities:type_name -> mezzo.allocator.v1.FrameworkCapabilities
-	46, // 43: mezzo.allocator.v1.Framework.min_allocatable:type_name -> mezzo.allocator.v1.Framework.MinAllocatableEntry
-	47, // 44: mezzo.allocator.v1.Framework.constraints:type_name -> mezzo.allocator.v1.Framework.ConstraintsEntry
-	50, // 45: mezzo.allocator.v1.MinAllocatable.any_of:type_name -> mezzo.resource.v1.Quantities
-	30, // 46: mezzo.allocator.v1.RoleConstraints.groups:type_name -> mezzo.allocator.v1.ConstraintGroup
-	31, // 47: mezzo.allocator.v1.ConstraintGroup.constraints:type_name -> mezzo.allocator.v1.Constraint
-	0,  // 48: mezzo.allocator.v1.Constraint.selector:type_name -> mezzo.allocator.v1.Selector
-	1,  // 49: mezzo.allocator.v1.Constraint.predicate:type_name -> mezzo.allocator.v1.ConstraintPredicate
-	33, // 50: mezzo.allocator.v1.Answers.answers:type_name -> mezzo.allocator.v1.Answer
-	35, // 51: mezzo.allocator.v1.RunResponse.allocations:type_name -> mezzo.allocator.v1.Allocations
-	39, // 52: mezzo.allocator.v1.RunResponse.progress:type_name -> mezzo.allocator.v1.Progress
-	40, // 53: mezzo.allocator.v1.RunResponse.snapshot_request:type_name -> mezzo.allocator.v1.SnapshotRequest
-	37, // 54: mezzo.allocator.v1.RunResponse.rescissions:type_name -> mezzo.allocator.v1.Rescissions
-	36, // 55: mezzo.allocator.v1.Allocations.allocations:type_name -> mezzo.allocator.v1.Allocation
-	48, // 56: mezzo.allocator.v1.Allocation.resources:type_name -> mezzo.resource.v1.Resources
-	38, // 57: mezzo.allocator.v1.Rescissions.rescissions:type_name -> mezzo.allocator.v1.Rescission
-	43, // 58: mezzo.allocator.v1.ExplainResponse.reasons:type_name -> mezzo.allocator.v1.Reason
-	53, // 59: mezzo.allocator.v1.Reason.until:type_name -> google.protobuf.Timestamp
-	20, // 60: mezzo.allocator.v1.QuotaChanged.QuotasEntry.value:type_name -> mezzo.allocator.v1.Quota
-	28, // 61: mezzo.allocator.v1.Framework.MinAllocatableEntry.value:type_name -> mezzo.allocator.v1.MinAllocatable
-	29, // 62: mezzo.allocator.v1.Framework.ConstraintsEntry.value:type_name -> mezzo.allocator.v1.RoleConstraints
-	2,  // 63: mezzo.allocator.v1.AllocatorService.Run:input_type -> mezzo.allocator.v1.RunRequest
-	41, // 64: mezzo.allocator.v1.AllocatorService.Explain:input_type -> mezzo.allocator.v1.ExplainRequest
-	34, // 65: mezzo.allocator.v1.AllocatorService.Run:output_type -> mezzo.allocator.v1.RunResponse
-	42, // 66: mezzo.allocator.v1.AllocatorService.Explain:output_type -> mezzo.allocator.v1.ExplainResponse
-	65, // [65:67] is the sub-list for method output_type
-	63, // [63:65] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	48, // 39: mezzo.allocator.v1.Agent.converting:type_name -> mezzo.resource.v1.Resources
+	53, // 40: mezzo.allocator.v1.Unavailability.start:type_name -> google.protobuf.Timestamp
+	49, // 41: mezzo.allocator.v1.Unavailability.duration:type_name -> google.protobuf.Duration
+	48, // 42: mezzo.allocator.v1.Use.resources:type_name -> mezzo.resource.v1.Resources
+	27, // 43: mezzo.allocator.v1.Framework.capabilities:type_name -> mezzo.allocator.v1.FrameworkCapabilities
+	46, // 44: mezzo.allocator.v1.Framework.min_allocatable:type_name -> mezzo.allocator.v1.Framework.MinAllocatableEntry
+	47, // 45: mezzo.allocator.v1.Framework.constraints:type_name -> mezzo.allocator.v1.Framework.ConstraintsEntry
+	50, // 46: mezzo.allocator.v1.MinAllocatable.any_of:type_name -> mezzo.resource.v1.Quantities
+	30, // 47: mezzo.allocator.v1.RoleConstraints.groups:type_name -> mezzo.allocator.v1.ConstraintGroup
+	31, // 48: mezzo.allocator.v1.ConstraintGroup.constraints:type_name -> mezzo.allocator.v1.Constraint
+	0,  // 49: mezzo.allocator.v1.Constraint.selector:type_name -> mezzo.allocator.v1.Selector
+	1,  // 50: mezzo.allocator.v1.Constraint.predicate:type_name -> mezzo.allocator.v1.ConstraintPredicate
+	33, // 51: mezzo.allocator.v1.Answers.answers:type_name -> mezzo.allocator.v1.Answer
+	35, // 52: mezzo.allocator.v1.RunResponse.allocations:type_name -> mezzo.allocator.v1.Allocations
+	39, // 53: mezzo.allocator.v1.RunResponse.progress:type_name -> mezzo.allocator.v1.Progress
+	40, // 54: mezzo.allocator.v1.RunResponse.snapshot_request:type_name -> mezzo.allocator.v1.SnapshotRequest
+	37, // 55: mezzo.allocator.v1.RunResponse.rescissions:type_name -> mezzo.allocator.v1.Rescissions
+	36, // 56: mezzo.allocator.v1.Allocations.allocations:type_name -> mezzo.allocator.v1.Allocation
+	48, // 57: mezzo.allocator.v1.Allocation.resources:type_name -> mezzo.resource.v1.Resources
+	38, // 58: mezzo.allocator.v1.Rescissions.rescissions:type_name -> mezzo.allocator.v1.Rescission
+	43, // 59: mezzo.allocator.v1.ExplainResponse.reasons:type_name -> mezzo.allocator.v1.Reason
+	53, // 60: mezzo.allocator.v1.Reason.until:type_name -> google.protobuf.Timestamp
+	20, // 61: mezzo.allocator.v1.QuotaChanged.QuotasEntry.value:type_name -> mezzo.allocator.v1.Quota
+	28, // 62: mezzo.allocator.v1.Framework.MinAllocatableEntry.value:type_name -> mezzo.allocator.v1.MinAllocatable
+	29, // 63: mezzo.allocator.v1.Framework.ConstraintsEntry.value:type_name -> mezzo.allocator.v1.RoleConstraints
+	2,  // 64: mezzo.allocator.v1.AllocatorService.Run:input_type -> mezzo.allocator.v1.RunRequest
+	41, // 65: mezzo.allocator.v1.AllocatorService.Explain:input_type -> mezzo.allocator.v1.ExplainRequest
+	34, // 66: mezzo.allocator.v1.AllocatorService.Run:output_type -> mezzo.allocator.v1.RunResponse
+	42, // 67: mezzo.allocator.v1.AllocatorService.Explain:output_type -> mezzo.allocator.v1.ExplainResponse
+	66, // [66:68] is the sub-list for method output_type
+	64, // [64:66] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_allocator_v1_allocator_proto_init() }
