@@ -235,6 +235,9 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 			return fmt.Errorf("update container %q: %w", id, i.named(err))
 		}
 	}
+	if mounted == nil {
+		mounted = l.attachPersistent(c)
+	}
 	if err := l.backAgain(c, r); err != nil || mounted == nil {
 		return err
 	}

@@ -130,7 +130,8 @@ func (m *merged) inPersistent(v containerizer.LocalVolume) (sharedPath, bool) {
 	return sharedPath{}, false
 }
 
-// updatePersistent adds and removes the volumes of a running executor. Each step can be repeated after a crash.
+// updatePersistent removes the volumes that a running executor no longer has, and records the new ones for attachPersistent. Each step
+// can be repeated after a crash.
 func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resource.Resources) error {
 	had := c.recorded()
 	want, err := l.attachments(ctx, r)
@@ -160,10 +161,20 @@ func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resourc
 		}
 	}
 	c.setPersistent(want)
-	if err := errors.Join(l.save(c), l.handOver(had.Heritage.Sandbox, want)); err != nil || !l.config.mounts() {
+	return l.save(c)
+}
+
+// attachPersistent lets a running executor use its recorded volumes. The isolators must have limited them first: an executor that waits
+// for a volume can fill the disk in an instant.
+func (l *Launcher) attachPersistent(c *container) error {
+	has := c.recorded()
+	if has.Launcher != "" || c.reached(ended) || c.wasDestroyed() { // see updatePersistent
+		return nil
+	}
+	if err := l.handOver(has.Heritage.Sandbox, has.Persistent); err != nil || !l.config.mounts() {
 		return err
 	}
-	for _, a := range want {
+	for _, a := range has.Persistent {
 		if err := l.mountInto(c, a); err != nil {
 			return fmt.Errorf("mount persistent volume %q at %s: %w", a.ID, a.Path, err)
 		}

@@ -3,10 +3,15 @@
 package launcher
 
 import (
+	"cmp"
+	"context"
 	"os"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/persistent"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -31,5 +36,52 @@ func TestDestroyedContainerGetsNoVolumes(t *testing.T) {
 	err = l.updatePersistent(t.Context(), c, r)
 	if found, _ := os.ReadDir(sandbox); len(found) > 0 || err != nil {
 		t.Errorf("the sandbox has %v; error: %v", found, err)
+	}
+}
+
+// limiter is an isolator that is asked to limit one volume.
+type limiter struct {
+	containerizer.Isolator
+
+	limit  func(*container) error
+	c      *container
+	folder string
+}
+
+func (l *limiter) Update(_ context.Context, r isolator.UpdateRequest) error {
+	l.folder = r.Volumes[0].HostPath
+	return l.limit(l.c)
+}
+
+// A running executor gets a volume only after the isolators have limited it, and only if it wasn't destroyed in the meantime.
+func TestVolumeIsLimitedBeforeExecutorGetsIt(t *testing.T) {
+	t.Parallel()
+	r, err := resource.Parse(`[{"name":"disk","type":"SCALAR","scalar":{"value":10},"role":"db","shared":{},
+		"disk":{"persistence":{"id":"v"},"volume":{"mode":"RW","container_path":"v"}}}]`, "*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, limit := range map[string]func(*container) error{
+		"limited":   func(*container) error { return nil },
+		"refused":   func(*container) error { return sdk.Errorf(sdk.FailedPrecondition, "no quota") },
+		"destroyed": func(c *container) error { c.cancel(errDestroyed); return nil },
+	} {
+		plugin := &limiter{limit: limit}
+		state := newIsolatorState(containerizer.IsolatorInstance{Name: "disk", Isolator: plugin})
+		close(state.ready)
+		l := &Launcher{ctx: t.Context(), isolators: []*isolatorState{state}, config: Config{
+			Persistent: &persistent.Store{WorkDir: t.TempDir()}, Store: forgetful{}, VolumeGID: uint32(cmp.Or(os.Getgid(), 4242)), //nolint:gosec // an ID
+		}}
+		plugin.c = l.newContainer("c", record{Heritage: heritage{Sandbox: t.TempDir()}})
+		close(plugin.c.launched)
+		l.containers = map[string]*container{"c": plugin.c}
+		updated := l.Update(t.Context(), "c", r, nil)
+		info, err := os.Stat(plugin.folder)
+		if err != nil {
+			t.Fatal(updated, err)
+		}
+		if writable := info.Mode()&0o020 != 0; writable != (name == "limited") {
+			t.Errorf("%s: the volume has the mode %s; error: %v", name, info.Mode(), updated)
+		}
 	}
 }
