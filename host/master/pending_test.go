@@ -2,9 +2,11 @@ package master
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -84,4 +86,33 @@ func TestUnacknowledgedOperationsAreWeighed(t *testing.T) {
 	if reserve("later") != 3 {
 		t.Error("an acknowledgement doesn't make room")
 	}
+}
+
+// A report has all of an agent's operations at once. Decoded, they would take many times the memory that their principals are charged for.
+func TestReportedOperationsStayEncoded(t *testing.T) { //nolint:paralleltest // it measures the heap
+	var volumes []*mesos.Resource
+	for n := range 200 {
+		volumes = append(volumes, &mesos.Resource{Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(float64(n))}})
+	}
+	sent := &linkv1.Operation{Uuid: uuidOf(1), FrameworkId: "f", Status: &linkv1.OperationStatus{State: int32(finished), Uuid: uuidOf(2)},
+		Info: encode(&mesos.Offer_Operation{
+			Id: &mesos.OperationID{Value: new("o")}, Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: volumes},
+		})}
+	heap := func() uint64 {
+		var s runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&s)
+		return s.HeapAlloc
+	}
+	all, before := make([]*reportedOperation, 200), heap()
+	for i := range all {
+		var err error
+		if all[i], err = readOperation(sent); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if after := heap(); after > before+uint64(len(all)*len(sent.GetInfo())) {
+		t.Errorf("%d operations of %d bytes take %d bytes more", len(all), len(sent.GetInfo()), after-before)
+	}
+	runtime.KeepAlive(all)
 }

@@ -222,7 +222,7 @@ func (r *report) addExcess(used resource.Resources) error {
 	return nil
 }
 
-// readOperations adds the operations that an agent reports. They stay decoded, so their parts count, too.
+// readOperations adds the operations that an agent reports. Each is decoded to check it, so their parts count, too.
 func (r *report) readOperations(all []*linkv1.Operation) error {
 	total := 0
 	for _, lo := range all {

@@ -15,39 +15,42 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// reportedOperation is an operation on an agent whose end isn't acknowledged.
+// reportedOperation is an operation on an agent whose end isn't acknowledged. Its description stays encoded, which takes a
+// fraction of the memory.
 type reportedOperation struct {
 	*linkv1.Operation
-	info     *mesos.Offer_Operation
+	id       string
+	kind     mesos.Offer_Operation_Type
 	provider string
 	source   resource.Resources // see reservedSource
 	size     int                // how much it adds to the report's size
 }
 
 // reportedOperationSize returns the memory that an operation takes in a report. parts is the number of parts in its description, which is
-// kept in decoded form.
+// decoded to check it.
 func reportedOperationSize(o *linkv1.Operation, parts int) int {
 	return operationOverhead + proto.Size(o) + len(o.GetInfo()) + ownerSize(o.GetPrincipal()) + partOverhead*parts
 }
 
 func readOperation(m *linkv1.Operation) (*reportedOperation, error) {
-	o := &reportedOperation{Operation: m, info: &mesos.Offer_Operation{}}
-	if err := decodeReported(m.GetInfo(), o.info); err != nil {
+	info := &mesos.Offer_Operation{}
+	if err := decodeReported(m.GetInfo(), info); err != nil {
 		return nil, err
 	}
-	if c, err := conversion.Of(o.info); err == nil {
+	o := &reportedOperation{Operation: m, id: info.GetId().GetValue(), kind: info.GetType()}
+	if c, err := conversion.Of(info); err == nil {
 		o.provider, o.source = c.Provider(), reservedSource(c)
 	}
 	if len(m.GetUuid()) != 16 || len(m.GetStatus().GetUuid()) != 16 && !conversion.Waits(endOf(m.GetStatus().GetState())) {
 		return nil, errors.New("the operation has no UUID")
 	}
-	if mesos.Offer_Operation_Type_name[int32(o.info.GetType())] == "" { // each type has its own counters
+	if mesos.Offer_Operation_Type_name[int32(o.kind)] == "" { // each type has its own counters
 		return nil, errors.New("the operation has an unknown type")
 	}
 	if len(m.GetPrincipal()) > linkv1.MaxFramework {
 		return nil, errors.New("the operation's principal is too long")
 	}
-	if err := errors.Join(validateID(m.GetFrameworkId()), validateID(o.info.GetId().GetValue())); err != nil {
+	if err := errors.Join(validateID(m.GetFrameworkId()), validateID(o.id)); err != nil {
 		return nil, fmt.Errorf("operation: %w", err)
 	}
 	return o, nil
@@ -89,7 +92,7 @@ func (m *Master) endUnreportedOperation(o *Operation) {
 // adoptOperation adds an operation that the master doesn't know, unless its framework was removed.
 func (m *Master) adoptOperation(agent, peer string, ro *reportedOperation) {
 	o := &Operation{
-		UUID: [16]byte(ro.GetUuid()), ID: ro.info.GetId().GetValue(), Framework: ro.GetFrameworkId(), Agent: agent, Type: ro.info.GetType(),
+		UUID: [16]byte(ro.GetUuid()), ID: ro.id, Framework: ro.GetFrameworkId(), Agent: agent, Type: ro.kind,
 		Encoded: ro.GetInfo(), principal: ro.GetPrincipal(), provider: ro.provider, reported: true,
 	}
 	unique := [32]byte(append(ro.GetUuid()[:8:8], make([]byte, 24)...))
