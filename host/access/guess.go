@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
-	"net"
-	"net/netip"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // Limits on guessing secrets.
@@ -45,15 +45,10 @@ func (e *TooManyGuessesError) Error() string {
 // principal from another address.
 type guesser struct{ address, principal string }
 
-// guesserOf identifies the client. A host with IPv6 usually has a whole /64 network of addresses.
+// guesserOf identifies the client by all the addresses that it probably controls. A task can use any loopback address, for example.
 func guesserOf(remote, principal string) guesser {
-	host, _, _ := net.SplitHostPort(remote)
-	if ip, err := netip.ParseAddr(host); err == nil && ip.Unmap().Is6() {
-		if network, err := ip.WithZone("").Prefix(64); err == nil {
-			host = network.String()
-		}
-	}
-	return guesser{host, strings.Clone(principal[:min(len(principal), maxGuessedName)])}
+	address := strings.TrimSuffix(turn.Source(remote), "/32") // it's logged
+	return guesser{address, strings.Clone(principal[:min(len(principal), maxGuessedName)])}
 }
 
 // guesses limits how fast clients can guess secrets.

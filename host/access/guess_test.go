@@ -97,3 +97,21 @@ func TestInventedNamesDontEndTheWait(t *testing.T) {
 		t.Errorf("%v and %v are different clients", a, b)
 	}
 }
+
+// A task can connect from any loopback address. That gets it no more guesses, and doesn't use up the records of other machines.
+func TestGuessingFromAllLoopbackAddresses(t *testing.T) {
+	t.Parallel()
+	g, now, answered := newGuesses(slog.New(slog.DiscardHandler)), time.Now(), 0
+	g.now = func() time.Time { return now }
+	for n := range 400_000 {
+		if errors.Is(g.check(guesserOf(fmt.Sprintf("127.%d.%d.%d:1", n>>16, n>>8&255, n&255), "alice"), false), errBadCredentials) {
+			answered++
+		}
+	}
+	if answered != freeGuesses {
+		t.Errorf("%d guesses are answered", answered)
+	}
+	if err := g.check(guesserOf("10.0.0.1:1", "bob"), true); err != nil {
+		t.Errorf("another machine is locked out: %v", err)
+	}
+}
