@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/password"
 )
 
 // Authenticator finds out who sent a request.
@@ -34,9 +36,6 @@ type Basic struct {
 	secrets map[string]secret // by principal
 	guesses *guesses
 }
-
-// longSecret is the length from which nobody can guess a random secret, in bytes.
-const longSecret = 24
 
 // secret is what is kept of a principal's secret.
 type secret struct {
@@ -79,7 +78,7 @@ func LoadBasic(path string, log *slog.Logger) (*Basic, error) {
 		if _, twice := b.secrets[c.Principal]; twice {
 			return nil, fmt.Errorf("parse credentials %s: principal %q is listed twice", path, c.Principal)
 		}
-		b.secrets[c.Principal] = secret{sha256.Sum256([]byte(c.Secret)), len(c.Secret) >= longSecret, c.Groups}
+		b.secrets[c.Principal] = secret{sha256.Sum256([]byte(c.Secret)), len(c.Secret) >= password.Long, c.Groups}
 	}
 	return b, nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
 
@@ -34,6 +35,12 @@ func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 	if scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Basic") && !basic {
 		return Anonymous, errBadCredentials // the plugin might accept them, and then wrong guesses wouldn't be counted
 	}
+	guesser, short := guesserOf(r.RemoteAddr, name), len(secret) < password.Long
+	if basic && short { // how long the plugin takes could tell whether a guess is right
+		if err := p.guesses.check(guesser, true); err != nil {
+			return Anonymous, err
+		}
+	}
 	result, err := p.Plugin.Authenticate(r)
 	accepted := result.Principal != ""
 	switch {
@@ -42,8 +49,8 @@ func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 	case !accepted && result.Rejected == "":
 		return Anonymous, ErrNoCredentials
 	}
-	if basic && (!accepted || len(secret) < longSecret) {
-		if err := p.guesses.check(guesserOf(r.RemoteAddr, name), accepted); err != nil && !errors.Is(err, errBadCredentials) {
+	if basic && (!accepted || short) {
+		if err := p.guesses.check(guesser, accepted); err != nil && !errors.Is(err, errBadCredentials) {
 			return Anonymous, err
 		}
 	}

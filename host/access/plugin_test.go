@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
@@ -38,4 +39,32 @@ func TestGuessingAPluginsPassword(t *testing.T) {
 	if try("Basic  ", "right") == nil {
 		t.Error("with two spaces, a client can guess without waiting")
 	}
+}
+
+// counting is a plugin that counts its calls.
+type counting struct {
+	onePassword
+
+	calls int
+}
+
+func (c *counting) Authenticate(r *http.Request) (authenticator.Result, error) {
+	c.calls++
+	return c.onePassword.Authenticate(r)
+}
+
+// The plugin's speed could tell a waiting client whether its guess is right.
+func TestPluginIsNotAskedWhileAGuesserWaits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		plugin, r := &counting{}, &http.Request{Header: http.Header{}, RemoteAddr: "192.0.2.1:1"}
+		a := FromPlugin(plugin, slog.New(slog.DiscardHandler))
+		r.SetBasicAuth("alice", "wrong")
+		for range 100 {
+			_, _ = a.Authenticate(r)
+		}
+		if plugin.calls != freeGuesses {
+			t.Errorf("the plugin has checked %d guesses", plugin.calls)
+		}
+	})
 }

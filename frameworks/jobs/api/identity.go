@@ -21,6 +21,8 @@ const (
 	// identityTime is how long the master's word about some credentials holds, and outageTime how long if no master answers.
 	identityTime = 10 * time.Second
 	outageTime   = time.Hour
+	// maxIdentities is how many accepted credentials are remembered.
+	maxIdentities = 1000
 )
 
 // identity is what the master says about a request's credentials.
@@ -76,32 +78,31 @@ func IsLoopback(address string) bool {
 }
 
 func (s *Server) identify(ctx context.Context, remote, credentials string) (identity, error) {
-	key := sha256.Sum256([]byte(credentials))
-	if known, _ := s.identities.Get(key); known.valid() {
+	if known := s.recall(credentials); known.valid() {
 		if time.Since(known.asked) < identityTime {
 			return known, nil
 		}
 		if who, err := s.askMaster(ctx, credentials, time.Second); err == nil {
-			return s.remember(key, who)
+			return s.remember(credentials, who)
 		}
 		if s.outage(ctx) {
-			return s.remember(key, known)
+			return s.remember(credentials, known)
 		}
-		s.identities.Remove(key) // the master is up, and may just be slow to reject the credentials
+		s.identities.Remove(sha256.Sum256([]byte(credentials))) // the master is up, and may just be slow to reject the credentials
 	}
 	leave, err := s.strangers.enter(ctx, remote)
 	if err != nil {
 		return identity{}, err
 	}
 	defer leave()
-	if now, _ := s.identities.Get(key); now.valid() { // another request has asked meanwhile
+	if now := s.recall(credentials); now.valid() { // another request has asked meanwhile
 		return now, nil
 	}
 	who, err := s.askMaster(ctx, credentials, 8*time.Second)
 	if err != nil {
 		return who, fmt.Errorf("%w: no master can check your credentials: %w", job.ErrUnavailable, err)
 	}
-	return s.remember(key, who)
+	return s.remember(credentials, who)
 }
 
 // outage reports whether all masters are unavailable. It asks without credentials, so nobody can delay the answer by keeping an
@@ -114,14 +115,24 @@ func (s *Server) outage(ctx context.Context) bool {
 	return err != nil
 }
 
+// recall returns the master's last answer about some credentials, or the zero value.
+func (s *Server) recall(credentials string) (who identity) {
+	if s.passwords.Allows("", credentials) {
+		who, _ = s.identities.Get(sha256.Sum256([]byte(credentials)))
+	}
+	return who
+}
+
 // remember caches the master's answer about some credentials. It returns an error if the master rejected them.
-func (s *Server) remember(key [sha256.Size]byte, who identity) (identity, error) {
+func (s *Server) remember(credentials string, who identity) (identity, error) {
+	key := sha256.Sum256([]byte(credentials))
 	if who.Principal == "" && (who.Required == nil || *who.Required) {
 		s.identities.Remove(key)
 		return who, refusal{http.StatusUnauthorized, who.Problem}
 	}
 	who.asked = time.Now()
 	s.identities.Add(key, who)
+	s.passwords.Accepted("", credentials)
 	return who, nil
 }
 

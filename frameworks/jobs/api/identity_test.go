@@ -48,3 +48,30 @@ func TestWhatCountsAsAnOutage(t *testing.T) {
 		})
 	}
 }
+
+// While the master makes a guesser wait, the cache must not confirm a right guess either.
+func TestCacheDoesNotConfirmGuesses(t *testing.T) {
+	t.Parallel()
+	var asked atomic.Int64
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		answer := `{"required": true, "problem": "too many wrong secrets"}`
+		if asked.Add(1) == 1 {
+			answer = `{"principal": "alice"}`
+		}
+		_, _ = io.WriteString(w, answer)
+	}))
+	defer master.Close()
+	masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Masters: masters}
+	s.Handler()
+	for n, step := range []struct{ secret, want string }{{"right", "alice"}, {"right", "alice"}, {"wrong", ""}, {"right", ""}} {
+		r := &http.Request{RemoteAddr: "192.0.2.1:1", Header: http.Header{}}
+		r.SetBasicAuth("alice", step.secret)
+		if who, err := s.authenticate(r); who.Principal != step.want {
+			t.Errorf("request %d: got %q, %v; want %q", n, who.Principal, err, step.want)
+		}
+	}
+}

@@ -27,6 +27,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/httpconn"
+	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -86,13 +87,14 @@ type Server struct {
 	Insecure bool
 
 	identities *lru.Cache[[sha256.Size]byte, identity]
+	passwords  *password.Guard
 	strangers  *gate
 }
 
 // Handler returns the API. Call it once.
 func (s *Server) Handler() http.Handler {
-	s.identities, _ = lru.New[[sha256.Size]byte, identity](1000) // the size is valid
-	s.strangers = newGate()
+	s.identities, _ = lru.New[[sha256.Size]byte, identity](maxIdentities) // the size is valid
+	s.passwords, s.strangers = password.NewGuard(maxIdentities), newGate()
 	for _, t := range s.Teams {
 		t.open, t.busy, t.large = make(chan struct{}, maxOpen), make(chan struct{}, maxBusy), make(chan struct{}, 1)
 		t.addRoutes()

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
+	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authenticatorconv"
@@ -37,6 +38,7 @@ type Client struct {
 	scheme         *pluginhost.Fact[contract.Scheme]
 	sources, calls turn.Lines
 	accepted       *lru.Cache[question, accepted]
+	passwords      *password.Guard
 }
 
 // question identifies credentials. Answers of earlier processes don't count, so reloading the plugin revokes credentials.
@@ -53,7 +55,7 @@ type accepted struct {
 
 // New returns the Client of a plugin of kind authenticator.
 func New(p *pluginhost.Plugin) *Client {
-	c := &Client{plugin: p}
+	c := &Client{plugin: p, passwords: password.NewGuard(maxCached)}
 	c.accepted, _ = lru.New[question, accepted](maxCached) // the size is valid
 	c.scheme = pluginhost.NewFact(p, c.askScheme)
 	return c
@@ -92,7 +94,8 @@ func (c *Client) authenticate(r *http.Request, patience time.Duration) (contract
 	}
 	address, _, _ := net.SplitHostPort(r.RemoteAddr)
 	q := question{c.plugin.Description(), sha256.Sum256([]byte(credentials)), address}
-	if known, ok := c.accepted.Get(q); ok && time.Now().Before(known.until) {
+	authorization := r.Header.Get("Authorization")
+	if known, ok := c.accepted.Get(q); c.passwords.Allows(address, authorization) && ok && time.Now().Before(known.until) {
 		return known.result, nil
 	}
 	ctx := r.Context()
@@ -107,6 +110,7 @@ func (c *Client) authenticate(r *http.Request, patience time.Duration) (contract
 	}
 	if result.Principal != "" && result.ValidFor > 0 {
 		c.accepted.Add(q, accepted{result, time.Now().Add(min(result.ValidFor, maxValid))})
+		c.passwords.Accepted(address, authorization)
 	}
 	return result, nil
 }

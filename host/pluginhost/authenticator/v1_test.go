@@ -160,3 +160,23 @@ func TestHangingUpDoesNotEndTheCall(t *testing.T) {
 		t.Errorf("%d calls began, and %d waited for the answer", calls, answered)
 	}
 }
+
+// A guess that the plugin has no time for isn't counted. So the cache must not confirm a right one.
+func TestCacheDoesNotConfirmGuesses(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "good")
+	try := func(credentials, secret string) string {
+		r := request("X-Test", credentials) // this plugin has no Basic scheme, so it gets the credentials in its own header
+		r.SetBasicAuth("alice", secret)
+		got, _ := c.Authenticate(r)
+		return got.Principal
+	}
+	try("none", "right")
+	takeTurns(t, c, "192.0.2.1:1")
+	if try("none", "right") == "" {
+		t.Fatal("the password isn't cached")
+	}
+	if try("guess", "wrong"); try("none", "right") != "" {
+		t.Error("the cache confirms a guess")
+	}
+}
