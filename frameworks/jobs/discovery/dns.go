@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"context"
 	"encoding/hex"
 	"errors"
 	"math/rand/v2"
@@ -10,7 +9,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/miekg/dns"
@@ -36,12 +34,7 @@ type DNS struct {
 	Domain string
 	Teams  map[string]*Directory
 
-	hosts sync.Map // of agents that are known by name
-}
-
-type resolved struct {
-	address netip.Addr
-	until   time.Time
+	hosts hosts
 }
 
 // Serve answers queries on streams or on packets until it's closed. The other one must be nil.
@@ -114,16 +107,19 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
 	case errors.Is(err, job.ErrUnavailable):
 		return dns.RcodeServerFailure
 	case err == nil:
-		d.list(m, s.Endpoints, port, protocol)
+		if complete := d.list(m, s.Endpoints, port, protocol); !complete && len(m.Answer) == 0 {
+			return dns.RcodeServerFailure // resolvers try again
+		}
 	}
 	return dns.RcodeSuccess // to resolvers, an error would mean that there are no names below this one either
 }
 
-func (d *DNS) list(m *dns.Msg, endpoints []Endpoint, port, protocol string) {
+// list adds the records of some endpoints. It returns false if it had to leave out any whose host name is still being looked up.
+func (d *DNS) list(m *dns.Msg, endpoints []Endpoint, port, protocol string) (complete bool) {
 	q, seen, first := m.Question[0], map[netip.Addr]bool{}, rand.N(1<<30)
-	for n := range min(len(endpoints), maxRecords) {
+	addresses, complete := d.hosts.resolve(min(len(endpoints), maxRecords), func(n int) string { return endpoints[(first+n)%len(endpoints)].Address })
+	for n, address := range addresses {
 		e := endpoints[(first+n)%len(endpoints)]
-		address := d.resolve(e.Address)
 		at := slices.IndexFunc(e.Ports, func(p job.BoundPort) bool {
 			return port == "" || p.Name == port && strings.Contains(p.Protocol, protocol)
 		})
@@ -140,24 +136,7 @@ func (d *DNS) list(m *dns.Msg, endpoints []Endpoint, port, protocol string) {
 		}
 		seen[address] = true
 	}
-}
-
-// resolve returns an agent's address. It's invalid if the agent's name can't be resolved.
-func (d *DNS) resolve(host string) netip.Addr {
-	if address, err := netip.ParseAddr(host); err == nil {
-		return address
-	}
-	known, _ := d.hosts.Load(host)
-	r, _ := known.(resolved)
-	if time.Now().After(r.until) {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		if found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host); err == nil {
-			r.address = found[max(0, slices.IndexFunc(found, func(a netip.Addr) bool { return a.Unmap().Is4() }))].Unmap()
-		}
-		d.hosts.Store(host, resolved{r.address, time.Now().Add(time.Minute)})
-	}
-	return r.address
+	return complete
 }
 
 func header(name string, kind uint16) dns.RR_Header {
