@@ -61,12 +61,14 @@ func agentConnections(c *config.Master) int {
 }
 
 // limitAgents limits the listener for agents. With TLS, unfinished handshakes make room for new connections: strangers could
-// otherwise take all that the limit on open files allows.
+// otherwise take all that the limit on open files allows. Sources also take turns, because each request that the master passes on to an
+// agent needs a new connection.
 func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Listener {
 	limited := &limitedListener{Listener: l, most: int64(most), log: log}
 	if !secure {
 		return limited
 	}
+	limited.Listener = strangers.ProxyQueue(l, limited.unused) // tunnels carry downloads
 	budget := strangers.Handshakes(48 << 20)
 	budget.Crowd = 1000 // this many fit into the budget; after a failover, thousands of agents connect at once
 	return limitHandshakes(limited, budget)

@@ -105,11 +105,11 @@ func (m *masterDaemon) openLink() error {
 	if err != nil {
 		return err
 	}
+	l = limitAgents(l, agentConnections(m.conf), handshake != nil, m.Log) // first, because its queue needs the bare listener
 	if m.conf.RaftListen != "" {
 		leads := func() bool { return m.epoch.Load() != nil }
 		l = &leaderListener{Listener: l, leads: leads, heard: m.store.LastContact, patience: 3 * m.conf.ElectionTimeout}
 	}
-	l = limitAgents(l, agentConnections(m.conf), handshake != nil, m.Log)
 	// Twice as many connections, because a broken one can take a while to end.
 	m.link = link.NewServer(handshake, 2*m.conf.MaxAgentsPerCertificate, m.Log)
 	go func() { m.linkErr <- m.link.Serve(l) }()

@@ -73,7 +73,17 @@ func TestStrangersAtRaftListen(t *testing.T) {
 // A master doesn't wait behind a flood from another address, even if that fills the queue. During an election, it would give up before its turn.
 func TestFloodAtRaftListenWaitsInItsOwnLine(t *testing.T) {
 	t.Parallel()
-	l := limitMasters(tcpListener(t), 50, slog.New(slog.DiscardHandler))
+	mustTakeTurns(t, limitMasters(tcpListener(t), 50, slog.New(slog.DiscardHandler)))
+}
+
+// Neither does an agent. Logs and terminals need new connections from it all the time.
+func TestFloodAtAgentListenWaitsInItsOwnLine(t *testing.T) {
+	t.Parallel()
+	mustTakeTurns(t, limitAgents(tcpListener(t), mostAgents, true, slog.New(slog.DiscardHandler)))
+}
+
+func mustTakeTurns(t *testing.T, l net.Listener) {
+	t.Helper()
 	defer l.Close()
 	for _, last := range append(slices.Repeat([]byte{2}, 100), 3) {
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, last)}}
