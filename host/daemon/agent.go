@@ -123,7 +123,7 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 	}
 	var found runstore.Recovered
 	a.runs, found, err = runstore.Open(filepath.Join(a.conf.WorkDir, "run"), runstore.Options{
-		Instance: a.durable.Instance(), Boot: a.boot, Strict: a.conf.Strict, Log: a.Log,
+		Instance: a.durable.Instance(), Boot: a.boot, Strict: a.conf.Strict, Log: a.Log, Spare: a.spareFolder(),
 	})
 	if err != nil {
 		return nil, err

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -78,7 +80,16 @@ func (a *agentDaemon) fullMetric() prometheus.Collector {
 	}, func() float64 { return float64(len(a.full())) })
 }
 
-// runsPort writes to the run store. If even the store's reserve of disk space is used up, it waits: the agent must not
+// spareFolder returns where the run store continues while work_dir is full. It's never in the folder for temporary files, where other users
+// could put records.
+func (a *agentDaemon) spareFolder() string {
+	if a.conf.RuntimeDir == "" && (runtime.GOOS != "linux" || !isRoot()) {
+		return ""
+	}
+	return filepath.Join(a.runtimeDir(), a.durable.Instance()+".run")
+}
+
+// runsPort writes to the run store. If even its spare folder is full, it waits: the agent must not
 // do anything that isn't saved.
 type runsPort struct {
 	daemon *agentDaemon

@@ -16,16 +16,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// On a full disk, an agent rejects new tasks and says why. Running tasks continue, even if the agent restarts. When
-// there is space, it accepts tasks again.
-func TestDiskFull(t *testing.T) {
-	t.Parallel()
+// startOnSmallDisk starts a cluster whose agent has a tmpfs with these options as its work_dir.
+func startOnSmallDisk(t *testing.T, options string) (*cluster.Cluster, *cluster.Agent) {
+	t.Helper()
 	c := cluster.New(t, cluster.Site{})
 	a := c.Agents[0]
 	if err := os.Mkdir(a.WorkDir(), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("none", a.WorkDir(), "tmpfs", 0, "size=64m"); err != nil {
+	if err := syscall.Mount("none", a.WorkDir(), "tmpfs", 0, options); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -38,6 +37,40 @@ func TestDiskFull(t *testing.T) {
 	c.Master.Start()
 	a.Start()
 	c.Wait()
+	return c, a
+}
+
+// An agent starts even if a task has used up all inodes, so the task can still be killed.
+func TestInodesUsedUp(t *testing.T) {
+	t.Parallel()
+	c, a := startOnSmallDisk(t, "size=64m,nr_inodes=300")
+	f := cluster.Subscribe(t, c)
+	f.Run(cluster.Shell("fills", "n=0; while :; do while true 2>/dev/null >filler$n; do n=$((n+1)); done; sleep 0.01; done"))
+	full := func() error {
+		var fs syscall.Statfs_t
+		if err := syscall.Statfs(a.WorkDir(), &fs); err != nil || fs.Ffree > 0 {
+			return fmt.Errorf("%d are free: %w", fs.Ffree, err)
+		}
+		return nil
+	}
+	for _, stop := range []func(){a.Kill, func() { a.End(syscall.SIGTERM) }} {
+		stop()
+		cluster.Eventually(t, "the task takes all inodes", full)
+		c.Restart(a)
+	}
+	f.Kill("fills", 0)
+	f.End("fills", "STARTING RUNNING KILLED")
+	if err := syscall.Mount("none", a.WorkDir(), "tmpfs", syscall.MS_REMOUNT, "nr_inodes=1000"); err != nil {
+		t.Fatal(err)
+	}
+	mustBeHealthy(t, a, 200, "")
+}
+
+// On a full disk, an agent rejects new tasks and says why. Running tasks continue, even if the agent restarts. When
+// there is space, it accepts tasks again.
+func TestDiskFull(t *testing.T) {
+	t.Parallel()
+	c, a := startOnSmallDisk(t, "size=64m")
 	f := cluster.Subscribe(t, c)
 	f.Run(cluster.Sleeper("stays"), cluster.Sleeper("ends"))
 	stay := cluster.ProcessesOf(t, f.Await("stays", mesos.TaskState_TASK_RUNNING))

@@ -121,9 +121,7 @@ func Open(workDir string) (*Store, error) {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), db.Close())
 	}
 	pid := []byte(strconv.Itoa(os.Getpid()) + "\n")
-	if err := os.WriteFile(filepath.Join(workDir, pidName), pid, 0o600); err != nil {
-		return nil, errors.Join(fmt.Errorf("open work directory: %w", err), db.Close())
-	}
+	_ = os.WriteFile(filepath.Join(workDir, pidName), pid, 0o600) // it's only for a message, and the agent must start on a full disk
 	go s.commitAll()
 	return s, nil
 }
@@ -132,7 +130,7 @@ func Open(workDir string) (*Store, error) {
 // unknown.
 func holder(workDir string) string {
 	b, err := os.ReadFile(filepath.Join(workDir, pidName))
-	if err != nil {
+	if err != nil || len(b) == 0 {
 		return ""
 	}
 	return " (pid " + strings.TrimSpace(string(b)) + ")"
@@ -356,5 +354,8 @@ func (s *Store) Close() error {
 	<-s.done
 	// Closing the database releases the lock. The pid file must be removed first, or it could be the next agent's.
 	err := os.Remove(filepath.Join(s.dir, pidName))
+	if errors.Is(err, os.ErrNotExist) { // the disk was full
+		err = nil
+	}
 	return errors.Join(err, s.db.Close())
 }

@@ -11,7 +11,8 @@
 //	000008.log        the operations since then
 //
 // The log reserves disk space, so it can grow for a while after others have filled the disk. When the reserve is used
-// up, Append returns ErrFull until there's space again.
+// up, or Open can't create a log, the store continues in a spare folder, and moves back as soon as it can. The files on the full disk
+// stay, so after a reboot the values are those from before the move. If both folders are full, Append returns ErrFull.
 //
 // Each file has a header and then frames. A frame has a length, a CRC-32C of the length, a CRC-32C of the payload, and
 // the payload: a batch of operations, which is valid as a whole or not at all. If the end of a log is cut off,

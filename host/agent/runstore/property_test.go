@@ -31,7 +31,7 @@ func TestHistories(t *testing.T) {
 			"compact": func(*rapid.T) {
 				h.store.mu.Lock()
 				defer h.store.mu.Unlock()
-				if err := h.store.compact(); err != nil {
+				if err := h.store.compact(false); err != nil {
 					rt.Fatal(err)
 				}
 				h.states = h.states[len(h.states)-1:] // from now on, another log is cut off

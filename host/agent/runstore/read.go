@@ -1,6 +1,7 @@
 package runstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -32,22 +33,30 @@ type Recovered struct {
 // folder lists the files of a store by number.
 type folder struct {
 	dir       string
-	snapshots []int // ascending
-	logs      []int // ascending
+	in        map[int]string // the folder that has each file
+	snapshots []int          // ascending
+	logs      []int          // ascending
+	parts     []string       // the paths of unfinished snapshots
 }
 
-func listFolder(dir string) (folder, error) {
-	f := folder{dir: dir}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return f, err
-	}
-	for _, e := range entries {
-		if n, ok := number(e.Name(), logSuffix); ok {
-			f.logs = append(f.logs, n)
+// listFolder lists the files in several folders as if they were in one. Missing folders count as empty.
+func listFolder(dirs ...string) (folder, error) {
+	f := folder{dir: dirs[0], in: map[int]string{}}
+	for _, dir := range slices.Compact(dirs) {
+		entries, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return f, err
 		}
-		if n, ok := number(e.Name(), snapshotSuffix); ok {
-			f.snapshots = append(f.snapshots, n)
+		for _, e := range entries {
+			if n, ok := number(e.Name(), logSuffix); ok && f.in[n] == "" {
+				f.logs, f.in[n] = append(f.logs, n), dir
+			}
+			if n, ok := number(e.Name(), snapshotSuffix); ok && f.in[n] == "" {
+				f.snapshots, f.in[n] = append(f.snapshots, n), dir
+			}
+			if strings.HasSuffix(e.Name(), partSuffix) {
+				f.parts = append(f.parts, filepath.Join(dir, e.Name()))
+			}
 		}
 	}
 	slices.Sort(f.logs)
@@ -62,7 +71,7 @@ func number(name, suffix string) (int, bool) {
 }
 
 func (f folder) path(n int, suffix string) string {
-	return filepath.Join(f.dir, fmt.Sprintf("%06d%s", n, suffix))
+	return filepath.Join(cmp.Or(f.in[n], f.dir), fmt.Sprintf("%06d%s", n, suffix))
 }
 
 // last returns the highest number in use, or 0.

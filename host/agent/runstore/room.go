@@ -24,7 +24,7 @@ func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is
 // reserveRoom renews the log's reserve when half of it is used. If the disk is full, the log uses up the rest. The
 // caller holds the lock.
 func (s *Store) reserveRoom() {
-	if s.reserved-s.size > reserve/2 || time.Since(s.refused) < roomPause {
+	if s.inSpare || s.reserved-s.size > reserve/2 || time.Since(s.refused) < roomPause {
 		return
 	}
 	if noRoom(allocate(s.log, s.size, reserve)) {

@@ -91,3 +91,69 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 }
+
+// appendMany replaces a value until the store has written three times its reserve, and returns the last value.
+func appendMany(t *testing.T, s *Store) (last string) {
+	t.Helper()
+	const size = 100_000
+	for n := range 3 * reserve / size {
+		last = fmt.Sprintf("%0*d", size, n)
+		if err := s.Append(put("busy", last)); err != nil {
+			t.Fatalf("record %d: %v", n, err)
+		}
+		s.snapshots.Wait()
+	}
+	return last
+}
+
+// reopen closes a store, and checks what the next one finds.
+func reopen(t *testing.T, s *Store, o Options, key, want string) *Store {
+	t.Helper()
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	next, found, err := Open(s.dir, o)
+	if err != nil || len(found.Errors) > 0 || string(found.Values[key]) != want {
+		t.Fatalf("Open: %v, %v, and %s is %.20q", err, found.Errors, key, found.Values[key])
+	}
+	t.Cleanup(func() { _ = next.Close() })
+	next.snapshots.Wait()
+	return next
+}
+
+// With a spare folder, a store accepts any number of records on a full disk. A reboot loses only those, and the store moves back when it can.
+func TestSpareFolder(t *testing.T) {
+	t.Parallel()
+	disk := smallDisk(t, 32)
+	o := Options{Instance: "i1", Boot: "b1", Strict: true, Spare: filepath.Join(smallDisk(t, 20), "spare")}
+	s, _, err := Open(filepath.Join(disk, "run"), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.snapshots.Wait()
+	if err := s.Append(put("early", "1")); err != nil {
+		t.Fatal(err)
+	}
+	other := filepath.Join(disk, "other")
+	fill(t, other)
+	s = reopen(t, s, o, "busy", appendMany(t, s))
+	if err := errors.Join(s.Close(), os.RemoveAll(o.Spare)); err != nil {
+		t.Fatal(err)
+	}
+	o.Boot = "b2"
+	s = reopen(t, s, o, "early", "1")
+	if err := errors.Join(s.Append(put("late", "1")), os.Remove(other)); err != nil {
+		t.Fatal(err)
+	}
+	s.mu.Lock()
+	s.refused = time.Time{}
+	s.mu.Unlock()
+	if err := s.Append(put("last", "1")); err != nil {
+		t.Fatal(err)
+	}
+	s.snapshots.Wait()
+	if _, err := os.Stat(o.Spare); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the spare folder is still there: %v", err)
+	}
+	reopen(t, s, o, "late", "1")
+}

@@ -2,6 +2,7 @@ package runstore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -34,6 +35,9 @@ type Options struct {
 	// Strict makes Open fail if it can't read something that was written since the last reboot. The error names the
 	// file and the reason. Otherwise Open skips such records.
 	Strict bool
+	// Spare is a folder for new files while the disk is full. It should be on another file system, and needn't survive a reboot. The store
+	// creates and removes it. By default, it's the store's own folder.
+	Spare string
 	// Log gets the errors of background work. It may be nil.
 	Log *slog.Logger
 }
@@ -54,6 +58,7 @@ type Store struct {
 	timer   *time.Timer       // for the next sync; nil if none is needed
 	buf     []byte
 
+	inSpare  bool      // the log is in the spare folder
 	reserved int64     // the disk space is reserved up to this offset of the log
 	refused  time.Time // when the disk was last found full
 
@@ -67,10 +72,11 @@ func Open(dir string, opts Options) (*Store, Recovered, error) {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
+	opts.Spare = cmp.Or(opts.Spare, dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, Recovered{}, fmt.Errorf("open run store: %w", err)
 	}
-	f, err := listFolder(dir)
+	f, err := listFolder(dir, opts.Spare)
 	if err != nil {
 		return nil, Recovered{}, fmt.Errorf("open run store: %w", err)
 	}
@@ -86,8 +92,16 @@ func Open(dir string, opts Options) (*Store, Recovered, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Old logs may end in the middle of a record, so nothing is appended to them. A snapshot replaces them.
-	if err := errors.Join(f.freeReserves(), s.compact()); err != nil {
+	if err = f.freeReserves(); err == nil {
+		if err = s.compact(false); noRoom(err) {
+			err = s.compact(true)
+		}
+	}
+	if err != nil {
 		return nil, Recovered{}, fmt.Errorf("open run store: %w", err)
+	}
+	if s.inSpare {
+		s.syncSoon()
 	}
 	return s, rec, nil
 }
@@ -105,26 +119,34 @@ func (s *Store) Append(ops ...record.Op) error {
 		return fmt.Errorf("a record of %d bytes is too long for the run store", len(payload))
 	}
 	s.buf = appendFrame(s.buf[:0], payload)
-	if _, err := s.log.Write(s.buf); err != nil {
-		return s.undo(err)
+	err := s.write()
+	if errors.Is(err, ErrFull) && !s.busy && s.compact(!s.inSpare) == nil {
+		err = s.write()
 	}
-	s.size += int64(len(s.buf))
+	if err != nil {
+		return err
+	}
 	for _, op := range ops {
 		s.keep(op)
 	}
 	if s.written += len(s.buf); cap(s.buf) > maxBuffer {
 		s.buf = nil
 	}
-	if s.written > minCompact && s.written > 2*s.liveLen && !s.busy && time.Since(s.refused) > roomPause {
-		if err := s.compact(); noRoom(err) {
-			s.refused = time.Now() // continue with the present log
-		} else if err != nil {
-			s.broken = fmt.Errorf("start a new log: %w", err)
-			return s.broken
-		}
+	if err := s.compactIfDue(); err != nil {
+		s.broken = fmt.Errorf("start a new log: %w", err)
+		return s.broken
 	}
 	s.reserveRoom()
 	s.syncSoon()
+	return nil
+}
+
+// write appends the buffer to the log.
+func (s *Store) write() error {
+	if _, err := s.log.Write(s.buf); err != nil {
+		return s.undo(err)
+	}
+	s.size += int64(len(s.buf))
 	return nil
 }
 
@@ -142,7 +164,7 @@ func (s *Store) keep(op record.Op) {
 	s.liveLen += len(op.Key) + len(op.Value)
 }
 
-// syncSoon schedules a sync of the log, unless one is already scheduled.
+// syncSoon schedules a sync of the log, unless one is already scheduled. In the spare folder, it repeats. The caller holds the lock.
 func (s *Store) syncSoon() {
 	if s.timer != nil {
 		return
@@ -153,6 +175,10 @@ func (s *Store) syncSoon() {
 		s.mu.Lock()
 		log := s.log
 		s.timer = nil
+		if s.inSpare && s.broken == nil { // move back even if nothing is appended
+			_ = s.compactIfDue() // the next Append reports a lasting error
+			s.syncSoon()
+		}
 		s.mu.Unlock()
 		if err := log.Sync(); err != nil && !errors.Is(err, os.ErrClosed) {
 			s.opts.Log.Error("could not sync the run store", "path", log.Name(), "error", err)
@@ -171,15 +197,19 @@ func (s *Store) Close() error {
 	if s.timer != nil && s.timer.Stop() {
 		s.syncs.Done()
 	}
-	log := s.log
 	s.mu.Unlock()
 	s.syncs.Wait()
+	s.snapshots.Wait()
+	s.mu.Lock()
+	if s.inSpare {
+		_ = s.compact(false) // a reboot may follow; if the disk is still full, the files stay
+	}
+	log := s.log
+	s.mu.Unlock()
 	s.snapshots.Wait()
 	err := log.Sync()
 	return errors.Join(err, log.Close())
 }
-
-func (s *Store) path(n int, suffix string) string { return folder{dir: s.dir}.path(n, suffix) }
 
 // create creates a file with a header.
 func (s *Store) create(path string) (*os.File, error) {
