@@ -33,11 +33,15 @@ func (s *Store) Mount(container, destination string, i *Image, copyLayers func(C
 	if err := os.MkdirAll(own, 0o700); err != nil {
 		return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
 	}
+	overlay, err := s.usesOverlay(own)
+	if err != nil {
+		return isolator.Mount{}, err
+	}
 	var from []string
 	for _, digest := range i.Layers {
 		from = append(from, filepath.Join(LayerFolder(s.config.Folder, digest), Content))
 	}
-	if options := overlayOptions(from, own); s.overlay && fitsPage(options) {
+	if options := overlayOptions(from, own); overlay && fitsPage(options) {
 		for _, name := range []string{"upper", "work"} {
 			if err := os.Mkdir(filepath.Join(own, name), 0o755); err != nil {
 				return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
@@ -46,7 +50,7 @@ func (s *Store) Mount(container, destination string, i *Image, copyLayers func(C
 		return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: options}, nil
 	}
 	root := filepath.Join(own, "root")
-	err := os.Mkdir(root, 0o755)
+	err = os.Mkdir(root, 0o755)
 	if err == nil {
 		err = copyLayers(CopyJob{From: from, To: root})
 	}

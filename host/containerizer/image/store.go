@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
@@ -78,11 +79,13 @@ func (r Request) key() string {
 // agent starts.
 type Store struct {
 	config     Config
-	overlay    bool
 	syncDisk   func(folder string) error
 	lockLayer  func(folder string) (unlock func(), idle bool)
 	removed    atomic.Int64 // counts the discarded folders
 	collecting sync.Mutex   // held by discardLayers
+
+	choosing        sync.Mutex // held by usesOverlay
+	chosen, overlay bool
 
 	mu     sync.Mutex
 	images map[string]*Image // by the request's key; their configurations stay on the disk
@@ -110,7 +113,7 @@ func New(c Config) (*Store, error) {
 	if err := os.Chmod(c.Folder, 0o700); err != nil {
 		return nil, fmt.Errorf("make the folder for images: %w", err)
 	}
-	if err := s.chooseBackend(); err != nil {
+	if _, err := s.usesOverlay(filepath.Join(c.Folder, stagingFolder)); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return nil, err
 	}
 	if err := s.dropDamaged(); err != nil {
@@ -119,21 +122,27 @@ func New(c Config) (*Store, error) {
 	return s, s.load()
 }
 
-func (s *Store) chooseBackend() error {
-	if s.config.Backend == "copy" || runtime.GOOS == "windows" {
-		return nil
+// usesOverlay reports whether containers get overlays. Until it knows, it tries one in a folder. A full disk decides nothing: any task
+// can fill it, and must not make the agent fail to start, or copy all images from then on.
+func (s *Store) usesOverlay(folder string) (bool, error) {
+	s.choosing.Lock()
+	defer s.choosing.Unlock()
+	if s.chosen || s.config.Backend == "copy" || runtime.GOOS == "windows" {
+		return s.overlay, nil
 	}
-	err := tryOverlay(filepath.Join(s.config.Folder, stagingFolder))
-	s.overlay = err == nil
+	err := tryOverlay(folder)
 	switch {
 	case err == nil:
+	case errors.Is(err, syscall.ENOSPC):
+		return false, fmt.Errorf("try overlayfs: %w", err)
 	case s.config.Backend == "overlay":
-		return fmt.Errorf("use the images backend overlay in %s: %w (use \"copy\", or another file system)", s.config.Folder, err)
+		return false, fmt.Errorf("use the images backend overlay in %s: %w (use \"copy\", or another file system)", s.config.Folder, err)
 	default:
 		s.config.Log.Warn("overlayfs doesn't work, so each container gets its own copy of its image, which takes time and disk space",
 			"folder", s.config.Folder, "error", err)
 	}
-	return nil
+	s.chosen, s.overlay = true, err == nil
+	return s.overlay, nil
 }
 
 // load reads the descriptions of all images. It removes those that can't be read or lack a layer: they are pulled again.
