@@ -25,8 +25,10 @@ func namespacePath(c isolator.Container) string {
 
 // shareNamespaces prepares the folder of the namespaces as ip-netns(8) does. Otherwise, the first `ip netns add` would cover the
 // namespaces that are there, and they couldn't be removed any more.
+//
+// Only root can enter the folder. Otherwise, a task could keep other principals' namespaces open until they can't make new ones; see takeSlot.
 func shareNamespaces() error {
-	if err := os.MkdirAll(namespaceDir, 0o755); err != nil {
+	if err := errors.Join(os.MkdirAll(namespaceDir, 0o700), os.Chmod(namespaceDir, 0o700)); err != nil { //nolint:gosec // a folder
 		return err
 	}
 	err := unix.Mount("", namespaceDir, "", unix.MS_SHARED|unix.MS_REC, "")

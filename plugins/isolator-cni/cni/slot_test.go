@@ -3,9 +3,12 @@
 package cni
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -51,5 +54,23 @@ func TestLingeringNamespaces(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("the principal is still refused after its namespaces were closed")
 		}
+	}
+}
+
+// A task can't open another container's namespace, which would count against that container's principal.
+func TestTasksCannotOpenNamespaces(t *testing.T) {
+	t.Parallel()
+	if err := errors.Join(os.MkdirAll(namespaceDir, 0o755), os.Chmod(namespaceDir, 0o755)); err != nil { // as ip-netns(8) makes it
+		t.Fatal(err)
+	}
+	f := newFixture(t)
+	s := f.spec("victim", noNetwork)
+	defer f.cleanup(s)
+	f.prepare(s)
+	task := exec.CommandContext(t.Context(), "sh", "-c", `exec 3<"$0"`, namespacePath(s.Container))
+	task.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	task.Dir, task.Env = "/", []string{"LC_ALL=C"}
+	if out, err := task.CombinedOutput(); !strings.Contains(string(out), "Permission denied") {
+		t.Errorf("open the namespace as nobody: %v: %q", err, out)
 	}
 }
