@@ -41,8 +41,8 @@ func (t *Table) Remove(ctx context.Context, c *Container) error {
 	return nil
 }
 
-// RemoveUnstarted removes the container with a name if its launch has failed. Such a container is being removed anyway, but that can take long.
-// A client that tries again must wait for it, or it would be told that its container exists.
+// RemoveUnstarted removes the named container if its launch has failed. Such a container is being removed anyway, but that can take a while.
+// A client that tries again must wait until it's gone, or it would be told that the container exists.
 func (t *Table) RemoveUnstarted(name string) error {
 	if c := t.Get(name); c != nil && c.cleaned.reached() && !c.started.reached() {
 		return t.erase(c)

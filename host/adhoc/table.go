@@ -106,7 +106,7 @@ func Recover(ctx context.Context, config Config, records map[string][]byte, foun
 			config.Containerizer.Destroy(ctx, f.ID)
 		}
 	}
-	// Nobody was told that these run, so their clients can try again. Their downloads can take any time to delete, and the agent has to go on.
+	// No client was told that these had started, so they can be launched again. Deleting their downloads can take a long time, so don't wait for it.
 	for _, c := range t.All() {
 		if !c.started.reached() {
 			go t.eraseAll(ctx, []*Container{c})

@@ -287,8 +287,8 @@ func (a *agentDaemon) close() error {
 const closePatience = 500 * time.Millisecond
 
 // closeState closes the containerizer and then the stores. It leaves slow work to the next agent, as a crash would: deleting a task's files
-// can take any time, and nobody is served until that agent has started. The stores then stay open and locked until the process exits, because
-// the containerizer still uses them.
+// can take a very long time, and nobody is served until that agent has started. In that case, the stores stay open and locked until the
+// process exits, because the containerizer still uses them.
 func (a *agentDaemon) closeState() error {
 	if a.containers == nil {
 		return a.closeStores()

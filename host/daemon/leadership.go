@@ -104,7 +104,7 @@ func (m *masterDaemon) announcing(next http.Handler) http.Handler {
 }
 
 // leaderListener closes the connections of agents unless this master is the leader. So an agent can try all masters for the price
-// of one TLS handshake. During an election, it leaves them in the kernel's queue, so that they needn't try again and again.
+// of one TLS handshake. During an election, it leaves them waiting, so that they don't have to try again and again.
 type leaderListener struct {
 	net.Listener
 

@@ -13,7 +13,7 @@ const (
 	briefSize = 8 << 10
 	// Descriptions are kept in full until 1/fullShare of the budget is used.
 	fullShare = 8
-	// maxReportedFramework is the longest description that is kept. Masters add to what a call may have, such as the user of the first subscription.
+	// maxReportedFramework is the longest description that is kept. It's more than a call may have, because masters add fields such as the original user.
 	maxReportedFramework = 2 * linkv1.MaxFramework
 )
 
@@ -32,7 +32,7 @@ func decodeFramework(data []byte) *reportedFramework {
 	if len(data) > maxReportedFramework {
 		rf = rf.brief
 	}
-	if len(rf.encoded) > maxReportedFramework { // the agent has made up the principal
+	if len(rf.encoded) > maxReportedFramework { // only a forged principal can be this long
 		return nil
 	}
 	return rf

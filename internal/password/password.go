@@ -11,7 +11,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 )
 
-// Long is the length from which nobody can guess a random secret, in bytes.
+// Long is the length, in bytes, at which a random secret becomes too long to guess.
 const Long = 24
 
 // doubtTime is how long a password isn't taken from a cache after a guess. It matches the longest wait between guesses.
@@ -30,7 +30,7 @@ type account struct {
 
 type record struct {
 	password [sha256.Size]byte
-	guessed  time.Time // when another password last came
+	guessed  time.Time // when a different password was last sent
 }
 
 // NewGuard returns the Guard for a cache with size entries.
@@ -55,7 +55,7 @@ func (g *Guard) Accepted(scope, authorization string) {
 	}
 }
 
-// Allows must be called before each lookup in the cache. It returns false for a short password if another one has recently come for the same name.
+// Allows must be called before each lookup in the cache. It returns false for a short password if a different one was recently sent for the same name.
 func (g *Guard) Allows(scope, authorization string) bool {
 	who, password, ok := guessable(scope, authorization)
 	if !ok {

@@ -23,7 +23,7 @@ const (
 // that the machine allows for all its connections: by not reading, or by sending a long body and then data that the server doesn't read.
 //
 // Go listens with Multipath TCP, whose connections don't inherit all options from their listener. Errors are ignored, because the
-// connection works without the limits. With bulk, it sets only the limit that costs no speed.
+// connection works without the limits. If bulk is set, the receive buffer can still grow.
 func limitBuffers(c *net.TCPConn, bulk bool) {
 	if !bulk {
 		_ = c.SetReadBuffer(mostUnread)

@@ -12,7 +12,7 @@ import (
 const (
 	// A host name is looked up again after refreshTime, and a lookup can take lookupTime.
 	refreshTime, lookupTime = time.Minute, time.Second
-	// firstWait is how long after the start of a name's first lookup queries wait for it.
+	// firstWait is how long queries wait for a name's first lookup, counted from its start.
 	firstWait = 50 * time.Millisecond
 )
 
@@ -76,7 +76,7 @@ func (h *hosts) find(name string) *host {
 	return one
 }
 
-// refresh keeps the old address if it fails. It prefers IPv4.
+// refresh looks up a name, and prefers IPv4. If the lookup fails, the old address stays.
 func (h *hosts) refresh(name string, one *host) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTime)
 	defer cancel()

@@ -74,8 +74,8 @@ func (s *Store) compact(inSpare bool) error {
 	return nil
 }
 
-// createFiles creates log n and the unfinished snapshot before it. In the store's own folder, it reserves space for both: a reboot
-// takes the spare folder away, and then only the snapshot would have what was recorded there.
+// createFiles creates log n and the unfinished snapshot before it. In the store's own folder, it reserves space for both: the spare
+// folder doesn't survive a reboot, so the snapshot that replaces it must not run out of space.
 func (s *Store) createFiles(n int, inSpare bool) (log, snapshot *os.File, err error) {
 	f := folder{dir: s.dir}
 	if inSpare {

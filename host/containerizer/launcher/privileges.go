@@ -63,7 +63,7 @@ func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containeriz
 	if p.Capabilities, err = m.capabilities(site, s); err != nil {
 		return err
 	}
-	// Root in a user namespace must not get to be root on the machine, but it can leave a setuid program of root's in a host path.
+	// Root in a user namespace can leave a setuid-root program in a host path. A task that ran it would become root on the machine.
 	p.NoNewPrivs = site.NoNewPrivs || m.owner != nil && (site.UserNamespaces || m.misleadsPrograms(s))
 	site.ShareIPC = site.ShareIPC || s.Parent != ""
 	if p.SharedIPC, p.ShmSize, err = sharedMemory(site, s.Linux); err != nil {

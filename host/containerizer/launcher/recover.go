@@ -105,7 +105,7 @@ func (l *Launcher) resumeAll(ctx context.Context, found []*container) []containe
 	return recovered
 }
 
-// resume finds out the state of a container and continues from there in the background. It waits no longer than ctx lasts.
+// resume finds out the state of a container and continues from there in the background. It stops waiting when ctx ends.
 func (l *Launcher) resume(ctx context.Context, c *container) containerizer.Recovered {
 	released := c.runtime.settled(ctx, c)
 	if c.process != nil && !released {

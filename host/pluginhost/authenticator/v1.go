@@ -122,8 +122,8 @@ func credentialsIn(h http.Header, s contract.Scheme) string {
 	return h.Get(s.Header)
 }
 
-// ask calls the plugin once it's the turn of the client at remote. It waits for that until ctx ends. A client that hangs up keeps
-// its turn, because the plugin is still working for it.
+// ask waits for the client's turn, or until ctx ends, and then calls the plugin. remote is the client's address. A client that hangs up
+// keeps its turn, because the plugin is still working for it.
 func (c *Client) ask(ctx context.Context, remote string, r *authenticatorv1.AuthenticateRequest) (result contract.Result, err error) {
 	err = c.sources.Do(ctx, turn.Source(remote), maxSourceCalls, func() error {
 		return c.calls.Do(ctx, "", maxCalls, func() error {
