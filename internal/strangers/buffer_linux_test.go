@@ -65,6 +65,23 @@ func TestUnreadResponsesCount(t *testing.T) {
 	}
 }
 
+// After a network failure, the connections of many agents can linger for minutes. The agents must not wait for those when they return.
+func TestLingeringConnectionsAreNoCrowd(t *testing.T) {
+	t.Parallel()
+	l, _, server := connect(t)
+	l.budget.Crowd = 1
+	respond(t, server)
+	_ = server.Close()
+	if l.trusted = time.Now().Add(time.Hour); l.crowded() {
+		t.Error("new connections wait for one that is closed")
+	}
+	l.CloseOne()
+	(&conn{of: l}).doubt()
+	if !l.crowded() {
+		t.Error("new connections don't wait for one that is open")
+	}
+}
+
 func TestSlowClientGetsWholeResponse(t *testing.T) {
 	t.Parallel()
 	l, client, server := connect(t)

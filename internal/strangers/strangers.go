@@ -62,6 +62,8 @@ type Listener struct {
 	conns   list.List // oldest first
 	hosts   map[string]*host
 	trusted time.Time // when a connection was last trusted
+	// lingering is how many of conns are closed; see conn.Close. They aren't part of a crowd, because waiting doesn't help them.
+	lingering int
 }
 
 type host struct {
@@ -89,7 +91,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 func (l *Listener) crowded() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.budget.Crowd == 0 || l.conns.Len() < l.budget.Crowd {
+	if l.budget.Crowd == 0 || l.conns.Len()-l.lingering < l.budget.Crowd {
 		return false
 	}
 	oldest, _ := l.conns.Front().Value.(*conn)
@@ -114,6 +116,9 @@ func (l *Listener) forget(c *conn) {
 	h := l.hosts[c.host]
 	if h.conns.Remove(c.place); h.conns.Len() == 0 {
 		delete(l.hosts, c.host)
+	}
+	if c.lingers {
+		l.lingering--
 	}
 	l.conns.Remove(c.age)
 	c.place = nil
@@ -172,6 +177,8 @@ type conn struct {
 	read  int // bytes
 	extra int // what it takes besides used; see Budget.Begun
 	held  int // see Hold
+	// lingers is set if Close has left the socket open.
+	lingers bool
 	// Both are called when the connection is closed, unless they are nil; see ConnContext and awaitTurn.
 	cancel, stopWaiting context.CancelFunc
 }
@@ -264,6 +271,7 @@ func (c *conn) Close() error {
 	first := c.markClosed()
 	if first && lingers {
 		l.add(c)
+		c.lingers, l.lingering = true, l.lingering+1
 	} else if first {
 		l.forget(c)
 	}
