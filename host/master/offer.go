@@ -23,4 +23,43 @@ type Offer struct {
 	accepted bool
 	// watched is set if the offer could put its principal over a cap; see Master.hoards.
 	watched bool
+	// principal is that of the framework. It's empty if accepted is set.
+	principal string
+	// extra is the offer's memory if the principal already had an offer of the agent when it was made, and otherwise 0.
+	extra int
+	// tooMany is set if the principal had no room for the offer; see Master.sizeOffer.
+	tooMany bool
+}
+
+// Whatever becomes free makes a new offer, and each one repeats the agent's shared volumes. So a tenant that ends one tiny task after another
+// could collect any number of large offers. A principal's first offer of each agent is free, and the others share a limit.
+const (
+	// offerOverhead includes the offer's indexes and its timer.
+	offerOverhead = 512
+	// The limit is max_principal_memory divided by extraOffersShare, or extraOffersPerAgent for each agent if that is more.
+	extraOffersShare    = 4
+	extraOffersPerAgent = 8 << 10
+)
+
+func (t *tables) initOffers(m *Master) {
+	t.offers = newTable(m, func(o *Offer) string { return o.ID })
+	t.offersOn = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Agent} })
+	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Framework} })
+	t.offersHeld, t.extraOfferBytes = map[occupant]int{}, map[string]int{}
+	t.offers.count = func(o *Offer, n int) {
+		addTo(t.offersHeld, o.holder(), n)
+		addTo(t.extraOfferBytes, o.principal, n*o.extra)
+	}
+}
+
+func (o *Offer) holder() occupant { return occupant{principal: o.principal, agent: o.Agent} }
+
+// sizeOffer sets extra and tooMany for a new offer. The master doesn't refuse an offer that is over the limit, because the allocator would
+// only propose it again. Instead, it takes back all of the principal's offers of the agent, so that they can be offered as one.
+func (m *Master) sizeOffer(o *Offer) {
+	if o.principal == "" || m.offersHeld[o.holder()] == 0 { // without authentication, there are no other tenants
+		return
+	}
+	o.extra = offerOverhead + decodedSize(o.Resources)
+	o.tooMany = m.extraOfferBytes[o.principal]+o.extra > max(m.cfg.MaxPrincipalBytes/extraOffersShare, extraOffersPerAgent*m.agents.len())
 }

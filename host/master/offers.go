@@ -86,13 +86,16 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 	agent = m.editAgent(p.Agent)
 	o = &Offer{
 		ID: fmt.Sprintf("%s-O%d", m.cfg.ID, m.nextOffer), Framework: p.Framework, Agent: p.Agent, Role: p.Role,
-		Resources: agent.asCreated(p.Resources).Allocate(p.Role), Made: m.now.Wall.UnixMilli(), since: m.now.Mono,
+		Resources: agent.asCreated(p.Resources).Allocate(p.Role), Made: m.now.Wall.UnixMilli(), since: m.now.Mono, principal: f.Principal,
 	}
 	m.nextOffer++
 	agent.offer(o.Framework, o.Resources)
 	agent.editUse(f.ID).principal, o.watched = f.Principal, m.mayHoard(f, agent, o)
+	m.sizeOffer(o)
 	m.offers.put(o)
-	if m.cfg.OfferTimeout > 0 {
+	if o.tooMany {
+		m.setTimer(TimerOffer, o.ID, 0)
+	} else if m.cfg.OfferTimeout > 0 {
 		m.setOfferTimer(o)
 	}
 	return o, ""
@@ -215,10 +218,16 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 // offeredFor returns the age of an offer for the allocator. It's never 0, which would mean that there was no offer.
 func (m *Master) offeredFor(since time.Duration) time.Duration { return max(m.now.Mono-since, 1) }
 
-// offerTimer takes back an offer that has expired or that hoards. Others are asked before the framework gets the resources again.
+// offerTimer takes back an offer that has expired, hoards, or is one too many. Others are asked before the framework gets the resources again.
 func (m *Master) offerTimer(id string) {
 	switch o := m.offers.get(id); {
 	case o == nil:
+	case o.tooMany:
+		m.offersOn.each(o.Agent, func(other *Offer) {
+			if other.principal == o.principal {
+				m.returnOffer(other, true, &allocator.Filter{})
+			}
+		})
 	case o.watched && m.now.Mono-o.since < m.cfg.OfferTimeout && !m.hoards(o):
 		m.setOfferTimer(o)
 	default:

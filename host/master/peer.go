@@ -43,9 +43,9 @@ func (m *Master) hasTooMuchPast(a *account) bool {
 }
 
 // addTo adds to a peer's number, and drops it once it is 0.
-func addTo(sizes map[string]int, peer string, size int) {
-	if sizes[peer] += size; sizes[peer] == 0 {
-		delete(sizes, peer)
+func addTo[K comparable](sizes map[K]int, key K, size int) {
+	if sizes[key] += size; sizes[key] == 0 {
+		delete(sizes, key)
 	}
 }
 

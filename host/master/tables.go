@@ -64,6 +64,9 @@ type tables struct {
 	offers   table[Offer]
 	offersOn *index[Offer] // by agent
 	offersOf *index[Offer] // by framework
+
+	offersHeld      map[occupant]int // the number of offers, by Offer.holder
+	extraOfferBytes map[string]int   // the sum of Offer.extra, by principal
 }
 
 func (t *tables) init(m *Master) {
@@ -73,9 +76,7 @@ func (t *tables) init(m *Master) {
 	t.initTasks(m)
 	t.initExecutors(m)
 	t.initOperations(m)
-	t.offers = newTable(m, func(o *Offer) string { return o.ID })
-	t.offersOn = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Agent} })
-	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Framework} })
+	t.initOffers(m)
 }
 
 func (t *tables) initFrameworks(m *Master) {
