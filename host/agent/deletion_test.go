@@ -29,12 +29,17 @@ func volumesOf(t *testing.T, creator string, count int) []*mesos.Resource {
 	return wire.ToMesos(volumes, wire.Format{RefinedReservations: true})
 }
 
+// unnamed returns the master's message for an operation without an ID.
+func (r *rig) unnamed(op *mesos.Offer_Operation) *linkv1.ToAgent {
+	return &linkv1.ToAgent{Body: &linkv1.ToAgent_ApplyOperation{ApplyOperation: &linkv1.ApplyOperation{
+		Operation: &linkv1.Operation{Uuid: []byte("op"), Info: encode(op)}, TotalNumber: r.a.link.totals,
+	}}}
+}
+
 // applied sends an operation without an ID, and lets the agent save it. It returns the ID of the Sync.
 func (r *rig) applied(t *testing.T, op *mesos.Offer_Operation) uint64 {
 	t.Helper()
-	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ApplyOperation{ApplyOperation: &linkv1.ApplyOperation{
-		Operation: &linkv1.Operation{Uuid: []byte("op"), Info: encode(op)}, TotalNumber: r.a.link.totals,
-	}}})
+	r.say(r.unnamed(op))
 	id, _ := saving(t, r.did)
 	r.step(Synced{ID: id})
 	return id
@@ -69,5 +74,24 @@ func TestDestroyWaitsForDeletions(t *testing.T) {
 	r.step(VolumesDeleted{Sync: syncs[0]})
 	if got := ends(r.did); len(got) != 1 || got[0] != "OPERATION_FINISHED" {
 		t.Errorf("after some deletions, the agent reports %v", got)
+	}
+}
+
+// A volume can grow into the space of one that isn't deleted yet, so the folders must hear of it.
+func TestGrowthIsPassedOn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.step(ResourcesChanged{Total: parse(t, "disk:1000")})
+	volume, space := volumesOf(t, "mallory", 1), wire.ToMesos(dynamic(t, "disk:100", "eng"), wire.Format{RefinedReservations: true})
+	for range 2 {
+		r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{Resources: space}})
+	}
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: volume}})
+	r.say(r.unnamed(&mesos.Offer_Operation{
+		Type: mesos.Offer_Operation_GROW_VOLUME.Enum(), GrowVolume: &mesos.Offer_Operation_GrowVolume{Volume: volume[0], Addition: space[0]},
+	}))
+	if _, saved := saving(t, r.did); len(saved.Volumes) != 1 || !saved.Volumes[0].Grown || saved.Volumes[0].Creator != "mallory" {
+		t.Errorf("the changes of folders are %+v", saved.Volumes)
 	}
 }

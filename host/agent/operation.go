@@ -203,7 +203,7 @@ func (b *operating) convert(o *operation, info *mesos.Offer_Operation, number ui
 	return state, ""
 }
 
-// changeFolders notes the folders that an operation creates or deletes.
+// changeFolders notes the folders that an operation creates, grows or deletes.
 func (b *operating) changeFolders(o *operation, kind mesos.Offer_Operation_Type) error {
 	c := o.conversion
 	folders := func(r resource.Resources, destroyed bool) (all []persistent.Change) {
@@ -217,6 +217,11 @@ func (b *operating) changeFolders(o *operation, kind mesos.Offer_Operation_Type)
 		b.volumes = append(b.volumes, folders(c.From, true)...)
 		for v := range c.From.All() {
 			o.destroyed = append(o.destroyed, v.Disk.Persistence.Principal)
+		}
+	case mesos.Offer_Operation_GROW_VOLUME:
+		for _, f := range folders(c.To, false) {
+			f.Grown = true
+			b.volumes = append(b.volumes, f)
 		}
 	case mesos.Offer_Operation_CREATE:
 		made := folders(c.To, false)

@@ -13,16 +13,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Change is the creation or the destruction of a volume.
+// Change is the creation, growth or destruction of a volume.
 type Change struct {
 	Folder
 	Destroyed bool
+	// Grown is set if the volume has got more space. That may be a destroyed volume's, so the Store treats it like a new one.
+	Grown bool
 	// Creator is the volume's principal. It's empty if that isn't known.
 	Creator string
 }
 
 // Store makes and deletes folders in the background, so that a volume with millions of files delays only the tasks that need its
-// folder again. It's safe for concurrent use.
+// folder or its space again. It's safe for concurrent use.
 type Store struct {
 	WorkDir string
 	// Deleted must record on disk that a destroyed volume's data is gone. Until then, nobody can use the folder.
@@ -46,7 +48,8 @@ const jobsAtOnce = 4
 type job struct {
 	delete, create bool
 	deletes        bool // or has done so
-	done           chan struct{}
+	// began is closed when the job is no longer queued behind others.
+	began, done chan struct{}
 }
 
 // Apply starts a change, and repeats it after errors until ctx ends. Changes of the same folder happen in order. The channel is
@@ -63,7 +66,7 @@ func (s *Store) Apply(ctx context.Context, c Change) <-chan struct{} {
 	}
 	j := s.jobs[c.Path]
 	if j == nil {
-		j = &job{done: make(chan struct{})}
+		j = &job{began: make(chan struct{}), done: make(chan struct{})}
 		s.jobs[c.Path] = j
 		go s.run(ctx, c.Folder, j, s.slots[q])
 	}
@@ -72,9 +75,11 @@ func (s *Store) Apply(ctx context.Context, c Change) <-chan struct{} {
 }
 
 func (s *Store) run(ctx context.Context, f Folder, j *job, slots chan struct{}) {
+	begin := sync.OnceFunc(func() { close(j.began) })
 	for step := s.next(f, j); step != nil; step = s.next(f, j) {
 		for pause := (backoff.Backoff{First: time.Second, Last: 5 * time.Minute}); ; {
 			slots <- struct{}{}
+			begin()
 			err := step()
 			<-slots
 			if err == nil {
@@ -127,15 +132,11 @@ func (s *Store) Open(ctx context.Context, volume resource.Resource, mounted bool
 		}
 	}
 	f := FolderOf(s.WorkDir, volume)
-	s.mu.Lock()
-	j := s.jobs[f.Path]
-	deletes := j != nil && j.deletes
-	s.mu.Unlock()
-	if deletes {
+	if ready := s.ready(f); ready != nil {
 		select {
-		case <-j.done:
+		case <-ready:
 		case <-ctx.Done():
-			return "", fmt.Errorf("wait until the data of an earlier volume is deleted from %s: %w", f.Path, context.Cause(ctx))
+			return "", fmt.Errorf("wait until the data of earlier volumes is deleted, before using %s: %w", f.Path, context.Cause(ctx))
 		}
 	}
 	if f.Whole() {
@@ -145,4 +146,19 @@ func (s *Store) Open(ctx context.Context, volume resource.Resource, mounted bool
 		return "", err
 	}
 	return filepath.EvalSymlinks(f.Path)
+}
+
+// ready returns a channel that is closed when a folder can be used, or nil if there is nothing to wait for. A new volume waits for its
+// place in the queue. Otherwise, a tenant could hold up its own deletions, and fill the same space again and again.
+func (s *Store) ready(f Folder) <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch j := s.jobs[f.Path]; {
+	case j == nil:
+		return nil
+	case j.deletes:
+		return j.done
+	default:
+		return j.began
+	}
 }

@@ -64,6 +64,45 @@ func TestCreatorsDontWaitForEachOther(t *testing.T) {
 	})
 }
 
+// Destroyed volumes no longer count toward quotas, so their data must not pile up.
+func TestNewVolumeWaitsBehindDeletions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slow := make(chan struct{})
+		s := &Store{WorkDir: t.TempDir(), Log: slog.Default(), Deleted: func(Folder) error { <-slow; return nil }}
+		apply := func(id, creator string, destroyed bool) resource.Resource {
+			defer synctest.Wait()
+			v := resource.Resource{Reservations: []resource.Reservation{{Role: "db"}}, Disk: &resource.Disk{Persistence: &resource.Persistence{ID: id}}}
+			s.Apply(t.Context(), Change{Folder: FolderOf(s.WorkDir, v), Destroyed: destroyed, Creator: creator})
+			return v
+		}
+		open := func(v resource.Resource) chan error {
+			defer synctest.Wait()
+			result := make(chan error, 1)
+			go func() {
+				_, err := s.Open(t.Context(), v, true)
+				result <- err
+			}()
+			return result
+		}
+		older := apply("older", "busy", false)
+		for n := range jobsAtOnce {
+			apply(fmt.Sprint(n), "busy", true)
+		}
+		if len(open(older)) == 0 || len(open(apply("others", "other", false))) == 0 {
+			t.Error("an older volume, or another principal's, waits for the deletions")
+		}
+		newer := open(apply("newer", "busy", false))
+		if len(newer) > 0 {
+			t.Error("a new volume is used while its principal's deletions are behind")
+		}
+		close(slow)
+		if err := <-newer; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestMountDiskNeedsItsOwnRoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

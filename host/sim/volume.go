@@ -119,7 +119,7 @@ func (m *machine) checkVolumes(spec containerizer.Spec) {
 func (m *machine) changeFolders(changes []persistent.Change) {
 	for _, c := range changes {
 		id := filepath.Base(c.Path)
-		if m.uses(id) || m.disk.volumes[id] != c.Destroyed {
+		if m.uses(id) || m.disk.volumes[id] != (c.Destroyed || c.Grown) {
 			m.w.violate("%s creates or deletes volume %s twice, or while a task uses it", m.name, id)
 		}
 		if m.disk.volumes[id] = true; c.Destroyed {
