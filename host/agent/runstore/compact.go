@@ -24,11 +24,12 @@ const logStep = 2
 // compactIfDue starts a new log if the present one is much larger than the values, or if it can leave the spare folder. The caller holds the lock.
 func (s *Store) compactIfDue() error {
 	long := s.written > minCompact && s.written > 2*s.liveLen
-	if !long && !s.inSpare || s.busy || time.Since(s.refused) < roomPause {
+	urgent := long && s.inSpare // the spare folder's disk may be small, and the log has no reserve there
+	if !long && !s.inSpare || s.busy || !urgent && time.Since(s.refused) < roomPause {
 		return nil
 	}
 	err := s.compact(false)
-	if noRoom(err) && s.written > 2*(s.liveLen+reserve) { // before that, the present log may still have a reserve
+	if noRoom(err) && (urgent || s.written > 2*(s.liveLen+reserve)) { // before that, the present log may still have a reserve
 		err = s.compact(true)
 	}
 	if noRoom(err) {

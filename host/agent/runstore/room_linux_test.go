@@ -157,3 +157,17 @@ func TestSpareFolder(t *testing.T) {
 	}
 	reopen(t, s, o, "late", "1")
 }
+
+// Old records don't fill the spare folder, whose disk may be smaller than the reserve.
+func TestSmallSpareFolder(t *testing.T) {
+	t.Parallel()
+	disk := smallDisk(t, 16)
+	o := Options{Instance: "i1", Boot: "b1", Strict: true, Spare: filepath.Join(smallDisk(t, 6), "spare")}
+	s, _, err := Open(filepath.Join(disk, "run"), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.snapshots.Wait()
+	fill(t, filepath.Join(disk, "other"))
+	reopen(t, s, o, "busy", appendMany(t, s))
+}
