@@ -136,62 +136,68 @@ func holder(workDir string) string {
 	return " (pid " + strings.TrimSpace(string(b)) + ")"
 }
 
+// load reads the database. It writes only to a new or older one, because the agent must restart on a full disk.
 func (s *Store) load() error {
-	return s.db.Update(func(tx *bbolt.Tx) error {
-		b, err := tx.CreateBucketIfNotExists(bucket)
-		if err != nil {
+	if !s.has(versionKey, []byte(strconv.Itoa(FormatVersion))) {
+		if err := s.db.Update(upgrade); err != nil {
 			return err
 		}
-		if v := b.Get(versionKey); v != nil {
-			n, err := strconv.Atoi(string(v))
-			if err != nil {
-				return fmt.Errorf("format version %q: %w", v, err)
-			}
-			if n > FormatVersion {
-				return fmt.Errorf("format version %d, but this release reads only up to %d: %w", n, FormatVersion, ErrNewerFormat)
-			}
-		}
-		if err := b.Put(versionKey, []byte(strconv.Itoa(FormatVersion))); err != nil {
-			return err
-		}
+	}
+	return s.db.View(func(tx *bbolt.Tx) error {
+		b := tx.Bucket(bucket)
 		s.instance = string(b.Get(instanceKey))
-		if s.instance == "" {
-			var random [8]byte
-			rand.Read(random[:]) // never fails
-			s.instance = hex.EncodeToString(random[:])
-			if err := b.Put(instanceKey, []byte(s.instance)); err != nil {
-				return err
-			}
-		}
 		s.isolator = append(s.isolator, b.Get(isolatorKey)...)
 		s.guarded.Store(string(b.Get(guardedKey)) == "true")
 		s.agent = Agent{
 			ID: string(b.Get(idKey)), Info: bytes.Clone(b.Get(infoKey)), Reserved: bytes.Clone(b.Get(reservedKey)),
 			Operations: map[string][]byte{},
 		}
-		if err := s.loadDestroyed(tx); err != nil {
-			return err
-		}
-		all, err := tx.CreateBucketIfNotExists(operations)
-		if err != nil {
-			return err
-		}
-		return all.ForEach(func(key, value []byte) error {
-			s.agent.Operations[string(key)] = bytes.Clone(value)
+		err := tx.Bucket(destroyed).ForEach(func(path, disk []byte) error {
+			s.agent.Destroyed = append(s.agent.Destroyed, persistent.Folder{Disk: string(disk), Path: string(path)})
 			return nil
 		})
+		return errors.Join(err, tx.Bucket(operations).ForEach(func(key, value []byte) error {
+			s.agent.Operations[string(key)] = bytes.Clone(value)
+			return nil
+		}))
 	})
 }
 
-func (s *Store) loadDestroyed(tx *bbolt.Tx) error {
-	all, err := tx.CreateBucketIfNotExists(destroyed)
-	if err != nil {
-		return err
-	}
-	return all.ForEach(func(path, disk []byte) error {
-		s.agent.Destroyed = append(s.agent.Destroyed, persistent.Folder{Disk: string(disk), Path: string(path)})
+// has reports whether a key already has a value.
+func (s *Store) has(key, value []byte) (same bool) {
+	_ = s.db.View(func(tx *bbolt.Tx) error { // after an error, the caller's write fails, too
+		b := tx.Bucket(bucket)
+		same = b != nil && bytes.Equal(b.Get(key), value)
 		return nil
 	})
+	return same
+}
+
+// upgrade adds what a new or older database lacks.
+func upgrade(tx *bbolt.Tx) error {
+	for _, name := range [][]byte{bucket, operations, destroyed} {
+		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
+			return err
+		}
+	}
+	b := tx.Bucket(bucket)
+	if v := b.Get(versionKey); v != nil {
+		n, err := strconv.Atoi(string(v))
+		if err != nil {
+			return fmt.Errorf("format version %q: %w", v, err)
+		}
+		if n > FormatVersion {
+			return fmt.Errorf("format version %d, but this release reads only up to %d: %w", n, FormatVersion, ErrNewerFormat)
+		}
+	}
+	if len(b.Get(instanceKey)) == 0 {
+		var random [8]byte
+		rand.Read(random[:]) // never fails
+		if err := b.Put(instanceKey, hex.AppendEncode(nil, random[:])); err != nil {
+			return err
+		}
+	}
+	return b.Put(versionKey, []byte(strconv.Itoa(FormatVersion)))
 }
 
 // Deleted records that the data of a destroyed volume is gone. It returns once that is on disk.
@@ -211,6 +217,9 @@ func (s *Store) Isolators() []byte { return s.isolator }
 // SaveIsolators stores a description of the agent's isolators, in a format that the caller chooses. It returns once the
 // description is on disk.
 func (s *Store) SaveIsolators(text []byte) error {
+	if s.has(isolatorKey, text) { // the disk may be full
+		return nil
+	}
 	if err := s.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucket).Put(isolatorKey, text) }); err != nil {
 		return fmt.Errorf("write %s: %w", s.db.Path(), err)
 	}

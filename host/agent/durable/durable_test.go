@@ -239,6 +239,26 @@ func TestReservations(t *testing.T) {
 	}
 }
 
+// A restart writes nothing to the database, because a task may have filled the disk.
+func TestRestartWritesNothing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	run := func() string {
+		s := open(t, dir)
+		if err := errors.Join(s.SaveIsolators([]byte("facts")), s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		content, err := os.ReadFile(filepath.Join(dir, fileName))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(content)
+	}
+	if before := run(); run() != before {
+		t.Error("the database has changed")
+	}
+}
+
 // TestUpgrade opens a database in the first format, which had no operations.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
