@@ -44,6 +44,7 @@ type Agent struct {
 	operations map[string]*operation // those that have ended, by UUID, until that's acknowledged
 	providers  providers
 	deletions  deletions
+	unsaved    map[string][]byte    // changes to operations that found the disk full; the next batch includes them
 	operating  bool                 // operations are being saved
 	machine    resource.Resources   // what the machine has
 	reserved   resource.Resources   // what is dynamically reserved, even if it has failed
@@ -191,7 +192,7 @@ func (a *Agent) handle(ev numbered) {
 	case TimerFired:
 		a.timerFired(e.ID)
 	case Synced:
-		a.synced(e.ID)
+		a.synced(e)
 	case Authorized:
 		a.authorized(e)
 	case SandboxRemoved:

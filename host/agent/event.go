@@ -46,8 +46,12 @@ type ContainerEvent struct{ Event containerizer.Event }
 // TimerFired reports that the time of a SetTimer is over.
 type TimerFired struct{ ID TimerID }
 
-// Synced answers a Sync: the change is on disk.
-type Synced struct{ ID uint64 }
+// Synced answers a Sync: the change is on disk, unless Full is set.
+type Synced struct {
+	ID uint64
+	// Full means that nothing was stored because the disk is full. Only SaveOperations can end that way.
+	Full bool
+}
 
 // Authorized answers an Authorize.
 type Authorized struct {

@@ -59,22 +59,22 @@ func (l *link) noteLaunch(framework string, number uint64) {
 type syncs struct {
 	last    uint64
 	pending uint64 // the id of the pending change, or 0
-	then    func()
+	then    func(Synced)
 }
 
-func (a *Agent) sync(op Durable, then func()) {
+func (a *Agent) sync(op Durable, then func(Synced)) {
 	a.syncs.last++
 	a.syncs.pending, a.syncs.then = a.syncs.last, then
 	a.emit(Sync{ID: a.syncs.last, Op: op})
 }
 
-func (a *Agent) synced(id uint64) {
-	if id == 0 || id != a.syncs.pending {
+func (a *Agent) synced(e Synced) {
+	if e.ID == 0 || e.ID != a.syncs.pending {
 		return
 	}
 	then := a.syncs.then
 	a.syncs.pending, a.syncs.then = 0, nil
-	then()
+	then(e)
 }
 
 func (a *Agent) masterConnected(e MasterConnected) {
@@ -233,7 +233,7 @@ func (a *Agent) registered(m *linkv1.Registered) {
 	a.agentID = m.AgentId
 	a.setInfo()
 	conn := a.link.conn
-	a.sync(SaveAgent{AgentID: a.agentID, Info: a.encodedInfo()}, func() {
+	a.sync(SaveAgent{AgentID: a.agentID, Info: a.encodedInfo()}, func(Synced) {
 		if a.link.conn == conn {
 			a.finishRegistration(false)
 		} else if a.link.conn != "" {

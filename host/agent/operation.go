@@ -19,12 +19,13 @@ import (
 )
 
 // Offer operations, such as RESERVE, change the agent's resources. Each change is on disk before the agent reports it or
-// handles the master's next message, so that no task ever uses a reservation that a reboot undoes.
+// handles the master's next message, so that no task ever uses a reservation that a reboot undoes. If the disk is full, the operation fails.
 
 // operation is an offer operation that waits for a resource provider, or for its framework to acknowledge its end.
 type operation struct {
 	record.Operation
 	backoff time.Duration
+	unsaved bool // it has ended without ever being on disk
 	// These are known until it has ended.
 	conversion conversion.Conversion // without roles
 	named      bool                  // its framework has given it an id
@@ -76,11 +77,14 @@ type operating struct {
 	tell                  []SendProvider
 	// disagrees is set if the master thinks that an operation succeeded, although it didn't.
 	disagrees bool
+	// applied are the operations from the master, and subscribed the providers as they were before those.
+	applied    []*operation
+	subscribed map[string]Provider
 }
 
 func (a *Agent) newBatch() *operating {
 	a.recount()
-	return &operating{a: a, conn: a.link.conn, reserved: a.reserved, free: a.free, known: a.link.total}
+	return &operating{a: a, conn: a.link.conn, reserved: a.reserved, free: a.free, known: a.link.total, subscribed: a.providers.subscribed}
 }
 
 // isOperation reports whether a message from the master belongs into a batch.
@@ -123,7 +127,11 @@ func (b *operating) add(msg *linkv1.ToAgent) {
 
 func (b *operating) save() {
 	a := b.a
-	change := SaveOperations{Changes: b.changes, Volumes: b.volumes}
+	change := SaveOperations{Volumes: b.volumes}
+	for _, key := range sortedKeys(a.unsaved) {
+		change.Changes = append(change.Changes, record.Op{Key: key, Value: a.unsaved[key]})
+	}
+	change.Changes = append(change.Changes, b.changes...)
 	if !b.reserved.Equal(a.reserved) {
 		change.Reserved = record.Reserved{Resources: encode(&mesos.Offer_Operation_Reserve{
 			Resources: wire.ToMesos(b.reserved, wire.Format{RefinedReservations: true}),
@@ -134,8 +142,13 @@ func (b *operating) save() {
 		return
 	}
 	a.operating = true
-	a.sync(change, func() {
+	a.sync(change, func(e Synced) {
 		a.operating = false
+		if e.Full {
+			b.continueUnsaved(e.ID)
+		} else {
+			a.unsaved = nil
+		}
 		b.done()
 		a.obey()
 	})
@@ -155,19 +168,25 @@ func (b *operating) apply(m *linkv1.ApplyOperation) {
 	}}
 	state, message := b.convert(o, info, m.GetTotalNumber())
 	o.State, o.Message = uint64(state), message //nolint:gosec // states are small numbers
+	b.applied = append(b.applied, o)
 	b.note(o)
 }
 
 // note adds an operation's new state to the batch.
 func (b *operating) note(o *operation) {
-	if o.named && !o.waits() {
-		uuid := b.a.randomUUID()
-		o.Status = uuid[:]
-	}
+	b.setStatus(o)
 	if o.named || o.waits() {
 		b.changes = append(b.changes, record.Op{Key: o.key(), Value: o.Encode()})
 	}
 	b.changed = append(b.changed, o)
+}
+
+// setStatus gives an operation's end a UUID if its framework has to acknowledge it.
+func (b *operating) setStatus(o *operation) {
+	if o.named && !o.waits() {
+		uuid := b.a.randomUUID()
+		o.Status = uuid[:]
+	}
 }
 
 // convert changes the resources, and returns how the operation ended.
@@ -241,7 +260,9 @@ func (b *operating) acknowledge(m *linkv1.AcknowledgeOperation) {
 	if o := b.a.operations[key]; o != nil && !o.waits() && bytes.Equal(o.Status, m.GetStatusUuid()) {
 		b.a.cancelTimer(o.timer())
 		b.acknowledged = append(b.acknowledged, key)
-		b.changes = append(b.changes, record.Op{Key: key})
+		if !o.unsaved {
+			b.changes = append(b.changes, record.Op{Key: key})
+		}
 	}
 }
 

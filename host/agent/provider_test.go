@@ -38,6 +38,42 @@ func TestProviderWithTakenVolumeID(t *testing.T) {
 	}
 }
 
+// On a full disk, a provider gets neither an operation nor an acknowledgement that isn't saved.
+func TestProviderOnFullDisk(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	raw, err := resource.New(resource.Resource{Name: "disk", Scalar: 1000, Provider: "p", Disk: &resource.Disk{
+		Source: &resource.DiskSource{Type: resource.DiskRaw, Profile: "fast"},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.step(ProviderChanged{Provider: Provider{Info: &mesos.ResourceProviderInfo{
+		Id: &mesos.ResourceProviderID{Value: new("p")}, Type: new("test"), Name: new("p"),
+	}, Total: raw}})
+	mustFailQuietly := func() {
+		t.Helper()
+		id, _ := saving(t, r.did)
+		r.step(Synced{ID: id, Full: true})
+		tells := slices.ContainsFunc(r.did, func(e Effect) bool { _, is := e.(SendProvider); return is })
+		if got := ends(r.did); tells || !slices.Equal(got, []string{"OPERATION_FAILED"}) || !r.a.State().Total.Contains(raw) || len(r.a.providers.waiting) > 0 {
+			t.Errorf("the agent reports %v, has %s, and does %v", got, r.a.State().Total, describeAll(r.did))
+		}
+	}
+	reserved, err := raw.PushReservation(resource.Reservation{Type: resource.Dynamic, Role: "eng"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.say(reserveMessage(t, "reserve", "", reserved, r.a.link.totals))
+	mustFailQuietly()
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE_DISK.Enum(), CreateDisk: &mesos.Offer_Operation_CreateDisk{
+		Source: wire.ToMesos(raw, wire.Format{RefinedReservations: true})[0], TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum(),
+	}})
+	r.step(ProviderStatus{Provider: "p", Operation: []byte("op"), Status: []byte("end"), State: mesos.OperationState_OPERATION_FAILED})
+	mustFailQuietly()
+}
+
 // The master counts a disk's source toward quotas until the operation ends. So it must learn about the disk before that.
 func TestNewDiskIsReportedBeforeItsOperation(t *testing.T) {
 	t.Parallel()

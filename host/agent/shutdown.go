@@ -61,7 +61,7 @@ func (a *Agent) exitIfDone() {
 	a.eachTask(a.forget)
 	a.budget.Then(func() {
 		clear(a.operations) // they are forgotten with the id
-		a.sync(ForgetAgent{}, func() {
+		a.sync(ForgetAgent{}, func(Synced) {
 			if a.link.registered {
 				a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Unregister{Unregister: &linkv1.Unregister{}}})
 			}

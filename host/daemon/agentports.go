@@ -85,6 +85,11 @@ type durablePort struct {
 
 func (p durablePort) Sync(id uint64, op agent.Durable) {
 	p.daemon.durable.Apply(op, func(err error) {
+		saved, operations := op.(agent.SaveOperations)
+		if errors.Is(err, durable.ErrFull) && operations {
+			p.daemon.loop.Post(agent.Synced{ID: id, Full: true})
+			return
+		}
 		if errors.Is(err, durable.ErrFull) {
 			p.daemon.Log.Error("disk full: waiting to write the agent's identity", "error", err)
 			time.AfterFunc(identityPause, func() { p.Sync(id, op) })
@@ -94,7 +99,7 @@ func (p durablePort) Sync(id uint64, op agent.Durable) {
 			p.daemon.fail(fmt.Errorf("write the agent's identity: %w", err))
 			return
 		}
-		if saved, ok := op.(agent.SaveOperations); ok {
+		if operations {
 			p.daemon.changeFolders(p.ctx, id, saved.Volumes)
 		}
 		p.daemon.loop.Post(agent.Synced{ID: id})

@@ -108,6 +108,36 @@ func TestDiskFull(t *testing.T) {
 	checkWholeOffers(t, f, 1)
 }
 
+// Operations that an agent can't save fail. They don't keep it from killing the task that has filled the disk, or from restarting.
+func TestOperationsOnFullDisk(t *testing.T) {
+	t.Parallel()
+	c, a := startOnSmallDisk(t, "size=64m")
+	f := storing(t, c)
+	f.Run(cluster.Sleeper("stays"))
+	filler := filepath.Join(a.WorkDir(), "filler")
+	fill(t, filler)
+	var ops []*mesos.Offer_Operation
+	for range 100 { // more than the free pages of the database hold
+		ops = append(ops, cluster.Reserve(cluster.Disk(0.1, dbRole)))
+	}
+	ids := f.Begin(f.OfferWith(cluster.Disk(10)), ops...)
+	f.Kill("stays", 0)
+	f.End("stays", "STARTING RUNNING KILLED")
+	var messages strings.Builder
+	for _, id := range ids {
+		messages.WriteString(f.OperationEnd(id).GetMessage())
+	}
+	if !strings.Contains(messages.String(), "The agent's disk is full") {
+		t.Errorf("the operations end with %q", &messages)
+	}
+	a.Kill()
+	c.Restart(a)
+	if err := os.Remove(filler); err != nil {
+		t.Fatal(err)
+	}
+	f.MustOperate(f.OfferWith(cluster.Disk(10)), cluster.Reserve(cluster.Disk(10, dbRole)))
+}
+
 // mustBeHealthy waits until /health answers with a status and a text.
 func mustBeHealthy(t *testing.T, a *cluster.Agent, status int, text string) {
 	t.Helper()
