@@ -37,7 +37,10 @@ func (i *Isolator) leave(ended isolator.Container, c *container) error {
 	}
 	r := remains{Instance: ended.Instance, Root: c.Root, Folder: c.Folders[0], Paid: c.Paid}
 	i.addRemains(root, ended.ID, r)
-	return i.ended.Save(ended.Instance, ended.ID, r)
+	if err := i.ended.Save(ended.Instance, ended.ID, r); err != nil { // the disk may be full, and the container must still be forgotten
+		i.log.Warn("sandbox of an ended container counts only until the plugin restarts", "container", ended.ID, "error", err)
+	}
+	return nil
 }
 
 func (i *Isolator) addRemains(root *container, id string, r remains) {
@@ -59,23 +62,23 @@ func (i *Isolator) tooManyRemains(root string) bool {
 	return c != nil && len(c.remains) >= maxRemains
 }
 
+// recoverRemains lists the records, and reads them in the background: a tenant can have tens of thousands, and all launches wait for Recover.
 func (i *Isolator) recoverRemains(instance string) error {
 	ids, err := i.ended.Except(instance, nil)
-	if err != nil {
-		return err
-	}
-	for _, id := range ids {
-		r, _, err := i.ended.Load(instance, id)
-		if root := i.find(r.Root); root != nil {
-			i.addRemains(root, id, r)
-		} else if err == nil {
-			err = i.ended.Delete(instance, id)
+	go func() {
+		for _, id := range ids {
+			r, _, err := i.ended.Load(instance, id)
+			if root := i.find(r.Root); root != nil {
+				i.addRemains(root, id, r)
+			} else if err == nil {
+				err = i.ended.Delete(instance, id)
+			}
+			if err != nil {
+				i.log.Warn("record of an ended container not recovered", "container", id, "error", err)
+			}
 		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	}()
+	return err
 }
 
 // measureRemains returns how much of them counts against a root, and forgets those that are gone.

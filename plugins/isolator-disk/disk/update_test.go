@@ -5,6 +5,8 @@ package disk
 import (
 	"errors"
 	"os"
+	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -56,6 +58,7 @@ func TestRemains(t *testing.T) {
 	if err := errors.Join(err1, err2, err3, os.WriteFile(child.Sandbox+"/large", make([]byte, 5<<20), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+	until(t, "the record is read", func() bool { return len(after.remainsOf(after.find(root.ID))) > 0 })
 	for _, mb := range []uint64{3, 0} {
 		used, err := after.measure(t.Context(), after.find(root.ID))
 		if err := errors.Join(err, os.RemoveAll(child.Sandbox)); err != nil || used>>20 != mb {
@@ -64,5 +67,44 @@ func TestRemains(t *testing.T) {
 	}
 	if left, _ := after.ended.Except("i", nil); len(left) > 0 {
 		t.Error("left:", left)
+	}
+}
+
+// Launches wait for Recover, so it doesn't wait for the records of ended containers.
+func TestRecoverReadsRemainsLater(t *testing.T) {
+	t.Parallel()
+	i := newIsolator(t, Config{})
+	slow := filepath.Join(i.ended.Dir, "i", "slow")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(slow), 0o700), syscall.Mkfifo(slow, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	recovered := make(chan error, 1)
+	go func() {
+		_, err := i.Recover(t.Context(), isolator.RecoverRequest{Instance: "i"})
+		recovered <- err
+	}()
+	until(t, "Recover returns", func() bool { return len(recovered) > 0 })
+	if err := errors.Join(<-recovered, os.WriteFile(slow, []byte(`{"root":"gone"}`), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the record is deleted", func() bool {
+		_, err := os.Stat(slow)
+		return err != nil
+	})
+}
+
+// A container is cleaned up even if its record can't be saved, as on a full disk. Its sandbox still counts.
+func TestCleanupWithoutRecord(t *testing.T) {
+	t.Parallel()
+	i := newIsolator(t, Config{})
+	root, _ := i.start(t, specOf(t, t.TempDir(), 1))
+	child := specOf(t, t.TempDir(), 2)
+	child.Container.ID, child.Container.Parent = "child", root.ID
+	_, err := i.Prepare(t.Context(), child)
+	if err := errors.Join(err, os.WriteFile(i.ended.Dir, nil, 0o600), i.Cleanup(t.Context(), isolator.CleanupRequest{Container: child.Container})); err != nil {
+		t.Error(err)
+	}
+	if i.find("child") != nil || len(i.remainsOf(i.find(root.ID))) != 1 {
+		t.Error("the container isn't among those that have ended")
 	}
 }
