@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/sdk/authenticator"
@@ -35,7 +36,7 @@ func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 	if scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Basic") && !basic {
 		return Anonymous, errBadCredentials // the plugin might accept them, and then wrong guesses wouldn't be counted
 	}
-	guesser, short := guesserOf(r.RemoteAddr, name), len(secret) < password.Long
+	guesser, short := guesserOf(r.RemoteAddr, plainName(name)), mayBeShort(secret)
 	if basic && short { // how long the plugin takes could tell whether a guess is right
 		if err := p.guesses.check(guesser, true); err != nil {
 			return Anonymous, err
@@ -63,4 +64,15 @@ func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 		left := func(group string) bool { return !slices.Contains(now.Groups, group) }
 		return err == nil && (now.Principal != result.Principal || slices.ContainsFunc(result.Groups, left))
 	}}, nil
+}
+
+// plainName drops what directories such as LDAP ignore in a name. Otherwise, each spelling would get its own guesses.
+func plainName(name string) string {
+	return strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), " ", ""))
+}
+
+// mayBeShort reports whether a password is short, or could be a short one with padding. A plugin may trim spaces, drop invisible characters,
+// or stop at a zero byte.
+func mayBeShort(secret string) bool {
+	return len(strings.TrimSpace(secret)) < password.Long || strings.ContainsFunc(secret, func(r rune) bool { return !unicode.IsPrint(r) })
 }

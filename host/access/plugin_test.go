@@ -68,3 +68,39 @@ func TestPluginIsNotAskedWhileAGuesserWaits(t *testing.T) {
 		}
 	})
 }
+
+// lenient is a plugin that accepts alice:right. Like a directory, it ignores case and spaces in names. Like a C library, it ignores what follows
+// a zero byte. It also ignores spaces and invisible characters around the password.
+type lenient struct{ Plugin }
+
+func (lenient) Authenticate(r *http.Request) (authenticator.Result, error) {
+	name, secret, _ := r.BasicAuth()
+	secret, _, _ = strings.Cut(secret, "\x00")
+	if strings.EqualFold(strings.TrimSpace(name), "alice") && strings.Trim(secret, " \u00ad") == "right" {
+		return authenticator.Result{Principal: "alice"}, nil
+	}
+	return authenticator.Result{Rejected: "wrong"}, nil
+}
+
+func TestOtherSpellingsOfAGuessWaitToo(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct{ name, padding string }{
+			{"aLice", ""},
+			{" alice ", ""},
+			{"alice", strings.Repeat(" ", 30)},
+			{"alice", strings.Repeat("\u00ad", 30)},
+			{"alice", "\x00" + strings.Repeat("x", 30)},
+		} {
+			a, r := FromPlugin(lenient{}, slog.New(slog.DiscardHandler)), &http.Request{Header: http.Header{}, RemoteAddr: "192.0.2.1:1"}
+			r.SetBasicAuth("alice", "wrong")
+			for range freeGuesses {
+				_, _ = a.Authenticate(r)
+			}
+			r.SetBasicAuth(c.name, "right"+c.padding)
+			if _, err := a.Authenticate(r); err == nil {
+				t.Errorf("with %q, a client can guess without waiting", c)
+			}
+		}
+	})
+}

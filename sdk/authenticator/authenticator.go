@@ -34,6 +34,9 @@ func (s Scheme) Validate() error {
 	if strings.EqualFold(s.Header, "Authorization") || strings.EqualFold(s.Header, "Cookie") {
 		return fmt.Errorf("the scheme's header can't be %s, which has other credentials, too", s.Header)
 	}
+	if strings.EqualFold(s.Name, "Basic") && s.Header != "" {
+		return fmt.Errorf("the Basic scheme can't have the header %s: the host wouldn't limit guesses of passwords there", s.Header)
+	}
 	return nil
 }
 
