@@ -5,6 +5,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // For each CPU, a listener with Budget.Paced works for up to turnsPerSource connections of one source at a time, and turnsInTotal of all
@@ -74,6 +75,8 @@ const mostAwaitingTurn = 32
 // crowds counts the connections of a Queue that wait for a turn, by source. Without it, a burst from a proxy would be accepted faster than it's
 // served, and the budget would close most of it.
 type crowds struct {
+	limit atomic.Pointer[Listener] // nil unless the Queue is below a budget with a Crowd
+
 	mu      sync.Mutex
 	waiting map[string]int
 	large   int // how many sources have more than mostAwaitingTurn

@@ -112,7 +112,8 @@ func (q *queue) Accept() (net.Conn, error) {
 func (q *queue) holdsBack() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return (q.waiting > 0 || q.crowds.anyLarge()) && q.socket.Control(func(uintptr) {}) == nil
+	limit := q.crowds.limit.Load()
+	return (q.waiting > 0 || q.crowds.anyLarge() || limit != nil && limit.crowded()) && q.socket.Control(func(uintptr) {}) == nil
 }
 
 // await waits for a connection while the lines are empty.
@@ -150,10 +151,15 @@ func (q *queue) next() (_ net.Conn, empty bool) {
 	return nil, taken == 0
 }
 
-// front returns the first line that isn't held back, or nil. No line is held back if that would leave other clients in the kernel's queue.
+// front returns the first line that isn't held back, or nil. Only a Budget.Crowd holds back a line if that leaves other clients in the
+// kernel's queue.
 func (q *queue) front() *list.Element {
 	for turn := q.turns.Front(); turn != nil && q.waiting > 0; turn = turn.Next() {
-		if own, _ := turn.Value.(*line); !q.crowds.isLarge(own.source) || q.isStuck(min(q.room(), q.most)) {
+		own, _ := turn.Value.(*line)
+		if q.crowds.limit.Load().holdsBack(own.source) {
+			continue
+		}
+		if !q.crowds.isLarge(own.source) || q.isStuck(min(q.room(), q.most)) {
 			return turn
 		}
 	}

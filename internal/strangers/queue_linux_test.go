@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -188,4 +189,40 @@ func TestCrowdedSourceIsHeldBack(t *testing.T) {
 	}
 	EndPacing(<-working)
 	q.expect(held)
+}
+
+// Anybody can make a crowd of idle connections. Only its own source waits for it.
+func TestOtherSourcesDoNotWaitForACrowd(t *testing.T) {
+	t.Parallel()
+	q := newQueued(t, leastToDrop)
+	l := Limit(q.Listener, Budget{Each: 1, Total: 100, Crowd: 4 * modest})
+	q.Listener = l
+	l.trusted = time.Now().Add(time.Hour) // the crowd keeps making progress
+	defer time.AfterFunc(30*time.Second, func() { l.mu.Lock(); defer l.mu.Unlock(); l.trusted = time.Time{} }).Stop()
+	for range l.budget.Crowd {
+		q.expect(q.dial("127.0.0.3", -1))
+	}
+	held := q.dial("127.0.0.3", -1)
+	for range modest {
+		q.expect(q.dial("127.0.0.2", -1))
+	}
+	for range modest + 1 {
+		l.CloseOne()
+	}
+	q.expect(held)
+}
+
+// After a failover, the crowd is made of many agents. Letting in each new source would push them out of the budget.
+func TestEverybodyWaitsForACrowdOfManySources(t *testing.T) {
+	t.Parallel()
+	q := newQueued(t, leastToDrop)
+	l := Limit(q.Listener, Budget{Crowd: modest})
+	q.Listener = l
+	l.trusted = time.Now().Add(time.Hour)
+	for i := range modest {
+		q.expect(q.dial("127.0.1."+strconv.Itoa(1+i), -1))
+	}
+	if !l.holdsBackAll() {
+		t.Error("a new source doesn't wait")
+	}
 }

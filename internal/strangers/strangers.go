@@ -28,7 +28,8 @@ type Budget struct {
 	// Longest limits how many bytes a client can send before it's trusted. 0 means no limit.
 	Longest int
 	// New connections wait while there are Crowd others that are recent or making progress; 0 means they never wait. Otherwise, slow clients
-	// in a burst would push out each other's connections and keep starting over.
+	// in a burst would push out each other's connections and keep starting over. If the crowd is from a few sources, a Queue lets the
+	// others pass.
 	Crowd int
 	// Paced makes connections wait for a turn after each Read, until Trust or EndPacing. It's for ports where a few bytes cause much work,
 	// as in a TLS handshake. Each Source has its own line. Only one goroutine may read from a connection at a time.
@@ -37,10 +38,6 @@ type Budget struct {
 
 // modest is how many times Budget.Each an honest host may need for signing in.
 const modest = 8
-
-// A crowd keeps new connections waiting until its oldest one is as old as patience. Each connection that becomes trusted extends the wait
-// to at least progress from then. Strangers can't cause that.
-const patience, progress = time.Second, 250 * time.Millisecond
 
 // Limit returns a listener that keeps to a budget. It closes the oldest connections of the host that takes the most, so that no
 // host can lock out the others. If all hosts are modest, it closes the oldest of all: one machine can have many addresses, and
@@ -56,6 +53,7 @@ type Listener struct {
 	budget  Budget
 	sources turn.Lines    // see awaitTurn
 	turns   chan struct{} // that are in progress
+	queued  atomic.Bool   // a Queue asks holdsBack before it returns a connection
 
 	mu      sync.Mutex
 	used    int
@@ -73,7 +71,7 @@ type host struct {
 
 // Accept implements net.Listener.
 func (l *Listener) Accept() (net.Conn, error) {
-	for l.crowded() {
+	for l.holdsBackAll() {
 		time.Sleep(2 * time.Millisecond)
 	}
 	l.pause()
@@ -83,19 +81,13 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 	from, _ := raw.RemoteAddr().(sourceAddr)
 	c := &conn{Conn: raw, of: l, host: Source(raw), socket: from.socket, crowds: from.crowds}
+	if from.crowds != nil && l.budget.Crowd > 0 {
+		from.crowds.limit.Store(l)
+		l.queued.Store(true)
+	}
 	c.paced.Store(l.budget.Paced)
 	c.doubt()
 	return c, nil
-}
-
-func (l *Listener) crowded() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.budget.Crowd == 0 || l.conns.Len()-l.lingering < l.budget.Crowd {
-		return false
-	}
-	oldest, _ := l.conns.Front().Value.(*conn)
-	return time.Since(oldest.since) < patience || time.Since(l.trusted) < progress
 }
 
 // charge must be called with the lock.
