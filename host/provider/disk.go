@@ -52,6 +52,24 @@ func diskOf(r resource.Resource) volume.Disk {
 	return d
 }
 
+func (s *storage) list(ctx context.Context) (volume.Storage, error) {
+	return s.disks.ListStorage(ctx, volume.ListStorageRequest{Driver: driverOf(s.Info), Provider: s.id()})
+}
+
+// checkOffered returns an error for an existing disk that the plugin no longer offers. Such a disk stays in the total while it's reserved, but
+// it may be somebody else's.
+func (s *storage) checkOffered(ctx context.Context, r resource.Resource) error {
+	id := r.Disk.Source.ID
+	if r.DiskType() != resource.DiskRaw || id == "" {
+		return nil
+	}
+	found, err := s.list(ctx)
+	if err == nil && !slices.ContainsFunc(found.Disks, func(d volume.Disk) bool { return d.ID == id }) {
+		err = sdk.Errorf(sdk.FailedPrecondition, "the provider no longer offers the disk %q: unreserve it", id)
+	}
+	return err
+}
+
 // refresh starts a worker that asks the driver for its disks. The answer is useless if the driver creates or deletes disks in the meantime,
 // because it could list a disk that is being created for somebody.
 func (s *storage) refresh(ctx context.Context) {
@@ -62,7 +80,7 @@ func (s *storage) refresh(ctx context.Context) {
 	s.background(ctx, "", func() func() error {
 		ctx, stop := context.WithTimeout(ctx, patience)
 		defer stop()
-		found, err := s.disks.ListStorage(ctx, volume.ListStorageRequest{Driver: driverOf(s.Info)})
+		found, err := s.list(ctx)
 		return func() error { return s.listed(found, err) }
 	})
 }
@@ -143,7 +161,7 @@ func (s *storage) createDisk(ctx context.Context, name string, r resource.Resour
 
 // destroyDisk deletes a disk. It returns the space that its pool gets back, if there still is one.
 func (s *storage) destroyDisk(ctx context.Context, r resource.Resource) (none resource.Resources, _ error) {
-	found, err := s.disks.ListStorage(ctx, volume.ListStorageRequest{Driver: driverOf(s.Info)})
+	found, err := s.list(ctx)
 	if err == nil {
 		err = s.unmount(ctx, r)
 	}

@@ -145,6 +145,9 @@ func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOpera
 func (s *storage) callDriver(ctx context.Context, op *resourceprovider.Event_ApplyOperation, source resource.Resources,
 ) (to resource.Resources, made volume.Disk, err error) {
 	for r := range source.All() { // there is one
+		if err := s.checkOffered(ctx, r); err != nil {
+			return to, made, err
+		}
 		if op.GetInfo().GetType() == mesos.Offer_Operation_CREATE_DISK {
 			to, made, err = s.createDisk(ctx, "mezzo-"+keyOf(op), r, op.GetInfo().GetCreateDisk())
 		} else {

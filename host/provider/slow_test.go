@@ -148,5 +148,9 @@ func TestOperationOfAnEarlierReleaseIsFinished(t *testing.T) {
 }
 
 func creation(source *mesos.Resource) *mesos.Offer_Operation_CreateDisk {
-	return &mesos.Offer_Operation_CreateDisk{Source: source, TargetType: mesos.Resource_DiskInfo_Source_MOUNT.Enum()}
+	op := &mesos.Offer_Operation_CreateDisk{Source: source, TargetType: mesos.Resource_DiskInfo_Source_MOUNT.Enum()}
+	if source.GetDisk().GetSource().GetProfile() == "" {
+		op.TargetProfile = new("fast")
+	}
+	return op
 }

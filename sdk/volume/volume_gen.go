@@ -58,15 +58,18 @@ type UnmountRequest struct {
 	Volume   string
 }
 
-// ListStorageRequest names a driver.
+// ListStorageRequest names a driver, and the resource provider that asks.
 type ListStorageRequest struct {
 	Driver string
+	// The provider's ID, which is unique in the cluster.
+	Provider string
 }
 
 // Storage is what a driver has for this machine.
 type Storage struct {
 	Pools []Pool
-	// Disks that frameworks may take over or delete. It does no harm to include those from CreateDisk.
+	// Disks that frameworks may take over, with their data, or delete. Never give two providers the same disk, and leave
+	// out the volumes of tasks and the disks that other providers have created.
 	Disks []Disk
 }
 

@@ -65,9 +65,20 @@ func withDriver(t *testing.T, s cluster.Site) (cluster.Site, *csidriver.Driver) 
 	}
 	t.Cleanup(stop)
 	s.Allocator, s.Isolators = quickOffers, func(c *cluster.Cluster) string {
-		return c.Plugin("volume", "csi", fmt.Sprintf("drivers = [%q]\nconfig {\ndriver %[1]q {\nendpoint = %q\noffer_existing = true\nprofile \"fast\" {}\n}\n}", csidriver.Name, "unix://"+socket))
+		return c.Plugin("volume", "csi", fmt.Sprintf("drivers = [%q]\nconfig {\ndriver %[1]q {\nendpoint = %q\nprofile \"fast\" {}\n}\n}", csidriver.Name, "unix://"+socket))
 	}
 	return s, d
+}
+
+// assignOld lets a provider offer the volume of withDriver. All agents get the same setting.
+func assignOld(t *testing.T, c *cluster.Cluster, provider string) {
+	t.Helper()
+	for _, a := range c.Agents {
+		setting := fmt.Sprintf("existing_volumes = { \"old/one\" = %q }\nendpoint =", provider)
+		cluster.Write(t, a.Dir, "agent.hcl", strings.Replace(c.AgentConfig(a), "endpoint =", setting, 1))
+		a.Kill()
+		c.Restart(a)
+	}
 }
 
 // awaitProviderMetrics waits until some metrics of the storage provider "tmp" have their values.
@@ -112,10 +123,14 @@ func TestStorageProvider(t *testing.T) {
 		cluster.Shell("first", "touch data/kept && ! head -c 11000000 /dev/zero >data/large", cluster.Using(v), cluster.User("nobody"))))
 	f.End("first", "STARTING RUNNING FINISHED")
 
+	f.Launch(cluster.Shell("by-id", "true", csiVolume(disk.GetDisk().GetSource().GetId(), "data")))
+	if last := f.End("by-id", "FAILED"); !strings.Contains(last.GetMessage(), "a resource provider's disk") {
+		t.Errorf("a task that names the disk ends with %q", last.GetMessage())
+	}
+
 	f.Disconnect()
 	askAgent(t, c, "UPDATE_RESOURCE_PROVIDER_CONFIG", config(csidriver.Name, 2), 200)
-	c.Agents[0].Kill()
-	c.Restart(c.Agents[0])
+	assignOld(t, c, id)
 	f.Resubscribe()
 	onVolume(f, v, "test -e data/kept")
 	f.MustOperate(f.OfferWith(v), cluster.Destroy(v), cluster.Create(v))
@@ -145,6 +160,36 @@ func TestStorageProvider(t *testing.T) {
 	mustSay(t, c.Mezzo("providers", "remove", "S0", "tmp"), 0)
 	askAgent(t, c, "REMOVE_RESOURCE_PROVIDER_CONFIG", named, 200)
 	mustSay(t, c.Mezzo("providers", "gone", "S0", id), 0)
+}
+
+// Three providers on two agents share a driver and its configuration. Only one offers the existing volume, and none offers another's disk.
+func TestExistingVolumeHasOneProvider(t *testing.T) {
+	t.Parallel()
+	site, _ := withDriver(t, cluster.Site{Agents: 2})
+	c := cluster.Start(t, site)
+	mustSay(t, c.Mezzo("providers", "add", "S0", "first", csidriver.Name), 0)
+	f, id := storing(t, c), onlyProvider(t, c)
+	space := providedDisk(id, rawDisk, "", "fast", 10, dbRole)
+	f.MustOperate(f.OfferWith(providedDisk(id, rawDisk, "", "fast", 99)), cluster.Reserve(space), cluster.CreateDisk(space, mountDisk, nil))
+	assignOld(t, c, id)
+	mustSay(t, c.Mezzo("providers", "add", "S0", "second", csidriver.Name), 0)
+	mustSay(t, c.Mezzo("providers", "add", "S1", "third", csidriver.Name), 0)
+	cluster.Eventually(t, "each provider has only its own disks", func() error {
+		disks := map[string]int{}
+		for _, p := range decode[[]struct {
+			Name  string
+			Disks int
+			Pools map[string]float64
+		}](t, c.Mezzo("providers", "-o", "json").Stdout) {
+			if len(p.Pools) > 0 { // it has asked the driver
+				disks[p.Name] = p.Disks
+			}
+		}
+		if got := fmt.Sprint(disks); got != "map[first:2 second:0 third:0]" {
+			return fmt.Errorf("they have %s", got)
+		}
+		return nil
+	})
 }
 
 // Operators manage reservations, volumes and providers. With the shipped policies, teams can't touch them or see the providers.

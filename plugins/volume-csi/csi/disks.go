@@ -57,17 +57,8 @@ func (v *Volumes) ListStorage(ctx context.Context, r volume.ListStorageRequest) 
 		}
 		found.Pools = append(found.Pools, volume.Pool{Profile: name, SizeBytes: uint64(max(size, 0))})
 	}
-	for more, token := d.settings.OfferExisting, ""; more; more = token != "" {
-		page, err := d.controller.ListVolumes(ctx, &csi.ListVolumesRequest{StartingToken: token})
-		if err != nil {
-			return found, d.explain("list its volumes", err)
-		}
-		for _, e := range page.GetEntries() {
-			found.Disks = append(found.Disks, d.diskOf(e.GetVolume()))
-		}
-		token = page.GetNextToken()
-	}
-	return found, nil
+	found.Disks, err = v.existing(ctx, d, r.Provider)
+	return found, err
 }
 
 func (d *driver) diskOf(v *csi.Volume) volume.Disk {
@@ -111,6 +102,9 @@ func (v *Volumes) CreateDisk(ctx context.Context, r volume.CreateDiskRequest) (v
 	}
 	disk := d.diskOf(created.GetVolume())
 	disk.Capability = r.Disk.Capability
+	if err := v.created.Save(d.name, fileName(disk.ID), disk.ID); err != nil {
+		return r.Disk, sdk.Errorf(sdk.Unavailable, "%w", err) // the agent must try again, or nobody would ever delete the volume
+	}
 	return disk, nil
 }
 
@@ -137,6 +131,9 @@ func (v *Volumes) DeleteDisk(ctx context.Context, r volume.DeleteDiskRequest) er
 	}
 	if _, err := d.controller.DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: r.ID, Secrets: d.settings.ControllerSecrets}); !gone(err) {
 		return d.explain("delete the volume", err)
+	}
+	if err := v.created.Delete(d.name, fileName(r.ID)); err != nil {
+		return sdk.Errorf(sdk.Unavailable, "%w", err)
 	}
 	return nil
 }

@@ -37,7 +37,8 @@ type Settings struct {
 	PublishSecrets map[string]string `config:"publish_secrets,sensitive" doc:"Secrets for NodePublishVolume."`
 
 	Profiles          map[string]Profile `config:"profile" label:"name" doc:"A kind of disk that resource providers offer."`
-	OfferExisting     bool               `config:"offer_existing" doc:"Makes resource providers offer the driver's other volumes, which frameworks can then take over or delete. Use it only if the driver lists just the volumes of this machine."`
+	ExistingVolumes   map[string]string  `config:"existing_volumes" doc:"Volumes that frameworks may take over, with their data, or delete. Keys are volume IDs. Each value is the ID of the resource provider that offers the volume."`
+	OfferExisting     bool               `config:"offer_existing" doc:"No longer supported. Use existing_volumes."`
 	ControllerSecrets map[string]string  `config:"controller_secrets,sensitive" doc:"Secrets for creating, attaching and deleting disks."`
 }
 
@@ -57,6 +58,9 @@ func newDriver(name string, s Settings, h sdk.Host) (*driver, error) {
 	d := &driver{name: name, endpoint: s.Endpoint, settings: s}
 	if _, err := d.capability(volume.Capability{}); err != nil {
 		return nil, sdk.ConfigError(err, "driver", name, "access_mode")
+	}
+	if err := checkExisting(name, s); err != nil {
+		return nil, err
 	}
 	switch {
 	case (s.Endpoint == "") == (len(s.Command) == 0):

@@ -26,6 +26,7 @@ import (
 type Volumes struct {
 	drivers map[string]*driver
 	records checkpoint.Store[record]
+	created checkpoint.Store[string] // the IDs of the disks that CreateDisk has created, by driver and fileName
 	folder  string
 	logger  *slog.Logger
 }
@@ -49,6 +50,7 @@ func New(_ context.Context, h sdk.Host, c Config) (*Volumes, error) {
 	v := &Volumes{
 		drivers: map[string]*driver{}, logger: h.Logger, folder: filepath.Join(h.DataDir, "mounts"),
 		records: checkpoint.Store[record]{Dir: filepath.Join(h.DataDir, "volumes")},
+		created: checkpoint.Store[string]{Dir: filepath.Join(h.DataDir, "disks")},
 	}
 	var errs []error
 	for name, settings := range c.Drivers {
@@ -78,6 +80,9 @@ func (v *Volumes) driver(name string) (*driver, error) {
 // Mount implements volume.Driver.
 func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Mounted, error) {
 	d, err := v.driver(r.Driver)
+	if err == nil && !r.Disk {
+		err = v.checkNotDisk(d, r.Name)
+	}
 	if err != nil {
 		return volume.Mounted{}, err
 	}

@@ -115,14 +115,16 @@ func UnmountRequestFromProto(p *v1.UnmountRequest) volume.UnmountRequest {
 // ListStorageRequestToProto encodes a value of the type ListStorageRequest.
 func ListStorageRequestToProto(x volume.ListStorageRequest) *v1.ListStorageRequest {
 	return &v1.ListStorageRequest{
-		Driver: x.Driver,
+		Driver:   x.Driver,
+		Provider: x.Provider,
 	}
 }
 
 // ListStorageRequestFromProto decodes a message. nil is an empty one.
 func ListStorageRequestFromProto(p *v1.ListStorageRequest) volume.ListStorageRequest {
 	return volume.ListStorageRequest{
-		Driver: p.GetDriver(),
+		Driver:   p.GetDriver(),
+		Provider: p.GetProvider(),
 	}
 }
 

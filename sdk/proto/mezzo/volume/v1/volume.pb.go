@@ -530,10 +530,12 @@ func (*UnmountResponse) Descriptor() ([]byte, []int) {
 	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{7}
 }
 
-// ListStorageRequest names a driver.
+// ListStorageRequest names a driver, and the resource provider that asks.
 type ListStorageRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Driver        string                 `protobuf:"bytes,1,opt,name=driver,proto3" json:"driver,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Driver string                 `protobuf:"bytes,1,opt,name=driver,proto3" json:"driver,omitempty"`
+	// The provider's ID, which is unique in the cluster.
+	Provider      string `protobuf:"bytes,2,opt,name=provider,proto3" json:"provider,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -571,6 +573,13 @@ func (*ListStorageRequest) Descriptor() ([]byte, []int) {
 func (x *ListStorageRequest) GetDriver() string {
 	if x != nil {
 		return x.Driver
+	}
+	return ""
+}
+
+func (x *ListStorageRequest) GetProvider() string {
+	if x != nil {
+		return x.Provider
 	}
 	return ""
 }
@@ -624,7 +633,8 @@ func (x *ListStorageResponse) GetStorage() *Storage {
 type Storage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Pools []*Pool                `protobuf:"bytes,1,rep,name=pools,proto3" json:"pools,omitempty"`
-	// Disks that frameworks may take over or delete. It does no harm to include those from CreateDisk.
+	// Disks that frameworks may take over, with their data, or delete. Never give two providers the same disk, and leave
+	// out the volumes of tasks and the disks that other providers have created.
 	Disks         []*Disk `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1081,9 +1091,10 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\tR\x06volume\"\x11\n" +
-	"\x0fUnmountResponse\",\n" +
+	"\x0fUnmountResponse\"H\n" +
 	"\x12ListStorageRequest\x12\x16\n" +
-	"\x06driver\x18\x01 \x01(\tR\x06driver\"I\n" +
+	"\x06driver\x18\x01 \x01(\tR\x06driver\x12\x1a\n" +
+	"\bprovider\x18\x02 \x01(\tR\bprovider\"I\n" +
 	"\x13ListStorageResponse\x122\n" +
 	"\astorage\x18\x01 \x01(\v2\x18.mezzo.volume.v1.StorageR\astorage\"c\n" +
 	"\aStorage\x12+\n" +
