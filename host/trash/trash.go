@@ -150,13 +150,7 @@ func (r *remover) clear(name string) {
 
 // empty removes or moves everything in a folder, and reports whether there was anything.
 func (r *remover) empty(name string) (found bool) {
-	var folder *os.Root
-	err := insist(func() (err error) {
-		if err = seize(r.top, name); err == nil {
-			folder, err = r.top.OpenRoot(name)
-		}
-		return err
-	}, r.top, name)
+	folder, err := open(r.top, name)
 	if err != nil {
 		r.note(err)
 		return false
@@ -169,13 +163,28 @@ func (r *remover) empty(name string) (found bool) {
 		found = true
 		inner := filepath.Join(name, e.Name())
 		r.note(insist(func() error {
-			if err := folder.Remove(e.Name()); err == nil || !e.IsDir() {
+			kept := folder.Remove(e.Name())
+			if kept == nil || !e.IsDir() {
+				return kept
+			}
+			if err := r.move(inner); err == nil || runtime.GOOS != "linux" || !errors.Is(kept, syscall.ENOTEMPTY) { // a mount point is busy instead
 				return err
 			}
-			return r.move(inner)
+			return emptyInPlace(folder, e.Name()) // the new name needs space, and a task may have left none on the disk or in its quota
 		}, r.top, name, inner))
 	}))
 	return found
+}
+
+// open seizes a folder and opens it.
+func open(parent *os.Root, name string) (folder *os.Root, err error) {
+	err = insist(func() (err error) {
+		if err = seize(parent, name); err == nil {
+			folder, err = parent.OpenRoot(name)
+		}
+		return err
+	}, parent, name)
+	return folder, err
 }
 
 // seize takes ownership of a folder. Otherwise another task that still has it open could fill it faster than it's

@@ -267,16 +267,23 @@ func TestRemoveWhileFilled(t *testing.T) {
 	}
 }
 
-// On XFS, the owner of a folder can give it a project. It then refuses folders of other projects, even without quotas.
-func TestProjects(t *testing.T) {
-	t.Parallel()
+// newDisk returns the root of a new file system, which the command makes.
+func newDisk(t *testing.T, command string, args ...string) string {
+	t.Helper()
 	root, image := t.TempDir(), write(t, filepath.Join(t.TempDir(), "image"))
 	if err := os.Truncate(image, 300<<20); err != nil {
 		t.Fatal(err)
 	}
-	run(t, "mkfs.xfs", "-q", image)
-	run(t, "mount", "-t", "xfs", image, root)
+	run(t, command, append(args, "-q", image)...)
+	run(t, "mount", image, root)
 	t.Cleanup(func() { run(t, "umount", root) })
+	return root
+}
+
+// On XFS, the owner of a folder can give it a project. It then refuses folders of other projects, even without quotas.
+func TestProjects(t *testing.T) {
+	t.Parallel()
+	root := newDisk(t, "mkfs.xfs")
 	box := filepath.Join(root, "box")
 	if err := os.MkdirAll(filepath.Join(box, "a", "b", "c"), 0o755); err != nil {
 		t.Fatal(err)
@@ -285,5 +292,55 @@ func TestProjects(t *testing.T) {
 	run(t, "chattr", "+P", "-p", "8", filepath.Join(box, "a"))
 	if err := trash.Remove(root, box); err != nil {
 		t.Error(err)
+	}
+}
+
+// A task can fill the disk so that no file can be removed from the top folder, and no folder can be moved there.
+func TestFullDisk(t *testing.T) {
+	t.Parallel()
+	for _, mkfs := range [][]string{{"mkfs.xfs"}, {"mkfs.ext4", "-m", "0", "-E", "lazy_itable_init,lazy_journal_init"}} {
+		t.Run(mkfs[0], func(t *testing.T) {
+			t.Parallel()
+			root, kept := newDisk(t, mkfs[0], mkfs[1:]...), write(t, filepath.Join(t.TempDir(), "kept"))
+			box := filepath.Join(root, "box")
+			inner := filepath.Join(box, "a", "b")
+			for i := range 400 {
+				if err := os.MkdirAll(filepath.Join(inner, strconv.Itoa(i), "sub"), 0o755); err != nil {
+					t.Fatal(err)
+				}
+			}
+			run(t, "ln", "-s", filepath.Dir(kept), inner)
+			run(t, "chattr", "+i", filepath.Join(inner, "399"))
+			takeSpace(t, filepath.Join(inner, "filler"))
+			for i, err := 0, error(nil); !errors.Is(err, syscall.ENOSPC); i++ {
+				if err != nil {
+					t.Fatal(err)
+				}
+				err = os.Rename(filepath.Join(inner, strconv.Itoa(i)), filepath.Join(box, strconv.Itoa(i)))
+			}
+			if err := trash.Remove(root, box); err != nil {
+				t.Error(err)
+			}
+			if _, err := os.Stat(kept); err != nil {
+				t.Error("a file outside was removed:", err)
+			}
+		})
+	}
+}
+
+// takeSpace gives all free blocks to a new file.
+func takeSpace(t *testing.T, name string) {
+	t.Helper()
+	f, err := os.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for at, size := int64(0), int64(128<<20); size >= 1024; {
+		if unix.Fallocate(int(f.Fd()), 0, at, size) == nil {
+			at += size
+		} else {
+			size /= 2
+		}
 	}
 }

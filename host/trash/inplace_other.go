@@ -1,0 +1,10 @@
+//go:build !linux
+
+package trash
+
+import (
+	"errors"
+	"os"
+)
+
+func emptyInPlace(*os.Root, string) error { return errors.ErrUnsupported }
