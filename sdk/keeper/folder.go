@@ -29,7 +29,7 @@ const (
 	startedFile = "started" // exists if the command was started
 	failedFile  = "failed"  // why the command couldn't be started
 	killedFile  = "killed"  // exists if the container was killed
-	statusFile  = "status"  // the exit status
+	statusFile  = "status"  // the exit status, or noStatus
 )
 
 // launch starts a holder and waits until it has created the container. It passes the runner through a pipe and not in a file,
@@ -128,8 +128,8 @@ func (f folder) letGo() error {
 
 // kill kills everything in the container except for the holder, which writes the exit status.
 func (f folder) kill(ctx context.Context) error {
-	// If the holder is about to start the command, it finds this file.
-	if err := os.WriteFile(f.path(killedFile), nil, 0o600); err != nil {
+	// If the holder is about to start the command, it finds this file. After that, a full disk must not save the container.
+	if err := os.WriteFile(f.path(killedFile), nil, 0o600); err != nil && !f.has(startedFile) {
 		return err
 	}
 	holder, err := f.process(holderFile)

@@ -54,7 +54,7 @@ func hold(f folder, r Runner) {
 	}
 	status, err := f.run(r, signals)
 	if err == nil {
-		err = f.write(statusFile, fmt.Sprintln(status.Code, status.Signal, status.Known))
+		err = f.setStatus(status)
 	}
 	if err != nil {
 		os.Exit(1)
@@ -77,6 +77,9 @@ func (f folder) create(r Runner) (start *os.File, err error) {
 		return nil, err
 	}
 	if start, err = os.OpenFile(f.path(startFile), os.O_RDWR, 0); err != nil {
+		return nil, err
+	}
+	if err := f.write(statusFile, noStatus); err != nil {
 		return nil, err
 	}
 	pid, err := r.Create()
@@ -121,6 +124,19 @@ func (f folder) run(r Runner, signals <-chan os.Signal) (isolator.ExitStatus, er
 		}
 	}()
 	return r.Wait(), nil
+}
+
+// noStatus takes the space for the exit status before the command starts. By its end, another task may have filled the disk.
+const noStatus = "unknown\n"
+
+// setStatus overwrites noStatus in its block, which needs neither space nor an inode.
+func (f folder) setStatus(s isolator.ExitStatus) error {
+	file, err := os.OpenFile(f.path(statusFile), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(file, s.Code, s.Signal, s.Known)
+	return errors.Join(err, file.Close())
 }
 
 // write writes a file atomically.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -168,5 +169,29 @@ func TestRunnerIsNotInflated(t *testing.T) {
 	const size = 1 << 20
 	if plan, err := encode(&Command{Env: []string{strings.Repeat("<", size)}}); err != nil || plan.Len() > 2*size {
 		t.Errorf("%d bytes, %v", plan.Len(), err)
+	}
+}
+
+// A container can be killed, and its exit status is known, even if another task has taken all space and inodes.
+func TestFullDisk(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	if err := syscall.Mount("none", data, "tmpfs", 0, "size=64k,nr_inodes=32"); err != nil {
+		t.Fatalf("mount a small disk (this test needs root): %v", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(data, syscall.MNT_DETACH) })
+	k, _ := holding(t, data, "exec sleep 1000")
+	if err := k.Start(t.Context(), isolator.StartRequest{Container: container}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 32 {
+		_ = os.WriteFile(filepath.Join(data, strconv.Itoa(i)), make([]byte, 64<<10), 0o600)
+	}
+	if err := k.Signal(t.Context(), isolator.SignalRequest{Container: container, Signal: int(syscall.SIGKILL)}); err != nil {
+		t.Fatal(err)
+	}
+	got, err := k.Wait(t.Context(), isolator.WaitRequest{Container: container})
+	if want := (isolator.ExitStatus{Signal: 9, Known: true}); err != nil || got != want {
+		t.Errorf("Wait returns %+v, %v, want %+v", got, err, want)
 	}
 }
