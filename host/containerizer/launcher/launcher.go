@@ -222,6 +222,21 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 	if err := c.ifConfined(func(p confined) error { return p.limit(r, limits) }); err != nil {
 		return fmt.Errorf("update container %q: %w", id, err)
 	}
+	if err := l.updateIsolators(ctx, c, r, limits); err != nil {
+		return fmt.Errorf("update container %q: %w", id, err)
+	}
+	if mounted == nil {
+		mounted = l.attachPersistent(c)
+	}
+	if err := l.backAgain(c, r); err != nil || mounted == nil {
+		return err
+	}
+	return fmt.Errorf("update container %q: %w", id, mounted)
+}
+
+// updateIsolators gives the isolators a container's new resources. A task can make one fail, for example by filling the disk, so the others
+// still get them. ResourceExhausted ends the round and hides other errors: the agent then ends the container unless it shrinks.
+func (l *Launcher) updateIsolators(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit) (first error) {
 	for _, i := range l.isolatorsOf(c) {
 		err := i.call(ctx, func(ctx context.Context) error {
 			if c.reached(ended) {
@@ -231,17 +246,14 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 				Container: c.forIsolator(l.config.Instance, i), Resources: r, Limits: limits, Volumes: forIsolators(c.recorded().Persistent),
 			})
 		})
-		if err != nil {
-			return fmt.Errorf("update container %q: %w", id, i.named(err))
+		if sdk.CodeOf(err) == sdk.ResourceExhausted {
+			return i.named(err)
+		}
+		if err != nil && first == nil {
+			first = i.named(err)
 		}
 	}
-	if mounted == nil {
-		mounted = l.attachPersistent(c)
-	}
-	if err := l.backAgain(c, r); err != nil || mounted == nil {
-		return err
-	}
-	return fmt.Errorf("update container %q: %w", id, mounted)
+	return first
 }
 
 // Usage asks every isolator about all containers at once and merges the answers. If an isolator can't answer, Usage

@@ -3,11 +3,13 @@
 package linux_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/persistent"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -32,5 +34,22 @@ func TestBlockedVolumeDoesNotStopAnUpdate(t *testing.T) {
 	err = r.c.Update(t.Context(), "e", volume, map[string]resource.Limit{"mem": resource.Infinite()})
 	if err == nil || !a.update["mem"].IsInfinite() {
 		t.Errorf("the error is %v, and the isolator got the limits %v", err, a.update)
+	}
+}
+
+// Nor can it keep them by making another isolator fail, as some do on a full disk.
+func TestFailedIsolatorDoesNotStopAnUpdate(t *testing.T) {
+	t.Parallel()
+	r, a, b, _ := withIsolators(t)
+	r.launch(r.shell("e", "exec sleep 1000"))
+	full := sdk.Errorf(sdk.FailedPrecondition, "no space left on device")
+	a.failing("Update", full, full)
+	limits := map[string]resource.Limit{"mem": resource.Infinite()}
+	if err := r.c.Update(t.Context(), "e", resource.Resources{}, limits); !errors.Is(err, full) || !b.update["mem"].IsInfinite() {
+		t.Errorf("the error is %v, and the second isolator got the limits %v", err, b.update)
+	}
+	b.failing("Update", sdk.Errorf(sdk.ResourceExhausted, "it uses too much memory"))
+	if err := r.c.Update(t.Context(), "e", resource.Resources{}, limits); sdk.CodeOf(err) != sdk.ResourceExhausted {
+		t.Errorf("the agent doesn't learn that the container is too large: %v", err)
 	}
 }
