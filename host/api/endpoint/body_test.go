@@ -1,0 +1,25 @@
+package endpoint
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"testing"
+)
+
+// One principal's streams and calls can give the collector about 50 MiB to scan. Garbage is still freed before its next huge body is read.
+func TestGarbageIsFreedInAFullHeap(t *testing.T) { // not parallel: it depends on the size of the heap
+	pointers := make([]*byte, 48<<20/8)
+	runtime.GC()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", bytes.NewReader(make([]byte, maxLong)))
+	if _, err := readBody(r, nil, maxLong); err != nil {
+		t.Fatal(err)
+	}
+	if runtime.ReadMemStats(&after); after.NumForcedGC == before.NumForcedGC {
+		t.Error("the body was read without freeing garbage first")
+	}
+	runtime.KeepAlive(pointers)
+}
