@@ -86,8 +86,12 @@ func frameworkMessage(info *mesos.FrameworkInfo, active bool) *operator.Response
 // events returns the events for the changes that the caller may see.
 func (v *viewer) events(ctx context.Context, changes []agent.Change) []events.Pending {
 	var out []events.Pending
-	for _, c := range changes {
-		if f := v.framework(ctx, c.Framework); f != nil && (c.Task == nil || v.tasks_.Allows(ctx, taskObject(v.state, f.object, c.Task))) {
+	var f *framework
+	for i, c := range changes {
+		if i == 0 || c.Framework != changes[i-1].Framework { // decoding a large description takes much longer than the rest
+			f = v.framework(ctx, c.Framework)
+		}
+		if f != nil && (c.Task == nil || v.tasks_.Allows(ctx, taskObject(v.state, f.object, c.Task))) {
 			out = append(out, events.Pending{Size: c.Size(), Events: func() []*operator.Event { return eventsOf(c) }})
 		}
 	}

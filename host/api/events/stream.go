@@ -1,7 +1,7 @@
 // Package events answers the operator's SUBSCRIBE: a snapshot, and then an event for each change in a feed. A subscriber's
 // events are authorized and encoded only as far ahead as its outbox allows. The rest waits in the feed, which all share.
 //
-// It imports host/access, and host/api/endpoint and feed.
+// It imports host/access, host/api/endpoint and feed, and internal/turn.
 package events
 
 import (
@@ -148,11 +148,11 @@ func (s *stream[S, C]) start(ctx context.Context, sub *feed.Subscription[S, C]) 
 
 // follow sends changes and heartbeats. While the authorizer is down, changes wait.
 func (s *stream[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C]) error {
-	heartbeat := &operator.Event{Type: operator.Event_HEARTBEAT.Enum()}
+	heartbeat := Pending{Events: func() []*operator.Event { return []*operator.Event{{Type: operator.Event_HEARTBEAT.Enum()}} }}
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
 	var changes []C
-	err := s.write(ctx, heartbeat)
+	err := s.create(ctx, heartbeat)
 	for err == nil {
 		ready, retry := sub.Ready(), (<-chan time.Time)(nil)
 		if changes != nil {
@@ -162,7 +162,7 @@ func (s *stream[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C])
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-ticker.C:
-			err = s.write(ctx, heartbeat)
+			err = s.create(ctx, heartbeat)
 		case <-ready:
 			_, changes, err = sub.Take()
 		case <-retry:
@@ -181,7 +181,11 @@ func (s *stream[S, C]) send(ctx context.Context, changes []C) ([]C, error) {
 		if state == nil || ctx.Err() != nil {
 			return nil, feed.ErrEnded
 		}
-		visible, err := s.Select(ctx, state, page)
+		var visible []Pending
+		err := s.all.inTurn(ctx, s.who, func() (err error) {
+			visible, err = s.Select(ctx, state, page)
+			return err
+		})
 		if down := (*access.UnavailableError)(nil); errors.As(err, &down) {
 			return changes, nil
 		}
@@ -196,27 +200,29 @@ func (s *stream[S, C]) send(ctx context.Context, changes []C) ([]C, error) {
 	return nil, nil
 }
 
+// create puts events into the outbox. It encodes all of them before it waits for the client, because a decoded event can take a hundred
+// times as much memory.
 func (s *stream[S, C]) create(ctx context.Context, p Pending) error {
 	release, err := s.all.room(ctx, s.who, p.Size)
 	if err != nil {
 		return err
 	}
 	defer release()
-	return s.write(ctx, p.Events()...)
-}
-
-// write puts events into the outbox.
-func (s *stream[S, C]) write(ctx context.Context, all ...*operator.Event) error {
-	for _, e := range all {
-		body, err := endpoint.Encode(s.media, e)
-		if err != nil {
-			return err
+	var records [][]byte
+	err = s.all.inTurn(ctx, s.who, func() error {
+		for _, e := range p.Events() {
+			body, err := endpoint.Encode(s.media, e)
+			if err != nil {
+				return err
+			}
+			records = append(records, recordio.Append(nil, body))
 		}
-		if err := s.out.put(ctx, recordio.Append(nil, body)); err != nil {
-			return err
-		}
+		return nil
+	})
+	for i := 0; i < len(records) && err == nil; i++ {
+		err = s.out.put(ctx, records[i])
 	}
-	return nil
+	return err
 }
 
 // flush sends a record in an HTTP chunk of its own, because some clients take chunks for records.

@@ -6,10 +6,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
@@ -37,10 +39,14 @@ type rig struct {
 	feed feed.Feed[int, change]
 	all  *Subscribers
 	down atomic.Bool // the authorizer
+	// during is called while the streams that are opened next select and create events.
+	during func(step string)
+	// latest is the event that was created last.
+	latest atomic.Pointer[weak.Pointer[operator.Event]]
 }
 
 func newRig(most int) *rig {
-	r := &rig{all: NewSubscribers(most, endpoint.NewAllowance(int64(most)), slog.New(slog.DiscardHandler))}
+	r := &rig{all: NewSubscribers(most, endpoint.NewAllowance(int64(most)), slog.New(slog.DiscardHandler)), during: func(string) {}}
 	r.feed.Publish(new(0), nil)
 	return r
 }
@@ -55,16 +61,22 @@ func (r *rig) subscribe(t *testing.T, name string) (expect func(string)) {
 
 // open is like subscribe, but reads nothing yet.
 func (r *rig) open(t *testing.T, name string) (expect func(string)) {
+	during := r.during
 	src := Source[int, change]{
 		Feed: &r.feed,
 		Snapshot: func(context.Context, *int) (endpoint.Part, func() error, error) {
 			return endpoint.Part{Name: "get_state"}, func() error { return nil }, nil
 		},
 		Select: func(context.Context, *int, []change) ([]Pending, error) {
-			if r.down.Load() {
+			if during("select"); r.down.Load() {
 				return nil, &access.UnavailableError{}
 			}
-			return []Pending{{Events: func() []*operator.Event { return []*operator.Event{{Type: operator.Event_TASK_ADDED.Enum()}} }}}, nil
+			return []Pending{{Events: func() []*operator.Event {
+				during("create")
+				e := &operator.Event{Type: operator.Event_TASK_ADDED.Enum()}
+				r.latest.Store(new(weak.Make(e)))
+				return []*operator.Event{e}
+			}}}, nil
 		},
 	}
 	from, to := net.Pipe()
@@ -157,5 +169,56 @@ func TestGreediestPrincipalLosesAStream(t *testing.T) {
 		greedy("end")
 		r.feed.End()
 		modest("end")
+	})
+}
+
+// However many streams a principal has, only a few of them work at a time. Those of others don't wait for them.
+func TestStreamsOfOnePrincipalTakeTurns(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"select", "create"} {
+		synctest.Test(t, func(t *testing.T) {
+			r, resume := newRig(mostEach+1), make(chan struct{})
+			r.all.atOnce = 2
+			shop := r.subscribe(t, "shop")
+			var working atomic.Int32
+			r.during = func(s string) {
+				if s == step {
+					working.Add(1)
+					<-resume
+				}
+			}
+			var streams []func(string)
+			for range mostEach {
+				streams = append(streams, r.subscribe(t, "mallory"))
+			}
+			r.feed.Publish(new(1), []change{1})
+			if synctest.Wait(); working.Load() != 2 {
+				t.Errorf("%d streams %s events at a time, want 2", working.Load(), step)
+			}
+			r.feed.Publish(new(2), []change{1})
+			shop("TASK_ADDED")
+			shop("TASK_ADDED")
+			close(resume)
+			for _, expect := range streams {
+				expect("TASK_ADDED")
+				expect("TASK_ADDED")
+			}
+		})
+	}
+}
+
+func TestEventsWaitEncoded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(1)
+		expect := r.subscribe(t, "mallory")
+		synctest.Wait()
+		defer r.all.unsent.TryTake(access.Principal{Name: "mallory"}, maxUnsent)() // its outbox is full
+		r.feed.Publish(new(1), []change{1})
+		synctest.Wait()
+		if runtime.GC(); r.latest.Load().Value() != nil {
+			t.Error("the decoded event stays in memory while the client doesn't read")
+		}
+		expect("TASK_ADDED")
 	})
 }

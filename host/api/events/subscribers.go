@@ -5,12 +5,14 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/feed"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 const (
@@ -30,9 +32,10 @@ var errTooMany = errors.New("there are too many subscribers")
 
 // Subscribers limits the subscribers of a daemon. It is safe for concurrent use.
 type Subscribers struct {
-	most           int
+	most, atOnce   int
 	reading, large *endpoint.Allowance
 	unsent         *access.Shares
+	working        turn.Lines
 	log            *slog.Logger
 
 	mu  sync.Mutex
@@ -46,7 +49,10 @@ type subscriber struct {
 
 // NewSubscribers returns Subscribers with room for most. Each takes 1 from reading until it has read its snapshot.
 func NewSubscribers(most int, reading *endpoint.Allowance, log *slog.Logger) *Subscribers {
-	return &Subscribers{most: most, reading: reading, large: endpoint.NewAllowance(maxLarge), unsent: access.NewShares(maxUnsent), log: log}
+	return &Subscribers{
+		most: most, atOnce: max(1, runtime.GOMAXPROCS(0)/2), log: log,
+		reading: reading, large: endpoint.NewAllowance(maxLarge), unsent: access.NewShares(maxUnsent),
+	}
 }
 
 // Len returns the number of subscribers.
@@ -84,6 +90,15 @@ func (s *Subscribers) join(ctx context.Context, who access.Principal) (_ context
 func (s *Subscribers) remove(one *subscriber, why error) {
 	one.end(why)
 	s.all = slices.DeleteFunc(s.all, func(other *subscriber) bool { return other == one })
+}
+
+// inTurn calls work, which must not wait for the client. It keeps a principal's streams to half of the CPUs. Every change wakes all of them, so
+// otherwise each step of other requests would wait for a hundred busy goroutines. Subscribers without a name don't wait for each other.
+func (s *Subscribers) inTurn(ctx context.Context, who access.Principal, work func() error) error {
+	if who.Name == "" {
+		return work()
+	}
+	return s.working.Do(ctx, who.Name, s.atOnce, work)
 }
 
 // room waits until a principal may have an event of that size in memory.
