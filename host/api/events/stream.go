@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/http"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -164,40 +163,34 @@ func (s *stream[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C])
 		case <-ticker.C:
 			err = s.create(ctx, heartbeat)
 		case <-ready:
-			_, changes, err = sub.Take()
+			_, changes, err = sub.Take(pageSize)
 		case <-retry:
 		}
-		if err == nil {
+		if err == nil && changes != nil {
 			changes, err = s.send(ctx, changes)
 		}
 	}
 	return err
 }
 
-// send sends the events for changes. It returns the changes that the authorizer couldn't decide about, or nil.
+// send sends the events for changes. It returns the changes if the authorizer couldn't decide about them, or else nil.
 func (s *stream[S, C]) send(ctx context.Context, changes []C) ([]C, error) {
-	for page := range slices.Chunk(changes, pageSize) {
+	var visible []Pending
+	err := s.all.inTurn(ctx, s.who, func() (err error) {
 		state := s.Feed.State()
 		if state == nil || ctx.Err() != nil {
-			return nil, feed.ErrEnded
+			return feed.ErrEnded
 		}
-		var visible []Pending
-		err := s.all.inTurn(ctx, s.who, func() (err error) {
-			visible, err = s.Select(ctx, state, page)
-			return err
-		})
-		if down := (*access.UnavailableError)(nil); errors.As(err, &down) {
-			return changes, nil
-		}
-		for i := 0; i < len(visible) && err == nil; i++ {
-			err = s.create(ctx, visible[i])
-		}
-		if err != nil {
-			return nil, err
-		}
-		changes = changes[len(page):]
+		visible, err = s.Select(ctx, state, changes)
+		return err
+	})
+	if down := (*access.UnavailableError)(nil); errors.As(err, &down) {
+		return changes, nil
 	}
-	return nil, nil
+	for i := 0; i < len(visible) && err == nil; i++ {
+		err = s.create(ctx, visible[i])
+	}
+	return nil, err
 }
 
 // create puts events into the outbox. It encodes all of them before it waits for the client, because a decoded event can take a hundred

@@ -80,6 +80,7 @@ func (r *rig) open(t *testing.T, name string) (expect func(string)) {
 		},
 	}
 	from, to := net.Pipe()
+	t.Cleanup(func() { _ = from.Close() })
 	go func() {
 		defer to.Close()
 		defer func() {
@@ -220,5 +221,30 @@ func TestEventsWaitEncoded(t *testing.T) {
 			t.Error("the decoded event stays in memory while the client doesn't read")
 		}
 		expect("TASK_ADDED")
+	})
+}
+
+// Streams that are far behind don't each keep a copy of the changes.
+func TestStreamsShareTheirBacklog(t *testing.T) { //nolint:paralleltest // it measures the heap
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc >> 20)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(mostEach)
+		for range mostEach {
+			r.subscribe(t, "mallory")
+		}
+		synctest.Wait()
+		defer r.all.unsent.TryTake(access.Principal{Name: "mallory"}, maxUnsent)() // their outboxes are full
+		changes := make([]change, 100_000)
+		before := heap()
+		r.feed.Publish(new(1), changes)
+		synctest.Wait()
+		if grown := heap() - before; grown > 10 {
+			t.Errorf("the streams take %d MB", grown)
+		}
 	})
 }

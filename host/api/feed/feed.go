@@ -7,6 +7,7 @@ package feed
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"time"
 )
@@ -109,6 +110,7 @@ func (f *Feed[S, C]) End() {
 type Subscription[S any, C Change] struct {
 	feed      *Feed[S, C]
 	at        *batch[C] // the next one to take
+	begun     span[C]   // what Take has left of the batches before that; only Take uses it
 	principal string
 	grace     time.Duration
 	own       int64 // the size of the principal's changes that it hasn't taken
@@ -165,26 +167,55 @@ func (s *Subscription[S, C]) Ready() <-chan struct{} { return s.ready }
 // Context returns a context that ends with the subscription. Its cause says why.
 func (s *Subscription[S, C]) Context() context.Context { return s.ctx }
 
-// Take returns the latest state and all changes since the last call, if any. It doesn't wait. The error says why the
-// subscription has ended.
-func (s *Subscription[S, C]) Take() (*S, []C, error) {
+// All makes Take return all changes.
+const All = math.MaxInt
+
+// Take returns the latest state and the next changes, up to most. It doesn't wait. The error says why the subscription has ended.
+// Only one goroutine may call it at a time.
+//
+// Changes that don't fit stay in the shared list for the next calls. They no longer count as behind, so a reader has time to work through a burst.
+func (s *Subscription[S, C]) Take(most int) (*S, []C, error) {
+	resumed := s.begun.from != s.begun.to
 	s.feed.mu.Lock()
-	state, from, to, err := s.feed.state, s.at, s.feed.last, context.Cause(s.ctx)
-	if err == nil {
-		s.at, s.own = to, 0
+	state, err := s.feed.state, context.Cause(s.ctx)
+	if err == nil && !resumed {
+		s.begun = span[C]{from: s.at, to: s.feed.last}
+		s.at, s.own = s.feed.last, 0
 	}
 	s.feed.mu.Unlock()
 	if err != nil {
 		return nil, nil, err
 	}
-	var changes []C
-	for ; from != to; from = from.next {
-		changes = append(changes, from.changes...)
+	changes := s.begun.cut(most)
+	if resumed || s.begun.from != s.begun.to {
+		s.wake()
 	}
 	return state, changes, nil
 }
 
-// Behind returns the size and the number of the changes that Take would return.
+// span is a part of the list of changes. It ends before the batch to.
+type span[C any] struct {
+	from, to *batch[C]
+	skip     int // changes of the first batch
+}
+
+// cut removes and returns the first changes, up to most.
+func (s *span[C]) cut(most int) (changes []C) {
+	for s.from != s.to && len(changes) < most {
+		next := s.from.changes[s.skip:]
+		n := min(len(next), most-len(changes))
+		changes, s.skip = append(changes, next[:n]...), s.skip+n
+		if n == len(next) {
+			s.from, s.skip = s.from.next, 0
+		}
+	}
+	if s.from == s.to {
+		*s = span[C]{} // a batch keeps all later ones in memory
+	}
+	return changes
+}
+
+// Behind returns the size and the number of the changes that Take hasn't begun to return.
 func (s *Subscription[S, C]) Behind() (bytes, changes int64) {
 	s.feed.mu.Lock()
 	defer s.feed.mu.Unlock()

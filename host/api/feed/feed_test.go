@@ -24,16 +24,16 @@ func TestOnlySlowSubscribersAreDropped(t *testing.T) {
 			f.Publish(new(-1), []size{1, 2})
 			f.Publish(&i, []size{burst})
 			<-fast.Ready()
-			state, changes, err := fast.Take()
+			state, changes, err := fast.Take(All)
 			if err != nil || *state != i || !slices.Equal(changes, []size{1, 2, burst}) {
 				t.Fatalf("round %d: %v, %v", i, changes, err)
 			}
 		}
 		time.Sleep(2 * grace)
-		if _, _, err := slow.Take(); !errors.Is(err, ErrSlow) || slow.Context().Err() == nil {
+		if _, _, err := slow.Take(All); !errors.Is(err, ErrSlow) || slow.Context().Err() == nil {
 			t.Errorf("the slow subscriber got %v", err)
 		}
-		if _, _, err := fast.Take(); err != nil {
+		if _, _, err := fast.Take(All); err != nil {
 			t.Errorf("the fast subscriber got %v", err)
 		}
 	})
@@ -50,7 +50,7 @@ func TestEnd(t *testing.T) {
 	}
 	f.Publish(new(2), []size{1})
 	<-s.Ready()
-	if _, _, err := s.Take(); !errors.Is(err, ErrEnded) {
+	if _, _, err := s.Take(All); !errors.Is(err, ErrEnded) {
 		t.Errorf("the subscription continues with the next machine: %v", err)
 	}
 }
@@ -65,14 +65,43 @@ func TestOwnChanges(t *testing.T) {
 	other, _, _ := f.SubscribeAs(t.Context(), "other")
 	for range 2 {
 		f.Publish(new(1), []size{MaxOwn, 1})
-		if _, _, err := fast.Take(); err != nil {
+		if _, _, err := fast.Take(All); err != nil {
 			t.Errorf("the fast subscriber got %v", err)
 		}
 	}
-	if _, _, err := slow.Take(); !errors.Is(err, ErrSlow) {
+	if _, _, err := slow.Take(All); !errors.Is(err, ErrSlow) {
 		t.Errorf("the slow subscriber got %v", err)
 	}
 	if bytes, changes := other.Behind(); bytes != 2*(MaxOwn+1) || changes != 4 {
 		t.Errorf("the other principal's backlog: got %d bytes in %d changes, want %d in 4", bytes, changes, 2*(MaxOwn+1))
+	}
+}
+
+// A reader that takes a few changes at a time gets all of them, in order, and is woken up for each part.
+func TestTakeInParts(t *testing.T) {
+	t.Parallel()
+	for most := 1; most <= 6; most++ {
+		synctest.Test(t, func(t *testing.T) {
+			var f Feed[int, size]
+			f.Publish(new(0), nil)
+			s, _, _ := f.Subscribe(t.Context())
+			f.Publish(new(1), []size{1, 2, 3})
+			f.Publish(new(2), []size{4, 5})
+			var got []size
+			for len(got) < 6 {
+				<-s.Ready()
+				_, changes, err := s.Take(most)
+				if err != nil || len(changes) > most {
+					t.Fatalf("Take(%d): %v, %v", most, changes, err)
+				}
+				if got == nil {
+					f.Publish(new(3), []size{6})
+				}
+				got = append(got, changes...)
+			}
+			if !slices.Equal(got, []size{1, 2, 3, 4, 5, 6}) {
+				t.Errorf("Take(%d) returned %v", most, got)
+			}
+		})
 	}
 }

@@ -60,7 +60,7 @@ func (x *Index) follow(ctx context.Context, from *feed.Feed[master.State, master
 	defer x.latest.Store(nil)
 	defer sub.Close()
 	b, changes := newBuilder(time.Now()), everything(state)
-	for err := error(nil); err == nil; state, changes, err = sub.Take() {
+	for err := error(nil); err == nil; state, changes, err = sub.Take(feed.All) {
 		began := time.Now()
 		if c, made := b.step(began, state, changes); c != nil {
 			x.out.Publish(c, made)

@@ -51,7 +51,7 @@ func newSight(p *permissions, sub *feed.Subscription[Census, change]) *Sight {
 func (s *Sight) Read(ctx context.Context, read func()) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c, changes, err := s.sub.Take()
+	c, changes, err := s.sub.Take(feed.All)
 	if err != nil {
 		return cmp.Or(s.may.err(), err)
 	}
