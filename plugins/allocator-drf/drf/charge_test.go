@@ -145,3 +145,29 @@ func TestClearedFiltersAreRefunded(t *testing.T) {
 		t.Errorf("got %d bytes and %d principals, want none", team.refused-others, len(w.a.efforts))
 	}
 }
+
+// However many of an agent's filters end together, each is handled once.
+func TestManyFiltersEndTogether(t *testing.T) {
+	t.Parallel()
+	const frameworks = 200
+	for name, end := range map[string]func(w *world){
+		"expired": func(w *world) { w.a.expire(w.now.Add(time.Hour)) },
+		"cleared": func(w *world) {
+			for n := range frameworks {
+				w.update(allocator.Revived{Framework: fmt.Sprint("f", n)})
+			}
+			w.a.compact()
+		},
+	} {
+		w := newWorld(t)
+		w.agent("x", largeAgent)
+		for n := range 2 * frameworks {
+			w.tenant(fmt.Sprint("f", n))
+			w.refuses(fmt.Sprint("f", n), "x", scraps(t, 0, 1), time.Duration(1+n/frameworks)*time.Hour)
+		}
+		if end(w); len(w.a.agents["x"].filters) != frameworks || len(w.a.expiries) != frameworks || w.a.checkedFilters != 2*frameworks {
+			t.Errorf("%s: %d filters and %d expiries are left after %d checks, want %d after %d",
+				name, len(w.a.agents["x"].filters), len(w.a.expiries), w.a.checkedFilters, frameworks, 2*frameworks)
+		}
+	}
+}

@@ -17,6 +17,7 @@ type agent struct {
 	fresh   bool               // whether free is up to date
 	bytes   int                // cached result of availableBytes, or 0
 	filters []filter           // sorted by the number of their client
+	expired uint64             // the last call of expire that removed its filters
 	refused *refusal           // of the latest filter
 	charges []*charge          // for refused, one for each principal
 	spare   vector             // unreserved total minus use, if there are guarantees

@@ -54,15 +54,16 @@ func (a *agent) filtered(now time.Time, c *client, r resource.Resources) (until 
 	return until, filtered
 }
 
-// unfilter removes the client's filters that are no longer in effect, and reports whether there were any.
-func (a *agent) unfilter(now time.Time, c *client) bool {
-	from, to := a.filtersOf(c)
-	from += len(slices.DeleteFunc(a.filters[from:to], func(f filter) bool { return !f.holds(now) }))
-	a.filters = slices.Delete(a.filters, from, to)
-	if isSparse(len(a.filters), cap(a.filters)) {
-		a.filters = append([]filter(nil), a.filters...)
+// unfilter removes the agent's filters that are no longer in effect, and reports whether there were any. It handles all clients in one pass:
+// a principal can end thousands of filters at once, and closing the gap after each would take seconds.
+func (a *Allocator) unfilter(now time.Time, ag *agent) bool {
+	before := len(ag.filters)
+	a.checkedFilters += before
+	ag.filters = slices.DeleteFunc(ag.filters, func(f filter) bool { return !f.holds(now) })
+	if isSparse(len(ag.filters), cap(ag.filters)) {
+		ag.filters = append([]filter(nil), ag.filters...)
 	}
-	return from < to
+	return len(ag.filters) < before
 }
 
 // expiry is the time at which a filter expires.
@@ -103,12 +104,13 @@ func (e *expiries) Pop() any {
 
 // expire removes filters that have expired and marks their agents, since the resources may be wanted now.
 func (a *Allocator) expire(now time.Time) {
+	a.expires++
 	for len(a.expiries) > 0 && !a.expiries[0].at.After(now) {
 		e := heap.Pop(&a.expiries).(expiry) // the heap has only this type
-		if a.refund(e.charge); e.agent.gone {
+		if a.refund(e.charge); e.agent.gone || e.agent.expired == a.expires {
 			continue
 		}
-		if e.agent.unfilter(now, e.client) {
+		if e.agent.expired = a.expires; a.unfilter(now, e.agent) {
 			a.mark(e.agent)
 		}
 	}
@@ -145,10 +147,10 @@ const leastCompact = 1024
 // compact removes filters that were cleared or replaced, and their expiries. Without it, a framework that
 // declines for a year and revives again and again would use more and more memory.
 func (a *Allocator) compact() {
+	for _, ag := range a.list {
+		a.unfilter(time.Time{}, ag)
+	}
 	a.expiries = slices.DeleteFunc(a.expiries, func(e expiry) bool {
-		if e.generation != e.client.generation {
-			e.agent.unfilter(time.Time{}, e.client)
-		}
 		from, to := e.agent.filtersOf(e.client)
 		void := e.agent.gone || !slices.ContainsFunc(e.agent.filters[from:to], func(f filter) bool {
 			return f.until.Equal(e.at) && f.generation == e.generation
