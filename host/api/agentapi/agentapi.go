@@ -77,6 +77,8 @@ type Endpoints struct {
 	fast *access.Shares
 	// listing lets one listing of each principal work at a time; see inTurn.
 	listing *endpoint.Allowance
+	// viewing is for pacer.
+	viewing *endpoint.Allowance
 	// downloads is for fileapi.Reader.
 	downloads *endpoint.Allowance
 }
@@ -85,7 +87,7 @@ type Endpoints struct {
 func New(c Config) *Endpoints {
 	e := &Endpoints{
 		Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, streams: endpoint.NewAllowance(maxStreams),
-		fast: access.NewShares(maxFast), listing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
+		fast: access.NewShares(maxFast), listing: endpoint.NewAllowance(1), viewing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
 	}
 	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // these methods copy some of the fields above
 	return e

@@ -43,7 +43,7 @@ func (e *Endpoints) subscribe(w http.ResponseWriter, r *http.Request, who access
 			if err != nil {
 				return endpoint.Part{}, nil, err
 			}
-			v.room = room
+			v.room, v.pace = room, e.pacer(who)
 			return v.snapshot(ctx), v.Err, nil
 		},
 		Select: func(ctx context.Context, s *agent.State, changes []agent.Change) ([]events.Pending, error) {

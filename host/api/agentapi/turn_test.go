@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/about"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 )
@@ -70,5 +71,38 @@ func TestDownloadsOfOnePrincipalTakeTurns(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// idle is an agent without tasks.
+type idle struct{ Agent }
+
+func (idle) State() *agent.State { return &agent.State{} }
+
+// A response with the state waits for its principal's turn after a few large objects. Those of others don't.
+func TestStatesOfOnePrincipalTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		e := New(Config{Agent: idle{}, Reading: endpoint.NewAllowance(8), Control: access.NewControl(nil)})
+		ended := make(chan string, 3)
+		read := func(name string, frameworkSize, taskSize int) {
+			v, done, err := e.viewer(t.Context(), httptest.NewRecorder(), access.Principal{Name: name})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer done()
+			f := v.framework(t.Context(), &agent.Framework{Info: make([]byte, frameworkSize)})
+			_ = slices.Collect(v.tasks(t.Context(), f, []*agent.Task{{Info: make([]byte, taskSize)}}))
+			ended <- name
+		}
+		leave, _ := e.viewing.Admit(t.Context(), access.Principal{Name: "mallory"})
+		go read("mallory", turnSize, 0)
+		go read("mallory", 0, turnSize)
+		go read("shop", turnSize, turnSize)
+		if synctest.Wait(); len(ended) != 1 || <-ended != "shop" {
+			t.Error("exactly the other principal's response should have ended")
+		}
+		leave()
 	})
 }

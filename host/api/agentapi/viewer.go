@@ -23,6 +23,26 @@ type viewer struct {
 	frameworks, executors, tasks_ *access.View
 	room                          *endpoint.Room
 	err                           error
+	// pace waits for the caller's next turn. It may be nil. unpaced is the size of the objects since the last one.
+	pace    func()
+	unpaced int
+}
+
+// turnSize is how many bytes of objects a response decodes and encodes in one turn. With many tiny labels, that takes a few milliseconds.
+const turnSize = 16 << 10
+
+// pacer returns a function that makes a principal's responses with the state take turns, and lets other work go first. Otherwise, a few
+// of them would keep all CPUs busy, and each step of a launch would wait for them.
+func (e *Endpoints) pacer(who access.Principal) func() {
+	return func() { _ = e.viewing.Pace(context.Background(), who) } // as in PaceReads, the response must go on
+}
+
+// count notes that an object of that size is about to be decoded.
+func (v *viewer) count(size int) {
+	if v.unpaced += size; v.unpaced >= turnSize && v.pace != nil {
+		v.unpaced = 0
+		v.pace()
+	}
 }
 
 // viewer returns the current state as the caller may see it. The caller must call done when it has written the response.
@@ -34,7 +54,7 @@ func (e *Endpoints) viewer(ctx context.Context, w http.ResponseWriter, who acces
 		done()
 		return nil, nil, err
 	}
-	v.room = e.Large.Room(who, w)
+	v.room, v.pace = e.Large.Room(who, w), e.pacer(who)
 	leave, stop := done, events.DropIfBehind(ctx, w, who, v.room, e.Feed)
 	return v, func() { v.room.Leave(); stop(); leave() }, nil
 }
@@ -82,6 +102,7 @@ type framework struct {
 
 // framework returns a framework, or nil if the caller may not see it.
 func (v *viewer) framework(ctx context.Context, f *agent.Framework) *framework {
+	v.count(len(f.Info))
 	info, err := f.Message()
 	if err != nil {
 		v.err = err
@@ -113,6 +134,7 @@ func taskSize(t *agent.Task) int {
 func (v *viewer) fits(ctx context.Context, size int) bool {
 	err := v.room.Make(ctx, size)
 	v.err = cmp.Or(v.err, err)
+	v.count(size)
 	return err == nil
 }
 
