@@ -2,7 +2,6 @@ package provider
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -27,8 +26,11 @@ type Subscription struct {
 	// Events is closed when the subscription ends, for example because nobody reads it.
 	Events chan *resourceprovider.Event
 
-	m          *Manager
-	publishing map[string]chan error // by UUID; guarded by m.mu
+	m *Manager
+	// These are guarded by m.mu.
+	publishing map[string]*publication // sent and not answered, by UUID
+	// For another program, next is shared by the launches that wait until it has answered current. Both may be nil.
+	current, next *publication
 }
 
 // maxEvents is how many events can wait for a provider.
@@ -52,7 +54,7 @@ func (m *Manager) subscribe(info *mesos.ResourceProviderInfo) (*Subscription, er
 	if err != nil {
 		return nil, err
 	}
-	s := &Subscription{Info: info, Stream: rand.Text(), Events: make(chan *resourceprovider.Event, maxEvents), m: m, publishing: map[string]chan error{}}
+	s := &Subscription{Info: info, Stream: rand.Text(), Events: make(chan *resourceprovider.Event, maxEvents), m: m, publishing: map[string]*publication{}}
 	if old := m.subscriptions[s.id()]; old != nil {
 		old.end()
 	}
@@ -110,47 +112,15 @@ func (s *Subscription) end() {
 	}
 	delete(s.m.subscriptions, s.id())
 	close(s.Events)
-	for _, answer := range s.publishing {
-		answer <- errAway
+	for _, p := range s.publishing {
+		p.end(errAway)
+	}
+	if s.next != nil {
+		s.next.end(errAway)
 	}
 	s.m.disconnects++
 	s.m.Log.Info("resource provider disconnected", "provider", s.id())
 	s.m.Agent.Post(agent.ProviderLeft{ID: s.id()})
-}
-
-// Publish waits until a volume's provider has made it available on the machine.
-func (m *Manager) Publish(ctx context.Context, volume resource.Resource) error {
-	s := m.Subscription(volume.Provider)
-	all, err := resource.New(volume)
-	if s == nil || err != nil {
-		return cmp.Or(err, errAway)
-	}
-	if s.Info.GetType() != StorageType { // it may withdraw what isn't listed
-		all = conversion.OfProvider(m.Agent.State().Used, volume.Provider)
-	}
-	uuid, answer := newUUID(), make(chan error, 1)
-	if !s.ifOpen(func() {
-		s.publishing[string(uuid.GetValue())] = answer
-		s.send(&resourceprovider.Event{Type: resourceprovider.Event_PUBLISH_RESOURCES.Enum(), PublishResources: &resourceprovider.Event_PublishResources{
-			Uuid: uuid, Resources: wire.ToMesos(all, wire.Format{RefinedReservations: true}),
-		}})
-	}) {
-		return errAway
-	}
-	defer context.AfterFunc(ctx, func() { s.published(uuid, context.Cause(ctx)) })()
-	if err := <-answer; err != nil {
-		return fmt.Errorf("publish the disk of %s: %w", nameOf(s.Info), err)
-	}
-	return nil
-}
-
-func (s *Subscription) published(uuid *mesos.UUID, err error) {
-	s.ifOpen(func() {
-		if answer := s.publishing[string(uuid.GetValue())]; answer != nil {
-			delete(s.publishing, string(uuid.GetValue()))
-			answer <- err
-		}
-	})
 }
 
 // Limits for what providers say.
