@@ -33,7 +33,7 @@ func newAgents(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "agents", Short: "List agents and their resources", GroupID: "work", Args: Args(cobra.NoArgs),
 		Long:    "Lists the registered agents, where they listen, and how much of their resources is in use.",
-		Example: "  mezzo agents\n  mezzo agents -o wide      # full IDs and versions\n  mezzo agents -o json | jq '.[].total.cpus'",
+		Example: "  mezzo agents\n  mezzo agents -o wide      # also disk, age, version and full IDs\n  mezzo agents -o json | jq '.[].total.cpus'",
 	}
 	cmd.AddCommand(AgentCommands(o)...)
 	return o.Listing(cmd, func(ctx context.Context, c *client.Client, _ []string) (Rows, error) {
@@ -49,8 +49,8 @@ func agentRows(agents []*master.Response_GetAgents_Agent) Rows {
 	}
 	slices.SortFunc(list, func(a, b agentLine) int { return cmp.Or(cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.ID, b.ID)) })
 	r := Rows{
-		Header:  []string{"id", "hostname", "address", "state", "cpus", "mem (MB)", "disk (MB)", "gpus", "os", "attributes", "age", "version", "agent id"},
-		Details: 2, cut: []string{"hostname", "attributes"}, Empty: "No agents are registered.", Value: list,
+		Header:  []string{"id", "hostname", "address", "state", "cpus", "mem (MB)", "gpus", "os", "attributes", "disk (MB)", "age", "version", "agent id"},
+		Details: 4, cut: []string{"hostname", "attributes"}, Empty: "No agents are registered.", Value: list,
 	}
 	ids := make([]string, 0, len(list))
 	for _, a := range list {
@@ -63,8 +63,8 @@ func agentRows(agents []*master.Response_GetAgents_Agent) Rows {
 		delete(others, "os_version")
 		of := func(name string) string { return client.Amount(a.Allocated[name]) + "/" + client.Amount(a.Total[name]) }
 		r.Cells = append(r.Cells, []string{
-			short[a.ID], a.Hostname, a.Address, a.State, of("cpus"), of("mem"), of("disk"), of("gpus"), a.Attributes["os"], attributesText(others),
-			Age(a.Registered), a.Version, a.ID,
+			short[a.ID], a.Hostname, a.Address, a.State, of("cpus"), of("mem"), of("gpus"), a.Attributes["os"], attributesText(others),
+			of("disk"), Age(a.Registered), a.Version, a.ID,
 		})
 	}
 	return r

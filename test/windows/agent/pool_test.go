@@ -32,7 +32,7 @@ func TestOnePool(t *testing.T) {
 	version := fmt.Sprintf("%d.%d.%d", v.MajorVersion, v.MinorVersion, v.BuildNumber)
 	l, _ := c.Listed()
 	expect(t, "attributes", fmt.Sprint(l.Attributes), "map[os:windows os_version:"+version+" rack:r7]")
-	matches(t, c.Mezzo("agents"), 0, `linux .* linux `, c.Agent.Name+` .* windows +rack`)
+	matches(t, c.Mezzo("agents"), 0, `linux .* linux\s`, c.Agent.Name+` .* windows +rack`)
 	contains(t, eventsUntil(t, "http://"+c.Address+"/ui/live?view=agents", c.Agent.Name), `"os":"windows"`, `"os":"linux"`)
 
 	example := cluster.Command(t, "framework", "--master", c.Address, "--os", "linux,windows", "--tasks", "4")
