@@ -29,10 +29,16 @@ func newMetrics(o *Options) *cobra.Command {
 		maps.DeleteFunc(all, func(name string, _ float64) bool {
 			return len(texts) > 0 && !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(name, text) })
 		})
-		r := Rows{Header: []string{"name", "value"}, Empty: "No metrics match.", Value: all}
-		for _, name := range slices.Sorted(maps.Keys(all)) {
-			r.Cells = append(r.Cells, []string{name, strconv.FormatFloat(all[name], 'f', -1, 64)})
-		}
-		return r, err
+		return metricRows(all), err
 	})
+}
+
+// metricRows puts the names last: those about frameworks are so long that every line would wrap otherwise.
+func metricRows(all map[string]float64) Rows {
+	r := Rows{Header: []string{"value", "name"}, Empty: "No metrics match.", Value: all}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		value := strings.TrimSuffix(strings.TrimRight(strconv.FormatFloat(all[name], 'f', 6, 64), "0"), ".")
+		r.Cells = append(r.Cells, []string{value, name})
+	}
+	return r
 }

@@ -209,7 +209,7 @@ func refusesOffers(t *testing.T, c *cluster.Cluster) {
 	f.MustSend(&scheduler.Call{Type: scheduler.Call_MESSAGE.Enum(), Message: &scheduler.Call_Message{
 		AgentId: o.GetAgentId(), ExecutorId: &mesos.ExecutorID{Value: new("nope")}, Data: []byte("hello"),
 	}})
-	mustPrint(t, c.Mezzo("metrics", "invalid_framework"), `^NAME +VALUE\nmaster/invalid_framework_to_executor_messages +1\n$`)
+	mustPrint(t, c.Mezzo("metrics", "invalid_framework"), `^VALUE +NAME\n1 +master/invalid_framework_to_executor_messages\n$`)
 }
 
 func limitsRates(t *testing.T, c *cluster.Cluster) {
