@@ -78,7 +78,7 @@ func allocatorMetrics(into map[string]float64, s *master.State) {
 	for _, name := range []string{"cpus", "mem", "disk"} {
 		prefix := "allocator/mesos/resources/" + name
 		into[prefix+"/total"] = total.Get(name).Float()
-		into[prefix+"/offered_or_allocated"] = total.Get(name).Float() - free.Get(name).Float()
+		into[prefix+"/offered_or_allocated"] = (total.Get(name) - free.Get(name)).Float()
 	}
 	// If there is an allocator plugin, the daemon replaces these with the length of its queue.
 	into["allocator/event_queue_dispatches"] = 0

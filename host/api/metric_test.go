@@ -3,6 +3,7 @@ package api_test
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -38,5 +39,19 @@ func TestMetricsOfManyFrameworks(t *testing.T) {
 	}
 	if n := len(all); n < 100_000 || n > 101_000 {
 		t.Errorf("there are %d metrics, want about 100,000", n)
+	}
+}
+
+func TestAllocatedCPUsHaveNoRoundingError(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, options{})
+	c.addAgent(t, "cpus:4;mem:4096;disk:1000", "127.0.0.1:5051")
+	s := c.subscribe(t, `{"user": "app", "name": "x"}`)
+	offers := s.wait("OFFERS")
+	s.accept(`{"type": "SUPPRESS"}`)
+	s.launch(offers, "t", "run")
+	s.update("t", "TASK_RUNNING")
+	if _, body := c.do(t, "GET", "/metrics/snapshot", ""); !strings.Contains(body, `resources/cpus/offered_or_allocated":0.1,`) {
+		t.Errorf("want 0.1 CPUs: %s", body)
 	}
 }
