@@ -96,6 +96,9 @@ func TestRejectedPolicyIsReported(t *testing.T) {
 		if r := c.Mezzo("plugin", "list"); r.Status != 0 || !strings.Contains(r.Stdout, "new policies rejected") {
 			t.Errorf("%s: %s", what, r)
 		}
+		if r := c.Mezzo("status"); r.Status != 1 || strings.Count(r.Stdout, "new policies rejected") != 1 {
+			t.Errorf("%s: want the problem once: %s", what, r)
+		}
 	}
 	untold := func(what string) {
 		t.Helper()

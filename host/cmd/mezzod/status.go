@@ -88,12 +88,17 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 		}
 	}
 	s.Version = version.Mezzo
+	reported := "" // the leader's problems include those of its plugins, but the user may not be allowed to see them
 	for _, m := range masters {
-		s.problem(len(m.Problems) > 0, "master "+m.HTTP+": "+strings.Join(m.Problems, "; "))
+		problems := strings.Join(m.Problems, "; ")
+		s.problem(problems != "", "master "+m.HTTP+": "+problems)
+		if m.Role == raftstore.Leader {
+			reported = problems
+		}
 	}
 	for _, p := range plugins {
-		why := cli.FirstLine(cmp.Or(p.Error, p.Problem, string(p.State)))
-		s.problem(p.State != supervise.Ready || p.Problem != "", fmt.Sprintf("%s %q: %s (see `mezzo plugin list`)", p.Kind, p.Name, why))
+		name, why := fmt.Sprintf("%s %q", p.Kind, p.Name), cli.FirstLine(cmp.Or(p.Error, p.Problem, string(p.State)))
+		s.problem((p.State != supervise.Ready || p.Problem != "") && !strings.Contains(reported, name), name+": "+why+" (see `mezzo plugin list`)")
 	}
 	return nil
 }
