@@ -96,3 +96,23 @@ func TestGuide(t *testing.T) {
 		}
 	}
 }
+
+// A task could stop a plugin that runs as its user. So in the installed configurations, plugins have a user of their own or need root.
+func TestInstalledPluginsShareNoUserWithTasks(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{"master.hcl", "agent.hcl"} {
+		s, err := Load("../../configs/" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range s.Plugins {
+			want := "dynamic"
+			if p.Kind == "isolator" || p.Kind == "volume" {
+				want = ""
+			}
+			if p.User != want {
+				t.Errorf("%s: %s %q has the user %q, want %q", file, p.Kind, p.Name, p.User, want)
+			}
+		}
+	}
+}

@@ -109,6 +109,7 @@ func TestRunWithoutSuitableAgent(t *testing.T) {
 	if r := c.Mezzo("run", "--constraint", "rack=r7", "--label", "team=web", "--", "echo there"); r.Stdout != "there\n" {
 		t.Errorf("run in a rack: %s", r)
 	}
+	mustPrint(t, c.Mezzo("inspect", "echo"), `Label: +team=web\n`)
 	empty := cluster.New(t, cluster.Site{})
 	t.Cleanup(empty.Stop)
 	empty.Master.Start()

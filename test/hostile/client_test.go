@@ -64,6 +64,9 @@ func TestIdleConnections(t *testing.T) {
 	c := configure(t, cluster.Site{})
 	c.Master.OpenFiles = files
 	c.Start()
+	if log := c.Master.Output(); !strings.Contains(log, "low limit on open files") {
+		t.Errorf("the master doesn't warn about its limit: %s", log)
+	}
 	b := newBystander(t, c)
 	const post = "POST " + cluster.SchedulerPath + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
 	says := map[string]string{
