@@ -88,7 +88,7 @@ func explain(ctx context.Context, c *client.Client, name string) (Rows, error) {
 
 func explainRows(e explanation) Rows {
 	r := Rows{Header: []string{"reason", "role", "agents", "until", "explanation"}, Empty: "Nothing keeps this framework from getting offers.", Value: e}
-	r.Notes = e.Shortfalls
+	r.Notes, r.wrap = e.Shortfalls, true
 	var agents []string
 	for _, x := range e.Reasons {
 		agents = append(agents, x.Agent)

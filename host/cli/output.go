@@ -29,6 +29,8 @@ type Rows struct {
 	// cut names the columns that may be shortened to make the table fit. Don't add columns that people copy from, such
 	// as IDs.
 	cut []string
+	// wrap continues the last column on further lines. Use it for sentences that people need in full.
+	wrap bool
 	// Details is how many of the last columns are shown by -o wide only.
 	Details int
 	// Notes are lines below the table.
@@ -102,6 +104,9 @@ func (r Rows) writeCells(b *strings.Builder, wide bool) {
 	if !wide {
 		r.shorten(lines, widths)
 	}
+	if r.wrap && !wide {
+		lines = wrapLast(lines, widths)
+	}
 	for n, line := range lines {
 		gap := 0
 		for i, cell := range line {
@@ -160,6 +165,22 @@ func (r Rows) shorten(lines [][]string, widths []int) {
 			}
 		}
 	}
+}
+
+// wrapLast moves the words that don't fit in the last column to further lines.
+func wrapLast(lines [][]string, widths []int) (wrapped [][]string) {
+	const narrowest = 30
+	last, room := len(widths)-1, tableWidth
+	for _, w := range widths[:last] {
+		room -= w + 2
+	}
+	for _, line := range lines {
+		for part := range strings.SplitSeq(text.WrapSoft(line[last], max(room, narrowest)), "\n") {
+			line[last] = strings.TrimSpace(part)
+			wrapped, line = append(wrapped, line), make([]string, len(line))
+		}
+	}
+	return wrapped
 }
 
 // FirstLine returns the first line of a text, without the line break.

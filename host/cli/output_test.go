@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -82,6 +83,24 @@ func TestTableFits(t *testing.T) {
 	}
 	if wide := r.table(true); !strings.Contains(wide, "whole-id") || strings.Contains(wide, "…") {
 		t.Errorf("%s", wide)
+	}
+}
+
+func TestExplanationsWrap(t *testing.T) {
+	t.Parallel()
+	sentence := strings.TrimSpace(strings.Repeat("a reason with many words ", 10))
+	var e explanation
+	if err := json.Unmarshal([]byte(`{"reasons": [{"code": "quota_limit", "role": "eng/web", "text": "`+sentence+`"}]}`), &e); err != nil {
+		t.Fatal(err)
+	}
+	table := explainRows(e).table(false)
+	for line := range strings.Lines(table) {
+		if len(line) > tableWidth+1 {
+			t.Errorf("too wide: %s", line)
+		}
+	}
+	if !strings.HasSuffix(strings.Join(strings.Fields(table), " "), sentence) {
+		t.Errorf("words are missing:\n%s", table)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestAllocatorWaitsAndRescinds(t *testing.T) {
 	t.Cleanup(f.Disconnect)
 	cluster.Eventually(t, "the framework subscribes", f.Subscribe)
 	cluster.Eventually(t, "the allocator waits for one agent", func() error {
-		if said := c.Mezzo("explain", f.ID.GetValue()).String(); !strings.Contains(said, "expected back: 1") {
+		if said := c.Mezzo("explain", f.ID.GetValue(), "-o", "wide").String(); !strings.Contains(said, "expected back: 1") {
 			return errors.New(said)
 		}
 		return nil
