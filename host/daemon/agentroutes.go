@@ -59,21 +59,21 @@ func (a *agentDaemon) recovering() []string {
 	return nil
 }
 
-// masterGrace is how long an agent without a master still counts as healthy: right after its start, and while another
+// masterGrace is how long an agent without a master still counts as healthy: right after a restart, and while another
 // master takes over. Restarting the agent wouldn't help then.
 const masterGrace = 30 * time.Second
 
-// masterless returns a problem if the agent has had no master for too long.
+// masterless returns a problem if the agent has never had a master, or has had none for too long.
 func (a *agentDaemon) masterless() []string {
 	s := a.State()
 	if s == nil {
 		return nil
 	}
-	return masterless(s.WithoutMaster, a.masters(), a.client.LastError())
+	return masterless(s.AgentID != "", s.WithoutMaster, a.masters(), a.client.LastError())
 }
 
-func masterless(since time.Time, masters []string, lastErr error) []string {
-	if since.IsZero() || time.Since(since) < masterGrace {
+func masterless(hadOne bool, since time.Time, masters []string, lastErr error) []string {
+	if since.IsZero() || hadOne && time.Since(since) < masterGrace {
 		return nil
 	}
 	text := fmt.Sprintf("no master since %s; trying %s", since.UTC().Format(time.RFC3339), strings.Join(masters, ", "))
