@@ -12,5 +12,6 @@ import (
 const version = "0.1.0"
 
 func main() {
-	serve.Volume("csi", version, csi.New, serve.Doc("Mounts volumes with drivers of the Container Storage Interface (CSI)."))
+	serve.Volume("csi", version, csi.New, serve.AtExit(csi.RemoveSockets),
+		serve.Doc("Mounts volumes with drivers of the Container Storage Interface (CSI)."))
 }

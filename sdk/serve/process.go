@@ -42,6 +42,9 @@ func run(d *definition) {
 		// Log go-plugin's own messages only if something is wrong.
 		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: os.Stderr, JSONFormat: true}),
 	})
+	if d.atExit != nil {
+		d.atExit()
+	}
 	os.Exit(0)
 }
 

@@ -25,11 +25,14 @@ import (
 // behind. Use sdk.ConfigError to say which attribute an error is about, and Host.Warn for warnings.
 type Constructor[C, T any] func(ctx context.Context, h sdk.Host, config C) (T, error)
 
-// Option changes a plugin's description.
+// Option changes a plugin's description or how it runs.
 type Option func(*definition)
 
 // Doc sets a line of text that says what the plugin is for.
 func Doc(text string) Option { return func(d *definition) { d.doc = text } }
+
+// AtExit sets a function that runs when the plugin has stopped serving. It doesn't run if the plugin is killed.
+func AtExit(f func()) Option { return func(d *definition) { d.atExit = f } }
 
 // definition describes a plugin that isn't configured yet, without the vendor's types.
 type definition struct {
@@ -41,6 +44,7 @@ type definition struct {
 	build func(ctx context.Context, h sdk.Host, config []byte) ([]schema.Problem, error)
 	// register registers the services of the plugin's kind.
 	register func(s *grpc.Server, b *base)
+	atExit   func() // may be nil
 }
 
 // Allocator runs an allocator that considers the whole cluster each time. It does not return.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
@@ -48,10 +49,14 @@ type driver struct {
 	endpoint   string
 	settings   Settings
 	process    *process // nil if somebody else starts the driver
+	conn       *grpc.ClientConn
 	identity   csi.IdentityClient
 	node       csi.NodeClient
 	controller csi.ControllerClient
 }
+
+// longestRetry is the longest wait between attempts to connect to a driver.
+const longestRetry = 500 * time.Millisecond
 
 // newDriver connects to a driver when it's first called.
 func newDriver(name string, s Settings, h sdk.Host) (*driver, error) {
@@ -71,10 +76,13 @@ func newDriver(name string, s Settings, h sdk.Host) (*driver, error) {
 	case !strings.HasPrefix(s.Endpoint, "unix:///"):
 		return nil, sdk.ConfigError(fmt.Errorf("%q doesn't begin with unix:///", s.Endpoint), "driver", name, "endpoint")
 	}
-	conn, err := grpc.NewClient(d.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	// By default, gRPC would take up to two minutes to notice that a driver is back after a long outage.
+	retry := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, MaxDelay: longestRetry}, MinConnectTimeout: greetTimeout}
+	conn, err := grpc.NewClient(d.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithConnectParams(retry))
 	if err != nil {
 		return nil, sdk.ConfigError(err, "driver", name, "endpoint")
 	}
+	d.conn = conn
 	d.identity, d.node, d.controller = csi.NewIdentityClient(conn), csi.NewNodeClient(conn), csi.NewControllerClient(conn)
 	return d, nil
 }

@@ -4,6 +4,7 @@ package csi
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -32,15 +33,32 @@ type process struct {
 	running bool
 }
 
+// socketSuffix ends the names of the drivers' sockets.
+const socketSuffix = ".csi"
+
+// socketFolder returns the folder of the plugin's own socket, or "" without a host. The drivers' sockets are there too, because a socket
+// needs an inode, and tasks can use up those of the data folder.
+func socketFolder() string { return os.Getenv("PLUGIN_UNIX_SOCKET_DIR") }
+
+// RemoveSockets removes the sockets of the drivers that the plugin has started. Call it when the plugin ends.
+func RemoveSockets() {
+	all, _ := os.ReadDir(socketFolder()) // the host removes what is left
+	for _, e := range all {
+		if strings.HasSuffix(e.Name(), socketSuffix) {
+			_ = os.Remove(filepath.Join(socketFolder(), e.Name()))
+		}
+	}
+}
+
 // newProcess starts nothing yet.
 func newProcess(name string, command []string, h sdk.Host) *process {
 	sum := fnv.New32a() // paths of sockets must be short
 	_, _ = io.WriteString(sum, name)
-	socket := filepath.Join(h.DataDir, fmt.Sprintf("%08x", sum.Sum32()))
+	socket := filepath.Join(cmp.Or(socketFolder(), h.DataDir), fmt.Sprintf("%08x", sum.Sum32())+socketSuffix)
 	return &process{command: command, socket: socket, endpoint: "unix://" + socket, logger: h.Logger.With("driver", name)}
 }
 
-// start starts the driver, unless it's running, and waits for its socket. A call before that would be repeated only after a second.
+// start starts the driver, unless it's running, and waits for its socket. A call before that would be repeated only after a pause.
 func (p *process) start() error {
 	if err := p.launch(); err != nil {
 		return err

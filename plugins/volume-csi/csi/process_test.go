@@ -44,3 +44,16 @@ func TestDriverLeavesChild(t *testing.T) {
 		t.Errorf("the driver wasn't started twice: %q, %v", text, err)
 	}
 }
+
+// A driver must be able to start and unmount volumes even if nothing can be created in the data folder.
+func TestDriverNeedsNoDataFolder(t *testing.T) {
+	t.Setenv("PLUGIN_UNIX_SOCKET_DIR", t.TempDir())
+	host := sdk.Host{DataDir: filepath.Join(t.TempDir(), "missing"), Logger: slog.New(slog.DiscardHandler)}
+	p := newProcess("test", []string{"/bin/sh", "-c", `: >${CSI_ENDPOINT#unix://}`}, host)
+	if err := p.start(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(p.socket); err != nil {
+		t.Error(err)
+	}
+}

@@ -10,6 +10,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
@@ -129,7 +131,7 @@ func TestErrors(t *testing.T) {
 	missing.Volume, missing.Name = "missing", "disks/two"
 	mode.Capability.AccessMode = "ANY"
 	stranger.Driver = "other.example.com"
-	v.drivers["wrong.example.com"] = &driver{name: "wrong.example.com", endpoint: s.Endpoint, identity: v.drivers[csidriver.Name].identity}
+	v.drivers["wrong.example.com"] = &driver{name: "wrong.example.com", endpoint: s.Endpoint, conn: v.drivers[csidriver.Name].conn, identity: v.drivers[csidriver.Name].identity}
 	wrong := ask
 	wrong.Driver = "wrong.example.com"
 	wrong.Capability.AccessMode = "SINGLE_NODE_WRITER"
@@ -167,4 +169,28 @@ func TestNameInContext(t *testing.T) {
 	if err := v.Unmount(t.Context(), undo); err != nil {
 		t.Error(err)
 	}
+}
+
+// A driver can be used as soon as it's back, however long it was away.
+func TestDriverReturns(t *testing.T) {
+	t.Parallel()
+	_, s := serve(t)
+	socket := strings.TrimPrefix(s.Endpoint, "unix://")
+	s.Endpoint += "-later"
+	synctest.Test(t, func(t *testing.T) {
+		d := newVolumes(t, t.TempDir(), s).drivers[csidriver.Name]
+		defer d.conn.Close()
+		for range 60 {
+			if _, err := d.greet(t.Context()); sdk.CodeOf(err) != sdk.Unavailable {
+				t.Fatalf("while the driver is away: %v", err)
+			}
+		}
+		if err := os.Symlink(socket, socket+"-later"); err != nil {
+			t.Fatal(err)
+		}
+		back := time.Now() // fake time
+		if _, err := d.greet(t.Context()); err != nil || time.Since(back) > longestRetry {
+			t.Errorf("the plugin waits for %s; error: %v", time.Since(back), err)
+		}
+	})
 }
