@@ -18,6 +18,9 @@ type Resize struct {
 	Limits    map[string]resource.Limit
 }
 
+// HurryResize makes a container's Resize stop waiting for persistent volumes. It does nothing if the Resize is done.
+type HurryResize struct{ Container string }
+
 // Resized answers a Resize within the launch timeout.
 type Resized struct {
 	Container string
@@ -25,10 +28,13 @@ type Resized struct {
 	Err string
 	// Overdrawn is set if the container uses more than its new size.
 	Overdrawn bool
+	// Hurried is set if the container has its new limits, but not its new volumes, because of a HurryResize.
+	Hurried bool
 }
 
-func (Resize) effect() {}
-func (Resized) event() {}
+func (Resize) effect()      {}
+func (HurryResize) effect() {}
+func (Resized) event()      {}
 
 // resizeRetry is the wait before the agent repeats a Resize that has failed.
 const resizeRetry = 10 * time.Second
@@ -37,6 +43,7 @@ const resizeRetry = 10 * time.Second
 type sizing struct {
 	resources resource.Resources
 	limits    map[string]resource.Limit // nil if the size is unknown
+	hurried   bool                      // see hurryResize
 }
 
 func (s sizing) equal(other sizing) bool {
@@ -112,7 +119,7 @@ func (e *executor) beyondRequests() map[string]float64 {
 
 // needs returns the size for an executor and its tasks. Where a task has no limit, its request counts.
 func (e *executor) needs() sizing {
-	s := sizing{e.resources, map[string]resource.Limit{}}
+	s := sizing{resources: e.resources, limits: map[string]resource.Limit{}}
 	if sum, err := e.resources.Add(e.ofTasks); err == nil {
 		s.resources = sum
 	}
@@ -169,7 +176,26 @@ func (a *Agent) resize(e *executor) (right bool) {
 		e.sizing = &want
 		a.emit(Resize{Container: e.container.id, Resources: want.resources, Limits: want.limits})
 	}
+	a.hurryResize(e, want)
 	return false
+}
+
+// newVolumes returns the persistent volumes that the Resize under way adds to an executor.
+func (e *executor) newVolumes() resource.Resources {
+	return e.sizing.resources.PersistentVolumes().Minus(e.sized.resources)
+}
+
+// hurryResize keeps a Resize from waiting for new volumes while the executor has resources of ended tasks. A tenant can make a volume wait
+// for as long as it likes, and others get those resources in the meantime.
+func (a *Agent) hurryResize(e *executor, want sizing) {
+	if e.sizing == nil || e.sizing.hurried || e.newVolumes().IsEmpty() {
+		return
+	}
+	had := e.sized.resources.Minus(e.sized.resources.PersistentVolumes()) // empty after a failure, but granted is still known
+	if !want.resources.Contains(e.sizing.resources) || !want.resources.Contains(had) || e.granted > e.ofTasks.Amount("mem") {
+		e.sizing.hurried = true
+		a.emit(HurryResize{Container: e.container.id})
+	}
 }
 
 // resized continues after a Resize. If it has failed, so do the tasks that wait for it. The others keep running.
@@ -179,6 +205,9 @@ func (a *Agent) resized(ev Resized) {
 		return
 	}
 	e := c.executor
+	if ev.Hurried { // another Resize has to follow
+		e.sizing = &sizing{resources: e.sizing.resources.Minus(e.newVolumes())}
+	}
 	e.sized, e.sizing, e.overdrawn = *e.sizing, nil, ev.Overdrawn
 	a.unsettle(e)
 	switch size := e.sized.resources.Amount("mem"); {

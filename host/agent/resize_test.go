@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -68,4 +69,72 @@ func TestEndOfAnExecutorAmongManyRoles(t *testing.T) { //nolint:paralleltest // 
 	if few, many := bytesForEach(1), bytesForEach(200); many > 3*few {
 		t.Errorf("each task took %d bytes among 200 roles, and %d with one", many, few)
 	}
+}
+
+// inEng gives a task resources in the role eng.
+func inEng(t *testing.T, text string) taskOption {
+	t.Helper()
+	all := wire.ToMesos(parse(t, text).Allocate("eng"), wire.Format{RefinedReservations: true, AllocationInfo: true})
+	return with(func(ti *mesos.TaskInfo) { ti.Resources = all })
+}
+
+// withVolume creates a volume, and returns the option that gives it to a task.
+func (r *rig) withVolume(t *testing.T) taskOption {
+	t.Helper()
+	r.step(ResourcesChanged{Total: parse(t, "cpus:4;mem:4096;disk:1")})
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{
+		Resources: wire.ToMesos(dynamic(t, "disk:1", "eng"), wire.Format{RefinedReservations: true}),
+	}})
+	v := volumesOf(t, "", 1)
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: v}})
+	v[0].AllocationInfo = &mesos.Resource_AllocationInfo{Role: new("eng")}
+	return with(func(ti *mesos.TaskInfo) { ti.Resources = v })
+}
+
+// expectResizing checks which effects about sizes the last step had.
+func (r *rig) expectResizing(after, want string) {
+	r.t.Helper()
+	var got []string
+	for _, e := range r.did {
+		switch e.(type) {
+		case Resize:
+			got = append(got, "resize")
+		case HurryResize:
+			got = append(got, "hurry")
+		}
+	}
+	if strings.Join(got, " ") != want {
+		r.t.Fatalf("after %s: got %q, want %q", after, got, want)
+	}
+}
+
+// A task that waits for its volume doesn't let its executor keep the resources of an ended task. It still gets its volume.
+func TestWaitForVolumeKeepsNoResources(t *testing.T) {
+	t.Parallel()
+	for _, ended := range []string{"cpus:1", "mem:1024"} {
+		r := newRig(t)
+		c := r.runExecutor(inEng(t, ended))
+		r.say(inExecutor("t2", false, r.withVolume(t)))
+		r.expectResizing("the launch", "resize")
+		r.report(c, 1, mesos.TaskState_TASK_FINISHED, nil)
+		r.expectResizing("the first task's end", "hurry")
+		r.step(Resized{Container: c, Hurried: true})
+		r.expectResizing("the old size is set", "resize hurry")
+		r.step(Resized{Container: c, Hurried: true})
+		r.expectResizing("the new size is set", "resize")
+		if r.step(Resized{Container: c}); len(r.a.frameworks["f1"].current["e"].queue) > 0 || terminal(r.a.frameworks["f1"].tasks["t2"].state) {
+			t.Error("the executor doesn't get the second task")
+		}
+	}
+}
+
+// After a failure, the agent doesn't know the container's size.
+func TestWaitForVolumeAfterFailedResize(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor(inEng(t, "mem:1024"))
+	r.report(c, 1, mesos.TaskState_TASK_FINISHED, nil)
+	r.step(Resized{Container: c, Err: "no", Overdrawn: true})
+	r.say(inExecutor("t2", false, r.withVolume(t)))
+	r.expectResizing("the launch", "resize hurry")
 }

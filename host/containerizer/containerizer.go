@@ -18,6 +18,9 @@ import (
 // ErrUnknownContainer is returned for a container that the containerizer doesn't have, or no longer has.
 var ErrUnknownContainer = errors.New("unknown container")
 
+// ErrHurried is returned by an Update that has changed the limits, but has stopped waiting for a persistent volume.
+var ErrHurried = errors.New("the new limits can't wait")
+
 // Containerizer runs containers. Its methods are safe for concurrent use, but Recover must be called first and only once,
 // even when there is nothing to recover.
 type Containerizer interface {
@@ -43,8 +46,9 @@ type Containerizer interface {
 	// perhaps after the container's other events. Probing an unknown container does nothing.
 	Probe(ctx context.Context, id string, p Probe)
 	// Update changes the resources and limits of a container. If its launch hasn't got past the downloads yet, it starts with the new
-	// ones, and Update returns at once. Otherwise, Update waits until the container has started, and for the isolators.
-	Update(ctx context.Context, id string, resources resource.Resources, limits map[string]resource.Limit) error
+	// ones, and Update returns at once. Otherwise, Update waits until the container has started, and for the isolators. It also
+	// waits for persistent volumes, but only until hurry is closed. hurry may be nil.
+	Update(ctx context.Context, id string, resources resource.Resources, limits map[string]resource.Limit, hurry <-chan struct{}) error
 	// Usage measures what the containers use. Unknown ids are missing from the result.
 	Usage(ctx context.Context, ids []string) (map[string]Usage, error)
 	// Status returns what is known about the containers. Unknown ids are missing from the result.

@@ -283,7 +283,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		Master: masterPort{a}, Runs: runsPort{a, ctx}, Durable: durablePort{a, ctx}, Sandboxes: newSandboxPort(a),
 		Containers: relayedContainers{tracedContainers{a.containers, a.tracer}, a},
 		Timers:     a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
-		Executors: a.executors.api, Resizer: resizePort{a, ctx}, Post: a.Post, Providers: a.providers.Send,
+		Executors: a.executors.api, Resizer: &resizePort{daemon: a, ctx: ctx}, Post: a.Post, Providers: a.providers.Send,
 	})
 	var collector frugalCollector
 	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {

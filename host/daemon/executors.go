@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/executorapi"
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/relay"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -103,16 +105,27 @@ func (a *agentDaemon) listenForExecutors() (err error) {
 
 // resizePort changes the size of executors' containers.
 type resizePort struct {
-	daemon *agentDaemon
-	ctx    context.Context //nolint:containedctx // ends with the agent
+	daemon  *agentDaemon
+	ctx     context.Context //nolint:containedctx // ends with the agent
+	hurries sync.Map        // the channel that hurries each container's Update
 }
 
-func (p resizePort) Resize(r agent.Resize) {
+func (p *resizePort) Hurry(container string) {
+	if hurry, ok := p.hurries.LoadAndDelete(container); ok {
+		close(hurry.(chan struct{}))
+	}
+}
+
+func (p *resizePort) Resize(r agent.Resize) {
+	hurry := make(chan struct{})
+	p.hurries.Store(r.Container, hurry)
 	go func() {
 		ctx, cancel := context.WithTimeout(p.ctx, p.daemon.conf.LaunchTimeout)
 		defer cancel()
-		answer := agent.Resized{Container: r.Container}
-		if err := p.daemon.containers.Update(ctx, r.Container, r.Resources, r.Limits); err != nil {
+		err := p.daemon.containers.Update(ctx, r.Container, r.Resources, r.Limits, hurry)
+		p.hurries.Delete(r.Container)
+		answer := agent.Resized{Container: r.Container, Hurried: errors.Is(err, containerizer.ErrHurried)}
+		if err != nil && !answer.Hurried {
 			answer.Err, answer.Overdrawn = err.Error(), sdk.CodeOf(err) == sdk.ResourceExhausted
 		}
 		p.daemon.Post(answer)

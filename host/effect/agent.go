@@ -79,6 +79,8 @@ type Executors interface {
 type Resizer interface {
 	// Resize starts the change. agent.Resized follows.
 	Resize(r agent.Resize)
+	// Hurry makes a container's Resize stop waiting for persistent volumes, if it's still under way.
+	Hurry(container string)
 }
 
 // Sandboxes deletes sandboxes.
@@ -143,6 +145,8 @@ func (x *AgentExecutor) do(ctx context.Context, effect agent.Effect) error {
 		p.Providers(e)
 	case agent.Resize:
 		p.Resizer.Resize(e)
+	case agent.HurryResize:
+		p.Resizer.Hurry(e.Container)
 	case agent.AnswerExecutor:
 		p.Executors.Answer(e.ID, e.Answer)
 	case agent.SendExecutor:

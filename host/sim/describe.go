@@ -204,6 +204,8 @@ func (w *world) traceAgentEffect(who string, effect agent.Effect) {
 		t("SendProvider").str("type", e.Event.GetType().String()).end()
 	case agent.Resize:
 		t("Resize").str("container", e.Container).str("resources", e.Resources.String()).end()
+	case agent.HurryResize:
+		t("HurryResize").str("container", e.Container).end()
 	case agent.AnswerExecutor:
 		t("AnswerExecutor").num("answer", uint64(e.Answer)).end()
 	case agent.SendExecutor:

@@ -184,6 +184,9 @@ func (x *executorPort) Resize(r agent.Resize) {
 	p.w.after(p.w.between(0, 30*time.Millisecond), func() { p.post(answer) })
 }
 
+// Hurry does nothing, because simulated volumes are always ready.
+func (*executorPort) Hurry(string) {}
+
 // unsettledExecutors returns what the master, the agent and the machine still disagree about, or "".
 func (m *machine) unsettledExecutors(l *leader) string {
 	s := m.process.a.State()

@@ -378,3 +378,36 @@ func TestResourceVersions(t *testing.T) {
 		t.Errorf("the provider got %v", got)
 	}
 }
+
+// An executor loses the memory of an ended task even while another task waits for its volume.
+func TestExecutorShrinksWhileVolumeWaits(t *testing.T) {
+	t.Parallel()
+	site, driver := withDriver(t, cluster.Site{})
+	c := cluster.Start(t, site)
+	askAgent(t, c, "ADD_RESOURCE_PROVIDER_CONFIG",
+		fmt.Sprintf(`"info":{"type":"org.apache.mesos.rp.local.storage","name":"tmp","storage":{"plugin":{"type":%q}}}`, csidriver.Name), 200)
+	f, id := storing(t, c), onlyProvider(t, c)
+	space := providedDisk(id, rawDisk, "", "fast", 10, dbRole)
+	disk := f.MustOperate(f.OfferWith(providedDisk(id, rawDisk, "", "fast", 99)), cluster.Reserve(space), cluster.CreateDisk(space, mountDisk, nil))[1].GetConvertedResources()[0]
+	v, in := cluster.Volume("data", disk), cluster.In(cluster.CustomExecutor("e", "exec "+filepath.Join(cluster.Suite.Bin, "executor")))
+	f.MustOperate(f.OfferWith(disk), cluster.Create(v), cluster.Launch(cluster.Shell("large", "exec sleep 1000", cluster.Resources(cluster.Scalar("mem", 1024)), in)))
+	f.Await("large", mesos.TaskState_TASK_RUNNING)
+	release := driver.Hold()
+	defer release()
+	f.Operate(f.OfferWith(v), cluster.Launch(cluster.Shell("waits", "test -d data", cluster.Using(v), in)))
+	awaitProviderMetrics(t, c, map[string]float64{"csi_plugin/rpcs_pending": 1})
+	f.Kill("large", 0)
+	cluster.Eventually(t, "the executor has a lower limit", func() error {
+		var all []struct{ Statistics map[string]any }
+		if err := cluster.GetJSON(c.Agents[0].Address, "/containers", &all); err != nil || len(all) != 1 {
+			return fmt.Errorf("the containers are %v, %v", all, err)
+		}
+		if limit, ok := all[0].Statistics["mem_limit_bytes"].(float64); !ok || limit >= 1024<<20 {
+			return fmt.Errorf("it's %v", limit)
+		}
+		return nil
+	})
+	release()
+	f.ShutDown(f.End("waits", "RUNNING FINISHED"))
+	f.MustOperate(f.OfferWith(v), cluster.Destroy(v), cluster.DestroyDisk(disk))
+}

@@ -201,7 +201,7 @@ func (l *Launcher) Destroy(_ context.Context, id string) {
 }
 
 // Update changes a container's resources and limits; see containerizer.Containerizer.
-func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, limits map[string]resource.Limit) error {
+func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, limits map[string]resource.Limit, hurry <-chan struct{}) error {
 	c := l.find(id)
 	if c == nil {
 		return fmt.Errorf("update container %q: %w", id, containerizer.ErrUnknownContainer)
@@ -215,7 +215,7 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 	c.changing.Lock()
 	defer c.changing.Unlock()
 	// The container can make this fail by blocking a path in its sandbox. It must get its new limits anyway.
-	mounted := l.updatePersistent(ctx, c, r)
+	mounted := l.updatePersistent(ctx, c, r, hurry)
 	if sdk.CodeOf(mounted) == sdk.ResourceExhausted {
 		return fmt.Errorf("update container %q: %w", id, mounted)
 	}

@@ -132,7 +132,9 @@ func (m *merged) inPersistent(v containerizer.LocalVolume) (sharedPath, bool) {
 
 // updatePersistent removes the volumes that a running executor no longer has, and records the new ones for attachPersistent. Each step
 // can be repeated after a crash.
-func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resource.Resources) error {
+func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resource.Resources, hurry <-chan struct{}) error {
+	ctx, stop := c.untilHurried(ctx, hurry)
+	defer stop(nil)
 	had := c.recorded()
 	want, err := l.attachments(ctx, r)
 	if err != nil || len(want)+len(had.Persistent) == 0 || c.reached(ended) {
@@ -162,6 +164,21 @@ func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resourc
 	}
 	c.setPersistent(want)
 	return l.save(c)
+}
+
+// untilHurried returns a context for waiting for volumes. It also ends with the container, whose clean-up has to wait for Update.
+func (c *container) untilHurried(ctx context.Context, hurry <-chan struct{}) (context.Context, context.CancelCauseFunc) {
+	ctx, stop := context.WithCancelCause(ctx)
+	go func() {
+		select {
+		case <-hurry:
+			stop(containerizer.ErrHurried)
+		case <-c.gone:
+			stop(errDestroyed)
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, stop
 }
 
 // attachPersistent lets a running executor use its recorded volumes. The isolators must have limited them first: an executor that waits

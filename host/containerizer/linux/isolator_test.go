@@ -452,14 +452,14 @@ func TestUsageAndUpdate(t *testing.T) {
 		t.Errorf("usage %+v, %v", usage, err)
 	}
 	limits := map[string]resource.Limit{"mem": resource.Infinite()}
-	if err := r.c.Update(ctx, "u", resource.Resources{}, limits); err != nil || !a.update["mem"].IsInfinite() {
+	if err := r.c.Update(ctx, "u", resource.Resources{}, limits, nil); err != nil || !a.update["mem"].IsInfinite() {
 		t.Errorf("update: %v, %v", err, a.update)
 	}
 	a.failing("Update", sdk.Errorf(sdk.ResourceExhausted, "no more"))
-	if err := r.c.Update(ctx, "u", resource.Resources{}, limits); err == nil || !strings.Contains(err.Error(), `isolator "a": no more`) {
+	if err := r.c.Update(ctx, "u", resource.Resources{}, limits, nil); err == nil || !strings.Contains(err.Error(), `isolator "a": no more`) {
 		t.Errorf("update: %v", err)
 	}
-	if err := r.c.Update(ctx, "unknown", resource.Resources{}, limits); !errors.Is(err, containerizer.ErrUnknownContainer) {
+	if err := r.c.Update(ctx, "unknown", resource.Resources{}, limits, nil); !errors.Is(err, containerizer.ErrUnknownContainer) {
 		t.Errorf("update: %v", err)
 	}
 }

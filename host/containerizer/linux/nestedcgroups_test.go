@@ -94,7 +94,7 @@ func TestNestedCgroups(t *testing.T) {
 			}
 		}
 	}
-	if err := r.c.Update(t.Context(), "group", r.confined("", "", 1000, 96000).Resources, nil); err != nil {
+	if err := r.c.Update(t.Context(), "group", r.confined("", "", 1000, 96000).Resources, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	u, err := r.c.Usage(t.Context(), []string{"group", "own", "shared"})

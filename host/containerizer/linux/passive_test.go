@@ -70,7 +70,7 @@ func TestCoveredContainers(t *testing.T) {
 	if shared := cgroupsOf(root); cgroupsOf(child) != shared || cgroupsOf(grandchild) != shared || cgroupsOf(r.launch(apart)) == shared {
 		t.Errorf("the group has\n%s\nits child\n%s\nand its grandchild\n%s", shared, cgroupsOf(child), cgroupsOf(grandchild))
 	}
-	if err := r.c.Update(t.Context(), "child", apart.Resources, nil); err != nil {
+	if err := r.c.Update(t.Context(), "child", apart.Resources, nil, nil); err != nil {
 		t.Error(err)
 	}
 	for _, id := range []string{"grandchild", "apart", "child"} {

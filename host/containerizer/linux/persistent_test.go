@@ -31,7 +31,7 @@ func TestBlockedVolumeDoesNotStopAnUpdate(t *testing.T) {
 	spec.Resources = volume
 	r.launch(spec)
 	until(t, "the path is blocked", func() bool { return r.read("e", "stdout") != "" })
-	err = r.c.Update(t.Context(), "e", volume, map[string]resource.Limit{"mem": resource.Infinite()})
+	err = r.c.Update(t.Context(), "e", volume, map[string]resource.Limit{"mem": resource.Infinite()}, nil)
 	if err == nil || !a.update["mem"].IsInfinite() {
 		t.Errorf("the error is %v, and the isolator got the limits %v", err, a.update)
 	}
@@ -45,11 +45,11 @@ func TestFailedIsolatorDoesNotStopAnUpdate(t *testing.T) {
 	full := sdk.Errorf(sdk.FailedPrecondition, "no space left on device")
 	a.failing("Update", full, full)
 	limits := map[string]resource.Limit{"mem": resource.Infinite()}
-	if err := r.c.Update(t.Context(), "e", resource.Resources{}, limits); !errors.Is(err, full) || !b.update["mem"].IsInfinite() {
+	if err := r.c.Update(t.Context(), "e", resource.Resources{}, limits, nil); !errors.Is(err, full) || !b.update["mem"].IsInfinite() {
 		t.Errorf("the error is %v, and the second isolator got the limits %v", err, b.update)
 	}
 	b.failing("Update", sdk.Errorf(sdk.ResourceExhausted, "it uses too much memory"))
-	if err := r.c.Update(t.Context(), "e", resource.Resources{}, limits); sdk.CodeOf(err) != sdk.ResourceExhausted {
+	if err := r.c.Update(t.Context(), "e", resource.Resources{}, limits, nil); sdk.CodeOf(err) != sdk.ResourceExhausted {
 		t.Errorf("the agent doesn't learn that the container is too large: %v", err)
 	}
 }
