@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"fmt"
 	"hash/maphash"
 	"log/slog"
@@ -53,8 +54,9 @@ func guesserOf(remote, principal string) guesser {
 
 // guesses limits how fast clients can guess secrets.
 type guesses struct {
-	log *slog.Logger
-	now func() time.Time
+	log      *slog.Logger
+	now      func() time.Time
+	suspects turn.Lines // see begin
 
 	mu     sync.Mutex
 	own    map[guesser]*wrong
@@ -106,6 +108,29 @@ func (g *guesses) check(who guesser, right bool) error {
 		}
 	}
 	return errBadCredentials
+}
+
+// begin is for secrets that take a while to check. It returns an error if the client has to wait. Otherwise, call check with the result, and
+// then done. A client without free guesses has one secret checked at a time. Otherwise, it could try many whenever its wait ends.
+func (g *guesses) begin(ctx context.Context, who guesser) (done func(), err error) {
+	done = func() {}
+	if g.isSuspect(who) {
+		if done, err = g.suspects.Take(ctx, who.address+" "+who.principal, 1); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrCantAuthenticate, err)
+		}
+	}
+	if err := g.check(who, true); err != nil {
+		done()
+		return nil, err
+	}
+	return done, nil
+}
+
+// isSuspect reports whether a guesser has used up its free guesses.
+func (g *guesses) isSuspect(who guesser) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.record(who).count >= freeGuesses
 }
 
 // record returns the guesser's own record, or a shared one if there is no room for that.

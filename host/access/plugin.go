@@ -38,9 +38,11 @@ func (p plugged) Authenticate(r *http.Request) (Principal, error) {
 	}
 	guesser, short := guesserOf(r.RemoteAddr, plainName(name)), mayBeShort(secret)
 	if basic && short { // how long the plugin takes could tell whether a guess is right
-		if err := p.guesses.check(guesser, true); err != nil {
+		done, err := p.guesses.begin(r.Context(), guesser)
+		if err != nil {
 			return Anonymous, err
 		}
+		defer done()
 	}
 	result, err := p.Plugin.Authenticate(r)
 	accepted := result.Principal != ""

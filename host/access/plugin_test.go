@@ -5,8 +5,11 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
@@ -101,6 +104,54 @@ func TestOtherSpellingsOfAGuessWaitToo(t *testing.T) {
 			if _, err := a.Authenticate(r); err == nil {
 				t.Errorf("with %q, a client can guess without waiting", c)
 			}
+		}
+	})
+}
+
+// slowToReject is a plugin that delays its answer to a wrong password, as PAM does.
+type slowToReject struct {
+	onePassword
+
+	calls atomic.Int64
+}
+
+func (s *slowToReject) Authenticate(r *http.Request) (authenticator.Result, error) {
+	s.calls.Add(1)
+	result, err := s.onePassword.Authenticate(r)
+	if result.Principal == "" {
+		time.Sleep(2 * time.Second) // fake time
+	}
+	return result, err
+}
+
+// Otherwise, the right one among many guesses would be accepted before the wrong ones have started the next wait.
+func TestOneGuessIsCheckedAfterEachWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		plugin := &slowToReject{}
+		a := FromPlugin(plugin, slog.New(slog.DiscardHandler))
+		try := func(secret string) error {
+			r := &http.Request{Header: http.Header{}, RemoteAddr: "192.0.2.1:1"}
+			r.SetBasicAuth("alice", secret)
+			_, err := a.Authenticate(r)
+			return err
+		}
+		for range freeGuesses {
+			_ = try("wrong")
+		}
+		time.Sleep(maxGuessWait) // fake time
+		var guesses sync.WaitGroup
+		for range 7 {
+			guesses.Go(func() { _ = try("wrong") })
+		}
+		synctest.Wait()
+		err := try("right")
+		if guesses.Wait(); err == nil || plugin.calls.Load() != freeGuesses+1 {
+			t.Errorf("the plugin has checked %d guesses at once; the right one got %v", plugin.calls.Load()-freeGuesses, err)
+		}
+		time.Sleep(maxGuessWait) // fake time
+		if err := try("right"); err != nil {
+			t.Errorf("after the wait: %v", err)
 		}
 	})
 }
