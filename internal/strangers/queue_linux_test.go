@@ -2,7 +2,9 @@ package strangers
 
 import (
 	"errors"
+	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"runtime"
 	"strconv"
@@ -147,6 +149,26 @@ func TestSourceIsTheUser(t *testing.T) {
 				t.Errorf("%+v: got %q", c, got)
 			}
 		}
+	}
+}
+
+// One machine can have a whole /64, and so can a whole cluster.
+func TestIPv6NetworkHasFewSources(t *testing.T) {
+	t.Parallel()
+	count := func(format string, n int) int {
+		sources, server := map[string]bool{}, netip.MustParseAddrPort("[2001:db8:ffff::1]:5050")
+		for i := range n {
+			sources[new(owners).source(ends{netip.MustParseAddrPort(fmt.Sprintf(format, i)), server})] = true
+		}
+		return len(sources)
+	}
+	for _, format := range []string{"[2001:db8::%x]:1", "[2001:db8::%x:0:0:1]:1"} {
+		if few, many := count(format, perNetwork), count(format, 5000); few != perNetwork || many != perNetwork {
+			t.Errorf("%s: %d addresses have %d sources, and 5,000 have %d", format, perNetwork, few, many)
+		}
+	}
+	if got := count("[2001:db8:0:%x::1]:1", 1000); got != 1000 {
+		t.Errorf("1,000 networks have %d sources", got)
 	}
 }
 

@@ -86,7 +86,25 @@ func (o *owners) source(c ends) string {
 			return "user " + strconv.Itoa(uid)
 		}
 	}
-	return c.client.Addr().String()
+	return remoteSource(c.client.Addr())
+}
+
+// perNetwork is how many sources an IPv6 /64 has.
+const perNetwork = 32
+
+// remoteSource returns the Source of an address. One machine can use all addresses of an IPv6 /64, so they can't each get a turn. But a /64
+// can also hold a whole cluster, whose machines shouldn't all wait for one of them. So its addresses share a few sources. Those that are
+// numbered in sequence get different ones, whichever byte has the number.
+func remoteSource(ip netip.Addr) string {
+	if ip.Is4() {
+		return ip.String()
+	}
+	var sum byte
+	for _, b := range ip.AsSlice() {
+		sum += b
+	}
+	network, _ := ip.Prefix(64) // it's IPv6
+	return network.String() + " part " + strconv.Itoa(int(sum%perNetwork))
 }
 
 // user returns the owner of a client's socket. It returns false if the client has closed it.
