@@ -33,7 +33,7 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	if err != nil {
 		return nil, err
 	}
-	b := &balancer{port: port, transport: http.Transport{DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, IdleConnTimeout: time.Minute}}
+	b := &balancer{port: port, transport: http.Transport{DialContext: dial, IdleConnTimeout: time.Minute}}
 	b.use(s)
 	go b.follow(ctx, c, name, s.Tag)
 	return &httputil.ReverseProxy{Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded}, nil
@@ -70,3 +70,20 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	r.URL.Scheme, r.URL.Host = "http", targets[b.turn.Add(1)%uint64(len(targets))]
 	return b.transport.RoundTrip(r)
 }
+
+// dial returns a connection that is reset when it's closed. Otherwise, it would keep its port for a minute, and a client that has 500 connections
+// closed each second would leave no ports for others.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only if the connection is gone
+		return upstream{tcp}, nil
+	}
+	return conn, err
+}
+
+// upstream is a connection to an instance.
+type upstream struct{ *net.TCPConn }
+
+// CloseWrite passes on the end of a tunnel. A reset would then drop the data that is still on its way.
+func (c upstream) CloseWrite() error { return errors.Join(c.SetLinger(-1), c.TCPConn.CloseWrite()) }

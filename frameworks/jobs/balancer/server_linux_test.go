@@ -1,9 +1,13 @@
 package balancer
 
 import (
+	"errors"
 	"io"
+	"net"
 	"net/http"
+	"syscall"
 	"testing"
+	"time"
 )
 
 // After an upgrade, httputil.ReverseProxy ends the whole tunnel unless it can close only one direction.
@@ -25,5 +29,36 @@ func TestTunnelsCanBeHalfClosed(t *testing.T) {
 	_, _ = io.WriteString(client, "more")
 	if got := <-received; got != "more" {
 		t.Errorf("the server got %q after it had stopped sending", got)
+	}
+}
+
+// A connection that ends in the usual way keeps its port for a minute. Only a tunnel needs that, to deliver the rest of its data.
+func TestConnectionsToInstancesAreReset(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	for _, tunnel := range []bool{false, true} {
+		conn, err := dial(t.Context(), "tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		instance, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent := 0
+		if half, ok := conn.(interface{ CloseWrite() error }); ok && tunnel {
+			_ = conn.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
+			sent, _ = conn.Write(make([]byte, 16<<20)) // until the buffers are full
+			_ = half.CloseWrite()
+		}
+		conn.Close()
+		got, err := io.Copy(io.Discard, instance)
+		if instance.Close(); got != int64(sent) || errors.Is(err, syscall.ECONNRESET) == tunnel {
+			t.Errorf("tunnel is %t: the instance got %d of %d bytes, and then %v", tunnel, got, sent, err)
+		}
 	}
 }
