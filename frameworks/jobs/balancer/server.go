@@ -14,14 +14,30 @@ import (
 const maxWaiting = 4000
 
 // idle is the budget for connections without a request in progress. A header of short fields takes many times its length once it's parsed.
-var idle = strangers.Budget{Each: 32 << 10, PerByte: 16, Total: 128 << 20}
+var idle = strangers.Budget{Each: 32 << 10, PerByte: 48, Total: 128 << 20}
 
-// Serve serves h until ctx ends. Clients take turns by source, as at the scheduler's ports. Requests in progress aren't limited, because only
-// the job knows how many it can take.
+// busyMemory is the budget for requests in progress, and maxHeader limits the header of each. Both are in bytes.
+const busyMemory, maxHeader = 128 << 20, 64 << 10
+
+type connKey struct{}
+
+// Serve serves h until ctx ends. Clients take turns by source, as at the scheduler's ports.
 func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
+	busy := &requests{free: busyMemory, sources: map[string]*source{}}
 	server := &http.Server{
-		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, ConnContext: strangers.ConnContext, ConnState: turn.AfterRequest,
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ConnState: turn.AfterRequest,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(strangers.ConnContext(ctx, c), connKey{}, c)
+		},
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			conn, _ := r.Context().Value(connKey{}).(net.Conn)
+			leave := busy.enter(conn, sizeOf(r))
+			if leave == nil {
+				w.Header().Set("Connection", "close") // otherwise, the server would wait for the body first
+				http.Error(w, "too many requests are in progress", http.StatusServiceUnavailable)
+				return
+			}
+			defer leave()
 			defer strangers.TrustRequest(r.Context())()
 			h.ServeHTTP(w, r)
 		}),

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"net"
@@ -41,7 +42,7 @@ func TestUnfinishedHeadersAreLimited(t *testing.T) {
 	send("GET / HTTP/1.1\r\nHost: web\r\n\r\n")
 	inProgress, oldest := <-requests, send("")
 	_ = oldest.SetReadDeadline(time.Now().Add(9 * time.Second)) // before the server's own timeout
-	const length = 512 << 10
+	const length = maxHeader - 1<<10
 	for range idle.Total/idle.PerByte/length + 1 {
 		send("GET / HTTP/1.1\r\nLong: " + strings.Repeat("a", length))
 	}
@@ -50,5 +51,62 @@ func TestUnfinishedHeadersAreLimited(t *testing.T) {
 	}
 	if inProgress.Context().Err() != nil {
 		t.Error("the request in progress has ended")
+	}
+}
+
+// Requests in progress can't take any amount of memory.
+func TestRequestsInProgressAreLimited(t *testing.T) {
+	t.Parallel()
+	send := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
+	status := func(fields int) int {
+		answer, err := http.ReadResponse(bufio.NewReader(send("GET / HTTP/1.1\r\nHost: web\r\n"+strings.Repeat("A:\r\n", fields)+"\r\n")), nil) //nolint:bodyclose // it has no end
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer.StatusCode
+	}
+	const fields = 10_000
+	if got := status(2 * fields); got != http.StatusRequestHeaderFieldsTooLarge {
+		t.Errorf("a long header gets status %d", got)
+	}
+	for n := 0; status(fields) != http.StatusServiceUnavailable; n++ {
+		if n > busyMemory/(perField*fields) {
+			t.Fatalf("%d large requests are in progress", n)
+		}
+	}
+}
+
+// client is a connection from a host.
+type client struct {
+	net.Conn
+
+	host   string
+	closed bool
+}
+
+func (c *client) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.host)} }
+func (c *client) Close() error         { c.closed = true; return nil }
+
+func TestLargestSourceMakesRoom(t *testing.T) {
+	t.Parallel()
+	q := &requests{free: 4, sources: map[string]*source{}}
+	var clients []*client
+	var leave []func()
+	for i, host := range []string{"1", "1", "1", "1", "1", "2", "2", "2"} {
+		clients = append(clients, &client{host: "192.0.2." + host})
+		leave = append(leave, q.enter(clients[i], 1))
+	}
+	for i, c := range clients {
+		if refused := leave[i] == nil; refused != (i == 4 || i == 7) || c.closed != (i == 2 || i == 3) {
+			t.Errorf("request %d: refused is %t, and closed is %t", i, refused, c.closed)
+		} else if !refused {
+			leave[i]()
+		}
+	}
+	if q.free != 4 || len(q.sources) > 0 {
+		t.Errorf("%d bytes are free at the end, and there are %d sources", q.free, len(q.sources))
 	}
 }
