@@ -22,9 +22,9 @@ type Budget struct {
 	Each, PerByte int
 	// Total is for all connections that aren't trusted.
 	Total int
-	// Once a connection has sent something, it costs an extra Begun, plus an extra Parsed for each byte. These extras don't count against
-	// the host, which may just have long certificates.
-	Begun, Parsed int
+	// Once a connection has sent something, it costs an extra Begun, plus an extra Parsed for each byte, but at least Reserved in all. These
+	// extras don't count against the host, which may just have long certificates.
+	Begun, Parsed, Reserved int
 	// Longest limits how many bytes a client can send before it's trusted. 0 means no limit.
 	Longest int
 	// New connections wait while there are Crowd others that are recent or making progress; 0 means they never wait. Otherwise, slow clients
@@ -244,13 +244,14 @@ func (c *conn) CloseWrite() error {
 
 // count charges for bytes that were read. It must be called with the lock.
 func (c *conn) count(n int) {
+	if n == 0 {
+		return
+	}
 	l := c.of
 	l.charge(c, n*l.budget.PerByte)
-	extra := n * l.budget.Parsed
-	if c.read == 0 && n > 0 {
-		extra += l.budget.Begun
-	}
-	c.read, c.extra, l.used = c.read+n, c.extra+extra, l.used+extra
+	c.read += n
+	extra := max(l.budget.Reserved, l.budget.Begun+c.read*l.budget.Parsed)
+	c.extra, l.used = extra, l.used+extra-c.extra
 }
 
 // Close implements net.Conn. It doesn't wait. If the client has yet to take much of what was written, the socket stays open and counts toward the

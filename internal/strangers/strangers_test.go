@@ -153,3 +153,23 @@ func TestCrowdGetsTimeToFinish(t *testing.T) {
 		connect(patience - progress)
 	})
 }
+
+// The header of a TLS record has five bytes, and makes the server reserve room for the whole record.
+func TestAnnouncedRecordsCount(t *testing.T) {
+	t.Parallel()
+	const total, record = 1 << 20, 18 << 10
+	p := &pipes{}
+	l := Limit(p, Handshakes(total))
+	for range total / record {
+		client, server := net.Pipe()
+		p.next = from{server, "10.0.0.1"}
+		go func() { _, _ = client.Write([]byte{22, 3, 1, record >> 8, 0}) }()
+		c, _ := l.Accept()
+		t.Cleanup(func() { c.Close() })
+		_, _ = io.ReadFull(c, make([]byte, 5))
+		EndPacing(c)
+	}
+	if open := l.conns.Len(); open*(l.budget.Each+record) > total {
+		t.Errorf("%d connections are open", open)
+	}
+}
