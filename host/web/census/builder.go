@@ -72,11 +72,8 @@ func (b *builder) step(now time.Time, state *master.State, changes []master.Chan
 		case master.AgentChange:
 			b.refreshAgent(cmp.Or(c.Old, c.New).ID)
 		case master.FrameworkChange:
-			if f := c.New; f == nil {
-				delete(b.owners, c.Old.ID)
-			} else if c.Old == nil || !bytes.Equal(c.Old.Encoded, f.Encoded) {
-				b.owners[f.ID] = &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}
-				b.outdated[f.ID] = true
+			if c.Old == nil || c.New == nil || !bytes.Equal(c.Old.Encoded, c.New.Encoded) {
+				b.setOwner(cmp.Or(c.New, c.Old).ID, c.New)
 			}
 		}
 	}
@@ -109,6 +106,19 @@ func merged(changes []master.Change) []master.Change {
 		}
 	}
 	return slices.DeleteFunc(changes, func(c master.Change) bool { return c == nil })
+}
+
+// setOwner replaces the description of a framework, or removes it if f is nil.
+func (b *builder) setOwner(id string, f *master.Framework) {
+	if old := b.owners[id]; old != nil {
+		b.changes = append(b.changes, change{oldOwner: old})
+	}
+	if f == nil {
+		delete(b.owners, id)
+		return
+	}
+	b.owners[id] = &master.Framework{ID: id, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}
+	b.outdated[id] = true
 }
 
 // refreshOwners takes little time on average, even if a framework with many tasks keeps changing its description.

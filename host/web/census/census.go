@@ -31,14 +31,26 @@ type Census struct {
 	past   []span
 }
 
-// change replaces a task or an agent. The old or the new one may be nil.
+// change replaces a task or an agent. The old or the new one may be nil. A change with oldOwner only counts the memory of a framework's
+// previous description, which the changes of its tasks keep alive.
 type change struct {
 	oldTask, task   *Task
 	oldAgent, agent *Agent
+	oldOwner        *master.Framework
 }
 
 // Size implements feed.Change.
-func (c change) Size() int { return span{task: c.oldTask, agent: c.oldAgent}.size() }
+func (c change) Size() int {
+	return span{task: c.oldTask, agent: c.oldAgent}.size() + ownerSize(c.oldOwner)
+}
+
+// ownerSize returns roughly how many bytes a task's Owner keeps in memory. It may be nil.
+func ownerSize(f *master.Framework) int {
+	if f == nil {
+		return 0
+	}
+	return 2*len(f.Encoded) + 16*len(f.Roles)
+}
 
 func all[T any](tree *btree.BTreeG[T]) iter.Seq[T] {
 	return func(yield func(T) bool) { tree.Ascend(yield) }

@@ -62,7 +62,7 @@ func (h *history) charge(s span, times int) {
 	}
 	before := len(h.owners)
 	count(h.owners, s.task.Owner, times)
-	h.bytes += (len(h.owners) - before) * (2*len(s.task.Owner.Encoded) + 16*len(s.task.Owner.Roles))
+	h.bytes += (len(h.owners) - before) * ownerSize(s.task.Owner)
 }
 
 // trim forgets the oldest spans if there are too many, and reports whether it did. It has to copy the rest, so it

@@ -115,7 +115,7 @@ func (x *Index) viewed() bool {
 	return len(x.sights) > 0
 }
 
-// pause wakes those who wait for Next, forgets unused sights, and waits. It returns false if ctx has ended.
+// pause wakes those who wait for Next, forgets unused sights, updates those that lag, and waits. It returns false if ctx has ended.
 func (x *Index) pause(ctx context.Context) bool {
 	x.mu.Lock()
 	close(x.next)
@@ -124,6 +124,8 @@ func (x *Index) pause(ctx context.Context) bool {
 		if time.Since(s.wanted) > keepSight {
 			s.sub.Close()
 			delete(x.sights, key)
+		} else {
+			s.keepUp(ctx)
 		}
 	}
 	x.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/api/feed"
@@ -29,11 +30,14 @@ type Sight struct {
 	// Agents counts the agents by Status, and Attributes by the names of their attributes.
 	Agents, Attributes map[string]int
 
-	wanted time.Time // guarded by the Index
-	sub    *feed.Subscription[Census, change]
+	wanted   time.Time // guarded by the Index
+	upToDate time.Time // guarded by the Index
+	sub      *feed.Subscription[Census, change]
+	updating atomic.Bool // see keepUp
 
 	mu         sync.Mutex
 	may        *permissions
+	filled     bool
 	tasks      map[*Task]struct{}
 	taskLists  lists[*Task]
 	agentLists lists[*Agent]
@@ -41,7 +45,8 @@ type Sight struct {
 
 func newSight(p *permissions, sub *feed.Subscription[Census, change]) *Sight {
 	return &Sight{
-		may: p, sub: sub, tasks: map[*Task]struct{}{}, Tasks: Tally{ByStatus: map[string]int{}}, TasksOf: map[string]Tally{},
+		may: p, sub: sub, upToDate: time.Now(),
+		tasks: map[*Task]struct{}{}, Tasks: Tally{ByStatus: map[string]int{}}, TasksOf: map[string]Tally{},
 		UsageOf: map[string]Usage{}, Agents: map[string]int{}, Attributes: map[string]int{},
 	}
 }
@@ -55,8 +60,9 @@ func (s *Sight) Read(ctx context.Context, read func()) error {
 	if err != nil {
 		return cmp.Or(s.may.err(), err)
 	}
-	first := s.Census == nil
-	if s.Census = c; first {
+	defer func() { s.Census = nil }() // there may be no next reader, and the state would stay in memory
+	if s.Census = c; !s.filled {
+		s.filled = true
 		s.fill(ctx)
 	} else if len(changes) > 0 {
 		s.apply(ctx, changes)
@@ -66,6 +72,29 @@ func (s *Sight) Read(ctx context.Context, read func()) error {
 		s.sub.Close()
 	}
 	return s.may.err()
+}
+
+// Changes wait for a Sight's next reader until they have maxLag bytes, but not for longer than maxWait. Their sizes are only estimates: an
+// agent's leaves out what its frameworks use and are offered, which can be hundreds of kilobytes.
+const (
+	maxLag  = 4 << 20
+	maxWait = time.Second
+)
+
+// keepUp updates the Sight in the background if it lags. A page can keep its Sight without ever reading it, and the changes that wait
+// keep old tasks and frameworks in memory. The caller holds the Index's lock.
+func (s *Sight) keepUp(ctx context.Context) {
+	bytes, changes := s.sub.Behind()
+	if changes == 0 {
+		s.upToDate = time.Now()
+	}
+	if (bytes > maxLag || time.Since(s.upToDate) > maxWait) && s.updating.CompareAndSwap(false, true) {
+		s.upToDate = time.Now()
+		go func() {
+			defer s.updating.Store(false)
+			_ = s.Read(ctx, func() {}) // the next reader gets the error, too
+		}()
+	}
 }
 
 // Behind reports whether the Sight has missed changes, so that Read would fail. It may be called at any time.
