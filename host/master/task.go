@@ -3,10 +3,12 @@ package master
 import (
 	"encoding/binary"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"math"
 	"time"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -93,6 +95,22 @@ func (t *Task) EncodedStatuses(yield func([]byte) bool) {
 			return
 		}
 	}
+}
+
+// FirstTimestamp returns the timestamp of the first of Statuses, and whether there is a status. It decodes nothing, so it's fast even
+// for statuses with many labels.
+func (t *Task) FirstTimestamp() (seconds float64, ok bool) {
+	const timestampField = 6
+	if len(t.statuses) == 0 {
+		return 0, false
+	}
+	first, _ := nextStatus(t.statuses)
+	for f := range fieldsOf(first) {
+		if f.number == timestampField && f.kind == protowire.Fixed64Type {
+			seconds = math.Float64frombits(binary.LittleEndian.Uint64(f.value))
+		}
+	}
+	return seconds, true
 }
 
 // Caption returns the task's name and its first labels as key-value pairs, up to the given number. The results are slices of Encoded, so

@@ -1,70 +1,116 @@
 package endpoint
 
 import (
+	"context"
 	"net/http"
 	"runtime"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 const (
-	// unpaced is how many bytes of a response are created before it has to take turns.
+	// unpaced is how many bytes of a response are created before it has to take turns with those of other principals.
 	unpaced = 1 << 20
-	// maxTurnWait limits the wait for a turn, because whoever has it may be waiting for the authorizer.
-	maxTurnWait = 50 * time.Millisecond
+	// These limit the wait for a turn, because whoever has it may be waiting for the authorizer. The longer one is for the principal's own
+	// responses.
+	maxTurnWait    = 50 * time.Millisecond
+	maxOwnTurnWait = time.Second
 )
 
-// Pacer keeps long responses to half of the CPUs, where they take turns piece by piece. While all CPUs are busy, Go looks at the
-// network only every 10 ms, and each step of a launch would wait that long. A response that waits for its client has no turn.
-type Pacer chan struct{}
-
-// NewPacer returns a Pacer.
-func NewPacer() Pacer { return make(Pacer, max(1, runtime.GOMAXPROCS(0)/2)) }
-
-// Pace returns a writer for a response that may be long. Call done at its end.
-func (p Pacer) Pace(w http.ResponseWriter) (_ http.ResponseWriter, done func()) {
-	paced := &pacedWriter{ResponseWriter: w, pacer: p}
-	return paced, paced.release
+// Pacer keeps all long responses to half of the CPUs, where they take turns piece by piece. It does the same for each principal's responses,
+// however short: they may take much work, too. While all CPUs are busy, Go looks at the network only every 10 ms, and each step of a launch
+// would wait that long. A response that waits for its client has no turn.
+type Pacer struct {
+	long chan struct{}
+	own  turn.Lines
 }
 
-type pacedWriter struct {
+// NewPacer returns a Pacer.
+func NewPacer() *Pacer { return &Pacer{long: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))} }
+
+// Pace returns a writer for a response to who. Callers without a name wait for each other only if their responses are long.
+func (p *Pacer) Pace(w http.ResponseWriter, who access.Principal) *PacedWriter {
+	return &PacedWriter{ResponseWriter: w, pacer: p, principal: who.Name}
+}
+
+// PacedWriter is a response that takes turns between Begin and End.
+type PacedWriter struct {
 	http.ResponseWriter
 
-	pacer   Pacer
-	created int
-	holds   bool
+	pacer     *Pacer
+	principal string
+	begun     bool
+	created   int
+	holds     bool   // a turn among the long responses
+	leaveOwn  func() // nil unless it has a turn among those of its principal
+}
+
+// Begin waits for the first turn.
+func (w *PacedWriter) Begin() {
+	w.begun = true
+	w.progress(0)
+}
+
+// End ends the last turn. It may be called more than once.
+func (w *PacedWriter) End() {
+	w.begun = false
+	w.release()
 }
 
 // Write implements io.Writer.
-func (w *pacedWriter) Write(p []byte) (int, error) {
+func (w *PacedWriter) Write(p []byte) (int, error) {
 	w.release()
 	defer w.progress(len(p))
 	return w.ResponseWriter.Write(p)
 }
 
+// FlushError is for http.ResponseController.
+func (w *PacedWriter) FlushError() error {
+	w.release()
+	defer w.progress(0)
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// Unwrap is for http.ResponseController.
+func (w *PacedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
 // progress ends a turn in which n bytes were created, and waits for the next one.
-func (w *pacedWriter) progress(n int) {
+func (w *PacedWriter) progress(n int) {
+	if w.release(); !w.begun {
+		return
+	}
+	if w.principal != "" {
+		ctx, cancel := context.WithTimeout(context.Background(), maxOwnTurnWait)
+		w.leaveOwn, _ = w.pacer.own.Take(ctx, w.principal, cap(w.pacer.long))
+		cancel()
+	}
 	if w.created += n; w.created < unpaced {
 		return
 	}
-	w.release()
 	runtime.Gosched()
 	select {
-	case w.pacer <- struct{}{}:
+	case w.pacer.long <- struct{}{}:
 		w.holds = true
 	case <-time.After(maxTurnWait):
 	}
 }
 
-func (w *pacedWriter) release() {
+func (w *PacedWriter) release() {
 	if w.holds {
 		w.holds = false
-		<-w.pacer
+		<-w.pacer.long
+	}
+	if w.leaveOwn != nil {
+		w.leaveOwn()
+		w.leaveOwn = nil
 	}
 }
 
 // progressOf returns the function to call for bytes that were created for w, but not written.
 func progressOf(w http.ResponseWriter) func(int) {
-	if paced, ok := w.(*pacedWriter); ok {
+	if paced, ok := w.(*PacedWriter); ok {
 		return paced.progress
 	}
 	return func(int) {}

@@ -36,7 +36,7 @@ func LargeRecord(w http.ResponseWriter, media Media, head proto.Message, part Pa
 // measure returns the length of a message with the part, and a function that writes exactly that much or fails.
 func (p Part) measure(media Media, head proto.Message, failed func() error, progress func(int)) (int, func(io.Writer) error, error) {
 	if media == JSON {
-		return p.measureJSON(head, failed)
+		return p.measureJSON(head, failed, progress)
 	}
 	start, err := proto.Marshal(head)
 	if err != nil {
@@ -50,9 +50,9 @@ func (p Part) measure(media Media, head proto.Message, failed func() error, prog
 	}, errors.Join(err, failed())
 }
 
-func (p Part) measureJSON(head proto.Message, failed func() error) (int, func(io.Writer) error, error) {
+func (p Part) measureJSON(head proto.Message, failed func() error, progress func(int)) (int, func(io.Writer) error, error) {
 	kept := &bytes.Buffer{}
-	first := &countingWriter{w: kept, most: maxKept}
+	first := &countingWriter{w: kept, most: maxKept, progress: progress}
 	err := p.writeJSON(first, head, failed)
 	length := first.n
 	if length > maxKept {
@@ -75,10 +75,15 @@ func (p Part) measureJSON(head proto.Message, failed func() error) (int, func(io
 type countingWriter struct {
 	w       io.Writer
 	n, most int
+	// progress may be nil; see progressOf.
+	progress func(bytes int)
 }
 
 // Write implements io.Writer.
 func (c *countingWriter) Write(p []byte) (int, error) {
+	if c.progress != nil {
+		c.progress(len(p))
+	}
 	if c.n += len(p); c.n > c.most {
 		return len(p), nil
 	}

@@ -41,8 +41,9 @@ func (r *Room) Make(ctx context.Context, size int) error {
 		return nil
 	}
 	if r.release == nil && r.err == nil {
-		if paced, ok := r.w.(*pacedWriter); ok {
+		if paced, ok := r.w.(*PacedWriter); ok {
 			paced.release() // the responses of others must not wait, too
+			defer paced.progress(0)
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()

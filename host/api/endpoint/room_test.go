@@ -14,8 +14,9 @@ func TestRoomIsForOneResponseOfEachPrincipal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const large = LargeObject + 1
-		turns, pacer := NewAllowance(1), make(Pacer, 1)
-		paced, _ := pacer.Pace(httptest.NewRecorder())
+		turns, pacer := NewAllowance(1), &Pacer{long: make(chan struct{}, 1)}
+		paced := pacer.Pace(httptest.NewRecorder(), access.Principal{})
+		paced.Begin()
 		room := func(who string) *Room { return turns.Room(access.Principal{Name: who}, paced) }
 		first := room("web")
 		for i, err := range []error{
@@ -31,7 +32,7 @@ func TestRoomIsForOneResponseOfEachPrincipal(t *testing.T) {
 		_, _ = paced.Write(make([]byte, unpaced))
 		waited := make(chan error)
 		go func() { waited <- room("web").Make(t.Context(), large) }()
-		if synctest.Wait(); len(pacer) != 0 {
+		if synctest.Wait(); len(pacer.long) != 0 {
 			t.Error("a response that waits keeps its turn for the CPU")
 		}
 		if first.Leave(); <-waited != nil {

@@ -38,6 +38,8 @@ type Source[S any, C feed.Change] struct {
 	Feed *feed.Feed[S, C]
 	// Snapshot returns the field get_state. failed reports whether parts of it were missing when it was written.
 	Snapshot func(ctx context.Context, state *S) (part endpoint.Part, failed func() error, err error)
+	// AfterSnapshot is called when the snapshot has been sent or has failed. It may be nil.
+	AfterSnapshot func()
 	// Room limits the snapshot's large objects. It may be nil. Serve calls Leave.
 	Room *endpoint.Room
 	// Select asks the authorizer which of the changes are visible now. The result must not keep the state in memory.
@@ -110,6 +112,9 @@ func (s *stream[S, C]) begin(ctx context.Context, state *S, end context.CancelCa
 	}
 	defer release()
 	defer context.AfterFunc(held, func() { end(context.Cause(held)) })()
+	if s.AfterSnapshot != nil {
+		defer s.AfterSnapshot()
+	}
 	part, failed, err := s.Snapshot(ctx, state)
 	if err != nil {
 		return endpoint.AccessError(err)

@@ -59,7 +59,7 @@ type Config struct {
 type Endpoints struct {
 	Config
 	calls []call
-	pacer endpoint.Pacer
+	pacer *endpoint.Pacer
 	// planning has an element while a change with a plan is being made.
 	planning chan struct{}
 	// downloads is for fileapi.Reader.
@@ -159,8 +159,8 @@ func (e *Endpoints) look(w http.ResponseWriter, r *http.Request, who access.Prin
 			return err
 		}
 		defer done()
-		paced, end := e.pacer.Pace(w)
-		defer end()
+		paced := e.pacer.Pace(w, who)
+		defer paced.End()
 		room := e.Large.Room(who, paced)
 		defer room.Leave()
 		defer events.DropIfBehind(r.Context(), w, who, room, e.Feed)()
@@ -173,6 +173,7 @@ func (e *Endpoints) look(w http.ResponseWriter, r *http.Request, who access.Prin
 			return endpoint.AccessError(err)
 		}
 		v.Room = room
+		paced.Begin()
 		return write(paced, v)
 	})
 }

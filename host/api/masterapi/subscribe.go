@@ -13,15 +13,17 @@ import (
 
 // subscribe answers SUBSCRIBE.
 func (e *Endpoints) subscribe(w http.ResponseWriter, r *http.Request, who access.Principal, media endpoint.Media) error {
-	room := e.Large.Room(who, w)
+	paced := e.pacer.Pace(w, who)
+	room := e.Large.Room(who, paced)
 	return events.Source[master.State, master.Change]{
-		Feed: e.Feed, Room: room,
+		Feed: e.Feed, Room: room, AfterSnapshot: paced.End,
 		Snapshot: func(ctx context.Context, s *master.State) (endpoint.Part, func() error, error) {
 			v, err := view.New(ctx, e.Control, who, s)
 			if err != nil {
 				return endpoint.Part{}, nil, err
 			}
 			v.Room = room
+			paced.Begin()
 			return listState(ctx, v), v.Err, nil
 		},
 		Select: func(ctx context.Context, s *master.State, changes []master.Change) ([]events.Pending, error) {
@@ -31,5 +33,5 @@ func (e *Endpoints) subscribe(w http.ResponseWriter, r *http.Request, who access
 			}
 			return v.Events(ctx, changes)
 		},
-	}.Serve(w, r, who, media, e.Subscribers)
+	}.Serve(paced, r, who, media, e.Subscribers)
 }

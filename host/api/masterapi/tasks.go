@@ -113,8 +113,8 @@ func (f *firstTasks) sorted() []*master.Task {
 
 // startOf returns the time of a task's first update, in seconds. It is infinite if there was none yet.
 func startOf(t *master.Task) float64 {
-	if all := t.Statuses(); len(all) > 0 {
-		return all[0].GetTimestamp()
+	if start, ok := t.FirstTimestamp(); ok {
+		return start
 	}
 	return math.Inf(1)
 }
