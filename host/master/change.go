@@ -119,11 +119,12 @@ func (c FrameworkChange) Size() int {
 // Owner implements Change.
 func (c FrameworkChange) Owner() string { return cmp.Or(c.Old, c.New).Principal }
 
-func sameMemory(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && &a[0] == &b[0] }
+func sameMemory[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
+// Even an equal copy of a description matters: a TaskChange can keep the old one in memory, and only this change counts that.
 func (c FrameworkChange) matters() bool {
-	return c.Old == nil || c.New == nil || c.Updated() ||
-		c.Old.Constraints != c.New.Constraints || !slices.Equal(c.Old.Suppressed, c.New.Suppressed)
+	return c.Old == nil || c.New == nil || c.Updated() || c.Old.Constraints != c.New.Constraints ||
+		!sameMemory(c.Old.Encoded, c.New.Encoded) || !sameMemory(c.Old.Suppressed, c.New.Suppressed)
 }
 
 // Updated reports whether a framework that stays in its list has another description or connection.

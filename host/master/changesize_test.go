@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 // A change counts what it keeps in memory. Otherwise a few calls of a large framework would end everybody's event streams.
@@ -22,5 +23,27 @@ func TestSuppressingIsASmallChange(t *testing.T) {
 	}
 	if size := (FrameworkChange{Old: old, New: &updated}).Size(); size < len(old.Encoded) || size > 5*len(old.Encoded) {
 		t.Errorf("replacing %d bytes counts as %d", len(old.Encoded), size)
+	}
+}
+
+// Changes of tasks keep their framework in memory, so each copy of its large parts must count, even if it's equal to the last.
+func TestEqualCopiesAreCounted(t *testing.T) {
+	t.Parallel()
+	r, info := newRig(t), framework("x", mesos.FrameworkInfo_Capability_MULTI_ROLE)
+	info.Roles = []string{"eng"}
+	stream, id := r.subscribe(info, "eng")
+	update := &scheduler.Call_UpdateFramework{FrameworkInfo: withID(info, id)}
+	for _, call := range []*scheduler.Call{
+		{Type: scheduler.Call_SUPPRESS.Enum()}, {Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update},
+	} {
+		for range 2 { // the second call changes nothing
+			before, _ := r.m.Changes()
+			r.call(id, stream, call)
+			after, changes := r.m.Changes()
+			old, now := before.Framework(id), after.Framework(id)
+			if copied := !sameMemory(old.Encoded, now.Encoded) || !sameMemory(old.Suppressed, now.Suppressed); copied && len(changes) == 0 {
+				t.Errorf("the copy that %s has made isn't counted", call.GetType())
+			}
+		}
 	}
 }
