@@ -157,10 +157,14 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// CloseWrite must only be called by net/http, which does so after it refuses a long request. net/http would then sleep with the request in
-// memory, even if the budget closes the connection. So CloseWrite does the waiting itself, and then panics with http.ErrAbortHandler.
+// CloseWrite ends one direction of a hijacked connection. Otherwise, it must only be called by net/http, which does so after it refuses a long
+// request. net/http would then sleep with the request in memory, even if the budget closes the connection. So CloseWrite does the waiting
+// itself, and then panics with http.ErrAbortHandler.
 func (c *Conn) CloseWrite() error {
 	if c.hijacked {
+		if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+			return half.CloseWrite()
+		}
 		return errors.ErrUnsupported
 	}
 	select {

@@ -10,16 +10,15 @@ import (
 )
 
 // These estimate the memory of a request in progress, in bytes. The proxy keeps a copy of the header, and the URL in several forms.
-const perRequest, perField, perByte = 80 << 10, 400, 4
+// Escaping can triple the length of a URL.
+const perRequest, perField, perByte, perURLByte = 80 << 10, 400, 4, 16
 
 func sizeOf(r *http.Request) int {
-	size := perRequest + perByte*(len(r.Method)+len(r.RequestURI)+len(r.Host))
-	for _, fields := range []http.Header{r.Header, r.Trailer} {
-		for name, values := range fields {
-			size += perField*max(1, len(values)) + perByte*len(name)
-			for _, v := range values {
-				size += perByte * len(v)
-			}
+	size := perRequest + perURLByte*len(r.RequestURI) + perByte*(len(r.Method)+len(r.Host))
+	for name, values := range r.Header {
+		size += perField*len(values) + perByte*len(name)
+		for _, v := range values {
+			size += perByte * len(v)
 		}
 	}
 	return size

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
@@ -13,11 +14,15 @@ import (
 // maxWaiting is how many new connections can wait for their turn.
 const maxWaiting = 4000
 
-// idle is the budget for connections without a request in progress. A header of short fields takes many times its length once it's parsed.
-var idle = strangers.Budget{Each: 32 << 10, PerByte: 48, Total: 128 << 20}
-
-// busyMemory is the budget for requests in progress, and maxHeader limits the header of each. Both are in bytes.
-const busyMemory, maxHeader = 128 << 20, 64 << 10
+// These are in bytes.
+const (
+	// busyMemory is the budget for requests in progress, and spareMemory is for all other connections.
+	busyMemory, spareMemory = 128 << 20, 64 << 20
+	maxHeader               = 64 << 10
+	// MemoryLimit is for debug.SetMemoryLimit. It's more than clients can keep in use, because the budgets overestimate. Without it, garbage
+	// would take as much again.
+	MemoryLimit = 160 << 20
+)
 
 type connKey struct{}
 
@@ -26,9 +31,7 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	busy := &requests{free: busyMemory, sources: map[string]*source{}}
 	server := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ConnState: turn.AfterRequest,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(strangers.ConnContext(ctx, c), connKey{}, c)
-		},
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			conn, _ := r.Context().Value(connKey{}).(net.Conn)
 			leave := busy.enter(conn, sizeOf(r))
@@ -42,9 +45,10 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 			h.ServeHTTP(w, r)
 		}),
 	}
+	httpconn.Configure(server)
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	l = turn.Listener{Listener: strangers.CloseAbandoned(strangers.ProxyQueue(l, func() int { return maxWaiting }))}
-	if err := server.Serve(strangers.Limit(l, idle)); ctx.Err() == nil {
+	if err := server.Serve(httpconn.Listener{Listener: httpconn.Spare(l, spareMemory, false)}); ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -43,7 +44,7 @@ func TestUnfinishedHeadersAreLimited(t *testing.T) {
 	inProgress, oldest := <-requests, send("")
 	_ = oldest.SetReadDeadline(time.Now().Add(9 * time.Second)) // before the server's own timeout
 	const length = maxHeader - 1<<10
-	for range idle.Total/idle.PerByte/length + 1 {
+	for range spareMemory/(3*length) + 1 {
 		send("GET / HTTP/1.1\r\nLong: " + strings.Repeat("a", length))
 	}
 	if _, err := oldest.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
@@ -61,21 +62,42 @@ func TestRequestsInProgressAreLimited(t *testing.T) {
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	})
-	status := func(fields int) int {
-		answer, err := http.ReadResponse(bufio.NewReader(send("GET / HTTP/1.1\r\nHost: web\r\n"+strings.Repeat("A:\r\n", fields)+"\r\n")), nil) //nolint:bodyclose // it has no end
+	status := func(length int) int {
+		answer, err := http.ReadResponse(bufio.NewReader(send("GET / HTTP/1.1\r\nHost: web\r\nLong: "+strings.Repeat("a", length)+"\r\n\r\n")), nil) //nolint:bodyclose // it has no end
 		if err != nil {
 			t.Fatal(err)
 		}
 		return answer.StatusCode
 	}
-	const fields = 10_000
-	if got := status(2 * fields); got != http.StatusRequestHeaderFieldsTooLarge {
+	const length = 60_000
+	if got := status(2 * length); got != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("a long header gets status %d", got)
 	}
-	for n := 0; status(fields) != http.StatusServiceUnavailable; n++ {
-		if n > busyMemory/(perField*fields) {
+	for n := 0; status(length) != http.StatusServiceUnavailable; n++ {
+		if n > busyMemory/(perByte*length) {
 			t.Fatalf("%d large requests are in progress", n)
 		}
+	}
+}
+
+// A header of short fields takes many times its length once it's parsed, even if the request is then refused.
+func TestHeaderLinesAreLimited(t *testing.T) {
+	t.Parallel()
+	send := serve(t, func(http.ResponseWriter, *http.Request) {})
+	for fields, want := range map[int]bool{190: true, 9000: false} {
+		answer, _ := io.ReadAll(send("GET / HTTP/1.0\r\n" + strings.Repeat("A:\r\n", fields) + "\r\n"))
+		if served := strings.Contains(string(answer), "200 OK"); served != want {
+			t.Errorf("a request with %d fields gets %q", fields, answer)
+		}
+	}
+}
+
+func TestLongURLsCountInEscapedForm(t *testing.T) {
+	t.Parallel()
+	const length = 60_000
+	r := httptest.NewRequest(http.MethodGet, "/"+strings.Repeat("\x80", length), nil)
+	if size, kept := sizeOf(r)-perRequest, len(r.RequestURI)+len(r.URL.Path)+len(r.URL.RequestURI()); size < kept {
+		t.Errorf("a URL that takes %d bytes counts as %d", kept, size)
 	}
 }
 

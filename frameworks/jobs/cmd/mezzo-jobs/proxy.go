@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
+	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +24,9 @@ func (a *app) newProxy() *cobra.Command {
 			handler, err := balancer.New(ctx, a.client, args[0], port)
 			if err != nil {
 				return err
+			}
+			if os.Getenv("GOMEMLIMIT") == "" {
+				debug.SetMemoryLimit(balancer.MemoryLimit)
 			}
 			say("%s is at http://%s", args[0], l.Addr())
 			return balancer.Serve(ctx, l, handler)
