@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
@@ -68,18 +69,38 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("no instance with this port is ready")
 	}
 	r.URL.Scheme, r.URL.Host = "http", targets[b.turn.Add(1)%uint64(len(targets))]
-	return b.transport.RoundTrip(r)
+	return b.transport.RoundTrip(r.WithContext(context.WithValue(r.Context(), requestKey{}, r.Context())))
 }
+
+// requestKey is for the context of the request that a connection is dialed for. The transport passes on only its values.
+type requestKey struct{}
 
 // dial returns a connection that is reset when it's closed. Otherwise, it would keep its port for a minute, and a client that has 500 connections
 // closed each second would leave no ports for others.
+//
+// It gives up when the request ends. While an instance is too busy to accept connections, clients that hang up could otherwise leave any
+// number of attempts behind, each with a port and a request's header.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, address)
+	if request, ok := ctx.Value(requestKey{}).(context.Context); ok {
+		ctx = request
+	}
+	conn, err := dialer().DialContext(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // fails only if the connection is gone
 		return upstream{tcp}, nil
 	}
 	return conn, err
+}
+
+// dialer asks for the reset before it connects, because a connection may already be open when dialing is canceled.
+func dialer() *net.Dialer {
+	return &net.Dialer{Timeout: 10 * time.Second, Control: func(_, _ string, socket syscall.RawConn) error {
+		return socket.Control(func(fd uintptr) { dontLinger(syscall.SetsockoptLinger, fd) })
+	}}
+}
+
+// dontLinger is generic because a socket has another type on Windows.
+func dontLinger[Socket ~int | ~uintptr](set func(Socket, int, int, *syscall.Linger) error, fd uintptr) {
+	_ = set(Socket(fd), syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}) // the connection works without it
 }
 
 // upstream is a connection to an instance.

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // After an upgrade, httputil.ReverseProxy ends the whole tunnel unless it can close only one direction.
@@ -60,5 +62,22 @@ func TestConnectionsToInstancesAreReset(t *testing.T) {
 		if instance.Close(); got != int64(sent) || errors.Is(err, syscall.ECONNRESET) == tunnel {
 			t.Errorf("tunnel is %t: the instance got %d of %d bytes, and then %v", tunnel, got, sent, err)
 		}
+	}
+}
+
+// If dialing is canceled just as it succeeds, the dialer closes the connection itself.
+func TestCanceledConnectionsAreReset(t *testing.T) {
+	t.Parallel()
+	d, linger := dialer(), &unix.Linger{}
+	control := d.Control
+	d.Control = func(network, address string, socket syscall.RawConn) error {
+		if control != nil {
+			_ = control(network, address, socket)
+		}
+		_ = socket.Control(func(fd uintptr) { linger, _ = unix.GetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER) })
+		return errors.New("don't connect")
+	}
+	if _, _ = d.Dial("tcp", "127.0.0.1:1"); *linger != (unix.Linger{Onoff: 1}) {
+		t.Errorf("before the socket connects, SO_LINGER is %+v", *linger)
 	}
 }
