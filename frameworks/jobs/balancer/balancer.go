@@ -4,6 +4,7 @@ package balancer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
@@ -37,7 +40,19 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	b := &balancer{port: port, transport: http.Transport{DialContext: dial, IdleConnTimeout: time.Minute}}
 	b.use(s)
 	go b.follow(ctx, c, name, s.Tag)
-	return &httputil.ReverseProxy{Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded}, nil
+	return &httputil.ReverseProxy{Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded, ErrorHandler: badGateway(slog.Default())}, nil
+}
+
+// badGateway returns a handler for requests that have failed. Any client can make them fail, and put its own text into the error. So it
+// logs only the start of an error, once a second.
+func badGateway(log *slog.Logger) func(http.ResponseWriter, *http.Request, error) {
+	warning := &rate.Sometimes{Interval: time.Second}
+	return func(w http.ResponseWriter, r *http.Request, err error) {
+		if r.Context().Err() == nil {
+			warning.Do(func() { log.Warn("request failed", "error", fmt.Sprintf("%.200s", err)) })
+		}
+		w.WriteHeader(http.StatusBadGateway)
+	}
 }
 
 func (b *balancer) follow(ctx context.Context, c *api.Client, name, tag string) {

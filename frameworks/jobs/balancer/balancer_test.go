@@ -3,10 +3,13 @@ package balancer
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 func TestDialingEndsWithTheRequest(t *testing.T) {
@@ -27,4 +30,21 @@ func TestDialingEndsWithTheRequest(t *testing.T) {
 	if err := <-dialed; !errors.Is(err, context.Canceled) {
 		t.Errorf("after the client has hung up, dialing ends with %v", err)
 	}
+}
+
+func TestClientsCantFloodTheLog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		fail := badGateway(slog.New(slog.NewTextHandler(&log, nil)))
+		for range 100 {
+			w := httptest.NewRecorder()
+			if fail(w, httptest.NewRequest(http.MethodGet, "/", nil), errors.New(strings.Repeat("a", maxHeader))); w.Code != http.StatusBadGateway {
+				t.Fatalf("the status is %d", w.Code)
+			}
+		}
+		if log.Len() == 0 || log.Len() > 1000 {
+			t.Errorf("the log has %d bytes", log.Len())
+		}
+	})
 }
