@@ -23,11 +23,21 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
+// A tunnel that its client ends keeps a port for a minute. These limit such ends, so that most of Linux's 28,000 ports stay free.
+const halfClosesPerSecond, halfCloseBurst = 100, 2000
+
 type balancer struct {
-	port      string
-	targets   atomic.Pointer[[]string]
-	turn      atomic.Uint64
-	transport http.Transport
+	port       string
+	targets    atomic.Pointer[[]string]
+	turn       atomic.Uint64
+	transport  http.Transport
+	halfCloses *rate.Limiter
+}
+
+func newBalancer(port string) *balancer {
+	b := &balancer{port: port, halfCloses: rate.NewLimiter(halfClosesPerSecond, halfCloseBurst)}
+	b.transport.DialContext, b.transport.IdleConnTimeout = b.dial, time.Minute
+	return b
 }
 
 // New returns a handler that sends each request to the next instance of a job, and never to a second one. It follows changes until
@@ -37,7 +47,7 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	if err != nil {
 		return nil, err
 	}
-	b := &balancer{port: port, transport: http.Transport{DialContext: dial, IdleConnTimeout: time.Minute}}
+	b := newBalancer(port)
 	b.use(s)
 	go b.follow(ctx, c, name, s.Tag)
 	return &httputil.ReverseProxy{Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded, ErrorHandler: badGateway(slog.Default())}, nil
@@ -95,13 +105,13 @@ type requestKey struct{}
 //
 // It gives up when the request ends. While an instance is too busy to accept connections, clients that hang up could otherwise leave any
 // number of attempts behind, each with a port and a request's header.
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (b *balancer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if request, ok := ctx.Value(requestKey{}).(context.Context); ok {
 		ctx = request
 	}
 	conn, err := dialer().DialContext(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		return upstream{tcp}, nil
+		return upstream{tcp, b.halfCloses}, nil
 	}
 	return conn, err
 }
@@ -119,7 +129,17 @@ func dontLinger[Socket ~int | ~uintptr](set func(Socket, int, int, *syscall.Ling
 }
 
 // upstream is a connection to an instance.
-type upstream struct{ *net.TCPConn }
+type upstream struct {
+	*net.TCPConn
 
-// CloseWrite passes on the end of a tunnel. A reset would then drop the data that is still on its way.
-func (c upstream) CloseWrite() error { return errors.Join(c.SetLinger(-1), c.TCPConn.CloseWrite()) }
+	halfCloses *rate.Limiter
+}
+
+// CloseWrite passes on the end of a tunnel. A reset would then drop the data that is still on its way. After an error, the proxy resets
+// the tunnel anyway.
+func (c upstream) CloseWrite() error {
+	if !c.halfCloses.Allow() {
+		return errors.New("too many tunnels have just ended")
+	}
+	return errors.Join(c.SetLinger(-1), c.TCPConn.CloseWrite())
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestDialingEndsWithTheRequest(t *testing.T) {
@@ -18,11 +19,11 @@ func TestDialingEndsWithTheRequest(t *testing.T) {
 	defer instance.Close()
 	request, hangUp := context.WithCancel(t.Context())
 	defer hangUp()
-	b, dialed := &balancer{}, make(chan error, 1)
+	b, dialed := newBalancer(""), make(chan error, 1)
 	b.targets.Store(&[]string{instance.Listener.Addr().String()})
 	b.transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		hangUp()
-		conn, err := dial(ctx, network, address)
+		conn, err := b.dial(ctx, network, address)
 		dialed <- err
 		return conn, err
 	}
@@ -30,6 +31,27 @@ func TestDialingEndsWithTheRequest(t *testing.T) {
 	if err := <-dialed; !errors.Is(err, context.Canceled) {
 		t.Errorf("after the client has hung up, dialing ends with %v", err)
 	}
+}
+
+func TestEndedTunnelsCantUseUpThePorts(t *testing.T) {
+	t.Parallel()
+	instance := httptest.NewServer(http.NotFoundHandler())
+	defer instance.Close()
+	synctest.Test(t, func(t *testing.T) { // time stands still
+		b := newBalancer("")
+		b.halfCloses.AllowN(time.Now(), halfCloseBurst-1)
+		for _, allowed := range []bool{true, false} {
+			conn, err := b.dial(t.Context(), "tcp", instance.Listener.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			half, _ := conn.(upstream)
+			if err := half.CloseWrite(); (err == nil) != allowed {
+				t.Errorf("allowed is %t, but CloseWrite returns %v", allowed, err)
+			}
+			conn.Close()
+		}
+	})
 }
 
 func TestClientsCantFloodTheLog(t *testing.T) {

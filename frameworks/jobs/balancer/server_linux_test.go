@@ -43,7 +43,7 @@ func TestConnectionsToInstancesAreReset(t *testing.T) {
 	}
 	defer l.Close()
 	for _, tunnel := range []bool{false, true} {
-		conn, err := dial(t.Context(), "tcp", l.Addr().String())
+		conn, err := newBalancer("").dial(t.Context(), "tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
