@@ -118,13 +118,14 @@ func (m *Manager) Close() {
 	}
 }
 
-// start runs a storage provider, and starts it again after errors.
+// start runs a storage provider, and starts it again after errors. The pause grows only while the provider can't start. A tenant can make
+// one that has started fail, for example by filling the disk, and others' launches fail during the pause.
 func (m *Manager) start(c *configured) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.running.Go(func() {
 		for pause := (backoff.Backoff{First: time.Second, Last: time.Minute}); ctx.Err() == nil; _ = pause.Wait(ctx) {
-			if err := m.runStorage(ctx, c.info); ctx.Err() == nil {
+			if err := m.runStorage(ctx, c.info, pause.Reset); ctx.Err() == nil {
 				m.Log.Error("storage provider failed; starting it again", "name", c.info.GetName(), "error", err)
 			}
 		}

@@ -77,8 +77,8 @@ func (s *storage) save() (err error) {
 	return s.m.states.Save(stateFolder, s.id(), s.state)
 }
 
-// runStorage runs a storage provider until ctx ends, or it can't continue.
-func (m *Manager) runStorage(ctx context.Context, info *mesos.ResourceProviderInfo) error {
+// runStorage runs a storage provider until ctx ends, or it can't continue. It calls started once it has its state and its driver.
+func (m *Manager) runStorage(ctx context.Context, info *mesos.ResourceProviderInfo, started func()) error {
 	sub, err := m.subscribe(info)
 	if err != nil {
 		return err
@@ -93,6 +93,7 @@ func (m *Manager) runStorage(ctx context.Context, info *mesos.ResourceProviderIn
 		return err
 	}
 	s.disks = countedDisks{disks, m.countersOf(s.id())}
+	started()
 	return s.serve(ctx)
 }
 
