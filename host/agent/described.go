@@ -44,6 +44,8 @@ type described struct {
 	sized  sizing          // what its container has
 	sizing *sizing         // what a Resize has asked for; nil if none is under way
 
+	attempted resource.Resources // by the last Resize that has failed
+
 	ofTasks resource.Resources // what its tasks add to its container; see count
 	beyond  map[string]float64 // see beyondRequests; nil after a change
 	checked sizing             // see hasMappedPorts

@@ -168,7 +168,7 @@ func (a *Agent) resize(e *executor) (right bool) {
 	switch {
 	case e.lacksGPUsOrPorts(want):
 		a.evict(e, lostGPUsOrPorts)
-	case e.sizing != nil || failed && len(e.queue) == 0:
+	case e.sizing != nil || failed && e.awaitsRetry(want):
 	case e.sized.equal(want):
 		return true
 	case want.resources.Amount("mem") > e.sized.resources.Amount("mem") && a.holdBack(e):
@@ -180,20 +180,23 @@ func (a *Agent) resize(e *executor) (right bool) {
 	return false
 }
 
+// awaitsRetry reports whether an executor whose Resize has failed can wait for the next attempt. A failed Resize may still have raised its
+// limits, and a tenant can make one fail at will. So it can't wait if it has lost resources since, unless they already count as kept.
+func (e *executor) awaitsRetry(want sizing) bool {
+	return len(e.queue) == 0 && (e.overdrawn || want.resources.Contains(e.attempted))
+}
+
 // newVolumes returns the persistent volumes that the Resize under way adds to an executor.
 func (e *executor) newVolumes() resource.Resources {
 	return e.sizing.resources.PersistentVolumes().Minus(e.sized.resources)
 }
 
-// hurryResize keeps a Resize from waiting for new volumes while the executor has resources of ended tasks. A tenant can make a volume wait
-// for as long as it likes, and others get those resources in the meantime.
+// hurryResize keeps a Resize from waiting for volumes once it includes the resources of ended tasks. A tenant can make even a volume that
+// its executor already has wait for as long as it likes, and others get those resources in the meantime.
 func (a *Agent) hurryResize(e *executor, want sizing) {
-	if e.sizing == nil || e.sizing.hurried || e.newVolumes().IsEmpty() {
-		return
-	}
-	had := e.sized.resources.Minus(e.sized.resources.PersistentVolumes()) // empty after a failure, but granted is still known
-	if !want.resources.Contains(e.sizing.resources) || !want.resources.Contains(had) || e.granted > e.ofTasks.Amount("mem") {
-		e.sizing.hurried = true
+	s := e.sizing
+	if s != nil && !s.hurried && !s.resources.PersistentVolumes().IsEmpty() && !want.resources.Contains(s.resources) {
+		s.hurried = true
 		a.emit(HurryResize{Container: e.container.id})
 	}
 }
@@ -228,7 +231,7 @@ func (a *Agent) resized(ev Resized) {
 		return
 	}
 	a.log(slog.LevelWarn, "container not resized", slog.String("container", c.id), slog.String("error", ev.Err))
-	e.sized = sizing{}
+	e.sized, e.attempted = sizing{}, e.sized.resources
 	wait := resizeRetry
 	if ev.Overdrawn {
 		wait = e.memoryGrace.end - a.now.Mono

@@ -119,22 +119,36 @@ func TestWaitForVolumeKeepsNoResources(t *testing.T) {
 		r.report(c, 1, mesos.TaskState_TASK_FINISHED, nil)
 		r.expectResizing("the first task's end", "hurry")
 		r.step(Resized{Container: c, Hurried: true})
-		r.expectResizing("the old size is set", "resize hurry")
-		r.step(Resized{Container: c, Hurried: true})
-		r.expectResizing("the new size is set", "resize")
+		r.expectResizing("the old size is set", "resize")
 		if r.step(Resized{Container: c}); len(r.a.frameworks["f1"].current["e"].queue) > 0 || terminal(r.a.frameworks["f1"].tasks["t2"].state) {
 			t.Error("the executor doesn't get the second task")
 		}
 	}
 }
 
-// After a failure, the agent doesn't know the container's size.
-func TestWaitForVolumeAfterFailedResize(t *testing.T) {
+// An executor can also make a Resize wait for a volume that it already has, by keeping its sandbox locked.
+func TestWaitForOwnVolumeKeepsNoResources(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	c := r.runExecutor(inEng(t, "mem:1024"))
-	r.report(c, 1, mesos.TaskState_TASK_FINISHED, nil)
-	r.step(Resized{Container: c, Err: "no", Overdrawn: true})
 	r.say(inExecutor("t2", false, r.withVolume(t)))
-	r.expectResizing("the launch", "resize hurry")
+	r.step(Resized{Container: c})
+	r.say(inExecutor("t3", false, inEng(t, "cpus:1")))
+	r.expectResizing("the launch", "resize")
+	r.report(c, 1, mesos.TaskState_TASK_FINISHED, nil)
+	r.expectResizing("the first task's end", "hurry")
+}
+
+// A Resize that fails can still raise the limits. They must fall again when the new task is refused, but other failures get a pause.
+func TestRefusedTaskLeavesNoResources(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor(inEng(t, "cpus:1"))
+	r.say(inExecutor("t2", false, inEng(t, "mem:1024")))
+	r.step(Resized{Container: c, Err: "the path is blocked"})
+	r.expectResizing("the task is refused", "resize")
+	r.step(Resized{Container: c, Err: "the path is blocked"})
+	r.expectResizing("the second failure", "")
+	r.report(c, 1, mesos.TaskState_TASK_FINISHED, nil)
+	r.expectResizing("the first task's end", "resize")
 }

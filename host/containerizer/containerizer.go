@@ -46,8 +46,8 @@ type Containerizer interface {
 	// perhaps after the container's other events. Probing an unknown container does nothing.
 	Probe(ctx context.Context, id string, p Probe)
 	// Update changes the resources and limits of a container. If its launch hasn't got past the downloads yet, it starts with the new
-	// ones, and Update returns at once. Otherwise, Update waits until the container has started, and for the isolators. It also
-	// waits for persistent volumes, but only until hurry is closed. hurry may be nil.
+	// ones, and Update returns at once. Otherwise, Update waits until the container has started, and for the isolators. After
+	// that, it waits for persistent volumes, but only until hurry is closed. hurry may be nil.
 	Update(ctx context.Context, id string, resources resource.Resources, limits map[string]resource.Limit, hurry <-chan struct{}) error
 	// Usage measures what the containers use. Unknown ids are missing from the result.
 	Usage(ctx context.Context, ids []string) (map[string]Usage, error)

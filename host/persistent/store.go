@@ -3,7 +3,9 @@ package persistent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -146,6 +148,16 @@ func (s *Store) Open(ctx context.Context, volume resource.Resource, mounted bool
 		return "", err
 	}
 	return filepath.EvalSymlinks(f.Path)
+}
+
+// IsAt reports whether path is one that Open returns for a volume. It doesn't wait for the volume.
+func (s *Store) IsAt(volume resource.Resource, path string) bool {
+	f := FolderOf(s.WorkDir, volume)
+	real, err := filepath.EvalSymlinks(f.Path)
+	if err != nil { // a disk that fails for a moment is no reason to take its volume away
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	return path == real || f.Whole() && path == filepath.Join(real, ownFolder)
 }
 
 // ready returns a channel that is closed when a folder can be used, or nil if there is nothing to wait for. A new volume waits for its

@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/probe"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -51,6 +52,7 @@ type Launcher struct {
 	borrowing turns
 	looking   turns
 	visiting  turns
+	placing   turn.Lines // by container; see inSandbox
 	group     sync.WaitGroup
 	ctx       context.Context //nolint:containedctx // the life of the launcher, ended by Close
 	cancel    context.CancelCauseFunc
@@ -214,24 +216,30 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 	}
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	// The container can make this fail by blocking a path in its sandbox. It must get its new limits anyway.
-	mounted := l.updatePersistent(ctx, c, r, hurry)
-	if sdk.CodeOf(mounted) == sdk.ResourceExhausted {
-		return fmt.Errorf("update container %q: %w", id, mounted)
+	// The container can make each change of its volumes fail or wait. It must get its new limits anyway.
+	dropped := l.dropPersistent(ctx, c, r)
+	err := l.limit(ctx, c, r, limits)
+	if sdk.CodeOf(dropped) == sdk.ResourceExhausted || err == nil {
+		err = dropped
 	}
+	if err == nil {
+		err = l.addPersistent(ctx, c, r, limits, hurry)
+	}
+	if err != nil {
+		return fmt.Errorf("update container %q: %w", id, err)
+	}
+	return nil
+}
+
+// limit gives a running container new limits.
+func (l *Launcher) limit(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit) error {
 	if err := c.ifConfined(func(p confined) error { return p.limit(r, limits) }); err != nil {
-		return fmt.Errorf("update container %q: %w", id, err)
-	}
-	if err := l.updateIsolators(ctx, c, r, limits); err != nil {
-		return fmt.Errorf("update container %q: %w", id, err)
-	}
-	if mounted == nil {
-		mounted = l.attachPersistent(c)
-	}
-	if err := l.backAgain(c, r); err != nil || mounted == nil {
 		return err
 	}
-	return fmt.Errorf("update container %q: %w", id, mounted)
+	if err := l.updateIsolators(ctx, c, r, limits); err != nil {
+		return err
+	}
+	return l.backAgain(c, r)
 }
 
 // updateIsolators gives the isolators a container's new resources. A task can make one fail, for example by filling the disk, so the others

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -39,12 +40,16 @@ func (l *Launcher) attachments(ctx context.Context, all resource.Resources) ([]a
 		if err != nil {
 			return nil, fmt.Errorf("open persistent volume %q: %w", r.Disk.Persistence.ID, err)
 		}
-		out = append(out, attachment{
-			sharedPath: sharedPath{Source: source, ReadOnly: r.Disk.Volume.ReadOnly}, ID: r.Disk.Persistence.ID, Shared: r.Shared,
-			Path: filepath.Clean(r.Disk.Volume.ContainerPath), Bytes: uint64(r.Scalar.Float() * (1 << 20)), Whole: r.DiskType() == resource.DiskMount,
-		})
+		out = append(out, attachmentOf(r, source))
 	}
 	return slices.Compact(out), nil
+}
+
+func attachmentOf(r resource.Resource, source string) attachment {
+	return attachment{
+		sharedPath: sharedPath{Source: source, ReadOnly: r.Disk.Volume.ReadOnly}, ID: r.Disk.Persistence.ID, Shared: r.Shared,
+		Path: filepath.Clean(r.Disk.Volume.ContainerPath), Bytes: uint64(r.Scalar.Float() * (1 << 20)), Whole: r.DiskType() == resource.DiskMount,
+	}
 }
 
 func forIsolators(all []attachment) (out []isolator.Volume) {
@@ -130,26 +135,61 @@ func (m *merged) inPersistent(v containerizer.LocalVolume) (sharedPath, bool) {
 	return sharedPath{}, false
 }
 
-// updatePersistent removes the volumes that a running executor no longer has, and records the new ones for attachPersistent. Each step
-// can be repeated after a crash.
-func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resource.Resources, hurry <-chan struct{}) error {
-	ctx, stop := c.untilHurried(ctx, hurry)
+// detachPatience is how long an update waits for volumes to be unmounted. After that, the executor counts as keeping them.
+const detachPatience = 2 * time.Second
+
+// dropPersistent takes the volumes that aren't among r away from a running executor. It doesn't depend on the others being ready.
+// Like addPersistent, it can be repeated after a crash.
+func (l *Launcher) dropPersistent(ctx context.Context, c *container, r resource.Resources) error {
+	var kept, lost []attachment
+	wanted := slices.Collect(r.PersistentVolumes().All())
+	for _, a := range c.recorded().Persistent {
+		if slices.ContainsFunc(wanted, func(v resource.Resource) bool {
+			return a == attachmentOf(v, a.Source) && l.config.Persistent.IsAt(v, a.Source)
+		}) {
+			kept = append(kept, a)
+		} else {
+			lost = append(lost, a)
+		}
+	}
+	if len(lost) == 0 || c.reached(ended) {
+		return nil
+	}
+	ctx, stop := context.WithTimeoutCause(ctx, detachPatience, errors.New("the executor keeps its sandbox busy"))
+	defer stop()
+	err := l.inSandbox(ctx, c, func() error {
+		for _, a := range lost {
+			if err := l.detach(c, a); err != nil {
+				return fmt.Errorf("%q: %w", a.ID, err)
+			}
+		}
+		return nil
+	})
+	if err != nil { // with this code, the agent ends the executor unless it lets go soon
+		return sdk.Errorf(sdk.ResourceExhausted, "take a persistent volume away: %w", err)
+	}
+	c.setPersistent(kept)
+	return l.save(c)
+}
+
+// addPersistent gives a running executor the volumes among r, unless hurry is closed first.
+func (l *Launcher) addPersistent(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit, hurry <-chan struct{}) error {
+	if r.PersistentVolumes().IsEmpty() {
+		return nil
+	}
+	patient, stop := c.untilHurried(ctx, hurry)
 	defer stop(nil)
 	had := c.recorded()
-	want, err := l.attachments(ctx, r)
-	if err != nil || len(want)+len(had.Persistent) == 0 || c.reached(ended) {
+	var want []attachment
+	err := l.inSandbox(patient, c, func() (err error) { // removing a volume that the tenant has locked also locks its role's folder
+		want, err = l.attachments(patient, r)
+		return err
+	})
+	if err != nil || !c.getsVolumes() {
 		return err
 	}
-	for _, a := range had.Persistent {
-		if slices.Contains(want, a) {
-			continue
-		}
-		if err := l.detach(c, a); err != nil { // with this code, the agent ends the executor unless it lets go soon
-			return sdk.Errorf(sdk.ResourceExhausted, "take persistent volume %q away: %w", a.ID, err)
-		}
-	}
-	if c.wasDestroyed() { // it still runs while it waits to be killed, and the volumes may have another owner by now
-		return nil
+	if slices.ContainsFunc(had.Persistent, func(a attachment) bool { return !slices.Contains(want, a) }) {
+		return sdk.Errorf(sdk.ResourceExhausted, "it has the root of a MOUNT disk whose volume was destroyed")
 	}
 	if had.Launcher != "" {
 		if slices.Equal(want, had.Persistent) {
@@ -157,13 +197,53 @@ func (l *Launcher) updatePersistent(ctx context.Context, c *container, r resourc
 		}
 		return fmt.Errorf("isolator %q has started it, so it can't get more persistent volumes: use a new executor", had.Launcher)
 	}
-	for _, a := range want {
-		if err := l.makePlace(had.Heritage.Sandbox, a); err != nil {
+	if err := l.eachInSandbox(patient, c, want, func(a attachment) error { return l.makePlace(had.Heritage.Sandbox, a) }); err != nil {
+		return err
+	}
+	c.setPersistent(want)
+	if err := l.save(c); err != nil {
+		return err
+	}
+	if !slices.Equal(want, had.Persistent) { // limit them first: an executor that waits for a volume can fill the disk in an instant
+		if err := l.updateIsolators(ctx, c, r, limits); err != nil {
 			return err
 		}
 	}
-	c.setPersistent(want)
-	return l.save(c)
+	return l.eachInSandbox(patient, c, want, func(a attachment) error { return l.attach(c, a) })
+}
+
+// getsVolumes reports whether a container may get more volumes. A destroyed one still runs while it waits to be killed, and the volumes may
+// have another owner by then.
+func (c *container) getsVolumes() bool { return !c.reached(ended) && !c.wasDestroyed() }
+
+// inSandbox does work in the folders of a running container, but waits for it only until ctx ends. The container can keep those folders
+// locked for as long as it likes, and a system call that waits for such a lock can't be interrupted. Later work waits for earlier work.
+func (l *Launcher) inSandbox(ctx context.Context, c *container, work func() error) error {
+	leave, err := l.placing.Take(ctx, c.id, 1)
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	go func() {
+		defer leave()
+		done <- work()
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// eachInSandbox calls inSandbox for one volume at a time, so that work that was given up doesn't continue with the others.
+func (l *Launcher) eachInSandbox(ctx context.Context, c *container, all []attachment, work func(attachment) error) error {
+	for _, a := range all {
+		if err := l.inSandbox(ctx, c, func() error { return work(a) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // untilHurried returns a context for waiting for volumes. It also ends with the container, whose clean-up has to wait for Update.
@@ -181,20 +261,16 @@ func (c *container) untilHurried(ctx context.Context, hurry <-chan struct{}) (co
 	return ctx, stop
 }
 
-// attachPersistent lets a running executor use its recorded volumes. The isolators must have limited them first: an executor that waits
-// for a volume can fill the disk in an instant.
-func (l *Launcher) attachPersistent(c *container) error {
-	has := c.recorded()
-	if has.Launcher != "" || c.reached(ended) || c.wasDestroyed() { // see updatePersistent
+// attach lets a running executor use a volume.
+func (l *Launcher) attach(c *container, a attachment) error {
+	if !c.getsVolumes() {
 		return nil
 	}
-	if err := l.handOver(has.Heritage.Sandbox, has.Persistent); err != nil || !l.config.mounts() {
+	if err := l.handOver(c.recorded().Heritage.Sandbox, []attachment{a}); err != nil || !l.config.mounts() {
 		return err
 	}
-	for _, a := range has.Persistent {
-		if err := l.mountInto(c, a); err != nil {
-			return fmt.Errorf("mount persistent volume %q at %s: %w", a.ID, a.Path, err)
-		}
+	if err := l.mountInto(c, a); err != nil {
+		return fmt.Errorf("mount persistent volume %q at %s: %w", a.ID, a.Path, err)
 	}
 	return nil
 }

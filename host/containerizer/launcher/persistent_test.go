@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +38,7 @@ func TestDestroyedContainerGetsNoVolumes(t *testing.T) {
 	l := &Launcher{ctx: t.Context(), config: Config{Persistent: &persistent.Store{WorkDir: t.TempDir()}, Store: forgetful{}}}
 	c := l.newContainer("c", record{Heritage: heritage{Sandbox: sandbox}})
 	c.cancel(errDestroyed)
-	err = l.updatePersistent(t.Context(), c, r, nil)
+	err = l.addPersistent(t.Context(), c, r, nil, nil)
 	if found, _ := os.ReadDir(sandbox); len(found) > 0 || err != nil {
 		t.Errorf("the sandbox has %v; error: %v", found, err)
 	}
@@ -52,6 +54,9 @@ type limiter struct {
 }
 
 func (l *limiter) Update(_ context.Context, r isolator.UpdateRequest) error {
+	if len(r.Volumes) == 0 {
+		return nil
+	}
 	l.folder = r.Volumes[0].HostPath
 	return l.limit(l.c)
 }
@@ -93,11 +98,11 @@ func TestVolumeIsLimitedBeforeExecutorGetsIt(t *testing.T) {
 type counter struct {
 	containerizer.Isolator
 
-	updates int
+	updates atomic.Int32
 }
 
 func (c *counter) Update(ctx context.Context, _ isolator.UpdateRequest) error {
-	c.updates++
+	c.updates.Add(1)
 	return ctx.Err()
 }
 
@@ -114,7 +119,7 @@ func TestUpdateStopsWaitingForVolume(t *testing.T) {
 		state := newIsolatorState(containerizer.IsolatorInstance{Name: "cgroups", Isolator: plugin})
 		close(state.ready)
 		l := &Launcher{ctx: t.Context(), isolators: []*isolatorState{state}, config: Config{Persistent: &persistent.Store{
-			Publish: func(ctx context.Context, _ resource.Resource) error { <-ctx.Done(); return context.Cause(ctx) },
+			Publish: func(context.Context, resource.Resource) error { <-t.Context().Done(); return t.Context().Err() }, // it can't be interrupted
 		}}}
 		c := l.newContainer("c", record{})
 		close(c.launched)
@@ -122,13 +127,80 @@ func TestUpdateStopsWaitingForVolume(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		hurry := make(chan struct{})
-		time.AfterFunc(time.Second, func() { close(hurry) })
-		if err := l.Update(ctx, "c", r, nil, hurry); !errors.Is(err, containerizer.ErrHurried) || plugin.updates != 1 {
-			t.Errorf("in a hurry, the isolator gets %d updates; error: %v", plugin.updates, err)
+		time.AfterFunc(time.Second, func() {
+			if plugin.updates.Load() == 0 {
+				t.Error("the limits wait for the volume")
+			}
+			close(hurry)
+		})
+		if err := l.Update(ctx, "c", r, nil, hurry); !errors.Is(err, containerizer.ErrHurried) || plugin.updates.Load() != 1 {
+			t.Errorf("in a hurry, the isolator gets %d updates; error: %v", plugin.updates.Load(), err)
 		}
 		time.AfterFunc(time.Second, func() { close(c.gone) })
 		if err := l.Update(ctx, "c", r, nil, nil); !errors.Is(err, errDestroyed) {
 			t.Errorf("the container has ended; error: %v", err)
+		}
+	})
+}
+
+// withLinkedVolume returns a launcher with the running container "c", which has the volume "v" as a link in its sandbox.
+func withLinkedVolume(t *testing.T) (*Launcher, *counter, resource.Resources) {
+	t.Helper()
+	r, err := resource.Parse(`[{"name":"disk","type":"SCALAR","scalar":{"value":10},"role":"db",
+		"disk":{"persistence":{"id":"v"},"volume":{"mode":"RW","container_path":"v"}}}]`, "*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	plugin := &counter{}
+	state := newIsolatorState(containerizer.IsolatorInstance{Name: "cgroups", Isolator: plugin})
+	close(state.ready)
+	l := &Launcher{ctx: t.Context(), isolators: []*isolatorState{state}, config: Config{Store: forgetful{}, Persistent: &persistent.Store{
+		WorkDir: t.TempDir(), Publish: func(context.Context, resource.Resource) error { return errors.New("the provider is away") },
+	}}}
+	c := l.newContainer("c", record{Heritage: heritage{Sandbox: t.TempDir()}})
+	close(c.launched)
+	l.containers = map[string]*container{"c": c}
+	if err := l.Update(t.Context(), "c", r, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	plugin.updates.Store(0)
+	return l, plugin, r
+}
+
+// An executor can't keep the volume of an ended task by asking for one that isn't ready, even with the same ID and path.
+func TestUnreadyVolumeDoesNotKeepAnother(t *testing.T) {
+	t.Parallel()
+	l, _, _ := withLinkedVolume(t)
+	other, err := resource.Parse(`[{"name":"disk","type":"SCALAR","scalar":{"value":10},"role":"web","provider_id":{"value":"p"},
+		"disk":{"persistence":{"id":"v"},"volume":{"mode":"RW","container_path":"v"}}}]`, "*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	updated := l.Update(t.Context(), "c", other, nil, nil)
+	if _, err := os.Lstat(filepath.Join(l.find("c").record.Heritage.Sandbox, "v")); updated == nil || err == nil {
+		t.Errorf("the executor still has the volume; error: %v", updated)
+	}
+}
+
+// An executor that keeps its sandbox locked still gets its new limits. If it keeps a volume that way, the agent learns of it.
+func TestLockedSandboxDoesNotStopAnUpdate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, plugin, r := withLinkedVolume(t)
+		locked := make(chan struct{})
+		defer close(locked)
+		ctx, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		if l.inSandbox(ctx, l.find("c"), func() error { <-locked; return nil }) == nil {
+			t.Fatal("work that hangs has succeeded")
+		}
+		hurry := make(chan struct{})
+		time.AfterFunc(time.Second, func() { close(hurry) })
+		if err := l.Update(t.Context(), "c", r, nil, hurry); !errors.Is(err, containerizer.ErrHurried) || plugin.updates.Load() != 1 {
+			t.Errorf("with the volume, the isolator has got %d updates; error: %v", plugin.updates.Load(), err)
+		}
+		if err := l.Update(t.Context(), "c", resource.Resources{}, nil, nil); sdk.CodeOf(err) != sdk.ResourceExhausted || plugin.updates.Load() != 2 {
+			t.Errorf("without the volume, the isolator has got %d updates; error: %v", plugin.updates.Load(), err)
 		}
 	})
 }
