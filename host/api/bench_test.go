@@ -103,6 +103,9 @@ func withTasks(b testing.TB, n, others int) *master.State {
 			AgentInfo: must(&mesos.AgentInfo{Hostname: &host}), Last: true,
 		}}}))
 	}
+	for m.Unfinished() {
+		step(master.TimerFired{ID: master.TimerID{Kind: master.TimerWork}})
+	}
 	got := 0
 	for range m.State().Tasks("") {
 		got++
@@ -124,7 +127,7 @@ func frozenMaster(state *master.State, auth authorizer.Authorizer) http.Handler 
 // frameworks.
 func TestSummaryIsProportional(t *testing.T) {
 	t.Parallel()
-	const tasks, agents = 50, 2500
+	const tasks, agents = 200, 2500 // more tasks than the master takes in one step
 	var asked atomic.Int64
 	auth := &policy{
 		filter: func(_ authorizer.Subject, a authorizer.Action) *authorizer.FilterAnswer {
