@@ -333,6 +333,22 @@ func TestGuardRefusesForeignRequests(t *testing.T) {
 	}
 }
 
+// A browser that loads a script over plain HTTP may send neither Origin nor Sec-Fetch-Site, so the request looks like one from curl.
+func TestBrowsersKeepAnswersFromOtherOrigins(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, options{hosts: []string{"mesos.example"}})
+	for _, tt := range []struct{ host, path, want string }{
+		{"mesos.example:5050", "/state?jsonp=steal", "same-origin"},
+		{"[::ffff:7f00:1]:5050", "/flags?jsonp=steal", "same-origin"},
+		{"mesos.example:5050", "/health", ""}, // the web UI looks for other masters at endpoints that are open to everybody
+	} {
+		resp, _ := c.do(t, "GET", tt.path, "", "Host", tt.host)
+		if got := resp.Header.Get("Cross-Origin-Resource-Policy"); resp.StatusCode != 200 || got != tt.want {
+			t.Errorf("%s%s: got %d with the policy %q, want 200 with %q", tt.host, tt.path, resp.StatusCode, got, tt.want)
+		}
+	}
+}
+
 func TestBodyLimit(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, options{limits: endpoint.Limits{Body: 1000, BodyTimeout: time.Minute}})

@@ -113,7 +113,7 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	who := access.Anonymous
 	if route.Realm != "" {
-		err := checkOrigin(r)
+		err := checkOrigin(w, r)
 		if err != nil {
 			return err
 		}
