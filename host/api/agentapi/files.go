@@ -82,10 +82,6 @@ func (e *Endpoints) debug(w http.ResponseWriter, r *http.Request, who access.Pri
 	if err := e.Control.CheckRead(r.Context(), who, "/files/debug"); err != nil {
 		return endpoint.AccessError(err)
 	}
-	s, err := e.currentState()
-	if err != nil {
-		return err
-	}
 	view, err := e.Control.View(r.Context(), who, authorizer.AccessSandbox)
 	if err != nil {
 		return endpoint.AccessError(err)
@@ -95,6 +91,10 @@ func (e *Endpoints) debug(w http.ResponseWriter, r *http.Request, who access.Pri
 		return err
 	}
 	defer done()
+	s, err := e.currentState() // not before the wait: each request would keep another old state in memory
+	if err != nil {
+		return err
+	}
 	paths := map[string]string{}
 	for box := range sandboxes(s) {
 		object, err := box.object(s)

@@ -106,3 +106,34 @@ func TestStatesOfOnePrincipalTakeTurns(t *testing.T) {
 		leave()
 	})
 }
+
+// unread is an agent that fails the test if somebody gets its state.
+type unread struct {
+	Agent
+
+	t *testing.T
+}
+
+func (u unread) State() *agent.State {
+	u.t.Error("a request has taken the state before its turn")
+	return nil
+}
+
+// Any number of requests can wait for their turn. If they had the state, each could keep another old one in memory.
+func TestWaitingReadsHaveNoState(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		e := New(Config{Agent: unread{t: t}, Reading: endpoint.NewAllowance(1), Control: access.NewControl(nil)})
+		who := access.Principal{Name: "mallory"}
+		leave, _ := e.Reading.Admit(t.Context(), who)
+		defer leave()
+		for _, c := range e.calls {
+			if c.older == nil || c.path == "/files/download" { // downloads have no such turns
+				continue
+			}
+			if c.older(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, c.path+"?path=x", nil), who) == nil {
+				t.Errorf("%s didn't wait for its turn", c.path)
+			}
+		}
+	})
+}
