@@ -54,7 +54,7 @@ func (e *Endpoints) table() []call {
 		{kind: agent.Call_GET_TASKS, list: listTasks},
 		{kind: agent.Call_GET_EXECUTORS, list: listExecutors},
 		{kind: agent.Call_GET_FRAMEWORKS, list: listFrameworks},
-		{kind: agent.Call_GET_CONTAINERS, path: "/containers", fill: e.getContainers, reads: true, older: e.containers},
+		{kind: agent.Call_GET_CONTAINERS, path: "/containers", write: e.getContainers, older: e.containers},
 		{path: "/monitor/statistics", older: e.statistics},
 		{path: "/containerizer/debug", older: e.pending},
 		{kind: agent.Call_LIST_FILES, needs: "list_files", path: "/files/browse", write: e.listFiles, older: e.browse},
@@ -160,22 +160,6 @@ func (e *Endpoints) agent(_ *http.Request, _ access.Principal, _ *agent.Call, r 
 		r.GetAgent.DrainConfig, r.GetAgent.EstimatedDrainStartTime = d.Config, &mesos.TimeInfo{Nanoseconds: proto.Int64(d.Started.UnixNano())}
 	}
 	return nil
-}
-
-func (e *Endpoints) getContainers(q *http.Request, who access.Principal, call *agent.Call, r *agent.Response) error {
-	asked := call.GetGetContainers()
-	all, err := e.running(q.Context(), who, selection{nested: asked.GetShowNested(), standalone: asked.GetShowStandalone()})
-	r.GetContainers = &agent.Response_GetContainers{}
-	for _, c := range all {
-		m := &agent.Response_GetContainers_Container{
-			ContainerId: &mesos.ContainerID{Value: idOf(c.Name).Value}, ContainerStatus: c.status(), ResourceStatistics: c.usage,
-		}
-		if x := c.own(); x != nil {
-			m.FrameworkId, m.ExecutorId, m.ExecutorName = &mesos.FrameworkID{Value: &x.Framework}, &mesos.ExecutorID{Value: &x.ID}, &x.Name
-		}
-		r.GetContainers.Containers = append(r.GetContainers.Containers, m)
-	}
-	return err
 }
 
 func (e *Endpoints) readFile(q *http.Request, who access.Principal, c *agent.Call, r *agent.Response) error {

@@ -2,6 +2,7 @@ package agentapi
 
 import (
 	"context"
+	"iter"
 	"net/http"
 	"slices"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
 
 // container is a running container that the caller may see.
@@ -39,6 +41,32 @@ func (c *container) status() *mesos.ContainerStatus {
 		s.ExecutorPid = proto.Uint32(uint32(c.pid)) //nolint:gosec // positive
 	}
 	return s
+}
+
+func messageOf(c container) *v1.Response_GetContainers_Container {
+	m := &v1.Response_GetContainers_Container{
+		ContainerId: &mesos.ContainerID{Value: idOf(c.Name).Value}, ContainerStatus: c.status(), ResourceStatistics: c.usage,
+	}
+	if x := c.own(); x != nil {
+		m.FrameworkId, m.ExecutorId, m.ExecutorName = &mesos.FrameworkID{Value: &x.Framework}, &mesos.ExecutorID{Value: &x.ID}, &x.Name
+	}
+	return m
+}
+
+// fitting yields each container once the response has room for it: a tenant can make the name of an executor megabytes long. failed
+// returns an error if some are missing.
+func fitting(ctx context.Context, room *endpoint.Room, all []container) (each iter.Seq[container], failed func() error) {
+	var err error
+	return func(yield func(container) bool) {
+		for _, c := range all {
+			if x := c.own(); x != nil && err == nil {
+				err = room.Make(ctx, len(x.Name)+len(x.Source))
+			}
+			if err != nil || !yield(c) {
+				return
+			}
+		}
+	}, func() error { return err }
 }
 
 // running returns the running containers that the caller may see, with what they use.
@@ -108,7 +136,7 @@ func (e *Endpoints) statistics(w http.ResponseWriter, r *http.Request, who acces
 }
 
 func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who access.Principal, withStatus bool, which selection) error {
-	done, err := e.Reading.Admit(r.Context(), who)
+	room, done, err := e.beginRead(r.Context(), w, who)
 	if err != nil {
 		return err
 	}
@@ -117,9 +145,10 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 	if err != nil {
 		return err
 	}
-	return endpoint.Document(w, r, func(doc *document.Writer) {
+	each, failed := fitting(r.Context(), room, all)
+	return endpoint.DocumentOrError(w, r, func(doc *document.Writer) error {
 		doc.BeginList("")
-		for _, c := range all {
+		for c := range each {
 			if !withStatus && c.usage == nil {
 				continue
 			}
@@ -144,7 +173,27 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 			doc.End()
 		}
 		doc.EndList()
+		return failed()
 	})
+}
+
+// getContainers answers GET_CONTAINERS.
+func (e *Endpoints) getContainers(w http.ResponseWriter, r *http.Request, who access.Principal, call *v1.Call, media endpoint.Media) error {
+	room, done, err := e.beginRead(r.Context(), w, who)
+	if err != nil {
+		return err
+	}
+	defer done()
+	asked := call.GetGetContainers()
+	all, err := e.running(r.Context(), who, selection{nested: asked.GetShowNested(), standalone: asked.GetShowStandalone()})
+	if err != nil {
+		return err
+	}
+	each, failed := fitting(r.Context(), room, all)
+	part := endpoint.Part{Name: "get_containers", Lists: []endpoint.List{
+		{Name: "containers", Each: endpoint.Messages(each, messageOf), OmitEmpty: true},
+	}}
+	return endpoint.Large(w, r, media, &v1.Response{Type: v1.Response_GET_CONTAINERS.Enum()}, part, failed)
 }
 
 // writeGPUs lists a container's GPUs next to its statistics, where Mesos has no fields for them.

@@ -45,18 +45,30 @@ func (v *viewer) count(size int) {
 	}
 }
 
+// beginRead waits until the caller may have another response about the state, and breaks that response if the state becomes too old. The
+// caller must get the state afterwards, and call done when it has written the response.
+func (e *Endpoints) beginRead(ctx context.Context, w http.ResponseWriter, who access.Principal) (room *endpoint.Room, done func(), err error) {
+	leave, err := e.Reading.Admit(ctx, who)
+	if err != nil {
+		return nil, nil, err
+	}
+	room = e.Large.Room(who, w)
+	stop := events.DropIfBehind(ctx, w, who, room, e.Feed)
+	return room, func() { room.Leave(); stop(); leave() }, nil
+}
+
 // viewer returns the current state as the caller may see it. The caller must call done when it has written the response.
 func (e *Endpoints) viewer(ctx context.Context, w http.ResponseWriter, who access.Principal) (v *viewer, done func(), err error) {
-	if done, err = e.Reading.Admit(ctx, who); err != nil {
+	room, done, err := e.beginRead(ctx, w, who)
+	if err != nil {
 		return nil, nil, err
 	}
 	if v, err = e.view(ctx, who); err != nil {
 		done()
 		return nil, nil, err
 	}
-	v.room, v.pace = e.Large.Room(who, w), e.pacer(who)
-	leave, stop := done, events.DropIfBehind(ctx, w, who, v.room, e.Feed)
-	return v, func() { v.room.Leave(); stop(); leave() }, nil
+	v.room, v.pace = room, e.pacer(who)
+	return v, done, nil
 }
 
 func (e *Endpoints) view(ctx context.Context, who access.Principal) (*viewer, error) {
