@@ -14,13 +14,16 @@ type Change struct {
 	Task           *Task
 	// Statuses are the new ones of a task that isn't new.
 	Statuses [][]byte
+	// Forgotten is the size of an operation that only older states still have. If it's set, the change is about nothing else, and Framework
+	// has only its Principal.
+	Forgotten int
 }
 
 // Size returns roughly how many bytes stay in memory because of the change.
 func (c Change) Size() int {
 	size := 500
 	if c.Task == nil {
-		return size + len(c.Framework.Info)
+		return size + len(c.Framework.Info) + c.Forgotten
 	}
 	statuses := c.Statuses // the earlier ones and the description are shared with earlier changes
 	if c.Added {           // the description from the master's message, its record, and the decoded parts

@@ -103,3 +103,21 @@ func TestChangesOfADeniedExecutor(t *testing.T) {
 		t.Errorf("%d tasks have ended, but there are %d changes", tasks, len(changes))
 	}
 }
+
+// A state that somebody still reads keeps operations in memory, so their removal counts for their principal.
+func TestForgottenOperationsAreCounted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	reserve := reserveMessage(t, "op-1", "op", dynamic(t, "cpus:2", "eng"), 1)
+	op := reserve.GetApplyOperation().GetOperation()
+	op.Principal = "alice"
+	r.say(reserve)
+	id, _ := saving(t, r.did)
+	r.step(Synced{ID: id})
+	r.a.Changes()
+	r.a.forgetOperation(operationKey([]byte("op-1")))
+	if _, changes := r.a.Changes(); len(changes) != 1 || changes[0].Owner() != "alice" || changes[0].Size() < len(op.GetInfo()) {
+		t.Errorf("the changes are %+v", changes)
+	}
+}

@@ -57,6 +57,9 @@ func (a *Agent) keepOperation(o *operation) {
 }
 
 func (a *Agent) forgetOperation(key string) {
+	if o := a.operations[key]; o != nil {
+		a.view.record(Change{Framework: &Framework{Principal: o.Principal}, Forgotten: len(o.UUID) + len(o.Info) + len(o.Converted)})
+	}
 	delete(a.operations, key)
 	a.view.operations, _, _ = a.view.operations.Delete([]byte(key))
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Change is a TaskChange, a FrameworkChange or an AgentChange. In each, Old is nil if the object was added to a list, and
-// New is nil if it was removed. An object that moves to another list is first removed, and then added.
+// New is nil if it was removed. An object that moves to another list is first removed, and then added. Readers must ignore other types.
 type Change interface {
 	// Size returns roughly how many bytes stay in memory because of the change.
 	Size() int
@@ -152,6 +152,21 @@ func (c AgentChange) matters() bool {
 		a.Connected != b.Connected || a.Active != b.Active || !a.Total.Equal(b.Total) || a.Deactivation != b.Deactivation || a.Maintenance != b.Maintenance
 }
 
+// removal counts the memory of an executor or an operation that the master no longer has. There are no events about these, but each
+// reader of an old state could keep different ones.
+type removal struct {
+	principal string
+	size      int
+}
+
+// Size implements Change.
+func (c removal) Size() int { return changeOverhead + c.size }
+
+// Owner implements Change.
+func (c removal) Owner() string { return c.principal }
+
+func (removal) matters() bool { return true }
+
 // Changes returns the current state, and what has changed since the last call, in order. The master only records changes
 // after the first call.
 func (m *Master) Changes() (*State, []Change) {
@@ -172,4 +187,14 @@ func (m *Master) recordChanges() {
 	m.frameworks.record = func(old, now *Framework) { add(FrameworkChange{Current, old, now}) }
 	m.completedFrameworks.record = func(old, now *Framework) { add(FrameworkChange{Completed, old, now}) }
 	m.agents.record = func(old, now *Agent) { add(AgentChange{old, now}) }
+	m.executors.record = func(old, now *Executor) {
+		if now == nil {
+			add(removal{cmp.Or(m.frameworks.tree.get(old.Framework), &Framework{}).Principal, len(old.Encoded)})
+		}
+	}
+	m.operations.record = func(old, now *Operation) {
+		if now == nil {
+			add(removal{old.principal, len(old.Encoded) + len(old.ID)})
+		}
+	}
 }

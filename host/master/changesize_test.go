@@ -2,8 +2,10 @@ package master
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -46,4 +48,27 @@ func TestEqualCopiesAreCounted(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A state that somebody still reads keeps operations and executors in memory, so their removal counts for their principal.
+func TestRemovalsAreCounted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(tenant("alice"))
+	group := grouping("e", command("t", agent, "cpus:0.1"))
+	group.LaunchGroup.Executor.Data = make([]byte, 10<<10)
+	offer := r.mustOffer(id, "eng/web", agent, "cpus:4;mem:1024;disk:100")
+	r.call(id, stream, acceptingOps([]string{offer}, reserving("op", reservedFor("cpus:1", "alice", "eng/web")), group))
+	r.say(conn, operationEnded(r.ordered(conn)[0], finished, 1))
+	counts := func(what string, least int, remove func()) {
+		r.m.Changes()
+		remove()
+		_, changes := r.m.Changes()
+		if !slices.ContainsFunc(changes, func(c Change) bool { return c.Owner() == "alice" && c.Size() > least }) {
+			t.Errorf("the changes after the removal of an %s are %v", what, changes)
+		}
+	}
+	counts("operation", changeOverhead, func() { r.call(id, stream, ackingOperation(agent, "op", 1)) })
+	counts("executor", 10<<10, func() { r.say(conn, &linkv1.ExecutorExited{FrameworkId: id, ExecutorId: "e"}) })
 }

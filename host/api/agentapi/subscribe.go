@@ -88,6 +88,9 @@ func (v *viewer) events(ctx context.Context, changes []agent.Change) []events.Pe
 	var out []events.Pending
 	var f *framework
 	for i, c := range changes {
+		if c.Forgotten > 0 {
+			continue
+		}
 		if i == 0 || c.Framework != changes[i-1].Framework { // decoding a large description takes much longer than the rest
 			f = v.framework(ctx, c.Framework)
 		}
