@@ -46,7 +46,9 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 	case !c.Nested():
 		c.Sandbox = filepath.Join(t.config.Folder, c.Name)
 	case !l.Spec.Debug:
-		c.Sandbox = filepath.Join(t.config.Folder, "nested."+c.ID) // no standalone container has a dot in its name
+		// Removing a sandbox locks the folder above it, and then waits for the sandbox, which the parent container can keep locked. So no
+		// other sandbox is in that folder. No standalone container has a dot in its name.
+		c.Sandbox = filepath.Join(t.config.Folder, "nested."+c.ID, "sandbox")
 	}
 	if err := t.makeRoom(c, &l); err != nil {
 		return nil, err

@@ -1,7 +1,10 @@
 package adhoc
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -100,4 +103,34 @@ func TestCollectDoesntWaitForOtherOwners(t *testing.T) {
 			t.Error("the slow owner's containers weren't removed")
 		}
 	})
+}
+
+func (emptyStore) Put(string, []byte) error { return nil }
+
+// failingLauncher makes a container's sandbox, and then fails.
+type failingLauncher struct {
+	containerizer.Containerizer
+
+	sandbox string
+}
+
+func (f *failingLauncher) Launch(_ context.Context, s containerizer.Spec) error {
+	f.sandbox = s.Sandbox
+	return errors.Join(errors.ErrUnsupported, os.MkdirAll(s.Sandbox, 0o700))
+}
+
+// A container can make the removal of a nested sandbox wait, with the folder above it locked. Other launches must not need that folder.
+func TestNestedSandboxHasItsOwnParentFolder(t *testing.T) {
+	t.Parallel()
+	launcher, folder := &failingLauncher{}, t.TempDir()
+	table, _ := Recover(t.Context(), Config{Folder: folder, Store: emptyStore{}, Containerizer: launcher}, nil, nil)
+	if _, err := table.Launch(t.Context(), Launch{Name: "task.child"}); !errors.Is(err, errors.ErrUnsupported) {
+		t.Fatal(err)
+	}
+	if filepath.Dir(launcher.sandbox) == folder {
+		t.Errorf("the sandbox %s is directly in the folder that everybody shares", launcher.sandbox)
+	}
+	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+		t.Errorf("%v is left; error: %v", left, err)
+	}
 }
