@@ -27,12 +27,31 @@ func Remove(root, dir string) error {
 	if err := withPrivileges(func() error { return remove(dir) }); err != nil {
 		return err
 	}
+	removeParents(root, dir, os.Remove)
+	return nil
+}
+
+// removeParents removes the empty folders between root and dir. It looks before it tries. An attempt locks the folder above and then waits for
+// the folder itself, which is locked while a sandbox in it is being removed. A task can make that last, and would so lock folders that others need.
+func removeParents(root, dir string, remove func(string) error) {
 	for parent := filepath.Dir(dir); strings.HasPrefix(parent, root+string(filepath.Separator)); parent = filepath.Dir(parent) {
-		if err := os.Remove(parent); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil // it isn't empty
+		if hasEntries(parent) {
+			return
+		}
+		if err := remove(parent); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return // it has just got a new entry
 		}
 	}
-	return nil
+}
+
+func hasEntries(dir string) bool {
+	f, err := os.Open(dir)
+	if err != nil {
+		return false
+	}
+	defer f.Close() //nolint:errcheck // only read from
+	names, _ := f.Readdirnames(1)
+	return len(names) > 0
 }
 
 func remove(dir string) error {
