@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -57,6 +58,33 @@ func TestStrangersDontLockOutUsers(t *testing.T) {
 		master.Close()
 		if left := len(s.strangers.slots); left > 0 {
 			t.Errorf("%d sources and slots are left", left)
+		}
+	}
+}
+
+// The master is slow to refuse a header that is too long, so such credentials would keep the slots from other clients.
+func TestLongCredentialsDontReachTheMaster(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"principal": "alice"}`)
+	}))
+	master.Config.MaxHeaderBytes = 16 << 10 // as on a real master
+	master.Start()
+	defer master.Close()
+	masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := (&Server{Masters: masters}).Handler()
+	for length, want := range map[int]int{
+		maxCredentials:     http.StatusForbidden, // the master has accepted them, but there is no team
+		maxCredentials + 1: http.StatusRequestHeaderFieldsTooLarge,
+		20 << 10:           http.StatusRequestHeaderFieldsTooLarge,
+	} {
+		r, w := httptest.NewRequest(http.MethodGet, "/v1/jobs", nil), httptest.NewRecorder()
+		r.Header.Set("Authorization", strings.Repeat("x", length))
+		if h.ServeHTTP(w, r); w.Code != want {
+			t.Errorf("%d bytes: got %d %q, want %d", length, w.Code, w.Body, want)
 		}
 	}
 }

@@ -23,6 +23,9 @@ const (
 	outageTime   = time.Hour
 	// maxIdentities is how many accepted credentials are remembered.
 	maxIdentities = 1000
+	// maxCredentials limits the Authorization header, in bytes, so that it fits into a request to the master. The master takes half a second to
+	// refuse a header that is too long, and other clients' sign-ins would wait for that.
+	maxCredentials = 16 << 10
 )
 
 // identity is what the master says about a request's credentials.
@@ -78,6 +81,9 @@ func IsLoopback(address string) bool {
 }
 
 func (s *Server) identify(ctx context.Context, remote, credentials string) (identity, error) {
+	if len(credentials) > maxCredentials {
+		return identity{}, refusal{http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("credentials can have %d KiB", maxCredentials>>10)}
+	}
 	if known := s.recall(credentials); known.valid() {
 		if time.Since(known.asked) < identityTime {
 			return known, nil
