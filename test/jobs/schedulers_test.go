@@ -69,6 +69,7 @@ func TestSeveralSchedulers(t *testing.T) {
 	n := u.leader()
 	follower := newUser(t, leader.Login{}, all[(n+1)%3])
 	says(t, follower.run("a", sleeper), 0)
+	keepsAnswersFromWebPages(t, all[n], all[(n+1)%3])
 	first := ids(u.serving("a", 1))[0]
 
 	t.Log("the leader freezes, and wakes up")

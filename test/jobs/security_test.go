@@ -192,3 +192,23 @@ func TestUnsafeConfigurations(t *testing.T) {
 		says(t, cluster.Command(t, "mezzo", "job", "scheduler", "validate", cluster.Write(t, t.TempDir(), "jobs.hcl", "data_dir = \"x\"\nteam \"a\" {}\n"+line)), 1, want)
 	}
 }
+
+// keepsAnswersFromWebPages checks that a page can't tell which jobs exist, whether or not the browser says where a request comes from.
+func keepsAnswersFromWebPages(t *testing.T, schedulers ...*cluster.Jobs) {
+	t.Helper()
+	for _, s := range schedulers {
+		for site, status := range map[string]int{"": 200, "none": 200, "same-site": 403, "cross-site": 403} {
+			for _, path := range []string{"/v1/jobs", "/v1/backup", "/v2/apps"} {
+				r, _ := http.NewRequest("GET", "http://"+s.Address+path, nil)
+				r.Header.Set("Sec-Fetch-Site", site)
+				answer, err := http.DefaultClient.Do(r)
+				must(t, err)
+				answer.Body.Close()
+				policies := fmt.Sprint(answer.Header["Cross-Origin-Resource-Policy"], answer.Header["X-Frame-Options"])
+				if answer.StatusCode != status || policies != "[same-origin] [DENY]" {
+					t.Errorf("%s from the site %q: got %s with %s, want %d", r.URL, site, answer.Status, policies, status)
+				}
+			}
+		}
+	}
+}

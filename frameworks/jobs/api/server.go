@@ -27,6 +27,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/httpconn"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
 	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -104,7 +105,13 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error { return reply(w, s.Store.Members(r.Context()), nil) }))
 	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
 	mux.Handle("/", handler(s.serveTeam))
-	guarded := http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Strangers need a new connection for each request. Otherwise, they could get thousands of answers in a row while others wait.
+		w.Header().Set("Connection", "close")
+		if origin.Foreign(w, r) {
+			http.Error(w, origin.Refusal, http.StatusForbidden)
+			return
+		}
 		if fieldsIn(r.Header) > maxFields {
 			http.Error(w, fmt.Sprintf("a request's header can have %d fields", maxFields), http.StatusRequestHeaderFieldsTooLarge)
 			return
@@ -114,11 +121,6 @@ func (s *Server) Handler() http.Handler {
 			r.URL.Path = strings.ReplaceAll(r.URL.Path, "//", "/")
 		}
 		mux.ServeHTTP(w, r)
-	}))
-	// Strangers need a new connection for each request. Otherwise, they could get thousands of answers in a row while others wait.
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Connection", "close")
-		guarded.ServeHTTP(w, r)
 	})
 }
 
@@ -319,6 +321,13 @@ func (s *Server) onLeader(next handler) handler {
 			Rewrite: func(p *httputil.ProxyRequest) {
 				p.SetURL(target)
 				p.Out.Header.Set(forwardedHeader, "1")
+			},
+			// The leader's fields replace ours. Browsers ignore a Cross-Origin-Resource-Policy that is there twice.
+			ModifyResponse: func(answer *http.Response) error {
+				for name := range answer.Header {
+					w.Header().Del(name)
+				}
+				return nil
 			},
 			ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) {
 				err = fmt.Errorf("%w: ask the leader: %w", job.ErrUnavailable, cause)

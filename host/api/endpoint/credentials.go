@@ -38,19 +38,6 @@ func Unauthorized(r *http.Request, challenge string, err error) *Error {
 	return e
 }
 
-// checkOrigin refuses a request that a page of another origin has caused. Browsers add cookies, certificates and remembered
-// passwords to those. No method is harmless: a GET can load JSONP, open a WebSocket, or toggle logging.
-//
-// Over plain HTTP, a browser may not say which page has caused a GET. So checkOrigin also tells it to keep the response from other origins.
-func checkOrigin(w http.ResponseWriter, r *http.Request) error {
-	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
-	var protection http.CrossOriginProtection
-	if protection.Check(&http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header}) != nil {
-		return Errorf(http.StatusForbidden, "Pages on other sites may not use this endpoint; if you followed a link, enter its address yourself")
-	}
-	return nil
-}
-
 // lastWords is how long a handler can still write after the credentials have ended.
 const lastWords = time.Second
 

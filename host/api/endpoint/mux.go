@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
@@ -113,10 +114,10 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	who := access.Anonymous
 	if route.Realm != "" {
-		err := checkOrigin(w, r)
-		if err != nil {
-			return err
+		if origin.Foreign(w, r) {
+			return Errorf(http.StatusForbidden, origin.Refusal)
 		}
+		var err error
 		if who, err = m.authenticate(r, route); err != nil {
 			return err
 		}

@@ -1,0 +1,19 @@
+// Package origin keeps web pages from using an API through the browser of the person who reads them. Browsers can reach loopback, and add
+// cookies, certificates and remembered passwords to a page's requests. The package imports only the standard library.
+package origin
+
+import "net/http"
+
+// Foreign reports whether a page of another origin has caused a request, which must then be refused. No method is harmless: a GET can load
+// a script, open a WebSocket, or show by its status that something exists.
+//
+// Over plain HTTP, a browser may not say which page has caused a GET. So Foreign also tells it to keep the response from other origins.
+func Foreign(w http.ResponseWriter, r *http.Request) bool {
+	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+	w.Header().Set("X-Frame-Options", "DENY")
+	var protection http.CrossOriginProtection
+	return protection.Check(&http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header}) != nil
+}
+
+// Refusal is the text for a foreign request.
+const Refusal = "Pages on other sites may not use this endpoint; if you followed a link, enter its address yourself"
