@@ -98,7 +98,9 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 	if err != nil {
 		return nil, err
 	}
-	server := &api.Server{Store: s, Admins: c.Admins, Insecure: c.Insecure, Peers: &http.Transport{
+	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
+	exposed := c.Insecure && !api.IsLoopback(c.Listen)
+	server := &api.Server{Store: s, Admins: c.Admins, Insecure: exposed, Peers: &http.Transport{
 		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}

@@ -86,6 +86,33 @@ func TestClosedConnectionsAreReset(t *testing.T) {
 	}
 }
 
+// A web page can make its own name point to loopback. The browser then lets it send anything, and read the answers.
+func TestLoopbackRefusesOtherHosts(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"required": false}`) }))
+	defer master.Close()
+	for _, tt := range []struct {
+		listen, host string
+		want         int
+	}{
+		{DefaultAddress, "localhost:5055", http.StatusOK},
+		{DefaultAddress, "evil.example:5055", http.StatusForbidden},
+		{":5055", "jobs.example:5055", http.StatusOK},
+	} {
+		c := &Config{Masters: []string{master.URL}, Listen: tt.listen, Insecure: true, Teams: []Team{{Name: "a"}}}
+		s, err := c.newServer(nil, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Teams[0].Routes.HandleFunc("GET /v1/endpoints/web", func(http.ResponseWriter, *http.Request) {})
+		r, w := httptest.NewRequest(http.MethodGet, "http://"+tt.host+"/v1/endpoints/web", nil), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:1"
+		if s.Handler().ServeHTTP(w, r); w.Code != tt.want {
+			t.Errorf("%s on %s: got %d %q, want %d", tt.host, tt.listen, w.Code, w.Body, tt.want)
+		}
+	}
+}
+
 // Only admitted clients can send several requests on one connection.
 func TestStrangersNeedNewConnections(t *testing.T) {
 	t.Parallel()
