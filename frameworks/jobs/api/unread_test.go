@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -86,4 +88,20 @@ func TestSlowClientsKeepFewEndpoints(t *testing.T) {
 		t.Error("clients are still refused after the slow ones have left")
 	}
 	clients.Wait()
+}
+
+func TestEndpointsKeepNoOldState(t *testing.T) {
+	t.Parallel()
+	team, change := largeService(t)
+	change()
+	if _, err := team.Directory.Watch(t.Context(), "web", ""); err != nil {
+		t.Fatal(err)
+	}
+	state, _ := team.Directory.Store.State("team")
+	old := weak.Make(state)
+	change()
+	if runtime.GC(); old.Value() != nil {
+		t.Error("the state of the last request is still in memory")
+	}
+	runtime.KeepAlive(team)
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
@@ -39,21 +40,24 @@ type Directory struct {
 	Store *store.Store
 	Team  string
 
-	mu    sync.Mutex
-	state *job.State
+	mu sync.Mutex
+	// state is weak because there may be no further request. It would then keep jobs in memory that the team has long since replaced.
+	state weak.Pointer[job.State]
 	// services and names, which has the jobs by their name in DNS, are filled on demand.
 	services map[string]*Service
 	names    map[string]string
 }
 
-func (d *Directory) refresh() error {
+// refresh returns the current state, and forgets what came from an older one.
+func (d *Directory) refresh() (*job.State, error) {
 	if !d.Store.CaughtUp() {
-		return fmt.Errorf("%w: it's still starting", job.ErrUnavailable)
+		return nil, fmt.Errorf("%w: it's still starting", job.ErrUnavailable)
 	}
-	if state, _ := d.Store.State(d.Team); state != d.state {
-		d.state, d.services, d.names = state, map[string]*Service{}, nil
+	state, _ := d.Store.State(d.Team)
+	if state != d.state.Value() {
+		d.state, d.services, d.names = weak.Make(state), map[string]*Service{}, nil
 	}
-	return nil
+	return state, nil
 }
 
 // Watch returns a job's service as soon as it has another tag, or when ctx ends.
@@ -76,24 +80,25 @@ func (d *Directory) Watch(ctx context.Context, name, tag string) (*Service, erro
 func (d *Directory) find(name string, dns bool) (*Service, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.refresh(); err != nil {
+	state, err := d.refresh()
+	if err != nil {
 		return nil, err
 	}
 	if dns {
 		if d.names == nil {
 			d.names = map[string]string{}
-			for _, j := range d.state.Jobs() {
+			for _, j := range state.Jobs() {
 				d.names[job.DNSName(j.Name)] = j.Name
 			}
 		}
 		name = d.names[name]
 	}
-	j := d.state.Job(name)
+	j := state.Job(name)
 	if j == nil {
 		return nil, fmt.Errorf("job %.130q: %w", name, job.ErrNotFound)
 	}
 	if d.services[name] == nil {
-		d.services[name] = newService(j, d.state.Instances(name))
+		d.services[name] = newService(j, state.Instances(name))
 	}
 	return d.services[name], nil
 }
