@@ -51,9 +51,6 @@ const (
 	maxOpenMemory = 48 << 20
 	// Requests with a body larger than largeBody are served one at a time, because each uses several times its size in memory.
 	largeBody = 256 << 10
-	// maxBehind is how many bytes a team can store while one of its clients is reading a response. The response keeps the replaced data in
-	// memory.
-	maxBehind = 10 << 20
 )
 
 // Team is a team, and who may use it.
@@ -272,10 +269,10 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// hangUpIfBehind makes writes to w fail once the team has stored another maxBehind, unless stop is called first.
+// hangUpIfBehind makes writes to w fail once the team has stored another MaxBehind, unless stop is called first.
 func (t *Team) hangUpIfBehind(w http.ResponseWriter) (stop func()) {
 	var watching sync.WaitGroup
-	limit, stopped := t.Added()+maxBehind, make(chan struct{})
+	limit, stopped := t.Added()+scheduler.MaxBehind, make(chan struct{})
 	watching.Go(func() {
 		for _, changed := t.Store.State(t.Name); t.Added() <= limit; _, changed = t.Store.State(t.Name) {
 			select {

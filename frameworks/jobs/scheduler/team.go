@@ -29,6 +29,10 @@ const (
 	eventBuffer = 2048
 )
 
+// MaxBehind is how many bytes a team can store during a plan, or while one of its clients is reading a response. Both keep the replaced
+// data in memory.
+const MaxBehind = 10 << 20
+
 // Team has the jobs of some people. Set its fields before the first call. It's then safe for concurrent use.
 type Team struct {
 	// User is the default user of tasks.
@@ -145,13 +149,21 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	return t.runPlan(ctx, plan, s)
+}
+
+// runPlan waits for its turn, and plans with the current state.
+func (t *Team) runPlan(ctx context.Context, plan core.Planner, s job.Submission) ([]job.Plan, error) {
 	t.planning.Lock()
 	defer t.planning.Unlock()
-	began := time.Now()
+	began, limit := time.Now(), t.Added()+MaxBehind
 	return plan(t.State(), s, func(slow bool) error {
 		if slow {
 			_ = backoff.Sleep(ctx, slowFactor*time.Since(began)) // the error is returned below
 			began = time.Now()
+		}
+		if t.Added() > limit {
+			return fmt.Errorf("%w: the team has stored over %d MiB during the plan; try again", job.ErrConflict, MaxBehind>>20)
 		}
 		return ctx.Err()
 	})

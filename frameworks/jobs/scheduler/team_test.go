@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
 func TestClientThatHangsUpLeavesNoWorkBehind(t *testing.T) {
@@ -80,5 +81,28 @@ func TestLogHasOnlyTheFirstNames(t *testing.T) {
 	const want = `versions="a:1, b:1, c:1, d:1, e:1 and 2 more" stop="a, b, c, d, e and 2 more" kill="b, c, d, e, f and 1 more"`
 	if !strings.Contains(log.String(), want) {
 		t.Errorf("got %s, want %s", &log, want)
+	}
+}
+
+// A plan with slow expressions can take minutes, and keeps the state that it began with in memory.
+func TestPlanEndsWhenItsStateIsOld(t *testing.T) {
+	t.Parallel()
+	s, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	team := &Team{Store: s}
+	team.added.Store(MaxBehind)
+	_, err = team.runPlan(t.Context(), func(_ *job.State, _ job.Submission, next func(bool) error) ([]job.Plan, error) {
+		team.added.Add(MaxBehind)
+		if err := next(false); err != nil {
+			t.Errorf("at the limit: %v", err)
+		}
+		team.added.Add(1)
+		return nil, next(false)
+	}, job.Submission{})
+	if !errors.Is(err, job.ErrConflict) {
+		t.Errorf("beyond the limit: %v", err)
 	}
 }
