@@ -110,8 +110,8 @@ func (g *guesses) check(who guesser, right bool) error {
 	return errBadCredentials
 }
 
-// begin is for secrets that take a while to check. It returns an error if the client has to wait. Otherwise, call check with the result, and
-// then done. A client without free guesses has one secret checked at a time. Otherwise, it could try many whenever its wait ends.
+// begin starts a slow check of a secret. It returns an error if the client has to wait. If it succeeds, call check with the result, and then
+// done. Once a client has used up its free guesses, its secrets are checked one at a time, so it can't try many as soon as its wait ends.
 func (g *guesses) begin(ctx context.Context, who guesser) (done func(), err error) {
 	done = func() {}
 	if g.isSuspect(who) {

@@ -46,8 +46,8 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 	case !c.Nested():
 		c.Sandbox = filepath.Join(t.config.Folder, c.Name)
 	case !l.Spec.Debug:
-		// Removing a sandbox locks the folder above it, and then waits for the sandbox, which the parent container can keep locked. So no
-		// other sandbox is in that folder. No standalone container has a dot in its name.
+		// Each nested sandbox gets its own parent folder. Removing the sandbox locks that folder, and the parent container can make the
+		// removal wait. No standalone container has a dot in its name.
 		c.Sandbox = filepath.Join(t.config.Folder, "nested."+c.ID, "sandbox")
 	}
 	if err := t.makeRoom(c, &l); err != nil {

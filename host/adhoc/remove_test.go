@@ -119,7 +119,7 @@ func (f *failingLauncher) Launch(_ context.Context, s containerizer.Spec) error 
 	return errors.Join(errors.ErrUnsupported, os.MkdirAll(s.Sandbox, 0o700))
 }
 
-// A container can make the removal of a nested sandbox wait, with the folder above it locked. Other launches must not need that folder.
+// A container can stall the removal of a nested sandbox, which keeps the parent folder locked. Other launches must not need that folder.
 func TestNestedSandboxHasItsOwnParentFolder(t *testing.T) {
 	t.Parallel()
 	launcher, folder := &failingLauncher{}, t.TempDir()

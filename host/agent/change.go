@@ -14,8 +14,8 @@ type Change struct {
 	Task           *Task
 	// Statuses are the new ones of a task that isn't new.
 	Statuses [][]byte
-	// Forgotten is the size of an operation that only older states still have. If it's set, the change is about nothing else, and Framework
-	// has only its Principal.
+	// Forgotten is the size of a removed operation, which older states keep in memory. If it's set, the only other field is
+	// Framework.Principal.
 	Forgotten int
 }
 

@@ -77,7 +77,7 @@ func TestDestroyWaitsForDeletions(t *testing.T) {
 	}
 }
 
-// A volume can grow into the space of one that isn't deleted yet, so the folders must hear of it.
+// A volume can grow into the space of one that isn't deleted yet, so the agent must report the growth as a change of its folder.
 func TestGrowthIsPassedOn(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

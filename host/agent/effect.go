@@ -31,7 +31,7 @@ type Reconnect struct{ Conn ConnID }
 // keep running, and the next agent recovers them.
 type Append struct{ Ops []record.Op }
 
-// Sync changes what the agent stores durably. Synced answers it once the change is on disk, or can't be.
+// Sync changes what the agent stores durably. Synced answers it once the change is on disk, or if the disk is full.
 type Sync struct {
 	ID uint64
 	Op Durable

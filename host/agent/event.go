@@ -49,7 +49,7 @@ type TimerFired struct{ ID TimerID }
 // Synced answers a Sync: the change is on disk, unless Full is set.
 type Synced struct {
 	ID uint64
-	// Full means that nothing was stored because the disk is full. Only SaveOperations can end that way.
+	// Full means that nothing was stored because the disk is full. That can only happen with SaveOperations.
 	Full bool
 }
 

@@ -80,7 +80,7 @@ type operating struct {
 	tell                  []SendProvider
 	// disagrees is set if the master thinks that an operation succeeded, although it didn't.
 	disagrees bool
-	// applied are the operations from the master, and subscribed the providers as they were before those.
+	// applied holds the operations from the master. subscribed holds the providers as they were before those operations.
 	applied    []*operation
 	subscribed map[string]Provider
 }
@@ -184,7 +184,7 @@ func (b *operating) note(o *operation) {
 	b.changed = append(b.changed, o)
 }
 
-// setStatus gives an operation's end a UUID if its framework has to acknowledge it.
+// setStatus sets an operation's final status, with a UUID if its framework has to acknowledge it.
 func (b *operating) setStatus(o *operation) {
 	if o.named && !o.waits() {
 		uuid := b.a.randomUUID()

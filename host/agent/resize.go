@@ -181,7 +181,8 @@ func (a *Agent) resize(e *executor) (right bool) {
 }
 
 // awaitsRetry reports whether an executor whose Resize has failed can wait for the next attempt. A failed Resize may still have raised its
-// limits, and a tenant can make one fail at will. So it can't wait if it has lost resources since, unless they already count as kept.
+// limits, and a tenant can make one fail at will. So if the executor has lost resources since then, it's resized at once, unless those already
+// count as kept.
 func (e *executor) awaitsRetry(want sizing) bool {
 	return len(e.queue) == 0 && (e.overdrawn || want.resources.Contains(e.attempted))
 }
@@ -191,8 +192,8 @@ func (e *executor) newVolumes() resource.Resources {
 	return e.sizing.resources.PersistentVolumes().Minus(e.sized.resources)
 }
 
-// hurryResize keeps a Resize from waiting for volumes once it includes the resources of ended tasks. A tenant can make even a volume that
-// its executor already has wait for as long as it likes, and others get those resources in the meantime.
+// hurryResize stops a Resize from waiting for volumes if one of the executor's tasks has ended. A tenant can prolong that wait at will, while
+// the master offers the task's resources to others.
 func (a *Agent) hurryResize(e *executor, want sizing) {
 	s := e.sizing
 	if s != nil && !s.hurried && !s.resources.PersistentVolumes().IsEmpty() && !want.resources.Contains(s.resources) {

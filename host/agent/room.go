@@ -32,8 +32,9 @@ func (a *Agent) refuseForRoom(t *task, ti *mesos.TaskInfo, proof []byte, lacking
 	a.refuse(t, noRoom(lacking))
 }
 
-// continueUnsaved takes back a batch that found the disk full. Waiting for space would hold up all messages from the master, even the one
-// that kills the task that has filled the disk. Acknowledgements and the work of providers can't be taken back, so they're saved later.
+// continueUnsaved undoes a batch that couldn't be saved because the disk is full. Waiting for space would hold up all messages from the
+// master, even the one that kills the task that has filled the disk. Acknowledgements and the work of providers can't be undone, so they're
+// saved later.
 func (b *operating) continueUnsaved(sync uint64) {
 	a := b.a
 	a.log(slog.LevelError, "disk full: operations not saved", slog.Int("failed", len(b.applied)))

@@ -44,7 +44,7 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// An operation that finds the disk full fails, and the messages behind it don't wait. An acknowledgement is saved with the next change.
+// An operation fails if the disk is full, and later messages aren't held up. An acknowledgement is saved with the next change.
 func TestOperationsOnFullDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -33,7 +33,7 @@ func newMetrics(o *Options) *cobra.Command {
 	})
 }
 
-// metricRows puts the names last: those about frameworks are so long that every line would wrap otherwise.
+// metricRows puts the names last. Some are so long that padding the others to match would make every line wrap.
 func metricRows(all map[string]float64) Rows {
 	r := Rows{Header: []string{"value", "name"}, Empty: "No metrics match.", Value: all}
 	for _, name := range slices.Sorted(maps.Keys(all)) {

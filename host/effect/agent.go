@@ -55,8 +55,7 @@ type RunStore interface {
 
 // DurableStore keeps state that must survive a crash of the machine.
 type DurableStore interface {
-	// Sync starts a change. When it is on disk, agent.Synced{ID: id} follows. If it fails for another reason than
-	// a full disk, the process ends.
+	// Sync starts a change. When it is on disk, agent.Synced{ID: id} follows. If it fails for any reason except a full disk, the process ends.
 	Sync(id uint64, op agent.Durable)
 }
 

@@ -152,8 +152,8 @@ func (c AgentChange) matters() bool {
 		a.Connected != b.Connected || a.Active != b.Active || !a.Total.Equal(b.Total) || a.Deactivation != b.Deactivation || a.Maintenance != b.Maintenance
 }
 
-// removal counts the memory of an executor or an operation that the master no longer has. There are no events about these, but each
-// reader of an old state could keep different ones.
+// removal counts the memory of an executor or an operation that the master no longer has. Removals cause no events, but readers of old states
+// still keep the removed objects in memory.
 type removal struct {
 	principal string
 	size      int

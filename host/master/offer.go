@@ -23,7 +23,7 @@ type Offer struct {
 	accepted bool
 	// watched is set if the offer could put its principal over a cap; see Master.hoards.
 	watched bool
-	// principal is that of the framework. It's empty if accepted is set.
+	// principal is the framework's principal. It's empty if accepted is set.
 	principal string
 	// extra is the offer's memory if the principal already had an offer of the agent when it was made, and otherwise 0.
 	extra int
@@ -31,10 +31,10 @@ type Offer struct {
 	tooMany bool
 }
 
-// Whatever becomes free makes a new offer, and each one repeats the agent's shared volumes. So a tenant that ends one tiny task after another
-// could collect any number of large offers. A principal's first offer of each agent is free, and the others share a limit.
+// Every freed resource leads to a new offer, and each offer repeats the agent's shared volumes. So a tenant that ends one tiny task after
+// another could collect any number of large offers. A principal's first offer of each agent is free, and the others share a limit.
 const (
-	// offerOverhead includes the offer's indexes and its timer.
+	// offerOverhead is the fixed memory cost of an offer, including its index entries and its timer.
 	offerOverhead = 512
 	// The limit is max_principal_memory divided by extraOffersShare, or extraOffersPerAgent for each agent if that is more.
 	extraOffersShare    = 4

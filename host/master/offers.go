@@ -218,7 +218,8 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 // offeredFor returns the age of an offer for the allocator. It's never 0, which would mean that there was no offer.
 func (m *Master) offeredFor(since time.Duration) time.Duration { return max(m.now.Mono-since, 1) }
 
-// offerTimer takes back an offer that has expired, hoards, or is one too many. Others are asked before the framework gets the resources again.
+// offerTimer rescinds an offer that has expired, hoards resources, or exceeds its principal's limit. Others are asked before the framework
+// gets the resources again.
 func (m *Master) offerTimer(id string) {
 	switch o := m.offers.get(id); {
 	case o == nil:

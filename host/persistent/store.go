@@ -19,7 +19,7 @@ import (
 type Change struct {
 	Folder
 	Destroyed bool
-	// Grown is set if the volume has got more space. That may be a destroyed volume's, so the Store treats it like a new one.
+	// Grown is set if the volume has grown. The space may come from a destroyed volume, so the Store treats a grown volume like a new one.
 	Grown bool
 	// Creator is the volume's principal. It's empty if that isn't known.
 	Creator string

@@ -64,7 +64,7 @@ func TestCreatorsDontWaitForEachOther(t *testing.T) {
 	})
 }
 
-// Destroyed volumes no longer count toward quotas, so their data must not pile up.
+// Quotas don't cover destroyed volumes, so a tenant must not be able to fill new volumes faster than old ones are deleted.
 func TestNewVolumeWaitsBehindDeletions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestNewVolumeWaitsBehindDeletions(t *testing.T) {
 			apply(fmt.Sprint(n), "busy", true)
 		}
 		if len(open(older)) == 0 || len(open(apply("others", "other", false))) == 0 {
-			t.Error("an older volume, or another principal's, waits for the deletions")
+			t.Error("the deletions delay an older volume or another principal's volume")
 		}
 		newer := open(apply("newer", "busy", false))
 		if len(newer) > 0 {

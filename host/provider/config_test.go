@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// However long a provider can't save its state, it's back right after it can.
+// A provider comes back as soon as it can save its state again, however long that took.
 func TestProviderIsBackSoonAfterFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

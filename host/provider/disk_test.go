@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// A reservation keeps an existing disk in the total after the plugin has stopped offering it. It must not keep the disk within the tenant's reach.
+// A reservation keeps an existing disk in the total after the plugin has stopped offering it. The tenant must not be able to use it.
 func TestWithdrawnDiskCannotBeTakenOver(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []mesos.Offer_Operation_Type{mesos.Offer_Operation_CREATE_DISK, mesos.Offer_Operation_DESTROY_DISK} {

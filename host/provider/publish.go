@@ -68,9 +68,9 @@ func (s *Subscription) announce(p *publication, all resource.Resources) {
 	}})
 }
 
-// announceNext sends another program the next publication, unless it's still working on one. Each lists all that is in use, because the program
-// may withdraw what isn't listed. So one is enough for many launches. With one for each, a tenant could fill the program's queue, which ends
-// its subscription. The caller holds the lock.
+// announceNext sends the next publication to an external provider, unless it's still working on one. A publication lists everything in use,
+// because the provider may withdraw the rest, so many launches can share one. If each launch sent its own, a tenant could fill the provider's
+// queue and end its subscription. The caller holds the lock.
 func (s *Subscription) announceNext() {
 	if s.current != nil || s.next == nil {
 		return

@@ -29,7 +29,8 @@ type Subscription struct {
 	m *Manager
 	// These are guarded by m.mu.
 	publishing map[string]*publication // sent and not answered, by UUID
-	// For another program, next is shared by the launches that wait until it has answered current. Both may be nil.
+	// current is the publication that an external provider hasn't answered yet. Launches that start in the meantime share next. Both may be
+	// nil.
 	current, next *publication
 }
 

@@ -12,8 +12,8 @@ import (
 // maxAbove is how many of the folders above the current one emptyInPlace remembers.
 const maxAbove = 1 << 16
 
-// emptyInPlace removes what is in a folder without moving anything, so it needs no disk space. It's slower than moving. If the folder is very
-// deep or changes meanwhile, emptyInPlace may remove only a part.
+// emptyInPlace deletes a folder's contents without moving anything. That's slower, but needs no disk space. It may stop early if the tree is
+// very deep or is being changed.
 func emptyInPlace(root *os.Root, name string) error {
 	at, err := enter(root, name)
 	var above []inode
@@ -26,7 +26,8 @@ func emptyInPlace(root *os.Root, name string) error {
 	return err
 }
 
-// step removes what it can from a folder. It returns the first folder there that isn't empty, or else the one above, or nil at the end.
+// step removes what it can from a folder. It returns the next folder to work on: a subfolder that isn't empty, or else the parent. It returns
+// nil when it's done.
 func step(at *os.Root, above []inode) (*os.Root, []inode, error) {
 	name, err := removeUntilFolder(at)
 	if err != nil || name == "" && len(above) == 0 {

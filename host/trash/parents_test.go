@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Even a failed attempt to remove a folder locks the one above it, for as long as a task keeps a sandbox in the folder locked.
+// Even a failed attempt to remove a folder locks its parent, and a task can make that attempt wait.
 func TestOnlyEmptyParentsAreTried(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()

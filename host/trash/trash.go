@@ -31,8 +31,8 @@ func Remove(root, dir string) error {
 	return nil
 }
 
-// removeParents removes the empty folders between root and dir. It looks before it tries. An attempt locks the folder above and then waits for
-// the folder itself, which is locked while a sandbox in it is being removed. A task can make that last, and would so lock folders that others need.
+// removeParents removes the empty folders between root and dir. It first checks that a folder is empty, because even a failed removal locks
+// the folder's parent while it waits for the folder. A task can prolong that wait, and block others who need the parent.
 func removeParents(root, dir string, remove func(string) error) {
 	for parent := filepath.Dir(dir); strings.HasPrefix(parent, root+string(filepath.Separator)); parent = filepath.Dir(parent) {
 		if hasEntries(parent) {

@@ -17,8 +17,8 @@ func (l *Listener) crowded() bool {
 	return time.Since(oldest.since) < patience || time.Since(l.trusted) < progress
 }
 
-// holdsBackAll reports whether all new connections must wait for a crowd. Anybody can make one, so a Queue holds back only the sources that
-// are part of it, unless there are so many that a modest number of connections from each is a crowd, too.
+// holdsBackAll reports whether all new connections must wait for a crowd. Anybody can cause a crowd, so a Queue normally holds back only the
+// sources that are part of it. It holds back everybody if there are so many sources that a few connections from each would also be a crowd.
 func (l *Listener) holdsBackAll() bool {
 	l.mu.Lock()
 	many := len(l.hosts)*modest >= l.budget.Crowd

@@ -234,7 +234,7 @@ func TestOtherSourcesDoNotWaitForACrowd(t *testing.T) {
 	q.expect(held)
 }
 
-// After a failover, the crowd is made of many agents. Letting in each new source would push them out of the budget.
+// After a failover, many agents connect at once. If every new source were let in, they would push each other out of the budget.
 func TestEverybodyWaitsForACrowdOfManySources(t *testing.T) {
 	t.Parallel()
 	q := newQueued(t, leastToDrop)

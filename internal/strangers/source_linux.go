@@ -92,9 +92,9 @@ func (o *owners) source(c ends) string {
 // perNetwork is how many sources an IPv6 /64 has.
 const perNetwork = 32
 
-// remoteSource returns the Source of an address. One machine can use all addresses of an IPv6 /64, so they can't each get a turn. But a /64
-// can also hold a whole cluster, whose machines shouldn't all wait for one of them. So its addresses share a few sources. Those that are
-// numbered in sequence get different ones, whichever byte has the number.
+// remoteSource returns the Source of an address. The addresses of an IPv6 /64 share a few sources. With a source per address, one machine
+// could take all turns. With a single source, one machine could delay its whole network. Consecutive addresses get different sources, no
+// matter which byte they differ in.
 func remoteSource(ip netip.Addr) string {
 	if ip.Is4() {
 		return ip.String()

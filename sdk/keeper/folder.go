@@ -128,7 +128,7 @@ func (f folder) letGo() error {
 
 // kill kills everything in the container except for the holder, which writes the exit status.
 func (f folder) kill(ctx context.Context) error {
-	// If the holder is about to start the command, it finds this file. After that, a full disk must not save the container.
+	// If the holder is about to start the command, it finds this file. Once the command has started, a full disk must not prevent the kill.
 	if err := os.WriteFile(f.path(killedFile), nil, 0o600); err != nil && !f.has(startedFile) {
 		return err
 	}

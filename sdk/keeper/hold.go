@@ -126,7 +126,7 @@ func (f folder) run(r Runner, signals <-chan os.Signal) (isolator.ExitStatus, er
 	return r.Wait(), nil
 }
 
-// noStatus takes the space for the exit status before the command starts. By its end, another task may have filled the disk.
+// noStatus reserves space for the exit status before the command starts, because another task may fill the disk while it runs.
 const noStatus = "unknown\n"
 
 // setStatus overwrites noStatus in its block, which needs neither space nor an inode.

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A list of containers keeps their tasks in memory. So the agent breaks an unread one when its tenant has launched many others.
+// A list of containers keeps their tasks in memory. So the agent aborts an unread list once the tenant has launched many new tasks.
 func TestUnreadListsOfContainersEnd(t *testing.T) {
 	for _, read := range [][3]string{{http.MethodGet, "/containers"}, {http.MethodPost, "/api/v1", `{"type":"GET_CONTAINERS"}`}} {
 		c := start(t, cluster.Site{})

@@ -62,7 +62,7 @@ func TestStrangersDontLockOutUsers(t *testing.T) {
 	}
 }
 
-// The master is slow to refuse a header that is too long, so such credentials would keep the slots from other clients.
+// The master is slow to refuse a header that is too long, so such credentials would tie up the slots that other clients need.
 func TestLongCredentialsDontReachTheMaster(t *testing.T) {
 	t.Parallel()
 	master := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -23,8 +23,8 @@ const (
 	outageTime   = time.Hour
 	// maxIdentities is how many accepted credentials are remembered.
 	maxIdentities = 1000
-	// maxCredentials limits the Authorization header, in bytes, so that it fits into a request to the master. The master takes half a second to
-	// refuse a header that is too long, and other clients' sign-ins would wait for that.
+	// maxCredentials limits the Authorization header, in bytes, so that it fits in a request to the master. The master takes half a second to
+	// refuse an oversized header, which would delay other clients' sign-ins.
 	maxCredentials = 16 << 10
 )
 

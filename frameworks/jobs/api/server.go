@@ -319,7 +319,7 @@ func (s *Server) onLeader(next handler) handler {
 				p.SetURL(target)
 				p.Out.Header.Set(forwardedHeader, "1")
 			},
-			// The leader's fields replace ours. Browsers ignore a Cross-Origin-Resource-Policy that is there twice.
+			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.
 			ModifyResponse: func(answer *http.Response) error {
 				for name := range answer.Header {
 					w.Header().Del(name)

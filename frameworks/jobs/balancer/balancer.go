@@ -23,7 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// A tunnel that its client ends keeps a port for a minute. These limit such ends, so that most of Linux's 28,000 ports stay free.
+// When a client closes a tunnel, its port stays in use for a minute. These limit how often that can happen, so most of Linux's 28,000 ports
+// stay free.
 const halfClosesPerSecond, halfCloseBurst = 100, 2000
 
 type balancer struct {
@@ -97,11 +98,11 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return b.transport.RoundTrip(r.WithContext(context.WithValue(r.Context(), requestKey{}, r.Context())))
 }
 
-// requestKey is for the context of the request that a connection is dialed for. The transport passes on only its values.
+// requestKey carries a request's context to dial. The transport passes on the context's values, but not its cancellation.
 type requestKey struct{}
 
-// dial returns a connection that is reset when it's closed. Otherwise, it would keep its port for a minute, and a client that has 500 connections
-// closed each second would leave no ports for others.
+// dial returns a connection that is reset when it's closed. Otherwise, its port would stay in use for a minute, and one client could use up
+// all ports by closing 500 connections a second.
 //
 // It gives up when the request ends. While an instance is too busy to accept connections, clients that hang up could otherwise leave any
 // number of attempts behind, each with a port and a request's header.
@@ -116,14 +117,14 @@ func (b *balancer) dial(ctx context.Context, network, address string) (net.Conn,
 	return conn, err
 }
 
-// dialer asks for the reset before it connects, because a connection may already be open when dialing is canceled.
+// dialer sets the socket to reset on close before it connects, because a connection may already be open when dialing is canceled.
 func dialer() *net.Dialer {
 	return &net.Dialer{Timeout: 10 * time.Second, Control: func(_, _ string, socket syscall.RawConn) error {
 		return socket.Control(func(fd uintptr) { dontLinger(syscall.SetsockoptLinger, fd) })
 	}}
 }
 
-// dontLinger is generic because a socket has another type on Windows.
+// dontLinger is generic because sockets have a different type on Windows.
 func dontLinger[Socket ~int | ~uintptr](set func(Socket, int, int, *syscall.Linger) error, fd uintptr) {
 	_ = set(Socket(fd), syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}) // the connection works without it
 }
@@ -135,8 +136,8 @@ type upstream struct {
 	halfCloses *rate.Limiter
 }
 
-// CloseWrite passes on the end of a tunnel. A reset would then drop the data that is still on its way. After an error, the proxy resets
-// the tunnel anyway.
+// CloseWrite tells the instance that the client has finished sending. It turns off the reset, which would drop data in transit. If it fails,
+// the proxy resets the tunnel.
 func (c upstream) CloseWrite() error {
 	if !c.halfCloses.Allow() {
 		return errors.New("too many tunnels have just ended")

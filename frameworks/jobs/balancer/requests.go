@@ -24,8 +24,7 @@ func sizeOf(r *http.Request) int {
 	return size
 }
 
-// requests limits the memory of requests in progress. One source can use all of it, such as a proxy in front of this one, but it has to make
-// room for others.
+// requests limits the memory of requests in progress. A single source, such as another proxy, can use all of it until others need room.
 type requests struct {
 	mu      sync.Mutex
 	free    int

@@ -19,8 +19,8 @@ const (
 	// busyMemory is the budget for requests in progress, and spareMemory is for all other connections.
 	busyMemory, spareMemory = 128 << 20, 64 << 20
 	maxHeader               = 64 << 10
-	// MemoryLimit is for debug.SetMemoryLimit. It's more than clients can keep in use, because the budgets overestimate. Without it, garbage
-	// would take as much again.
+	// MemoryLimit is for debug.SetMemoryLimit. Clients can't reach it, because the budgets overestimate. Without it, garbage could double the
+	// proxy's memory.
 	MemoryLimit = 160 << 20
 )
 

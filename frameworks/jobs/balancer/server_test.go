@@ -55,7 +55,7 @@ func TestUnfinishedHeadersAreLimited(t *testing.T) {
 	}
 }
 
-// Requests in progress can't take any amount of memory.
+// The memory of requests in progress is limited.
 func TestRequestsInProgressAreLimited(t *testing.T) {
 	t.Parallel()
 	send := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -129,6 +129,6 @@ func TestLargestSourceMakesRoom(t *testing.T) {
 		}
 	}
 	if q.free != 4 || len(q.sources) > 0 {
-		t.Errorf("%d bytes are free at the end, and there are %d sources", q.free, len(q.sources))
+		t.Errorf("got %d free bytes and %d sources after all requests ended, want 4 and 0", q.free, len(q.sources))
 	}
 }

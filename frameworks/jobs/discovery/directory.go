@@ -41,14 +41,14 @@ type Directory struct {
 	Team  string
 
 	mu sync.Mutex
-	// state is weak because there may be no further request. It would then keep jobs in memory that the team has long since replaced.
+	// state is a weak pointer, so that an idle Directory doesn't keep old jobs in memory.
 	state weak.Pointer[job.State]
 	// services and names, which has the jobs by their name in DNS, are filled on demand.
 	services map[string]*Service
 	names    map[string]string
 }
 
-// refresh returns the current state, and forgets what came from an older one.
+// refresh returns the current state, and clears the caches if it has changed.
 func (d *Directory) refresh() (*job.State, error) {
 	if !d.Store.CaughtUp() {
 		return nil, fmt.Errorf("%w: it's still starting", job.ErrUnavailable)

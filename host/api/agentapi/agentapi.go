@@ -77,7 +77,7 @@ type Endpoints struct {
 	fast *access.Shares
 	// listing lets one listing of each principal work at a time; see inTurn.
 	listing *endpoint.Allowance
-	// viewing is for pacer.
+	// viewing lets each principal's reads of the state take turns; see pacer.
 	viewing *endpoint.Allowance
 	// downloads is for fileapi.Reader.
 	downloads *endpoint.Allowance

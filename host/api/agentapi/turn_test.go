@@ -79,7 +79,7 @@ type idle struct{ Agent }
 
 func (idle) State() *agent.State { return &agent.State{} }
 
-// A response with the state waits for its principal's turn after a few large objects. Those of others don't.
+// After a few large objects, a read of the state waits for its principal's turn. Other principals' reads don't wait.
 func TestStatesOfOnePrincipalTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

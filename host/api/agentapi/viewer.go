@@ -31,8 +31,8 @@ type viewer struct {
 // turnSize is how many bytes of objects a response decodes and encodes in one turn. With many tiny labels, that takes a few milliseconds.
 const turnSize = 16 << 10
 
-// pacer returns a function that makes a principal's responses with the state take turns, and lets other work go first. Otherwise, a few
-// of them would keep all CPUs busy, and each step of a launch would wait for them.
+// pacer returns a function that makes a principal's reads of the state take turns, and lets other work go first. Otherwise, a few of them
+// would keep all CPUs busy, and each step of a launch would wait for them.
 func (e *Endpoints) pacer(who access.Principal) func() {
 	return func() { _ = e.viewing.Pace(context.Background(), who) } // as in PaceReads, the response must go on
 }
@@ -45,8 +45,8 @@ func (v *viewer) count(size int) {
 	}
 }
 
-// beginRead waits until the caller may have another response about the state, and breaks that response if the state becomes too old. The
-// caller must get the state afterwards, and call done when it has written the response.
+// beginRead waits until the caller may start another read, and aborts the response if its state becomes too old. The caller must get the state
+// afterwards, and call done when it has written the response.
 func (e *Endpoints) beginRead(ctx context.Context, w http.ResponseWriter, who access.Principal) (room *endpoint.Room, done func(), err error) {
 	leave, err := e.Reading.Admit(ctx, who)
 	if err != nil {

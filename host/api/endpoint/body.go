@@ -35,7 +35,7 @@ func readBody(r *http.Request, start []byte, most int64) ([]byte, error) {
 // makeRoom frees garbage before a huge body is read and after it is decoded, unless the heap is so large that this is slow. Such calls come
 // faster than the collector works, and each leaves holes in the heap that are too small for the next.
 func makeRoom(length int64) {
-	// One principal's frameworks and its previous call must not be enough to exceed quick: that's when the memory is needed most.
+	// quick must be high enough that one principal can't exceed it with its frameworks and its previous call.
 	const huge, quick = 6 << 20, 64 << 20
 	if length < huge {
 		return

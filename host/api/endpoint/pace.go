@@ -19,9 +19,9 @@ const (
 	maxOwnTurnWait = time.Second
 )
 
-// Pacer keeps all long responses to half of the CPUs, where they take turns piece by piece. It does the same for each principal's responses,
-// however short: they may take much work, too. While all CPUs are busy, Go looks at the network only every 10 ms, and each step of a launch
-// would wait that long. A response that waits for its client has no turn.
+// Pacer limits long responses to half of the CPUs, where they take turns piece by piece. The same limit applies to each principal's responses
+// of any length, because even a short one can be expensive. While all CPUs are busy, Go looks at the network only every 10 ms, and each step
+// of a launch would wait that long. A response that waits for its client has no turn.
 type Pacer struct {
 	long chan struct{}
 	own  turn.Lines

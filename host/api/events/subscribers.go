@@ -92,8 +92,8 @@ func (s *Subscribers) remove(one *subscriber, why error) {
 	s.all = slices.DeleteFunc(s.all, func(other *subscriber) bool { return other == one })
 }
 
-// inTurn calls work, which must not wait for the client. It keeps a principal's streams to half of the CPUs. Every change wakes all of them, so
-// otherwise each step of other requests would wait for a hundred busy goroutines. Subscribers without a name don't wait for each other.
+// inTurn calls work, which must not wait for the client. It limits a principal's streams to half of the CPUs. Every change wakes all of them,
+// and other requests would otherwise wait behind a hundred busy goroutines. Subscribers without a name don't wait for each other.
 func (s *Subscribers) inTurn(ctx context.Context, who access.Principal, work func() error) error {
 	if who.Name == "" {
 		return work()

@@ -170,8 +170,8 @@ func (s *Subscription[S, C]) Context() context.Context { return s.ctx }
 // All makes Take return all changes.
 const All = math.MaxInt
 
-// Take returns the latest state and the next changes, up to most. It doesn't wait. The error says why the subscription has ended.
-// Only one goroutine may call it at a time.
+// Take returns the latest state and the next changes; most limits their number. It doesn't wait. The error says why the subscription has
+// ended. Only one goroutine may call it at a time.
 //
 // Changes that don't fit stay in the shared list for the next calls. They no longer count as behind, so a reader has time to work through a burst.
 func (s *Subscription[S, C]) Take(most int) (*S, []C, error) {
@@ -199,7 +199,7 @@ type span[C any] struct {
 	skip     int // changes of the first batch
 }
 
-// cut removes and returns the first changes, up to most.
+// cut removes and returns the first changes; most limits their number.
 func (s *span[C]) cut(most int) (changes []C) {
 	for s.from != s.to && len(changes) < most {
 		next := s.from.changes[s.skip:]

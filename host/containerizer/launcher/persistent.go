@@ -138,8 +138,8 @@ func (m *merged) inPersistent(v containerizer.LocalVolume) (sharedPath, bool) {
 // detachPatience is how long an update waits for volumes to be unmounted. After that, the executor counts as keeping them.
 const detachPatience = 2 * time.Second
 
-// dropPersistent takes the volumes that aren't among r away from a running executor. It doesn't depend on the others being ready.
-// Like addPersistent, it can be repeated after a crash.
+// dropPersistent detaches a running executor's volumes that aren't in r. It doesn't wait for the remaining volumes to be ready. Like
+// addPersistent, it can be repeated after a crash.
 func (l *Launcher) dropPersistent(ctx context.Context, c *container, r resource.Resources) error {
 	var kept, lost []attachment
 	wanted := slices.Collect(r.PersistentVolumes().All())
@@ -172,7 +172,7 @@ func (l *Launcher) dropPersistent(ctx context.Context, c *container, r resource.
 	return l.save(c)
 }
 
-// addPersistent gives a running executor the volumes among r, unless hurry is closed first.
+// addPersistent attaches the volumes in r to a running executor, unless hurry is closed first.
 func (l *Launcher) addPersistent(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit, hurry <-chan struct{}) error {
 	if r.PersistentVolumes().IsEmpty() {
 		return nil
@@ -236,7 +236,7 @@ func (l *Launcher) inSandbox(ctx context.Context, c *container, work func() erro
 	}
 }
 
-// eachInSandbox calls inSandbox for one volume at a time, so that work that was given up doesn't continue with the others.
+// eachInSandbox calls inSandbox for one volume at a time, so that an abandoned call doesn't go on to the remaining volumes.
 func (l *Launcher) eachInSandbox(ctx context.Context, c *container, all []attachment, work func(attachment) error) error {
 	for _, a := range all {
 		if err := l.inSandbox(ctx, c, func() error { return work(a) }); err != nil {

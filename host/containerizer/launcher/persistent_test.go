@@ -106,7 +106,7 @@ func (c *counter) Update(ctx context.Context, _ isolator.UpdateRequest) error {
 	return ctx.Err()
 }
 
-// A volume that is never ready delays neither an urgent change of limits nor the clean-up.
+// A volume that never becomes ready doesn't delay new limits or the container's clean-up.
 func TestUpdateStopsWaitingForVolume(t *testing.T) {
 	t.Parallel()
 	r, err := resource.Parse(`[{"name":"disk","type":"SCALAR","scalar":{"value":10},"role":"db","provider_id":{"value":"p"},

@@ -74,8 +74,8 @@ func (s *Sight) Read(ctx context.Context, read func()) error {
 	return s.may.err()
 }
 
-// Changes wait for a Sight's next reader until they have maxLag bytes, but not for longer than maxWait. Their sizes are only estimates: an
-// agent's leaves out what its frameworks use and are offered, which can be hundreds of kilobytes.
+// Changes wait for a Sight's next reader until they have maxLag bytes, but not for longer than maxWait. The time limit is needed because sizes
+// are estimates: the size of an agent leaves out its usage and offers, which can be hundreds of kilobytes.
 const (
 	maxLag  = 4 << 20
 	maxWait = time.Second

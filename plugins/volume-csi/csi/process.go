@@ -58,7 +58,8 @@ func newProcess(name string, command []string, h sdk.Host) *process {
 	return &process{command: command, socket: socket, endpoint: "unix://" + socket, logger: h.Logger.With("driver", name)}
 }
 
-// start starts the driver, unless it's running, and waits for its socket. A call before that would be repeated only after a pause.
+// start starts the driver, unless it's running, and waits for its socket. Otherwise, the first call would fail and be retried only after a
+// pause.
 func (p *process) start() error {
 	if err := p.launch(); err != nil {
 		return err
