@@ -42,8 +42,6 @@ type Allocator struct {
 	compactAt  int       // number of expiries at which to call compact
 	recounted  time.Time // when a principal at its limit last caused a compact
 	expires    uint64    // number of calls of expire
-	// checkedFilters counts the work of unfilter, for tests.
-	checkedFilters int
 
 	proposed map[uint64]proposal // by ID, until answered
 	orphans  map[string][]uint64 // IDs of uncounted proposals, by agent, for agents that were removed

@@ -56,14 +56,13 @@ func (a *agent) filtered(now time.Time, c *client, r resource.Resources) (until 
 
 // unfilter removes the agent's filters that are no longer in effect, and reports whether there were any. It handles all clients in one pass:
 // a principal can end thousands of filters at once, and closing the gap after each would take seconds.
-func (a *Allocator) unfilter(now time.Time, ag *agent) bool {
-	before := len(ag.filters)
-	a.checkedFilters += before
-	ag.filters = slices.DeleteFunc(ag.filters, func(f filter) bool { return !f.holds(now) })
-	if isSparse(len(ag.filters), cap(ag.filters)) {
-		ag.filters = append([]filter(nil), ag.filters...)
+func (a *agent) unfilter(now time.Time) bool {
+	before := len(a.filters)
+	a.filters = slices.DeleteFunc(a.filters, func(f filter) bool { return !f.holds(now) })
+	if isSparse(len(a.filters), cap(a.filters)) {
+		a.filters = append([]filter(nil), a.filters...)
 	}
-	return len(ag.filters) < before
+	return len(a.filters) < before
 }
 
 // expiry is the time at which a filter expires.
@@ -110,7 +109,7 @@ func (a *Allocator) expire(now time.Time) {
 		if a.refund(e.charge); e.agent.gone || e.agent.expired == a.expires {
 			continue
 		}
-		if e.agent.expired = a.expires; a.unfilter(now, e.agent) {
+		if e.agent.expired = a.expires; e.agent.unfilter(now) {
 			a.mark(e.agent)
 		}
 	}
@@ -148,7 +147,7 @@ const leastCompact = 1024
 // declines for a year and revives again and again would use more and more memory.
 func (a *Allocator) compact() {
 	for _, ag := range a.list {
-		a.unfilter(time.Time{}, ag)
+		ag.unfilter(time.Time{})
 	}
 	a.expiries = slices.DeleteFunc(a.expiries, func(e expiry) bool {
 		from, to := e.agent.filtersOf(e.client)
