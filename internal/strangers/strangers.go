@@ -3,6 +3,7 @@
 package strangers
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -43,7 +44,7 @@ const modest = 8
 // host can lock out the others. If all hosts are modest, it closes the oldest of all: one machine can have many addresses, and
 // take less with each than an honest client does.
 func Limit(l net.Listener, b Budget) *Listener {
-	return &Listener{Listener: l, budget: b, hosts: map[string]*host{}, turns: make(chan struct{}, turnsInTotal*runtime.GOMAXPROCS(0))}
+	return &Listener{Listener: l, budget: b, hosts: Usage{}, turns: make(chan struct{}, turnsInTotal*runtime.GOMAXPROCS(0))}
 }
 
 // Listener is a listener with a budget.
@@ -58,15 +59,10 @@ type Listener struct {
 	mu      sync.Mutex
 	used    int
 	conns   list.List // oldest first
-	hosts   map[string]*host
+	hosts   Usage
 	trusted time.Time // when a connection was last trusted
 	// lingering is how many of conns are closed; see conn.Close. They aren't part of a crowd, because waiting doesn't help them.
 	lingering int
-}
-
-type host struct {
-	used  int
-	conns list.List // oldest first
 }
 
 // Accept implements net.Listener.
@@ -102,13 +98,9 @@ func (l *Listener) forget(c *conn) {
 	if c.place == nil {
 		return
 	}
-	l.charge(c, -c.used)
-	l.used -= c.extra
-	c.read, c.extra = 0, 0
-	h := l.hosts[c.host]
-	if h.conns.Remove(c.place); h.conns.Len() == 0 {
-		delete(l.hosts, c.host)
-	}
+	l.hosts.Remove(c.host, c.place, c.used)
+	l.used -= c.used + c.extra
+	c.used, c.read, c.extra = 0, 0, 0
 	if c.lingers {
 		l.lingering--
 	}
@@ -138,13 +130,7 @@ func (l *Listener) excess(total int) *conn {
 	if l.used <= total {
 		return nil
 	}
-	from, most := &l.conns, modest*l.budget.Each
-	for _, h := range l.hosts {
-		if h.used > most {
-			from, most = &h.conns, h.used
-		}
-	}
-	c, _ := from.Front().Value.(*conn)
+	c, _ := cmp.Or(l.hosts.Largest(modest*l.budget.Each), &l.conns).Front().Value.(*conn)
 	l.forget(c)
 	return c
 }
@@ -190,10 +176,7 @@ func (l *Listener) add(c *conn) {
 	if c.place != nil {
 		return
 	}
-	if l.hosts[c.host] == nil {
-		l.hosts[c.host] = &host{}
-	}
-	c.place, c.age, c.since = l.hosts[c.host].conns.PushBack(c), l.conns.PushBack(c), time.Now()
+	c.place, c.age, c.since = l.hosts.Add(c.host, c, 0), l.conns.PushBack(c), time.Now()
 	l.charge(c, l.budget.Each+c.held)
 }
 

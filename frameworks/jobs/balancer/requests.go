@@ -25,15 +25,11 @@ func sizeOf(r *http.Request) int {
 }
 
 // requests limits the memory of requests in progress. A single source, such as another proxy, can use all of it until others need room.
+// strangers.Limit would end the oldest instead, so a burst of new requests would end a source's WebSockets.
 type requests struct {
 	mu      sync.Mutex
 	free    int
-	sources map[string]*source
-}
-
-type source struct {
-	used int
-	open list.List // of *request, oldest first
+	sources strangers.Usage // of *request
 }
 
 type request struct {
@@ -49,20 +45,16 @@ func (q *requests) enter(conn net.Conn, size int) (leave func()) {
 	r := &request{conn: conn, from: strangers.Source(conn), size: size}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	own := q.sources[r.from]
-	if own == nil {
-		own = &source{}
-	}
 	for q.free < size {
-		other := q.newestOfLargest(own.used + size)
-		if other == nil {
+		largest := q.sources.Largest(q.sources.Of(r.from) + size)
+		if largest == nil {
 			return nil
 		}
+		other, _ := largest.Back().Value.(*request)
 		q.forget(other)
 		_ = other.conn.Close() // this cancels the request
 	}
-	q.sources[r.from], r.place = own, own.open.PushBack(r)
-	q.free, own.used = q.free-size, own.used+size
+	q.free, r.place = q.free-size, q.sources.Add(r.from, r, size)
 	return func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -70,24 +62,9 @@ func (q *requests) enter(conn net.Conn, size int) (leave func()) {
 	}
 }
 
-// newestOfLargest returns the newest request of the source that uses the most, or nil if none uses more than least.
-func (q *requests) newestOfLargest(least int) (r *request) {
-	for _, s := range q.sources {
-		if s.used > least {
-			least = s.used
-			r, _ = s.open.Back().Value.(*request)
-		}
-	}
-	return r
-}
-
 func (q *requests) forget(r *request) {
-	if r.place == nil {
-		return
+	if r.place != nil {
+		q.sources.Remove(r.from, r.place, r.size)
+		q.free, r.place = q.free+r.size, nil
 	}
-	s := q.sources[r.from]
-	if s.open.Remove(r.place); s.open.Len() == 0 {
-		delete(q.sources, r.from)
-	}
-	q.free, s.used, r.place = q.free+r.size, s.used-r.size, nil
 }

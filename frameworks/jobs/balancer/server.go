@@ -28,7 +28,7 @@ type connKey struct{}
 
 // Serve serves h until ctx ends. Clients take turns by source, as at the scheduler's ports.
 func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
-	busy := &requests{free: busyMemory, sources: map[string]*source{}}
+	busy := &requests{free: busyMemory, sources: strangers.Usage{}}
 	server := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ConnState: turn.AfterRequest,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },

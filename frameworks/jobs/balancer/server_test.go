@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // serve returns a function that connects to a new server, and sends text.
@@ -114,7 +116,7 @@ func (c *client) Close() error         { c.closed = true; return nil }
 
 func TestLargestSourceMakesRoom(t *testing.T) {
 	t.Parallel()
-	q := &requests{free: 4, sources: map[string]*source{}}
+	q := &requests{free: 4, sources: strangers.Usage{}}
 	var clients []*client
 	var leave []func()
 	for i, host := range []string{"1", "1", "1", "1", "1", "2", "2", "2"} {
