@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,15 @@ func serve(t *testing.T, h http.HandlerFunc) (send func(text string) net.Conn) {
 		_, _ = io.WriteString(conn, text)
 		return conn
 	}
+}
+
+// statusOf reads the header of a response, and returns its status, or 0 if the connection has ended.
+func statusOf(conn net.Conn) int {
+	answer, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // it may have no end
+	if err != nil {
+		return 0
+	}
+	return answer.StatusCode
 }
 
 // Unfinished headers can't take any amount of memory, and don't end a request in progress, even one from the same source.
@@ -79,6 +89,46 @@ func TestRequestsInProgressAreLimited(t *testing.T) {
 		if n > busyMemory/(perByte*length) {
 			t.Fatalf("%d large requests are in progress", n)
 		}
+	}
+}
+
+// browserRequest has the header that a browser sends, with a short cookie.
+var browserRequest = "GET /shop/items?page=2 HTTP/1.1\r\nHost: web\r\n" + strings.Repeat("Some-Field: "+strings.Repeat("a", 40)+"\r\n", 12) + "\r\n"
+
+// docs/jobs.md and docs/operators.md name this figure.
+func TestRoomForRequests(t *testing.T) {
+	t.Parallel()
+	send := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
+	served := 0
+	for served < 2000 && statusOf(send(browserRequest)) == http.StatusOK {
+		served++
+	}
+	if t.Logf("%d requests are in progress", served); served/100 != 15 {
+		t.Error("want about 1,500")
+	}
+}
+
+// docs/jobs.md and docs/operators.md name this figure.
+func TestRoomForIdleConnections(t *testing.T) {
+	t.Parallel()
+	send := serve(t, func(http.ResponseWriter, *http.Request) {})
+	conns := make([]net.Conn, 1800)
+	for i := range conns {
+		conns[i] = send(browserRequest)
+		statusOf(conns[i])
+	}
+	kept := 0
+	for _, conn := range slices.Backward(conns) {
+		if _, _ = io.WriteString(conn, browserRequest); statusOf(conn) == http.StatusOK {
+			kept++
+		}
+		conn.Close()
+	}
+	if t.Logf("%d idle connections were kept", kept); kept/100 != 16 {
+		t.Error("want about 1,600")
 	}
 }
 
