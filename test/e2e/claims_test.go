@@ -105,3 +105,19 @@ func TestUnhealthyResources(t *testing.T) {
 	f.Kill("runs-on", -1)
 	f.End("runs-on", "STARTING RUNNING KILLED")
 }
+
+// An isolator that starts only tasks with a certain label can be verified, if the command passes that label.
+func TestVerifyPassesLabels(t *testing.T) {
+	t.Parallel()
+	program, file := filepath.Join(cluster.Suite.Bin, "isolator-process"), filepath.Join(t.TempDir(), "agent.hcl")
+	block := fmt.Sprintf("agent {\n  masters = [\"127.0.0.1:1\"]\n  work_dir = \"/unused\"\n}\nplugin \"isolator\" \"red\" {\n  binary = %q\n  config {\n    label = \"red\"\n  }\n}\n", program)
+	if err := os.WriteFile(file, []byte(block), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for label, claimed := range map[string]bool{"red=yes": true, "blue=yes": false} {
+		r := cluster.Command(t, "mezzo", "plugin", "verify", "--config", file, "--label", label, "--label", "team=web", program)
+		if skipped := strings.Contains(r.Stderr, "doesn't claim the container"); r.Status != 0 || skipped == claimed {
+			t.Errorf("--label %s: %s", label, r)
+		}
+	}
+}
