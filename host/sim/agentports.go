@@ -85,13 +85,19 @@ func (a *agentPorts) Sync(id uint64, op agent.Durable) {
 		return
 	}
 	d, takes := p.m.disk, p.w.between(time.Millisecond, 30*time.Millisecond)+p.m.slowSync
+	saved, operations := op.(agent.SaveOperations)
+	if operations && d.lacking != "" && p.w.chance(0.8) {
+		p.check.notSaved(saved)
+		p.w.after(takes, func() { p.post(agent.Synced{ID: id, Full: true}) })
+		return
+	}
 	p.w.after(p.w.between(0, takes), func() {
 		if p.m.disk == d && !p.dead {
 			p.m.keep(op) // on disk, but the agent doesn't know it yet
 		}
 	})
 	p.w.after(takes, func() { p.post(agent.Synced{ID: id}) })
-	if saved, ok := op.(agent.SaveOperations); ok && slices.ContainsFunc(saved.Volumes, func(c persistent.Change) bool { return c.Destroyed }) {
+	if slices.ContainsFunc(saved.Volumes, func(c persistent.Change) bool { return c.Destroyed }) {
 		p.w.after(2*takes, func() { p.post(agent.VolumesDeleted{Sync: id}) })
 	}
 }

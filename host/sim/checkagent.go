@@ -18,6 +18,8 @@ type agentCheck struct {
 	starting, leaving, exits bool
 	// saving is set while the agent saves operations.
 	saving bool
+	// unsaved has the keys of the operations that the disk had no room for.
+	unsaved map[string]bool
 	// ended has the frameworks that the agent was told to shut down.
 	ended   map[string]bool
 	updates map[string][]byte // uuids by update key
@@ -28,7 +30,7 @@ type agentCheck struct {
 
 func (c *agentCheck) init(p *process, found record.Contents) {
 	c.p, c.starting, c.ended, c.updates = p, true, map[string]bool{}, map[string][]byte{}
-	c.sent = map[string]bool{}
+	c.sent, c.unsaved = map[string]bool{}, map[string]bool{}
 	c.repeats.init(c)
 	c.kills.init(c)
 	for _, t := range found.Tasks {

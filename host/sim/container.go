@@ -40,6 +40,8 @@ type container struct {
 	watcher *process
 	// probing has, for each check, the agent process that waits for its result.
 	probing [2]*process
+	// hurry ends a Resize's wait for volumes. It's nil unless there is one.
+	hurry func()
 	// destroyed is set once the agent has asked to destroy the container. A stubborn one ignores SIGTERM, and
 	// an undead one ignores all signals.
 	destroyed, stubborn, undead bool
@@ -207,7 +209,7 @@ func (c *container) tell(in time.Duration, ev containerizer.Event) {
 // unwatch stops sending events to an agent process that has ended.
 func (c *container) unwatch(p *process) {
 	if c.watcher == p {
-		c.watcher = nil
+		c.watcher, c.hurry = nil, nil
 	}
 }
 

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"log/slog"
+	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -148,9 +149,9 @@ func (w *world) traceAgentEvent(who string, event agent.Event) {
 	case agent.ProviderLeft:
 		t("ProviderLeft").end()
 	case agent.Resized:
-		t("Resized").str("container", e.Container).str("error", e.Err).end()
+		t("Resized").str("container", e.Container).str("error", e.Err).str("hurried", strconv.FormatBool(e.Hurried)).end()
 	case agent.Synced:
-		t("Synced").num("id", e.ID).end()
+		t("Synced").num("id", e.ID).str("full", strconv.FormatBool(e.Full)).end()
 	case agent.VolumesDeleted:
 		t("VolumesDeleted").num("sync", e.Sync).end()
 	case agent.Authorized:

@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // executor is the program in the container of a custom executor. Each of its tasks is a container that the agent doesn't see.
@@ -108,6 +109,11 @@ func (x *executor) launch(info *mesos.TaskInfo) {
 	w, id := x.c.m.w, info.GetTaskId().GetValue()
 	t := &container{m: x.c.m, state: containerRunning, spec: containerizer.Spec{Framework: x.c.spec.Framework, Task: id}}
 	w.ledger.containerLaunched(t.m, t)
+	for _, r := range info.GetResources() {
+		if volume := r.GetDisk().GetPersistence().GetId(); volume != "" && !volumeIDs(x.c.spec.Resources)[volume] {
+			w.violate("executor %s gets task %s before its volume %s", x.c.id, id, volume)
+		}
+	}
 	x.tasks, x.launched = append(x.tasks, t), append(x.launched, info)
 	x.update(id, mesos.TaskState_TASK_RUNNING)
 	if w.chance(0.75) {
@@ -176,16 +182,42 @@ func (x *executorPort) Resize(r agent.Resize) {
 	}
 	answer := agent.Resized{Container: r.Container}
 	c := p.m.container(r.Container)
-	if c == nil || !p.w.calm && p.w.chance(0.1) {
+	switch {
+	case c == nil || !p.w.calm && p.w.chance(0.1):
 		answer.Err, answer.Overdrawn = `isolator "cgroups": it failed`, p.w.chance(0.5)
-	} else {
+	case !p.w.calm && !r.Resources.PersistentVolumes().IsEmpty():
+		p.resizeSlowly(c, r.Resources)
+		return
+	default:
 		c.spec.Resources = r.Resources
 	}
 	p.w.after(p.w.between(0, 30*time.Millisecond), func() { p.post(answer) })
 }
 
-// Hurry does nothing, because simulated volumes are always ready.
-func (*executorPort) Hurry(string) {}
+// resizeSlowly changes a container's limits at once, and adds the new volumes when they're ready, unless it's hurried first.
+func (p *process) resizeSlowly(c *container, size resource.Resources) {
+	c.spec.Resources = size.Minus(size.PersistentVolumes().Minus(c.spec.Resources))
+	ready := p.w.after(p.w.between(0, 5*time.Second), func() {
+		if !p.dead {
+			c.spec.Resources, c.hurry = size, nil
+			p.post(agent.Resized{Container: c.id})
+		}
+	})
+	c.hurry = func() {
+		ready.cancel()
+		c.hurry = nil
+		p.w.cover.hit("outcome", "resize hurried")
+		p.post(agent.Resized{Container: c.id, Hurried: true})
+	}
+}
+
+// Hurry stops a Resize from waiting for volumes.
+func (x *executorPort) Hurry(id string) {
+	p := (*process)(x)
+	if c := p.m.container(id); p.alive() && c != nil && c.hurry != nil {
+		c.hurry()
+	}
+}
 
 // unsettledExecutors returns what the master, the agent and the machine still disagree about, or "".
 func (m *machine) unsettledExecutors(l *leader) string {

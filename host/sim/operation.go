@@ -227,10 +227,23 @@ func (s *client) reconcileOperations() {
 	}
 }
 
-// saidOperation checks that an agent reports only what it has stored.
+// notSaved records a change that the disk had no room for. If an operation is on disk already, its provider has stored its end.
+func (c *agentCheck) notSaved(op agent.SaveOperations) {
+	c.p.w.cover.hit("outcome", "operations not saved")
+	for _, change := range op.Changes {
+		if c.p.m.disk.operations[change.Key] != nil {
+			c.p.w.ledger.storedOperations([]record.Op{change})
+		} else {
+			c.unsaved[change.Key] = true
+		}
+	}
+}
+
+// saidOperation checks that an agent reports only what it has stored, or the failure of what it couldn't store.
 func (c *agentCheck) saidOperation(u *linkv1.OperationUpdate) {
 	key := hex.EncodeToString(u.GetOperationUuid())
-	if len(u.GetStatus().GetUuid()) > 0 && c.p.m.disk.operations[key] == nil {
+	failed := c.unsaved[key] && u.GetStatus().GetState() != int32(mesos.OperationState_OPERATION_FINISHED)
+	if len(u.GetStatus().GetUuid()) > 0 && !failed && c.p.m.disk.operations[key] == nil {
 		c.p.w.violate("%s reports the end of operation %s, which it has not stored", c.p.name, key)
 	}
 }

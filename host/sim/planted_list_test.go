@@ -129,4 +129,12 @@ var plantedBugs = []planted{
 		"the allocator isn't told what an ended task releases", "master/tasks.go",
 		"if !r.IsEmpty() && !a.joining {", "if !r.IsEmpty() && !a.joining && false {",
 	},
+	{
+		"operations succeed although the disk had no room for them", "agent/operation.go",
+		"if e.Full {", "if e.Full && false {",
+	},
+	{
+		"an executor gets a task before its container has the task's volumes", "agent/described.go",
+		"if a.resize(e) && e.next", "if a.resize(e); e.next",
+	},
 }

@@ -101,6 +101,7 @@ func expected(t *testing.T) []string {
 	}
 	out = append(out, "outcome agent drained", "outcome machine taken down", "outcome inverse offer answered")
 	out = append(out, "check quotas", "check fairness", "outcome offers in the way of a quota")
+	out = append(out, "outcome operations not saved", "outcome resize hurried")
 	for _, f := range sim.Faults() {
 		out = append(out, "fault "+f)
 	}
