@@ -38,6 +38,7 @@ type balancer struct {
 func newBalancer(port string) *balancer {
 	b := &balancer{port: port, halfCloses: rate.NewLimiter(halfClosesPerSecond, halfCloseBurst)}
 	b.transport.DialContext, b.transport.IdleConnTimeout = b.dial, time.Minute
+	b.transport.DisableCompression = true // otherwise, it asks for gzip on its own, and keeps a decompressor for each response
 	return b
 }
 

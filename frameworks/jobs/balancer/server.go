@@ -16,10 +16,11 @@ const maxWaiting = 4000
 
 // These are in bytes.
 const (
-	// busyMemory is the budget for requests in progress, and spareMemory is for all other connections.
-	busyMemory, spareMemory = 128 << 20, 64 << 20
+	// busyMemory is the budget for requests in progress, and spareMemory is for all other connections. Uploads and tunnels have a second
+	// buffer for copying, so requests can take up to half as much again as they count.
+	busyMemory, spareMemory = 80 << 20, 40 << 20
 	maxHeader               = 64 << 10
-	// MemoryLimit is for debug.SetMemoryLimit. Clients can't reach it, because the budgets overestimate. Without it, garbage could double the
+	// MemoryLimit is for debug.SetMemoryLimit. The budgets keep the memory in use below it. Without it, garbage could double the
 	// proxy's memory.
 	MemoryLimit = 160 << 20
 )

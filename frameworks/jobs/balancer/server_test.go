@@ -106,8 +106,8 @@ func TestRoomForRequests(t *testing.T) {
 	for served < 2000 && statusOf(send(browserRequest)) == http.StatusOK {
 		served++
 	}
-	if t.Logf("%d requests are in progress", served); served/100 != 15 {
-		t.Error("want about 1,500")
+	if t.Logf("%d requests are in progress", served); served/100 != 9 {
+		t.Error("want about 950")
 	}
 }
 
@@ -127,8 +127,8 @@ func TestRoomForIdleConnections(t *testing.T) {
 		}
 		conn.Close()
 	}
-	if t.Logf("%d idle connections were kept", kept); kept/100 != 16 {
-		t.Error("want about 1,600")
+	if t.Logf("%d idle connections were kept", kept); kept/100 != 10 {
+		t.Error("want about 1,000")
 	}
 }
 
