@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -52,16 +53,21 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	b := newBalancer(port)
 	b.use(s)
 	go b.follow(ctx, c, name, s.Tag)
-	return &httputil.ReverseProxy{Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded, ErrorHandler: badGateway(slog.Default())}, nil
+	return &httputil.ReverseProxy{
+		Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded, ErrorHandler: badGateway(slog.Default()), ErrorLog: debugLog(),
+	}, nil
 }
+
+// debugLog returns the log for net/http, which would otherwise write a line for each request that a client breaks off.
+func debugLog() *log.Logger { return slog.NewLogLogger(slog.Default().Handler(), slog.LevelDebug) }
 
 // badGateway returns a handler for requests that have failed. Any client can make them fail, and put its own text into the error. So it
 // logs only the start of an error, once a second.
-func badGateway(log *slog.Logger) func(http.ResponseWriter, *http.Request, error) {
+func badGateway(to *slog.Logger) func(http.ResponseWriter, *http.Request, error) {
 	warning := &rate.Sometimes{Interval: time.Second}
 	return func(w http.ResponseWriter, r *http.Request, err error) {
 		if r.Context().Err() == nil {
-			warning.Do(func() { log.Warn("request failed", "error", fmt.Sprintf("%.200s", err)) })
+			warning.Do(func() { to.Warn("request failed", "error", fmt.Sprintf("%.200s", err)) })
 		}
 		w.WriteHeader(http.StatusBadGateway)
 	}
