@@ -28,6 +28,10 @@ import (
 // stay free.
 const halfClosesPerSecond, halfCloseBurst = 100, 2000
 
+// socketBuffer is the size of the kernel's buffers for a connection to an instance, in bytes. Linux doubles it. Left to the kernel, each stalled
+// transfer would take megabytes, and a few hundred would use up the memory that the machine allows for all its connections.
+const socketBuffer = 64 << 10
+
 type balancer struct {
 	port       string
 	targets    atomic.Pointer[[]string]
@@ -119,6 +123,7 @@ func (b *balancer) dial(ctx context.Context, network, address string) (net.Conn,
 	}
 	conn, err := dialer().DialContext(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
+		_, _ = tcp.SetReadBuffer(socketBuffer), tcp.SetWriteBuffer(socketBuffer) // these fail only if the connection is gone
 		return upstream{tcp, b.halfCloses}, nil
 	}
 	return conn, err

@@ -81,3 +81,34 @@ func TestCanceledConnectionsAreReset(t *testing.T) {
 		t.Errorf("before the socket connects, SO_LINGER is %+v", *linger)
 	}
 }
+
+// fixedBuffers reports which of a socket's buffers the kernel can't grow.
+func fixedBuffers(t *testing.T, fd int) (send, receive bool) {
+	t.Helper()
+	flags, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return flags&unix.SOCK_SNDBUF_LOCK != 0, flags&unix.SOCK_RCVBUF_LOCK != 0
+}
+
+func TestBuffersForInstancesCantGrow(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	conn, err := newBalancer("").dial(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	tcp, _ := conn.(upstream)
+	raw, _ := tcp.SyscallConn()
+	_ = raw.Control(func(fd uintptr) {
+		if send, receive := fixedBuffers(t, int(fd)); !send || !receive {
+			t.Errorf("the send buffer is fixed: %t; the receive buffer: %t", send, receive)
+		}
+	})
+}
