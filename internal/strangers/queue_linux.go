@@ -37,8 +37,8 @@ func Queue(l net.Listener, room func() int) net.Listener {
 // PeerQueue is Queue for a port whose few clients never come in bursts. So it drops a flood's connections even if it has little room.
 func PeerQueue(l net.Listener, room func() int) net.Listener { return newQueue(l, room, 0, false) }
 
-// ProxyQueue is Queue for a port that carries an application's traffic. It lets the kernel's buffers grow, because small ones would slow down
-// the uploads and downloads of distant clients.
+// ProxyQueue is Queue for a port that passes on large transfers. It lets the kernel's buffers grow, because small ones would slow those
+// down. Strangers must not be able to send or receive much there.
 func ProxyQueue(l net.Listener, room func() int) net.Listener {
 	return newQueue(l, room, leastToDrop, true)
 }

@@ -49,7 +49,7 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	}
 	httpconn.Configure(server)
 	defer context.AfterFunc(ctx, func() { server.Close() })()
-	l = turn.Listener{Listener: strangers.CloseAbandoned(strangers.ProxyQueue(l, func() int { return maxWaiting }))}
+	l = turn.Listener{Listener: strangers.CloseAbandoned(strangers.Queue(l, func() int { return maxWaiting }))}
 	if err := server.Serve(httpconn.Listener{Listener: httpconn.Spare(l, spareMemory, false)}); ctx.Err() == nil {
 		return err
 	}

@@ -112,3 +112,25 @@ func TestBuffersForInstancesCantGrow(t *testing.T) {
 		}
 	})
 }
+
+func TestBuffersForClientsCantGrow(t *testing.T) {
+	t.Parallel()
+	client := serve(t, func(http.ResponseWriter, *http.Request) {})("GET / HTTP/1.1\r\nHost: web\r\n\r\n")
+	if _, err := client.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	is := func(a net.Addr, end func(int) (unix.Sockaddr, error), fd int) bool {
+		found, _ := end(fd)
+		at, ok := found.(*unix.SockaddrInet4)
+		return ok && a.String() == (&net.TCPAddr{IP: at.Addr[:], Port: at.Port}).String()
+	}
+	for fd := range 1 << 16 { // handlers can't reach the socket
+		if is(client.LocalAddr(), unix.Getpeername, fd) && is(client.RemoteAddr(), unix.Getsockname, fd) {
+			if _, receive := fixedBuffers(t, fd); !receive {
+				t.Error("the receive buffer can grow")
+			}
+			return
+		}
+	}
+	t.Error("the server has no socket for the client")
+}
