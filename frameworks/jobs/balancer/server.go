@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"runtime"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/httpconn"
@@ -27,8 +28,9 @@ const (
 
 type connKey struct{}
 
-// Serve serves h until ctx ends. Clients take turns by source, as at the scheduler's ports.
+// Serve serves h until ctx ends. New connections and requests take turns by source.
 func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
+	var starts turn.Lines
 	busy := &requests{free: busyMemory, sources: strangers.Usage{}}
 	server := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ConnState: turn.AfterRequest,
@@ -44,6 +46,9 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 			}
 			defer leave()
 			defer strangers.TrustRequest(r.Context())()
+			// While one of a source's requests lets other work go first, the rest leave Go's run queue and wait in the source's line.
+			// If the client hangs up meanwhile, h finds that out.
+			_ = starts.Do(r.Context(), strangers.Source(conn), 1, func() error { runtime.Gosched(); return nil })
 			h.ServeHTTP(w, r)
 		}),
 	}
