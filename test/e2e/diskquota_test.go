@@ -20,7 +20,9 @@ import (
 // as a volume. Other volumes don't count, nor what links lead to.
 func TestDiskQuota(t *testing.T) {
 	t.Parallel()
-	image := push(t, serveRegistry(t, nil)+"/disk:1", busybox(t, v1.Config{Env: []string{"PATH=/bin"}}))
+	host := serveRegistry(t, nil)
+	image := push(t, host+"/disk:1", busybox(t, v1.Config{Env: []string{"PATH=/bin"}}))
+	layered := push(t, host+"/layered", manyLayers(t, 70)) // more than one mount can name
 	c := cluster.Start(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
 		return c.Plugin("isolator", "disk", "config {\n    interval = \"1s\"\n  }")
 	}})
@@ -38,8 +40,9 @@ func TestDiskQuota(t *testing.T) {
 		cluster.Shell("sandbox", "head -c 20000000 /dev/zero >file; exec sleep 1000", has),
 		cluster.Shell("image", "busybox dd if=/dev/zero of=/file bs=1000000 count=20; exec sleep 1000", has, inImage(image)),
 		cluster.Shell("volume", "head -c 20000000 /dev/zero >more/file; exec sleep 1000", has, withImageAt("more", image, mesos.Volume_RW)),
+		cluster.Shell("layered", "/bin/busybox dd if=/dev/zero of=/file bs=1000000 count=20; exec /bin/sleep 1000", has, inImage(layered)),
 	)
-	for _, id := range []string{"sandbox", "image", "volume"} {
+	for _, id := range []string{"sandbox", "image", "volume", "layered"} {
 		s := f.End(id, "STARTING RUNNING FAILED")
 		limit := s.GetLimitation().GetResources()
 		if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK || len(limit) != 1 || limit[0].GetScalar().GetValue() != 10 ||

@@ -23,8 +23,8 @@ type CopyJob struct {
 }
 
 // Mount makes a container's own view of an image, which it sees at destination, and returns the mount that it needs. Nothing is mounted
-// yet. A container can mount several images, at different destinations. If overlayfs can't be used, Mount calls copyLayers, which must run
-// the job in a separate process.
+// yet. A container can mount several images, at different destinations. If overlayfs can't be used, or there are too many layers
+// for it, Mount calls copyLayers, which must run the job in a separate process.
 func (s *Store) Mount(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
 	if runtime.GOOS == "windows" {
 		return s.archives(destination, i), nil
@@ -41,23 +41,26 @@ func (s *Store) Mount(container, destination string, i *Image, copyLayers func(C
 	for _, digest := range i.Layers {
 		from = append(from, filepath.Join(LayerFolder(s.config.Folder, digest), Content))
 	}
-	if options := overlayOptions(from, own); overlay && fitsPage(options) {
-		for _, name := range []string{"upper", "work"} {
-			if err := os.Mkdir(filepath.Join(own, name), 0o755); err != nil {
-				return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
-			}
+	if !overlay || !fitsPage(overlayOptions(from, own)) {
+		// If possible, the copy gets an overlay, too: disk quotas count only the writes to an overlay.
+		copied := own + "-copy"
+		if err = os.Mkdir(copied, 0o755); err == nil {
+			err = copyLayers(CopyJob{From: from, To: copied})
 		}
-		return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: options}, nil
+		if err != nil {
+			return isolator.Mount{}, fmt.Errorf("copy the image for the container: %w", err)
+		}
+		if !overlay {
+			return isolator.Mount{Destination: destination, Type: "bind", Source: copied, Options: []string{"nodev"}}, nil
+		}
+		from = []string{copied}
 	}
-	root := filepath.Join(own, "root")
-	err = os.Mkdir(root, 0o755)
-	if err == nil {
-		err = copyLayers(CopyJob{From: from, To: root})
+	for _, name := range []string{"upper", "work"} {
+		if err := os.Mkdir(filepath.Join(own, name), 0o755); err != nil {
+			return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
+		}
 	}
-	if err != nil {
-		return isolator.Mount{}, fmt.Errorf("copy the image for the container: %w", err)
-	}
-	return isolator.Mount{Destination: destination, Type: "bind", Source: root, Options: []string{"nodev"}}, nil
+	return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: overlayOptions(from, own)}, nil
 }
 
 // archives returns the mount of an image for Windows. Only the isolator that starts the container can unpack its layers.
