@@ -39,7 +39,11 @@ func (e *fetchError) Unwrap() error { return e.error }
 func (l *Launcher) fetch(ctx context.Context, c *container, plan *merged) error {
 	if len(c.spec.URIs) > 0 {
 		c.wait("URIs, to be fetched")
-		if err := l.runFetch(ctx, c, plan); err != nil {
+		err := l.runFetch(ctx, c, plan)
+		if err == nil { // a URI may have replaced stdout or stderr, and no disk quota would count writes to the old file
+			err = plan.openOutputs(c.spec.Sandbox)
+		}
+		if err != nil {
 			l.config.Fetches.Failed.Add(1)
 			return &fetchError{fmt.Errorf("Failed to fetch all URIs for container '%s': %w", c.id, err)} //nolint:staticcheck // Mesos's message
 		}

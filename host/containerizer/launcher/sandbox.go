@@ -35,15 +35,21 @@ func (l *Launcher) prepareSandbox(_ context.Context, c *container, plan *merged)
 		err = l.config.closeSandboxes()
 	}
 	if err == nil {
-		plan.stdout, err = openOutput(filepath.Join(path, "stdout"), plan.owner)
-	}
-	if err == nil {
-		plan.stderr, err = openOutput(filepath.Join(path, "stderr"), plan.owner)
+		err = plan.openOutputs(path)
 	}
 	if err != nil {
 		return fmt.Errorf("make the sandbox: %w", err)
 	}
 	return nil
+}
+
+// openOutputs opens the command's output files, and closes any that were open.
+func (m *merged) openOutputs(sandbox string) (err error) {
+	m.closeOutput()
+	if m.stdout, err = openOutput(filepath.Join(sandbox, "stdout"), m.owner); err == nil {
+		m.stderr, err = openOutput(filepath.Join(sandbox, "stderr"), m.owner)
+	}
+	return err
 }
 
 // closeOutput closes the agent's copies of the command's output files.

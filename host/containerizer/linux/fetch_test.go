@@ -72,6 +72,20 @@ func TestFetchingIsConfined(t *testing.T) {
 	}
 }
 
+// A URI can replace stdout or stderr. The command must not write to the old file, which has no name, so no disk quota would count it.
+func TestFetchedOutputFiles(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	spec := r.shell("replaced", "echo out; echo err >&2")
+	spec.User = "nobody"
+	for _, name := range []string{"stdout", "stderr"} {
+		spec.URIs = append(spec.URIs, containerizer.URI{Value: r.writeFor(name, "fetched\n", 0o644)})
+	}
+	if _, stdout, stderr := r.runToEnd(spec); stdout != "fetched\nout\n" || stderr != "fetched\nerr\n" {
+		t.Errorf("stdout has %q, and stderr %q", stdout, stderr)
+	}
+}
+
 // memoryBomb returns a small archive whose header demands a dictionary of 3 GiB.
 func memoryBomb(t *testing.T) string {
 	t.Helper()
