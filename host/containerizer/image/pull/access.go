@@ -76,13 +76,21 @@ func (s *source) blob(digest string) (string, error) {
 	return blob.String(), err
 }
 
-// layer returns a layer of the image by the digest of its content.
+// layer returns a layer of the image by the digest of its content. It asks the library only once, because that decodes the image's whole
+// configuration each time. With a huge one, a pull could keep others waiting for a layer.
 func (s *source) layer(digest string) (v1.Layer, error) {
+	if known, ok := s.layers.Load(digest); ok {
+		return known.(v1.Layer), nil //nolint:forcetypeassert // stored below
+	}
 	hash, err := v1.NewHash(digest)
 	if err != nil {
 		return nil, err
 	}
-	return s.LayerByDiffID(hash)
+	layer, err := s.LayerByDiffID(hash)
+	if err == nil {
+		s.layers.Store(digest, layer)
+	}
+	return layer, err
 }
 
 // hold keeps a layer in the store until the pull has ended. It returns false if the store doesn't have the layer.

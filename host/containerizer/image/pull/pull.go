@@ -5,6 +5,7 @@
 package pull
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -74,6 +75,7 @@ type source struct {
 	repository string // where it is there: whoever can read one image in a repository can read all
 	digest     string
 	remote     bool
+	layers     sync.Map // the results of layer, by digest
 }
 
 type puller struct {
@@ -157,8 +159,8 @@ func describe(name string, found *source) (*image.Image, error) {
 		return nil, fmt.Errorf("read the image's manifest from %s: %w", found.origin, err)
 	}
 	for _, l := range manifest.Layers {
-		if len(l.URLs) > 0 { // only images for Windows had those
-			return nil, fmt.Errorf("its layer %s is to be downloaded from %.200s, and not from the registry", l.Digest, l.URLs[0])
+		if err := checkLayer(l); err != nil {
+			return nil, err
 		}
 	}
 	out := &image.Image{
@@ -175,6 +177,21 @@ func describe(name string, found *source) (*image.Image, error) {
 		out.Layers = withoutRepeats(out.Layers)
 	}
 	return out, nil
+}
+
+// checkLayer returns an error if a layer's content wouldn't be what the registry has under the layer's digest.
+func checkLayer(l v1.Descriptor) error {
+	if len(l.URLs) > 0 { // only images for Windows had those
+		return fmt.Errorf("its layer %s is to be downloaded from %.200s, and not from the registry", l.Digest, l.URLs[0])
+	}
+	if l.Data == nil {
+		return nil
+	}
+	// The library would check the data only after it's unpacked. Pulls of the real layer would have to wait for that.
+	if digest, _, err := v1.SHA256(bytes.NewReader(l.Data)); err != nil || digest != l.Digest {
+		return fmt.Errorf("its manifest has false data for the layer %s", l.Digest)
+	}
+	return nil
 }
 
 // layersAtOnce returns how many layers to fetch at a time. Each zstd layer needs memory for its own window, so those are fetched one by one
