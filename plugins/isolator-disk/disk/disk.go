@@ -60,6 +60,7 @@ type Isolator struct {
 	mu         sync.Mutex
 	containers map[string]*container // by ID
 	lastID     uint32                // the project that was given out last
+	claimed    map[uint32]bool       // projects that are about to get their first folder
 	warned     time.Time             // that no project is free
 }
 
@@ -104,6 +105,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	volumes := checkpoint.Store[[]volume]{Dir: filepath.Join(host.DataDir, "volumes")}
 	return &Isolator{
 		config: c, volumes: volumes, ended: ended, limits: limits, log: host.Logger, worker: newWorker(), containers: map[string]*container{},
+		claimed: map[uint32]bool{},
 	}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"time"
 	"unsafe"
@@ -126,9 +127,22 @@ func (i *Isolator) setQuota(folder *os.File, project uint32, limit uint64) error
 // takeProject puts a folder into a project that had no files, or returns 0 if there is none. Those of ended containers have some until
 // the agent has deleted the sandbox.
 func (i *Isolator) takeProject(folder *os.File) (uint32, error) {
+	id, err := i.claimProject(folder)
+	if id == 0 {
+		return 0, err
+	}
+	err = setProject(folder, id) // without mu, because a task that has the folder can keep it locked
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	taken := map[uint32]bool{}
+	delete(i.claimed, id)
+	return id, err
+}
+
+// claimProject finds a project without files on a folder's file system, and adds it to claimed. It returns 0 if there is none.
+func (i *Isolator) claimProject(folder *os.File) (uint32, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	taken := maps.Clone(i.claimed)
 	for _, c := range i.containers {
 		taken[c.Project] = true
 	}
@@ -144,7 +158,8 @@ func (i *Isolator) takeProject(folder *os.File) (uint32, error) {
 			return 0, sdk.Errorf(sdk.FailedPrecondition, `%w; mount the file system of the agent's work_dir with the option prjquota, or set method = "du"`, err)
 		}
 		if q.Files == 0 && q.Blocks == 0 {
-			return i.lastID, setProject(folder, i.lastID) // at once, or the next container could get the same
+			i.claimed[i.lastID] = true
+			return i.lastID, nil
 		}
 	}
 	if time.Since(i.warned) > time.Minute {

@@ -9,8 +9,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -225,5 +228,44 @@ func TestJoin(t *testing.T) {
 		if err := errors.Join(a.call(f, getAttributes), f.Close()); err != nil || a.Project != project {
 			t.Fatalf("%s is in project %d, want %d: %v", name, a.Project, project, err)
 		}
+	}
+}
+
+// A task can keep a volume locked that has no project yet, for example because no ID was free. Others don't wait for that volume, and don't
+// get its project.
+func TestLockedVolume(t *testing.T) {
+	const freeze, thaw = 0xc0045877, 0xc0045878 // requests of ioctl(2); a frozen file system blocks like a locked folder
+	at := mountXFS(t, "loop,prjquota")
+	folder, err := os.Open(mountXFS(t, "loop,prjquota"))
+	if err == nil {
+		defer folder.Close()
+		err = unix.IoctlSetInt(int(folder.Fd()), freeze, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	i, taken := newIsolator(t, Config{Method: methodXFS, FirstID: 7, LastID: 7}), make(chan error)
+	go func() {
+		_, err := i.takeProject(folder)
+		taken <- err
+	}()
+	release := sync.OnceFunc(func() {
+		if err := errors.Join(unix.IoctlSetInt(int(folder.Fd()), thaw, 0), <-taken); err != nil {
+			t.Error(err)
+		}
+	})
+	defer release()
+	defer time.AfterFunc(time.Minute, func() { t.Error("everybody waits for the volume"); release() }).Stop()
+	for begun := false; !begun; runtime.Gosched() {
+		i.mu.Lock()
+		begun = i.lastID != 0
+		i.mu.Unlock()
+	}
+	s := specOf(t, at, 1)
+	if _, err := i.Prepare(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	if got := i.find(s.Container.ID).Project; got != 0 {
+		t.Errorf("another container got project %d", got)
 	}
 }
