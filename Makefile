@@ -95,10 +95,10 @@ demo: programs ## start a cluster, run five tasks, and stop it (KEEP=1 leaves it
 test: deps ## run all tests
 	@scripts/test all
 
-unit: ## run the unit tests, with the race detector
+unit: ## run the unit tests
 	@scripts/test unit
 
-sim: ## simulate clusters with random faults
+sim: ## simulate clusters with random faults and planted bugs
 	@scripts/test sim
 
 policies: build ## test and check the shipped policies
