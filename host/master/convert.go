@@ -205,13 +205,14 @@ func (m *Master) checkOperationID(f *Framework, op *mesos.Offer_Operation) error
 	return nil
 }
 
-// maxReserved limits the size of an agent's dynamic reservations and volumes, in bytes. The agent's offers contain them, and each
-// operation takes longer the more there are. A principal can have three quarters of the room that others leave.
+// maxReserved limits the size of an agent's dynamic reservations, volumes and created disks, in bytes. The agent's offers contain them, and
+// each operation takes longer the more there are. A principal can have three quarters of the room that others leave.
 const maxReserved = 64 << 10
 
 // checkRoomFor returns an error if the agent has no room for the result of a conversion. The conversion's resources must be
-// unallocated. principal may be empty.
-func (a *Agent) checkRoomFor(principal string, c conversion.Conversion) error {
+// unallocated. principal may be empty. The disks of the result's roles count as the principal's, so that a tenant doesn't get one share for
+// disks and another for volumes.
+func (m *Master) checkRoomFor(a *Agent, principal string, c conversion.Conversion) error {
 	if !slices.Contains(a.Capabilities, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) {
 		return mesosErrorf("Agent %s does not support operations: upgrade it", a.ID)
 	}
@@ -235,12 +236,35 @@ func (a *Agent) checkRoomFor(principal string, c conversion.Conversion) error {
 	if principal == "" || after <= before {
 		return nil
 	}
-	own := conversion.Kept(total).Filter(func(r resource.Resource) bool { return madeBy(&r) == principal }).Size()
-	if most := (maxReserved - (after - own)) / 4 * 3; own > most {
-		return mesosErrorf("Agent %s has no room for more reservations of principal '%s': their descriptions, with those of its volumes, may take %d bytes",
-			a.ID, principal, most)
+	roles := map[string]bool{}
+	for r := range c.To.All() {
+		roles[r.ReservationRole()] = true
+	}
+	own, most := m.shareOfRoom(a.ID, principal, total, func(r *resource.Resource) bool {
+		return isDisk(r) && roles[r.ReservationRole()] || (r.IsDynamicallyReserved() || r.IsPersistentVolume()) && madeBy(r) == principal
+	})
+	if own > most {
+		return mesosErrorf("Agent %s has no room for more reservations of principal '%s': their descriptions, with those of its volumes and disks, "+
+			"may take %d bytes", a.ID, principal, most)
 	}
 	return nil
+}
+
+// shareOfRoom returns how many bytes of maxReserved a tenant uses in an agent's total, and how many it may use. The disks that the principal
+// is creating count as the tenant's.
+func (m *Master) shareOfRoom(agent, principal string, total resource.Resources, isOwn func(*resource.Resource) bool) (own, most int) {
+	own = m.makingDisks[queueOf(agent, principal)]
+	others := m.makingDisks[agent] - own
+	for r := range total.All() {
+		switch {
+		case !isDisk(&r) && !r.IsDynamicallyReserved() && !r.IsPersistentVolume():
+		case isOwn(&r):
+			own += r.Size()
+		default:
+			others += r.Size()
+		}
+	}
+	return own, max(0, maxReserved-others) / 4 * 3
 }
 
 // madeBy returns the principal who has made a volume or a dynamic reservation.

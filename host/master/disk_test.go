@@ -1,6 +1,7 @@
 package master
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -62,6 +63,44 @@ func TestRoomForDisks(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// A tenant's disks and volumes have one share of an agent's room together, so others can still create disks.
+func TestDisksAndVolumesShareTheRoom(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, agent := r.agent("h1")
+	a := r.m.editAgent(agent)
+	space, err := resource.Parse("disk:1000", "mallory")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.Total = sumOf(space, sumOf(providedDisk(t, "one", "mallory", strings.Repeat("x", maxReserved/2), 1), providedDisk(t, "two", "shop", "", 1000)))
+	a.Free, a.reported = a.Total, a.Total
+	operate := func(tenant string, op *mesos.Offer_Operation) error {
+		c, err := conversion.Of(op)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.m.budget.Begin()
+		return r.m.operate(a, nil, tenant, op, c)
+	}
+	for n := 0; err == nil; n++ {
+		v := wire.ToMesos(space, refined)[0]
+		v.Scalar.Value, v.Disk = new(1.0), &mesos.Resource_DiskInfo{
+			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new(fmt.Sprintf("%0250d", n)), Principal: new("mallory")},
+			Volume:      &mesos.Volume{Mode: mesos.Volume_RW.Enum(), ContainerPath: new("data")},
+		}
+		err = operate("mallory", &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: []*mesos.Resource{v}}})
+	}
+	if size := a.Total.Size(); size < maxReserved*2/3 || size > maxReserved*4/5 || !strings.Contains(err.Error(), "no room for more") {
+		t.Errorf("with %d bytes in use: %v", size, err)
+	}
+	if err := operate("shop", &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE_DISK.Enum(), CreateDisk: &mesos.Offer_Operation_CreateDisk{
+		Source: wire.ToMesos(providedDisk(t, "two", "shop", "", 1), refined)[0], TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum(),
+	}}); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -93,7 +93,9 @@ func (o *Operation) size() int {
 func (o *Operation) key() string { return hex.EncodeToString(o.UUID[:]) }
 
 // queue names the operations that count together for maxPending and maxKeptBytes.
-func (o *Operation) queue() string { return o.Agent + "/" + cmp.Or(o.principal, o.operator) }
+func (o *Operation) queue() string { return queueOf(o.Agent, cmp.Or(o.principal, o.operator)) }
+
+func queueOf(agent, principal string) string { return agent + "/" + principal }
 
 func (t *tables) initOperations(m *Master) {
 	t.operations = newTable(m, (*Operation).key)
@@ -133,7 +135,7 @@ func (t *tables) initOperations(m *Master) {
 // operate makes an agent carry out a principal's operation. The framework is nil if it comes from the operator API; the resources are
 // then free and not allocated. Otherwise, the framework has been offered them.
 func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Offer_Operation, c conversion.Conversion) error {
-	if err := a.checkRoomFor(principal, c.Unallocate()); err != nil {
+	if err := m.checkRoomFor(a, principal, c.Unallocate()); err != nil {
 		return err
 	}
 	if err := m.checkReserved(a, principal, c.Unallocate()); err != nil {
@@ -151,7 +153,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	if err := m.checkMemory(principal, o.size()); err != nil && (f != nil || principal != "") {
 		return err
 	}
-	if err := cmp.Or(m.checkQueue(o), m.checkOperationTenancy(a, o), m.checkDiskRoom(a, o, c)); err != nil {
+	if err := cmp.Or(m.checkQueue(o), m.checkOperationTenancy(a, o), m.checkDiskRoom(a, principal, o, c)); err != nil {
 		return err
 	}
 	o.account = m.accountOf(principal)
