@@ -13,6 +13,8 @@ import (
 const (
 	maxReferences    = 100
 	maxResolvedBytes = 2 * secret.MaxValue
+	// maxReferenceBytes is for a name and its key together. Tenants share the plugin, and a long path can take it many times its size in memory.
+	maxReferenceBytes = 4 << 10
 )
 
 // reference is a secret that a container needs, and a function that puts its value in place.
@@ -33,6 +35,8 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 		return fmt.Errorf("the task refers to the secret %.100q in a secret store, and this agent has no secret plugin", all[0].Name)
 	case len(all) > maxReferences:
 		return fmt.Errorf("the task refers to %d secrets; the limit is %d", len(all), maxReferences)
+	case slices.ContainsFunc(all, func(r reference) bool { return len(r.Name)+len(r.Key) > maxReferenceBytes }):
+		return fmt.Errorf("the name and the key of a secret can have %d bytes together", maxReferenceBytes)
 	}
 	ctx, stop := l.withTimeout(ctx)
 	defer stop()
