@@ -26,29 +26,39 @@ func (l listener) Post(e agent.Event) {
 	l.rig.Post(e)
 }
 
+// question returns an event that the provider answers at once.
+func question() *resourceprovider.Event {
+	return &resourceprovider.Event{
+		Type:                resourceprovider.Event_RECONCILE_OPERATIONS.Enum(),
+		ReconcileOperations: &resourceprovider.Event_ReconcileOperations{OperationUuids: []*mesos.UUID{newUUID()}},
+	}
+}
+
+// stall makes the provider's events wait until resume is called. Each status then adds the state that is on disk to versions.
+func (r *rig) stall() (events chan *resourceprovider.Event, versions map[string]bool, resume func()) {
+	r.m.Close()
+	r.open()
+	info, versions, busy := r.reported().Info, map[string]bool{}, make(chan struct{})
+	r.m.Agent = listener{r, func() {
+		<-busy
+		files, _ := filepath.Glob(filepath.Join(r.dir, "providers", stateFolder, "*"))
+		saved, _ := os.ReadFile(files[0])
+		versions[string(saved)] = true
+	}}
+	r.m.Start()
+	synctest.Wait()
+	events = r.m.Subscription(info.GetId().GetValue()).Events
+	events <- question()
+	synctest.Wait()
+	return events, versions, func() { close(busy) }
+}
+
 // Waiting operations are saved together, before any of them is reported. So the launches behind them don't wait long.
 func TestWaitingOperationsAreSavedTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		r.m.Close()
-		r.open()
-		info, versions := r.reported().Info, map[string]bool{}
-		busy := make(chan struct{})
-		r.m.Agent = listener{r, func() {
-			<-busy
-			files, _ := filepath.Glob(filepath.Join(r.dir, "providers", stateFolder, "*"))
-			saved, _ := os.ReadFile(files[0])
-			versions[string(saved)] = true
-		}}
-		r.m.Start()
-		synctest.Wait()
-		events := r.m.Subscription(info.GetId().GetValue()).Events
-		events <- &resourceprovider.Event{ // the provider answers this, and so waits for busy
-			Type:                resourceprovider.Event_RECONCILE_OPERATIONS.Enum(),
-			ReconcileOperations: &resourceprovider.Event_ReconcileOperations{OperationUuids: []*mesos.UUID{newUUID()}},
-		}
-		synctest.Wait()
+		events, versions, resume := r.stall()
 		all, err := resource.New(r.volume("huge"))
 		r.must(err)
 		var created []string
@@ -63,10 +73,40 @@ func TestWaitingOperationsAreSavedTogether(t *testing.T) {
 			}
 			created = append(created, string(uuid.GetValue()))
 		}
-		close(busy)
+		resume()
 		r.expect(mesos.OperationState_OPERATION_FINISHED, created...)
 		if len(versions) != 2 {
 			t.Errorf("the agent saw %d saved states, want one from before the operations and one from after", len(versions))
 		}
+	})
+}
+
+// The same goes for operations that need the driver.
+func TestWaitingDiskOperationsAreSavedTogether(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		events, versions, resume := r.stall()
+		release := r.hold("create")
+		pool, err := resource.New(r.pool())
+		r.must(err)
+		var created []string
+		for range 4 {
+			op := &resourceprovider.Event_ApplyOperation{
+				OperationUuid: newUUID(), ResourceVersionUuid: &mesos.UUID{Value: r.reported().Version},
+				Info: &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE_DISK.Enum(), CreateDisk: creation(wire.ToMesos(pool, refined)[0])},
+			}
+			created = append(created, string(op.GetOperationUuid().GetValue()))
+			events <- &resourceprovider.Event{Type: resourceprovider.Event_APPLY_OPERATION.Enum(), ApplyOperation: op}
+			events <- question()
+		}
+		resume()
+		synctest.Wait()
+		events <- question()
+		if synctest.Wait(); len(versions) != 2 {
+			t.Errorf("the agent saw %d saved states, want one from before the operations and one from after", len(versions))
+		}
+		release()
+		r.expect(mesos.OperationState_OPERATION_FINISHED, created...)
 	})
 }

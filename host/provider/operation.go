@@ -45,7 +45,7 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 		refusal = s.checkRoom(c.From)
 	}
 	if refusal == nil && needsDriver(op) {
-		return s.run(ctx, op)
+		return s.note(op)
 	}
 	finished, err := s.end(op, c, refusal)
 	if err != nil {
@@ -64,15 +64,18 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 	return s.report() // the agent assumed that the operation would succeed, so it needs the real total
 }
 
-// flush saves the operations that have ended, and then reports them or starts to empty their disks.
+// flush saves the operations that have begun or ended. It then starts the former, and reports the latter or starts to empty their disks.
 func (s *storage) flush(ctx context.Context) error {
-	keys := s.unsaved
-	if len(keys) == 0 {
+	keys, begun := s.unsaved, s.unstarted
+	if len(keys)+len(begun) == 0 {
 		return nil
 	}
-	s.unsaved = nil
+	s.unsaved, s.unstarted = nil, nil
 	if err := s.save(); err != nil {
 		return err
+	}
+	for _, op := range begun {
+		s.run(ctx, op)
 	}
 	if slices.ContainsFunc(keys, s.awaitsEmptying) {
 		s.startEmptying(ctx)
@@ -106,15 +109,15 @@ func (s *storage) checkRoom(source resource.Resources) error {
 	return nil
 }
 
-// run saves a CREATE_DISK or DESTROY_DISK operation, and starts a worker to carry it out. The worker retries until the driver gives a
-// definite answer.
-func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (err error) {
-	if s.state.Running[keyOf(op)], err = proto.Marshal(op); err != nil {
-		return err
-	}
-	if err := s.save(); err != nil {
-		return err
-	}
+// note adds a CREATE_DISK or DESTROY_DISK operation to the state. The next flush saves it, and only then starts it.
+func (s *storage) note(op *resourceprovider.Event_ApplyOperation) (err error) {
+	s.state.Running[keyOf(op)], err = proto.Marshal(op)
+	s.unstarted = append(s.unstarted, op)
+	return err
+}
+
+// run starts a worker that carries out a saved CREATE_DISK or DESTROY_DISK operation. The worker retries until the driver gives a definite answer.
+func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOperation) {
 	s.workers.stale = true
 	c, refusal := s.check(op)
 	s.background(ctx, destroyed(op), func() func() error {
@@ -138,7 +141,6 @@ func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOpera
 			return err
 		}
 	})
-	return nil
 }
 
 // callDriver creates or deletes a disk, and returns what the source has become. It is idempotent.

@@ -28,6 +28,8 @@ type storage struct {
 	version []byte
 	workers workers
 	unsaved []string // the operations that have ended since the last flush
+	// unstarted has the operations that need the driver, and have begun since then.
+	unstarted []*resourceprovider.Event_ApplyOperation
 }
 
 // storageState is what a storage provider has on disk. Messages are encoded, and operations are found by their UUIDs in hex.
@@ -107,7 +109,7 @@ func (s *storage) repeat(ctx context.Context) error {
 		op := &resourceprovider.Event_ApplyOperation{}
 		err := proto.Unmarshal(encoded, op)
 		if err == nil && needsDriver(op) {
-			err = s.run(ctx, op)
+			err = s.note(op)
 		} else if err == nil {
 			c, refusal := s.check(op)
 			if _, err = s.end(op, c, refusal); err == nil {
@@ -118,7 +120,7 @@ func (s *storage) repeat(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return s.flush(ctx)
 }
 
 func (s *storage) serve(ctx context.Context) error {
