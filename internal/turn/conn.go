@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"runtime"
@@ -21,6 +22,8 @@ type Listener struct {
 
 	// TLS says that TLS reads from the connections. TLS processes everything that it has read without a pause, so Read returns one slice at a time.
 	TLS bool
+	// Yield lets others run, and must return when ctx ends. If it's nil, a connection goes to the back of Go's run queue.
+	Yield func(ctx context.Context, c net.Conn)
 }
 
 // Accept implements net.Listener.
@@ -29,22 +32,34 @@ func (l Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: raw, tls: l.TLS}, nil
+	c := &conn{Conn: raw, tls: l.TLS, yield: runtime.Gosched, stopWaiting: func() {}}
+	if l.Yield != nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		c.yield, c.stopWaiting = func() { l.Yield(ctx, raw) }, cancel
+	}
+	return c, nil
 }
 
 // conn allows one reader and one writer at a time.
 type conn struct {
 	net.Conn
 
-	tls           bool
-	read, written int // since the connection last let others run
+	tls                bool
+	yield, stopWaiting func()
+	read, written      int // since the connection last let others run
+}
+
+// Close implements net.Conn. A closed connection must not wait for a turn, because no budget counts its memory anymore.
+func (c *conn) Close() error {
+	defer c.stopWaiting()
+	return c.Conn.Close()
 }
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.read >= readSlice {
 		c.read = 0
-		runtime.Gosched()
+		c.yield()
 	}
 	if c.tls {
 		b = b[:min(len(b), readSlice)]
@@ -58,7 +73,7 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) Write(b []byte) (int, error) {
 	if c.written >= writeSlice {
 		c.written = 0
-		runtime.Gosched()
+		c.yield()
 	}
 	c.written += len(b) + writeCost
 	return c.Conn.Write(b)

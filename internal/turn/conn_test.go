@@ -1,11 +1,13 @@
 package turn
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 )
 
 // eager is a connection that never has to wait.
@@ -13,11 +15,16 @@ type eager struct{ net.Conn }
 
 func (eager) Read(b []byte) (int, error)  { return len(b), nil }
 func (eager) Write(b []byte) (int, error) { return len(b), nil }
+func (eager) Close() error                { return nil }
+
+type eagerListener struct{ net.Listener }
+
+func (eagerListener) Accept() (net.Conn, error) { return eager{}, nil }
 
 // A connection whose client never pauses lets other goroutines run. This test isn't parallel, because it uses only one CPU.
 func TestBusyConnectionsYield(t *testing.T) { //nolint:paralleltest // see above
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	c := &conn{Conn: eager{}}
+	c, _ := Listener{Listener: eagerListener{}}.Accept()
 	for name, step := range map[string]func(){
 		"long reads":  func() { _, _ = c.Read(make([]byte, 4096)) },
 		"tiny reads":  func() { _, _ = c.Read(make([]byte, 1)) },
@@ -34,6 +41,17 @@ func TestBusyConnectionsYield(t *testing.T) { //nolint:paralleltest // see above
 			t.Errorf("%s: no other goroutine has run", name)
 		}
 	}
+}
+
+// If the write keeps waiting, synctest reports a deadlock.
+func TestClosedConnectionsStopWaiting(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(*testing.T) {
+		c, _ := Listener{Listener: eagerListener{}, Yield: func(ctx context.Context, _ net.Conn) { <-ctx.Done() }}.Accept()
+		_, _ = c.Write(make([]byte, writeSlice))
+		go func() { synctest.Wait(); c.Close() }()
+		_, _ = c.Write(nil)
+	})
 }
 
 func TestTLSGetsOneSlice(t *testing.T) {

@@ -28,9 +28,18 @@ const (
 
 type connKey struct{}
 
-// Serve serves h until ctx ends. New connections and requests take turns by source.
+// yieldBySource returns a function that lets other work go first. While one of a source's connections does that, the rest leave Go's run queue
+// and wait in the source's line. If ctx ends meanwhile, the caller finds that out in its next step.
+func yieldBySource() func(context.Context, net.Conn) {
+	var lines turn.Lines
+	return func(ctx context.Context, c net.Conn) {
+		_ = lines.Do(ctx, strangers.Source(c), 1, func() error { runtime.Gosched(); return nil })
+	}
+}
+
+// Serve serves h until ctx ends. New connections, requests and transfers take turns by source.
 func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
-	var starts turn.Lines
+	beforeRequest, duringTransfer := yieldBySource(), yieldBySource() // a source's requests don't wait for its transfers
 	busy := &requests{free: busyMemory, sources: strangers.Usage{}}
 	server := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ConnState: turn.AfterRequest,
@@ -46,15 +55,13 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 			}
 			defer leave()
 			defer strangers.TrustRequest(r.Context())()
-			// While one of a source's requests lets other work go first, the rest leave Go's run queue and wait in the source's line.
-			// If the client hangs up meanwhile, h finds that out.
-			_ = starts.Do(r.Context(), strangers.Source(conn), 1, func() error { runtime.Gosched(); return nil })
+			beforeRequest(r.Context(), conn)
 			h.ServeHTTP(w, r)
 		}),
 	}
 	httpconn.Configure(server)
 	defer context.AfterFunc(ctx, func() { server.Close() })()
-	l = turn.Listener{Listener: strangers.CloseAbandoned(strangers.Queue(l, func() int { return maxWaiting }))}
+	l = turn.Listener{Listener: strangers.CloseAbandoned(strangers.Queue(l, func() int { return maxWaiting })), Yield: duringTransfer}
 	if err := server.Serve(httpconn.Listener{Listener: httpconn.Spare(l, spareMemory, false)}); ctx.Err() == nil {
 		return err
 	}

@@ -61,3 +61,42 @@ func TestRequestsTakeTurnsBySource(t *testing.T) { //nolint:paralleltest // it c
 		}
 	})
 }
+
+// sink is a connection whose client reads as fast as the server writes.
+type sink struct{ pipeFrom }
+
+func (sink) Write(b []byte) (int, error) { return len(b), nil }
+
+func TestTransfersTakeTurnsBySource(t *testing.T) { //nolint:paralleltest // it changes GOMAXPROCS
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		const downloads, pieces = 200, 50
+		var written, place atomic.Int64
+		l, begin, piece := make(pipes), make(chan struct{}), make([]byte, 64<<10)
+		go Serve(t.Context(), l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { //nolint:errcheck // it ends with the test
+			<-begin
+			for range pieces {
+				_, _ = w.Write(piece)
+				written.Add(1)
+			}
+			if r.RemoteAddr == "192.0.2.2:0" {
+				place.Store(written.Load())
+			}
+		}))
+		for n := range downloads {
+			client, server := net.Pipe()
+			defer client.Close()
+			from := pipeFrom{server, "192.0.2.1"}
+			if n == downloads/2 {
+				from.host = "192.0.2.2"
+			}
+			l <- sink{from}
+			_, _ = io.WriteString(client, "GET / HTTP/1.1\r\nHost: web\r\n\r\n") // a lost request isn't counted
+		}
+		synctest.Wait()
+		close(begin)
+		if synctest.Wait(); written.Load() != downloads*pieces || place.Load() > downloads*pieces/4 {
+			t.Errorf("another source's download ends after piece %d of %d", place.Load(), written.Load())
+		}
+	})
+}
