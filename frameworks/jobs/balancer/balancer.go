@@ -105,6 +105,12 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if len(targets) == 0 {
 		return nil, errors.New("no instance with this port is ready")
 	}
+	if r.Body != nil {
+		// An instance can switch protocols before it has the body. The transport and the tunnel would then both read from the client's
+		// connection, which isn't safe.
+		r.Header.Del("Connection")
+		r.Header.Del("Upgrade")
+	}
 	r.URL.Scheme, r.URL.Host = "http", targets[b.turn.Add(1)%uint64(len(targets))]
 	return b.transport.RoundTrip(r.WithContext(context.WithValue(r.Context(), requestKey{}, r.Context())))
 }

@@ -3,6 +3,7 @@ package balancer
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -30,6 +31,27 @@ func TestDialingEndsWithTheRequest(t *testing.T) {
 	_, _ = b.RoundTrip(httptest.NewRequestWithContext(request, http.MethodGet, "/", nil)) //nolint:bodyclose // it fails
 	if err := <-dialed; !errors.Is(err, context.Canceled) {
 		t.Errorf("after the client has hung up, dialing ends with %v", err)
+	}
+}
+
+func TestOnlyRequestsWithoutABodyCanSwitchProtocols(t *testing.T) {
+	t.Parallel()
+	instance := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Asked-For", r.Header.Get("Upgrade"))
+	}))
+	defer instance.Close()
+	b := newBalancer("")
+	b.targets.Store(&[]string{instance.Listener.Addr().String()})
+	for body, want := range map[io.Reader]string{nil: "websocket", strings.NewReader("data"): ""} {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/", body)
+		r.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
+		answer, err := b.RoundTrip(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if answer.Body.Close(); answer.Header.Get("Asked-For") != want {
+			t.Errorf("the instance was asked to switch to %q, want %q", answer.Header.Get("Asked-For"), want)
+		}
 	}
 }
 
