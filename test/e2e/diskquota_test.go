@@ -22,7 +22,7 @@ func TestDiskQuota(t *testing.T) {
 	t.Parallel()
 	host := serveRegistry(t, nil)
 	image := push(t, host+"/disk:1", busybox(t, v1.Config{Env: []string{"PATH=/bin"}}))
-	layered := push(t, host+"/layered", manyLayers(t, 70)) // more than one mount can name
+	layered := push(t, host+"/layered", manyLayers(t, 70)) // more than fit into the options of mount(2)
 	c := cluster.Start(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
 		return c.Plugin("isolator", "disk", "config {\n    interval = \"1s\"\n  }")
 	}})

@@ -32,12 +32,13 @@ func withImageAt(path, name string, mode mesos.Volume_Mode) cluster.Change {
 // manyLayers returns an image with n small layers.
 func manyLayers(t *testing.T, n int) v1.Image {
 	t.Helper()
-	image := busybox(t, v1.Config{})
+	var layers []v1.Layer
 	for i := range n - 2 {
-		var err error
-		if image, err = mutate.AppendLayers(image, layerOf(t, []file{{name: strconv.Itoa(i), mode: 0o644}})); err != nil {
-			t.Fatal(err)
-		}
+		layers = append(layers, layerOf(t, []file{{name: strconv.Itoa(i), mode: 0o644}}))
+	}
+	image, err := mutate.AppendLayers(busybox(t, v1.Config{}), layers...)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return image
 }

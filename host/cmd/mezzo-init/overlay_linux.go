@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/overlay"
 )
 
 // newOverlay mounts an overlay without a place in the container. Only mount(2) takes the paths of more than a few layers, and that needs
@@ -22,7 +23,7 @@ func newOverlay(m initproto.Mount, plan *initproto.Plan) (t tree, err error) {
 		if err := createAs(plan.MachineID(0)); err != nil {
 			return err
 		}
-		if err = unix.Mount(m.Source, plan.Dir, m.Type, uintptr(m.Flags), m.Data); err == nil {
+		if err = overlay.Mount(m.Source, plan.Dir, m.Type, uintptr(m.Flags), m.Data); err == nil {
 			t, err = copyFrom(unix.AT_FDCWD, plan.Dir, m)
 		}
 		return err

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/overlay"
 )
 
 // useOwnRoot sets up a container with its own root filesystem. Whoever made the image, or shares a volume with the container, must
@@ -176,7 +177,7 @@ func attachAt(m initproto.Mount, source tree, target int) error {
 	if source >= 0 {
 		return source.attach(target)
 	}
-	return unix.Mount(m.Source, descriptorPath(target), m.Type, uintptr(m.Flags), m.Data)
+	return overlay.Mount(m.Source, descriptorPath(target), m.Type, uintptr(m.Flags), m.Data)
 }
 
 // pivot makes the folder this process's root, and drops everything else.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -35,6 +36,22 @@ func TestBackendAfterFullDisk(t *testing.T) {
 		m, err := s.Mount("container", "/", &image.Image{}, func(image.CopyJob) error { return errors.New("it makes a copy") })
 		if err != nil || m.Type != "overlay" {
 			t.Errorf("backend %q: got %q, %v, want an overlay", backend, m.Type, err)
+		}
+	}
+}
+
+// A launcher may let the kernel cut the options of an overlay off. Part of a layer's path must not become a layer then: it could lead to all images.
+func TestCutOptions(t *testing.T) {
+	t.Parallel()
+	s, root := open(t, t.TempDir()), t.TempDir()
+	m, err := s.Mount("container", "/", mustPull(t, s, newHub(t).push("app:1", "a", "b")), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	options := strings.Join(m.Options[1:], ",")
+	for end, c := range options {
+		if (c == '/' || c == ',') && unix.Mount(m.Source, root, m.Type, 0, options[:end]) == nil {
+			t.Errorf("mounted %s (unmount: %v)", options[:end], unix.Unmount(root, unix.MNT_DETACH))
 		}
 	}
 }

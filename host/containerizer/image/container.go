@@ -23,8 +23,8 @@ type CopyJob struct {
 }
 
 // Mount makes a container's own view of an image, which it sees at destination, and returns the mount that it needs. Nothing is mounted
-// yet. A container can mount several images, at different destinations. If overlayfs can't be used, or there are too many layers
-// for it, Mount calls copyLayers, which must run the job in a separate process.
+// yet. A container can mount several images, at different destinations. If overlayfs can't be used, Mount calls copyLayers, which must run
+// the job in a separate process.
 func (s *Store) Mount(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
 	if runtime.GOOS == "windows" {
 		return s.archives(destination, i), nil
@@ -41,19 +41,15 @@ func (s *Store) Mount(container, destination string, i *Image, copyLayers func(C
 	for _, digest := range i.Layers {
 		from = append(from, filepath.Join(LayerFolder(s.config.Folder, digest), Content))
 	}
-	if !overlay || !fitsPage(overlayOptions(from, own)) {
-		// If possible, the copy gets an overlay, too: disk quotas count only the writes to an overlay.
-		copied := own + "-copy"
-		if err = os.Mkdir(copied, 0o755); err == nil {
-			err = copyLayers(CopyJob{From: from, To: copied})
+	if !overlay {
+		root := filepath.Join(own, "root")
+		if err = os.Mkdir(root, 0o755); err == nil {
+			err = copyLayers(CopyJob{From: from, To: root})
 		}
 		if err != nil {
 			return isolator.Mount{}, fmt.Errorf("copy the image for the container: %w", err)
 		}
-		if !overlay {
-			return isolator.Mount{Destination: destination, Type: "bind", Source: copied, Options: []string{"nodev"}}, nil
-		}
-		from = []string{copied}
+		return isolator.Mount{Destination: destination, Type: "bind", Source: root, Options: []string{"nodev"}}, nil
 	}
 	for _, name := range []string{"upper", "work"} {
 		if err := os.Mkdir(filepath.Join(own, name), 0o755); err != nil {
@@ -72,19 +68,14 @@ func (s *Store) archives(destination string, i *Image) isolator.Mount {
 	return m
 }
 
-// overlayOptions returns the mount options for layers (lowest first) and a container's own folder.
+// overlayOptions returns the mount options for layers (lowest first) and a container's own folder. They may be too long for mount(2); see
+// internal/overlay. If a launcher lets the kernel cut them off, this order makes the mount fail. Otherwise, part of a path could become a layer.
 func overlayOptions(layers []string, own string) []string {
 	down := slices.Clone(layers)
 	slices.Reverse(down)
 	return []string{
-		"nodev", "lowerdir=" + strings.Join(down, ":"), "upperdir=" + filepath.Join(own, "upper"), "workdir=" + filepath.Join(own, "work"),
+		"nodev", "upperdir=" + filepath.Join(own, "upper"), "lowerdir=" + strings.Join(down, ":"), "workdir=" + filepath.Join(own, "work"),
 	}
-}
-
-// fitsPage reports whether mount(2) accepts options of this length. About 50 layers fit.
-func fitsPage(options []string) bool {
-	const page = 4096
-	return len(strings.Join(options, ",")) < page
 }
 
 // HasFiles reports whether Remove has files to remove.

@@ -161,7 +161,7 @@ func StagingFolder(store, origin, digest string) string {
 	return filepath.Join(store, stagingFolder, shortName(origin+" "+digest))
 }
 
-// shortName keeps paths short, because the paths of all layers must fit into one page of mount options.
+// shortName keeps paths short, so that the layers of most images fit into one page of mount options.
 func shortName(digest string) string {
 	const length = 16
 	sum := sha256.Sum256([]byte(digest))

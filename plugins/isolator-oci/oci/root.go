@@ -13,6 +13,7 @@ import (
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/overlay"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -140,7 +141,7 @@ func (r *root) mountImage(at string) error {
 		}
 		if m.Type != "bind" {
 			flags, data := mountOptions(m.Options)
-			if err := unix.Mount(m.Source, at, m.Type, flags, data); err != nil {
+			if err := overlay.Mount(m.Source, at, m.Type, flags, data); err != nil {
 				return err
 			}
 			continue
@@ -255,7 +256,7 @@ func (r *root) add(at string, m isolator.Mount) error {
 		}
 		defer target.Close() //nolint:errcheck // it only names the folder
 		flags, data := mountOptions(m.Options)
-		return unix.Mount(m.Source, descriptorPath(target), m.Type, flags, data)
+		return overlay.Mount(m.Source, descriptorPath(target), m.Type, flags, data)
 	}
 	source, err := r.open(m)
 	if err != nil {
@@ -277,8 +278,15 @@ func (r *root) target(at, path string, folder bool) (*os.File, error) {
 	return openTarget(descriptorPath(r.sandbox), below, folder) // links don't lead out of the sandbox
 }
 
-// pin mounts the source of a bind mount on a path outside of the root filesystem, where the runtime finds it.
+// pin mounts an overlay, or the source of a bind mount, on a path outside of the root filesystem, where the runtime finds it.
 func (r *root) pin(m isolator.Mount) error {
+	if m.Type != "bind" {
+		if err := os.Mkdir(m.Destination, 0o700); err != nil {
+			return err
+		}
+		flags, data := mountOptions(m.Options)
+		return overlay.Mount(m.Source, m.Destination, m.Type, flags, data)
+	}
 	source, err := r.open(m)
 	if err != nil {
 		return err

@@ -1,0 +1,52 @@
+//go:build linux
+
+// Package overlay mounts overlays with any number of layers. It imports only golang.org/x/sys/unix, and little of the standard
+// library, because mezzo-init links it.
+package overlay
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// page is the length at which mount(2) cuts options off. The paths of about 50 layers fit.
+const page = 4096
+
+// Mount is like [unix.Mount], but an overlay's options can be longer than a page. Such an overlay needs /proc and an absolute target, and
+// changes the working directory until Mount returns.
+func Mount(source, target, kind string, flags uintptr, data string) error {
+	if kind != "overlay" || len(data) < page {
+		return unix.Mount(source, target, kind, flags, data)
+	}
+	const folder = unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC
+	here, err := unix.Open(".", folder, 0)
+	if err != nil {
+		return errors.New("open the working directory: " + err.Error())
+	}
+	defer unix.Close(here) //nolint:errcheck // it only names the folder
+	// In the folder of this process's descriptors, the path of an open layer is only a number.
+	options := strings.Split(data, ",")
+	for i, option := range options {
+		paths, ok := strings.CutPrefix(option, "lowerdir=")
+		if !ok {
+			continue
+		}
+		var numbers []string
+		for path := range strings.SplitSeq(paths, ":") {
+			layer, err := unix.Open(path, folder, 0)
+			if err != nil {
+				return errors.New("open " + path + ": " + err.Error())
+			}
+			defer unix.Close(layer) //nolint:errcheck // as above
+			numbers = append(numbers, strconv.Itoa(layer))
+		}
+		options[i] = "lowerdir=" + strings.Join(numbers, ":")
+	}
+	if err := unix.Chdir("/proc/self/fd"); err != nil {
+		return errors.New("enter /proc/self/fd: " + err.Error())
+	}
+	return errors.Join(unix.Mount(source, target, kind, flags, strings.Join(options, ",")), unix.Fchdir(here))
+}
