@@ -125,8 +125,7 @@ func (p *puller) addressOf(name string, labels map[string]string) (string, error
 
 // fetchACI downloads and unpacks an image, and returns its manifest and its ID.
 func (p *puller) fetchACI(ctx context.Context, address string) (*aciManifest, string, error) {
-	staging := image.StagingFolder(p.job.Folder, address, "")
-	lock, err := lockFolder(staging)
+	staging, lock, err := p.ownFolder() // every pull has to download it, so waiting for others would gain nothing
 	if err != nil {
 		return nil, "", err
 	}

@@ -3,6 +3,7 @@
 package pull
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -17,7 +18,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
-	"github.com/mezzo-cluster/mezzo/host/trash"
 )
 
 // layer makes sure that a layer is in the store, and that this pull may use it. Of the pulls that want it from the same place, one
@@ -29,8 +29,7 @@ func (p *puller) layer(found *source, digest string) error {
 		return err
 	}
 	// Only pulls of the same blob wait for each other. A hostile image could otherwise pass off a huge blob as this layer.
-	staging := image.StagingFolder(p.job.Folder, found.origin+" "+blob, digest)
-	lock, err := lockFolder(staging)
+	staging, lock, err := p.awaitFolder(image.StagingFolder(p.job.Folder, found.origin+" "+blob, digest))
 	if err != nil {
 		return err
 	}
@@ -51,11 +50,8 @@ func (p *puller) layer(found *source, digest string) error {
 	return found.remember(image.LayerFolder(p.job.Folder, digest), digest)
 }
 
-// freshLayer empties a locked folder, and makes that of a layer in it, with an empty folder for the content.
+// freshLayer makes the folder of a layer in a locked one, with an empty folder for the content.
 func freshLayer(staging string) (string, error) {
-	if err := clear(staging); err != nil {
-		return "", err
-	}
 	fresh := filepath.Join(staging, "layer")
 	return fresh, errors.Join(os.Mkdir(fresh, 0o700), os.Mkdir(filepath.Join(fresh, image.Content), 0o755))
 }
@@ -88,31 +84,37 @@ func (p *puller) add(fresh, digest string) error {
 	}
 }
 
-// lockFolder makes a folder and waits until it can lock it. Processes that die give up their locks.
-func lockFolder(name string) (*os.File, error) {
-	for {
-		if err := os.Mkdir(name, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-			return nil, err
-		}
-		f, err := image.Lock(name, true)
-		if !errors.Is(err, fs.ErrNotExist) {
-			return f, err
-		} // else the store has just removed it
+// awaitFolder waits until no other pull uses a staging folder, and returns an empty one that is locked. If an earlier pull has given up
+// there, it's another folder, so that the remaining pulls don't wait for each other: a tenant could give up again and again.
+func (p *puller) awaitFolder(shared string) (string, *os.File, error) {
+	if err := os.Mkdir(shared, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", nil, err
 	}
+	lock, err := image.Lock(shared, true) // processes that die give up their locks
+	if errors.Is(err, fs.ErrNotExist) {   // the store has removed what was left
+		return p.ownFolder()
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	if left, err := os.ReadDir(shared); err != nil || len(left) > 0 {
+		_ = lock.Close() // the store removes the folder
+		return p.ownFolder()
+	}
+	return shared, lock, nil
 }
 
-// clear removes what an interrupted pull has left in a folder.
-func clear(folder string) error {
-	entries, err := os.ReadDir(folder)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if err := trash.Remove(folder, filepath.Join(folder, e.Name())); err != nil {
-			return err
+// ownFolder makes and locks a staging folder that no other pull waits for.
+func (p *puller) ownFolder() (string, *os.File, error) {
+	for {
+		name := image.StagingFolder(p.job.Folder, rand.Text(), "")
+		if err := os.Mkdir(name, 0o700); err != nil {
+			return "", nil, err
+		}
+		if lock, err := image.Lock(name, true); !errors.Is(err, fs.ErrNotExist) { // or the store has just removed it
+			return name, lock, err
 		}
 	}
-	return nil
 }
 
 // unpack unpacks a layer into an empty folder and checks its digest.
