@@ -282,7 +282,7 @@ func FuzzTar(f *testing.F) {
 		}
 		source := writeFile(t, filepath.Join(t.TempDir(), "a.tar"), content)
 		_ = fetcher.New(fetcher.Config{MaxBytes: 1 << 20, MaxFiles: 100}).Fetch(t.Context(), fetcher.Request{
-			URIs: []fetcher.URI{{Value: source, Extract: true}}, Sandbox: sandbox,
+			URIs: []fetcher.URI{{Value: source, Extract: true}}, Sandbox: opened(t, sandbox),
 		})
 		entries, err := os.ReadDir(around)
 		if err != nil || len(entries) != 1 {

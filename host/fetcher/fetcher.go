@@ -45,7 +45,7 @@ type Config struct {
 // Request says what to fetch and where to put it.
 type Request struct {
 	URIs    []URI
-	Sandbox string // an existing folder
+	Sandbox *os.Root
 	Log     io.Writer
 }
 
@@ -121,12 +121,7 @@ func (f *Fetcher) Fetch(ctx context.Context, r Request) error {
 			return err
 		}
 	}
-	root, err := os.OpenRoot(r.Sandbox)
-	if err != nil {
-		return fmt.Errorf("open the sandbox: %w", err)
-	}
-	defer root.Close() //nolint:errcheck // nothing is written through it
-	box := &sandbox{root: root, room: newRoom(f.config)}
+	box := &sandbox{root: r.Sandbox, room: newRoom(f.config)}
 	for _, u := range r.URIs {
 		if err := f.fetch(ctx, r, box, u); err != nil {
 			err = uriError(u, err)
@@ -155,7 +150,7 @@ func (f *Fetcher) fetch(ctx context.Context, r Request, box *sandbox, u URI) err
 	if err := box.write(name, source, mode); err != nil {
 		return err
 	}
-	logf(r.Log, "Fetched '%s' to '%s'", redacted(u.Value), path.Join(r.Sandbox, name))
+	logf(r.Log, "Fetched '%s' to '%s'", redacted(u.Value), path.Join(r.Sandbox.Name(), name))
 	if u.Executable || !u.Extract {
 		return nil
 	}
@@ -167,7 +162,7 @@ func (f *Fetcher) fetch(ctx context.Context, r Request, box *sandbox, u URI) err
 		err = box.root.Remove(name)
 	}
 	if done {
-		logf(r.Log, "Extracted '%s' into '%s'", name, r.Sandbox)
+		logf(r.Log, "Extracted '%s' into '%s'", name, r.Sandbox.Name())
 	} else {
 		logf(r.Log, "Not extracting '%s': its name is not that of an archive", name)
 	}

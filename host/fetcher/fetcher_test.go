@@ -26,8 +26,19 @@ func fetch(t *testing.T, c fetcher.Config, u fetcher.URI) (sandbox, log string, 
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err = fetcher.New(c).Fetch(t.Context(), fetcher.Request{URIs: []fetcher.URI{u}, Sandbox: sandbox, Log: &out})
+	err = fetcher.New(c).Fetch(t.Context(), fetcher.Request{URIs: []fetcher.URI{u}, Sandbox: opened(t, sandbox), Log: &out})
 	return sandbox, out.String(), err
+}
+
+// opened opens a sandbox until the test ends.
+func opened(t *testing.T, sandbox string) *os.Root {
+	t.Helper()
+	root, err := os.OpenRoot(sandbox)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = root.Close() })
+	return root
 }
 
 // tree returns the content of a folder: for each name the mode and content, or the target of a link.
@@ -221,7 +232,7 @@ func TestNothingIsFetchedBeforeAllIsChecked(t *testing.T) {
 	t.Parallel()
 	base := server(t, func(http.ResponseWriter, *http.Request) { t.Error("something was fetched") })
 	err := fetcher.New(fetcher.Config{}).Fetch(t.Context(), fetcher.Request{
-		URIs: []fetcher.URI{{Value: base + "/a"}, {Value: "nonsense://x"}}, Sandbox: t.TempDir(),
+		URIs: []fetcher.URI{{Value: base + "/a"}, {Value: "nonsense://x"}}, Sandbox: opened(t, t.TempDir()),
 	})
 	if err == nil {
 		t.Error("no error")
@@ -243,7 +254,7 @@ func TestCancel(t *testing.T) {
 		<-started
 		cancel(reason)
 	}()
-	err := fetcher.New(fetcher.Config{}).Fetch(ctx, fetcher.Request{URIs: []fetcher.URI{{Value: base + "/x"}}, Sandbox: t.TempDir()})
+	err := fetcher.New(fetcher.Config{}).Fetch(ctx, fetcher.Request{URIs: []fetcher.URI{{Value: base + "/x"}}, Sandbox: opened(t, t.TempDir())})
 	if !errors.Is(err, reason) {
 		t.Error(err)
 	}
@@ -274,7 +285,7 @@ func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		f := fetcher.New(fetcher.Config{Transport: stalled{every: 50 * time.Second, bytes: 3}})
-		err := f.Fetch(t.Context(), fetcher.Request{URIs: []fetcher.URI{{Value: "http://host/x"}}, Sandbox: folder})
+		err := f.Fetch(t.Context(), fetcher.Request{URIs: []fetcher.URI{{Value: "http://host/x"}}, Sandbox: opened(t, folder)})
 		if err == nil || !strings.Contains(err.Error(), "the download stalled: nothing received for 1m0s") {
 			t.Error(err)
 		}
@@ -298,7 +309,7 @@ func TestNoWayOut(t *testing.T) {
 	}
 	for output, allowed := range map[string]bool{"folder/x": false, "up/x": false, "file": true} {
 		err := fetcher.New(fetcher.Config{}).Fetch(t.Context(), fetcher.Request{
-			URIs: []fetcher.URI{{Value: source, OutputFile: output}}, Sandbox: sandbox,
+			URIs: []fetcher.URI{{Value: source, OutputFile: output}}, Sandbox: opened(t, sandbox),
 		})
 		if (err == nil) != allowed {
 			t.Errorf("%s: %v", output, err)
@@ -318,7 +329,7 @@ func TestLimitsAreForAllURIs(t *testing.T) {
 	source := writeFile(t, filepath.Join(t.TempDir(), "source"), make([]byte, 400))
 	get := func(c fetcher.Config) error {
 		uris := []fetcher.URI{{Value: source, OutputFile: "a"}, {Value: source, OutputFile: "b"}, {Value: source, OutputFile: "c"}}
-		return fetcher.New(c).Fetch(t.Context(), fetcher.Request{URIs: uris, Sandbox: t.TempDir()})
+		return fetcher.New(c).Fetch(t.Context(), fetcher.Request{URIs: uris, Sandbox: opened(t, t.TempDir())})
 	}
 	for name, c := range map[string]struct {
 		config fetcher.Config

@@ -5,6 +5,8 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,5 +56,32 @@ func TestNoMountPointsOnTheMachine(t *testing.T) {
 		if made, _ := os.ReadDir(private); len(made) > 0 {
 			t.Fatalf("runtime %q made %v", runtime, made)
 		}
+	}
+}
+
+// A task can't open a download for the cache, even if it knows the path, which is in a log. No quota would count what it adds to the file, and
+// the cache would keep it.
+func TestCacheIsClosed(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = w.Write(make([]byte, 64<<10))
+		<-r.Context().Done()
+	}))
+	t.Cleanup(server.Close)
+	if err := os.Chmod(filepath.Dir(t.TempDir()), 0o755); err != nil { // or that alone would keep tasks out of work_dir
+		t.Fatal(err)
+	}
+	c := cluster.Start(t, cluster.Site{})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	f.Launch(cluster.Shell("fetcher", "true", cluster.User("nobody"), cluster.Fetching(uri(server.URL+"/file", func(u *mesos.CommandInfo_URI) { u.Cache = proto.Bool(true) }))))
+	var found []string
+	cluster.Eventually(t, "the download has begun", func() error {
+		if found, _ = filepath.Glob(filepath.Join(a.WorkDir(), "fetch/*/*")); len(found) != 1 {
+			return errNotYet(fmt.Sprint(found))
+		}
+		return nil
+	})
+	if out := f.Output(a, "writer", "(echo more >>"+found[0]+") 2>&1; true", cluster.User("nobody")); !strings.Contains(out, "Permission denied") {
+		t.Errorf("the task could write to %s: %q", found[0], out)
 	}
 }

@@ -9,20 +9,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 )
 
-// confine gives up what fetching doesn't need. The order matters: only root may do the first steps.
+// confine gives up what fetching doesn't need. Only root may do that, so call it before become.
 func confine(job *fetcher.Job) error {
 	if err := isolate(job); err != nil {
 		return err
 	}
-	if err := limitMemory(job.Config.Memory.Backstop(), len(job.Config.Programs) > 0); err != nil {
-		return err
-	}
-	if job.Owner == nil {
+	return limitMemory(job.Config.Memory.Backstop(), len(job.Config.Programs) > 0)
+}
+
+// become switches to the task's user, if there is one.
+func become(owner *fetcher.Owner) error {
+	if owner == nil {
 		return nil
 	}
-	groups := make([]int, len(job.Owner.Groups))
-	for i, g := range job.Owner.Groups {
+	groups := make([]int, len(owner.Groups))
+	for i, g := range owner.Groups {
 		groups[i] = int(g)
 	}
-	return errors.Join(syscall.Setgroups(groups), syscall.Setgid(int(job.Owner.GID)), syscall.Setuid(int(job.Owner.UID)))
+	return errors.Join(syscall.Setgroups(groups), syscall.Setgid(int(owner.GID)), syscall.Setuid(int(owner.UID)))
 }

@@ -53,13 +53,23 @@ func run(job *fetcher.Job) error {
 	if err := confine(job); err != nil {
 		return fmt.Errorf("confine mezzo-fetch: %w", err)
 	}
+	// The task's user can't reach the cache, so open the folder first. But not before confine: a file URI could then lead through the
+	// descriptor to the hidden sandboxes.
+	sandbox, err := os.OpenRoot(job.Sandbox)
+	if err != nil {
+		return fmt.Errorf("open the sandbox: %w", err)
+	}
+	defer sandbox.Close() //nolint:errcheck // nothing is written through it
+	if err := become(job.Owner); err != nil {
+		return fmt.Errorf("switch to the task's user: %w", err)
+	}
 	log := os.NewFile(uintptr(job.LogFD), "log")
 	for name, value := range job.Environment {
 		if err := os.Setenv(name, value); err != nil {
 			return err
 		}
 	}
-	return fetcher.New(job.Config).Fetch(context.Background(), fetcher.Request{URIs: job.URIs, Sandbox: job.Sandbox, Log: log})
+	return fetcher.New(job.Config).Fetch(context.Background(), fetcher.Request{URIs: job.URIs, Sandbox: sandbox, Log: log})
 }
 
 // shortened keeps an error to a length that fits a status message: a server may have written part of it.

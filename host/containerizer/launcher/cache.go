@@ -15,7 +15,7 @@ import (
 )
 
 // cache keeps what tasks fetch with cache = true, so that others of the same principal and user don't have to download it again. Only the agent can
-// read the folder. mezzo-fetch, which runs as the task's user, gets open files.
+// enter the folder, because no quota would count what a task writes there. mezzo-fetch, which runs as the task's user, uses open files.
 type cache struct {
 	folder string
 	kept   string // the folder in it with the files; each start has its own
@@ -59,7 +59,8 @@ func openCache(folder string, size int64, counts *fetcher.Counts) (*cache, error
 	if folder == "" || size <= 0 {
 		return nil, nil //nolint:nilnil // there is no cache
 	}
-	if err := os.MkdirAll(folder, 0o711); err != nil { //nolint:gosec // see download
+	// Earlier releases let everybody enter the folder.
+	if err := errors.Join(os.MkdirAll(folder, 0o700), os.Chmod(folder, 0o700)); err != nil { //nolint:gosec // a folder
 		return nil, fmt.Errorf("make the fetcher's cache: %w", err)
 	}
 	old, err := os.ReadDir(folder)
@@ -156,7 +157,6 @@ func (c *cache) download(key cacheKey, download func(string) error) (*os.File, i
 	c.made++
 	kept := filepath.Join(c.kept, fmt.Sprint(c.made))
 	c.mu.Unlock()
-	// Other tasks of the user can't list the folder above, so they don't find this one.
 	folder := filepath.Join(c.folder, rand.Text())
 	err := os.MkdirAll(c.kept, 0o700) // not at the start, when the disk may be full
 	if err == nil {
