@@ -193,3 +193,21 @@ func TestUserNamespaceLeavesNoWayToRoot(t *testing.T) {
 		t.Errorf("the program runs as %q", out)
 	}
 }
+
+// Root in a user namespace can't change the attributes of files. Through its image's overlay, it could otherwise leave its disk quota.
+func TestUserNamespaceKeepsProject(t *testing.T) {
+	t.Parallel()
+	image := imageWithUsers(t)
+	programs := func(t *mesos.TaskInfo) { // the image has no chattr
+		for _, path := range []string{"/usr", "/lib", "/lib64"} {
+			if source, err := filepath.EvalSymlinks(path); err == nil {
+				t.Container.Volumes = append(t.Container.Volumes, &mesos.Volume{Mode: mesos.Volume_RO.Enum(), ContainerPath: &path, HostPath: &source})
+			}
+		}
+	}
+	c := cluster.Start(t, cluster.Site{})
+	out := cluster.Subscribe(t, c).Output(c.Agents[0], "root", "/usr/bin/chattr -P /etc 2>&1; true", userNamespace("true"), inImage(image), programs)
+	if !strings.Contains(out, "Operation not permitted while setting flags") {
+		t.Errorf("chattr prints %q", out)
+	}
+}

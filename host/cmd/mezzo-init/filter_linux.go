@@ -19,12 +19,17 @@ func forbidCalls(plan *initproto.Plan) error {
 	return nil
 }
 
-// forbiddenCalls returns the calls with which the command could harm other tasks. Root may use all of them.
+// forbiddenCalls returns the calls with which the command could harm other tasks. The machine's root may use all of them.
 func forbiddenCalls(plan *initproto.Plan) callfilter.Calls {
+	// The kernel keeps root in a user namespace from leaving its project, but not through an overlay, which acts for whoever mounted it.
+	const onFiles = callfilter.Projects | callfilter.Subvolumes | callfilter.Delays
+	if plan.Users != nil && !plan.SwitchUser {
+		return onFiles
+	}
 	if !plan.Namespaces || !plan.SwitchUser {
 		return 0
 	}
-	calls := callfilter.SameUser | callfilter.Projects | callfilter.Subvolumes | callfilter.Delays
+	calls := callfilter.SameUser | onFiles
 	if plan.NoUserNamespaces { // so no profile decides
 		calls |= callfilter.Counters
 	}
