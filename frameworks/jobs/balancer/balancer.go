@@ -57,9 +57,22 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	b := newBalancer(port)
 	b.use(s)
 	go b.follow(ctx, c, name, s.Tag)
-	return &httputil.ReverseProxy{
+	proxy := &httputil.ReverseProxy{
 		Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded, ErrorHandler: badGateway(slog.Default()), ErrorLog: debugLog(),
-	}, nil
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		askForBody(w, r)
+		proxy.ServeHTTP(w, r)
+	}), nil
+}
+
+// askForBody answers Expect: 100-continue; the server refuses other expectations. Left to itself, the server would answer when the transport
+// begins to read the body. Another goroutine may be passing on an instance's early hints just then, and both would write to the same buffer.
+func askForBody(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Expect") != "" && r.ProtoAtLeast(1, 1) && r.ContentLength != 0 {
+		r.Header.Del("Expect")
+		w.WriteHeader(http.StatusContinue)
+	}
 }
 
 // debugLog returns the log for net/http, which would otherwise write a line for each request that a client breaks off.

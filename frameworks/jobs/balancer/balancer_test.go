@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -52,6 +53,31 @@ func TestOnlyRequestsWithoutABodyCanSwitchProtocols(t *testing.T) {
 		if answer.Body.Close(); answer.Header.Get("Asked-For") != want {
 			t.Errorf("the instance was asked to switch to %q, want %q", answer.Header.Get("Asked-For"), want)
 		}
+	}
+}
+
+// statuses records the statuses of a response, including informational ones.
+type statuses struct {
+	http.ResponseWriter
+
+	sent []int
+}
+
+func (s *statuses) WriteHeader(status int) { s.sent = append(s.sent, status) }
+
+func TestProxyAsksForTheBodyItself(t *testing.T) {
+	t.Parallel()
+	instance := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusEarlyHints)
+		_, _ = io.Copy(w, r.Body)
+	}))
+	defer instance.Close()
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader("data"))
+	r.Header.Set("Expect", "100-continue")
+	w := &statuses{ResponseWriter: httptest.NewRecorder()}
+	proxyTo(t, instance.Listener).ServeHTTP(w, r)
+	if want := []int{http.StatusContinue, http.StatusEarlyHints, http.StatusOK}; !slices.Equal(w.sent, want) {
+		t.Errorf("the client got the statuses %v, want %v", w.sent, want)
 	}
 }
 
