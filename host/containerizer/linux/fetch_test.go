@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"hash/crc32"
 	"net/http"
 	"net/http/httptest"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/ulikunitz/xz"
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
@@ -35,9 +37,27 @@ func (r *rig) writeFor(name, content string, mode os.FileMode) string {
 	return name
 }
 
+// leaveOpen returns a descriptor that new processes inherit, like one that the agent got from whoever started it.
+func leaveOpen(t *testing.T, path string) int {
+	t.Helper()
+	f, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	const unused = 200 // by mezzo-fetch
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD, unused)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Close(fd) })
+	return fd
+}
+
 // mezzo-fetch has the rights of the task's user, and sees only the files that the task sees.
 func TestFetchingIsConfined(t *testing.T) {
 	t.Parallel()
+	inherited := leaveOpen(t, "/")
 	r := newRig(t)
 	hidden := r.shell("hidden", "sleep 300")
 	hidden.User = "nobody"
@@ -46,12 +66,14 @@ func TestFetchingIsConfined(t *testing.T) {
 	started := want[containerizer.Started](r, hidden.ID)
 	other := filepath.Join(r.sandbox(hidden.ID), "password")
 	until(t, "the other task's file", func() bool { b, _ := os.ReadFile(other); return len(b) > 0 })
+	command := descendants(t, started.Pid)[1]
 
 	for name, c := range map[string]struct{ uri, says string }{
 		"for all":                   {r.writeFor("open", "x", 0o644), ""},
 		"for root":                  {r.writeFor("closed", "x", 0o600), "permission denied"},
 		"another task's sandbox":    {other, "no such file"},
 		"by another task's process": {"/proc/" + strconv.Itoa(started.Pid) + "/cwd/password", "no such file"},
+		"by an inherited folder":    {fmt.Sprintf("/proc/self/fd/%d/proc/%d/cwd/password", inherited, command), "no such file"},
 		"the fetcher's own memory":  {"/proc/self/environ", "permission denied"},
 		"a device":                  {"/dev/zero", "not a regular file"},
 	} {

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"strconv"
+	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 )
@@ -22,10 +24,25 @@ func New(c launcher.Config) (*launcher.Launcher, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("start the linux containerizer: namespaces need root")
 	}
+	if err := keepDescriptors(); err != nil {
+		return nil, fmt.Errorf("start the linux containerizer: %w", err)
+	}
 	c.Namespaces = true
 	l, err := launcher.New(c)
 	if err != nil {
 		return nil, fmt.Errorf("start the linux containerizer: %w", err)
 	}
 	return l, nil
+}
+
+// keepDescriptors keeps new processes from inheriting what the agent has inherited itself. If mezzo-fetch had an open folder of the machine,
+// a file URI could lead through it to the machine's /proc, and from there into the sandboxes of the user's other tasks.
+func keepDescriptors() error {
+	all, err := os.ReadDir("/proc/self/fd")
+	for _, e := range all {
+		if fd, _ := strconv.Atoi(e.Name()); fd > syscall.Stderr {
+			syscall.CloseOnExec(fd)
+		}
+	}
+	return err
 }
