@@ -251,7 +251,7 @@ func (a *agentDaemon) wait(ctx context.Context, end ending) error {
 // flush waits until the master has received the last messages: the final updates of the tasks, and that the agent
 // leaves.
 func (a *agentDaemon) flush() {
-	a.hooks.flush()
+	a.hooks.outbox.flush()
 	ctx, cancel := context.WithTimeout(context.Background(), drainTime)
 	defer cancel()
 	a.client.Finish(ctx)

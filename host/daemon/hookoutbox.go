@@ -1,0 +1,136 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+const (
+	// maxStatusDelay is how long a status update waits for its turn and for all hooks together.
+	maxStatusDelay = 5 * time.Second
+	// statusesAtOnce is how many updates of one principal the hooks have at a time. If a hook handles one after another, other principals'
+	// updates wait behind that many.
+	statusesAtOnce = 32
+)
+
+// hookOutbox lets the hooks change status updates on their way to the master. Updates wait for the hooks at the same time, so delays don't add
+// up. It is safe for concurrent use.
+type hookOutbox struct {
+	decorate func(ctx context.Context, framework string, s *mesos.TaskStatus) error
+	log      *slog.Logger
+	warning  rate.Sometimes
+	turns    turn.Lines
+
+	mu sync.Mutex
+	// last has a channel for the last unsent message of each framework, which is closed once that is sent. The key "" is for other messages.
+	last map[string]chan struct{}
+}
+
+// add calls send in the background, once the hooks have changed the message and those before it have been sent. The updates and ended executors
+// of one framework can pass those of another. Nothing passes any other message, or is passed by it.
+func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
+	wait, done := o.join(cmp.Or(msg.GetUpdate().GetFrameworkId(), msg.GetExecutorExited().GetFrameworkId()))
+	go func() {
+		defer done()
+		u := msg.GetUpdate()
+		if u == nil {
+			wait()
+			send(msg)
+			return
+		}
+		// Hooks don't see the data. It can have megabytes and be repeated every second, so no copy of it may wait for them.
+		status, data := cutData(u.GetStatus())
+		status, err := o.change(u, status)
+		if err != nil {
+			o.warning.Do(func() { o.log.Warn("status updates sent without the changes of a hook", "error", err) })
+		}
+		wait()
+		changed := proto.CloneOf(u)
+		changed.Status = append(append(changed.Status[:0], status...), data...)
+		send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: changed}})
+	}()
+}
+
+// join gives a message its place in the order. wait returns when it may be sent. Call done after that.
+func (o *hookOutbox) join(framework string) (wait, done func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	sent, before := make(chan struct{}), []chan struct{}{o.last[""], o.last[framework]}
+	if framework == "" || o.last == nil {
+		before, o.last = slices.Collect(maps.Values(o.last)), map[string]chan struct{}{}
+	}
+	o.last[framework] = sent
+	wait = func() {
+		for _, earlier := range before {
+			if earlier != nil {
+				<-earlier
+			}
+		}
+	}
+	return wait, func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if close(sent); o.last[framework] == sent {
+			delete(o.last, framework)
+		}
+	}
+}
+
+// change returns an encoded status of u with the changes of the hooks. After an error, it lacks some or all of them.
+func (o *hookOutbox) change(u *linkv1.StatusUpdate, status []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), maxStatusDelay)
+	defer cancel()
+	done, err := o.turns.Take(ctx, cmp.Or(string(u.GetPrincipal()), u.GetFrameworkId()), statusesAtOnce)
+	if err != nil {
+		return status, fmt.Errorf("wait behind other updates of principal %q: %w", u.GetPrincipal(), err)
+	}
+	defer done()
+	s := &mesos.TaskStatus{}
+	if err := proto.Unmarshal(status, s); err != nil {
+		return status, err
+	}
+	missed := o.decorate(ctx, u.GetFrameworkId(), s)
+	changed, err := proto.Marshal(s)
+	if err != nil {
+		return status, errors.Join(missed, err)
+	}
+	return changed, missed
+}
+
+// cutData splits an encoded status into its field data, which shares the status's memory, and the rest.
+func cutData(status []byte) (rest, data []byte) {
+	const dataField = 3
+	for at := 0; at < len(status); {
+		number, _, size := protowire.ConsumeField(status[at:])
+		if size < 0 {
+			break
+		}
+		if number == dataField {
+			return slices.Concat(status[:at], status[at+size:]), status[at : at+size]
+		}
+		at += size
+	}
+	return status, nil
+}
+
+// flush waits until all messages that were added have been sent.
+func (o *hookOutbox) flush() {
+	wait, done := o.join("")
+	defer done()
+	wait()
+}
