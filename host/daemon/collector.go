@@ -2,12 +2,12 @@ package daemon
 
 import (
 	"os"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/internal/garbage"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -15,17 +15,7 @@ const gcPercent = 50
 
 // tuneCollector limits garbage to half of the live heap plus 8 MiB, until the returned function is called. By default, Go doubles
 // whatever a client makes a daemon keep, and collects a small heap dozens of times a second. GOGC overrides this.
-func tuneCollector() (undo func()) {
-	if os.Getenv("GOGC") != "" {
-		return func() {}
-	}
-	ballast := make([]byte, 16<<20) // never written, so it takes no memory
-	before := debug.SetGCPercent(gcPercent)
-	return func() {
-		debug.SetGCPercent(before)
-		runtime.KeepAlive(ballast)
-	}
-}
+func tuneCollector() (undo func()) { return garbage.Limit(gcPercent, 16<<20) }
 
 // frugalPercent replaces gcPercent while somebody is near their limit, and for at least frugalTime: each change stops the world.
 const (

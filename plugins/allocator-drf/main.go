@@ -3,8 +3,7 @@
 package main
 
 import (
-	"runtime/debug"
-
+	"github.com/mezzo-cluster/mezzo/internal/garbage"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
@@ -12,12 +11,13 @@ import (
 // version is set at link time.
 var version = "0.1.0"
 
-// gcPercent makes garbage collection rarer than Go's default. Decoding a snapshot of the cluster allocates
-// a lot of memory at once, nearly all of which stays in use, so collecting it in between is a waste of
-// time.
-const gcPercent = 400
+// Tenants can make the allocator keep many megabytes of constraints and filters, so garbage must not multiply that.
+const (
+	gcPercent = 50
+	ballast   = 32 << 20
+)
 
 func main() {
-	debug.SetGCPercent(gcPercent)
+	defer garbage.Limit(gcPercent, ballast)()
 	serve.EventAllocator("drf", version, drf.New, serve.Doc("Shares the cluster fairly among roles and frameworks (DRF)."))
 }

@@ -2,16 +2,18 @@
 package main
 
 import (
-	"runtime/debug"
-
+	"github.com/mezzo-cluster/mezzo/internal/garbage"
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/opa"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
 
-// gcPercent makes garbage collection rarer than Go's default. The heap is small, and evaluations make much garbage.
-const gcPercent = 300
+// A tenant's request can take many times its size in memory, so garbage must not multiply that.
+const (
+	gcPercent = 50
+	ballast   = 24 << 20
+)
 
 func main() {
-	debug.SetGCPercent(gcPercent)
+	defer garbage.Limit(gcPercent, ballast)()
 	serve.Authorizer("opa", "0.1.0", opa.New, serve.Doc("Decides who can do and see what, with policies in Rego."))
 }

@@ -10,8 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -24,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/garbage"
 	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
@@ -49,10 +48,7 @@ var dnsStrangers = strangers.Budget{Each: 96 << 10, Total: 48 << 20, Paced: true
 
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
-	if os.Getenv("GOGC") == "" {
-		defer runtime.KeepAlive(make([]byte, ballast))
-		defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
-	}
+	defer garbage.Limit(gcPercent, ballast)()
 	if c.Insecure {
 		log.Warn("insecure = true: whoever can reach this scheduler or its network may be able to run jobs")
 	}
