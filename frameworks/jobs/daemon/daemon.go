@@ -97,7 +97,7 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
 	exposed := c.Insecure && !api.IsLoopback(c.Listen)
 	server := &api.Server{Store: s, Admins: c.Admins, Insecure: exposed, Peers: &http.Transport{
-		TLSClientConfig: trust, DialContext: dial,
+		TLSClientConfig: trust, DialContext: dialPeer,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}
 	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
@@ -120,6 +120,17 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // fails only if the connection is gone
+	}
+	return conn, err
+}
+
+// dialPeer is like dial, but keeps the kernel's buffers small. The leader reads only a few of a team's bodies at a time, and each of the
+// hundreds that wait would take megabytes.
+func dialPeer(ctx context.Context, network, address string) (net.Conn, error) {
+	const socketBuffer = 64 << 10 // Linux doubles it
+	conn, err := dial(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_, _ = tcp.SetReadBuffer(socketBuffer), tcp.SetWriteBuffer(socketBuffer) // these fail only if the connection is gone
 	}
 	return conn, err
 }
