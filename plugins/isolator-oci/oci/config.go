@@ -83,7 +83,7 @@ func (s Settings) try(ctx context.Context) error {
 func (c Config) choose(s isolator.Spec) (string, error) {
 	byLabel, labelled := s.Labels[c.Label]
 	if _, known := c.Runtimes[byLabel]; labelled && !known {
-		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %q, but this agent only has %s",
+		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %.100q, but this agent only has %s",
 			c.Label, byLabel, strings.Join(slices.Sorted(maps.Keys(c.Runtimes)), ", "))
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Runtimes)) {

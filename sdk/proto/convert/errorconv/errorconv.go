@@ -4,6 +4,7 @@ package errorconv
 
 import (
 	"errors"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -23,16 +24,24 @@ var toGRPC = map[sdk.Code]codes.Code{
 	sdk.Unimplemented:      codes.Unimplemented,
 }
 
+// maxMessage limits the message of an error, in bytes. Errors often quote what a tenant has sent, and both ends of the connection need many
+// times a message's size in memory.
+const maxMessage = 64 << 10
+
 // ToStatus converts err to a gRPC status error. It returns nil for nil. Errors that already have a status
-// keep it.
+// keep it. Very long messages are cut off.
 func ToStatus(err error) error {
 	if err == nil {
 		return nil
 	}
-	if s, ok := err.(interface{ GRPCStatus() *status.Status }); ok {
-		return s.GRPCStatus().Err()
+	s := status.New(toGRPC[sdk.CodeOf(err)], err.Error())
+	if own, ok := err.(interface{ GRPCStatus() *status.Status }); ok {
+		s = own.GRPCStatus()
 	}
-	return status.Error(toGRPC[sdk.CodeOf(err)], err.Error())
+	if text := s.Message(); len(text) > maxMessage {
+		return status.Error(s.Code(), strings.ToValidUTF8(text[:maxMessage], "")+"...")
+	}
+	return s.Err()
 }
 
 // FromStatus converts a gRPC status error to an *sdk.Error. It returns nil for nil. Codes that the SDK

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc/codes"
@@ -44,5 +45,16 @@ func TestOtherErrors(t *testing.T) {
 	}
 	if got := errorconv.FromStatus(status.Error(codes.Canceled, "x")); sdk.CodeOf(got) != sdk.Aborted {
 		t.Errorf("canceled: got %v", got)
+	}
+}
+
+func TestLongMessagesAreCutOff(t *testing.T) {
+	t.Parallel()
+	long := "x" + strings.Repeat("é", 1<<20)
+	for _, err := range []error{sdk.Errorf(sdk.NotFound, "%s", long), status.Error(codes.NotFound, long)} {
+		s := status.Convert(errorconv.ToStatus(err))
+		if text := s.Message(); s.Code() != codes.NotFound || text != long[:64<<10-1]+"..." {
+			t.Errorf("got %s with %d bytes: %.20q", s.Code(), len(text), text)
+		}
 	}
 }
