@@ -96,7 +96,8 @@ func (b *benchMaster) populate(ctx context.Context, agents, frameworks, roles in
 	b.byID = map[string]*benchFramework{}
 	for i := range frameworks {
 		f := &benchFramework{
-			id: fmt.Sprintf("bench-%04d", i), role: fmt.Sprintf("role-%02d", i%roles), stream: master.StreamID(uuid.NewString()),
+			// The master would refuse an ID that begins with its own.
+			id: fmt.Sprintf("framework-%04d", i), role: fmt.Sprintf("role-%02d", i%roles), stream: master.StreamID(uuid.NewString()),
 		}
 		b.frameworks, b.byID[f.id] = append(b.frameworks, f), f
 		events = append(events, master.Subscribe{Stream: f.stream, Info: f.info()})
