@@ -36,7 +36,7 @@ allow if {
 
 func newAuthorizer(r *report, bin *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "authorizer", Short: "Measure how long it takes to select the tasks that one user may see", Args: cobra.NoArgs}
-	objects := cmd.Flags().Int("objects", 100_000, fmt.Sprint("number of tasks, a multiple of ", tasksPerAgent))
+	objects := fullAgentsFlag(cmd, "objects", 100_000)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		m, err := filledMaster(*objects)
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 
 func newPs(r *report, bin *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "ps", Short: "Measure `mezzo ps` with many tasks", Args: cobra.NoArgs}
-	tasks := cmd.Flags().Int("tasks", 10_000, fmt.Sprint("number of tasks, a multiple of ", tasksPerAgent))
+	tasks := fullAgentsFlag(cmd, "tasks", 10_000)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Minute)
 		defer cancel()
