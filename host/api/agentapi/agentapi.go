@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -81,6 +82,9 @@ type Endpoints struct {
 	viewing *endpoint.Allowance
 	// downloads is for fileapi.Reader.
 	downloads *endpoint.Allowance
+	// deciding limits how many of a principal's calls about containers are being looked up and authorized. Each of them adds up the tasks of an
+	// executor, and keeps a decoded framework in memory until the authorizer has answered.
+	deciding *endpoint.Allowance
 }
 
 // New returns Endpoints.
@@ -88,6 +92,7 @@ func New(c Config) *Endpoints {
 	e := &Endpoints{
 		Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, streams: endpoint.NewAllowance(maxStreams),
 		fast: access.NewShares(maxFast), listing: endpoint.NewAllowance(1), viewing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
+		deciding: endpoint.NewAllowance(int64(max(1, runtime.GOMAXPROCS(0)/2))),
 	}
 	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // these methods copy some of the fields above
 	return e

@@ -36,8 +36,6 @@ type launching struct {
 	adhoc.Launch
 	// info describes it as a task, so that it's checked, converted and authorized like one.
 	info *mesos.TaskInfo
-	// parent is nil for a standalone container.
-	parent *target
 }
 
 // launchContainer answers LAUNCH_CONTAINER and LAUNCH_NESTED_CONTAINER.
@@ -61,22 +59,15 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 		return nil, err
 	}
 	l.Spec.Stdin = l.Spec.Debug && r.URL.Query().Get("input") != "false"
-	s, err := e.currentState()
-	if err != nil {
-		return nil, err
-	}
-	if err := e.place(s, l, who); err != nil {
-		return nil, err
-	}
-	switch err := e.permit(r, who, call, l.question(s)); {
+	switch lacking, err := e.permitLaunch(r, who, call, l); {
 	case err != nil:
 		return nil, err
 	case e.Agent.Launched().RemoveUnstarted(l.Name) != nil: // the error may name another tenant's files
 		return nil, endpoint.Unavailable(access.RetryAfter, "An earlier container %s has failed, and could not be removed", l.Name)
-	case e.lookUp(s, l.Name) != nil:
+	case e.Agent.Launched().Get(l.Name) != nil:
 		return nil, adhoc.ErrExists
-	case s.Lacking != "" && !l.Spec.Debug: // somebody may need a shell to make room
-		return nil, endpoint.Unavailable(access.RetryAfter, "The agent refuses new containers: %s", s.Lacking)
+	case lacking != "" && !l.Spec.Debug: // somebody may need a shell to make room
+		return nil, endpoint.Unavailable(access.RetryAfter, "The agent refuses new containers: %s", lacking)
 	}
 	c, err := e.Agent.Launched().Launch(r.Context(), l.Launch)
 	switch {
@@ -88,6 +79,31 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 		return nil, endpoint.Errorf(http.StatusTooManyRequests, "Too many containers: %v", err)
 	}
 	return nil, endpoint.BadRequest("%v", err)
+}
+
+// permitLaunch places a container, and returns an error unless the caller may launch it. The error is adhoc.ErrExists if a task or an executor
+// has its name. lacking is the agent's State.Lacking.
+func (e *Endpoints) permitLaunch(r *http.Request, who access.Principal, call *v1.Call, l *launching) (lacking string, err error) {
+	leave, err := e.deciding.Admit(r.Context(), who)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
+	s, err := e.currentState()
+	if err != nil {
+		return "", err
+	}
+	parent, err := e.place(s, l, who)
+	if err != nil {
+		return "", err
+	}
+	if err := e.permit(r, who, call, l.question(s, parent)); err != nil {
+		return "", err
+	}
+	if t := e.lookUp(s, l.Name); t != nil && t.launched == nil {
+		return "", adhoc.ErrExists
+	}
+	return s.Lacking, nil
 }
 
 // readLaunch checks what can be judged by the call alone.
@@ -131,33 +147,33 @@ func onlyTerminal(c *mesos.ContainerInfo) bool {
 	return proto.Size(rest)+proto.Size(c.GetMesos()) == 0
 }
 
-// place finds the container's parent, and adds what the container inherits.
-func (e *Endpoints) place(s *agent.State, l *launching, who access.Principal) error {
+// place returns the container's parent, or nil for a standalone one. It adds what the container inherits.
+func (e *Endpoints) place(s *agent.State, l *launching, who access.Principal) (parent *target, _ error) {
 	l.Owner, l.User = who.Name, runas.Root
 	l.Spec.Agent, l.Spec.Principal = s.AgentID, who.Name
 	if dot := strings.LastIndexByte(l.Name, '.'); dot >= 0 {
-		l.parent = e.lookUp(s, l.Name[:dot])
+		parent = e.lookUp(s, l.Name[:dot])
 		root := e.root(s, l.Name[:strings.IndexByte(l.Name, '.')])
-		if root == nil || l.parent == nil || l.parent.ended {
-			return endpoint.BadRequest("Parent container %s does not exist", l.Name[:dot])
+		if root == nil || parent == nil || parent.ended {
+			return nil, endpoint.BadRequest("Parent container %s does not exist", l.Name[:dot])
 		}
-		l.User, l.Spec.Parent, l.Available = l.parent.User, l.parent.id, root.available().Unallocate()
+		l.User, l.Spec.Parent, l.Available = parent.User, parent.id, root.available().Unallocate()
 		if x := root.executor; x != nil {
 			l.Spec.Framework, l.Spec.Executor, l.Spec.Role, l.Spec.Principal = x.Framework, x.ID, x.Role, root.Owner
 		}
 	}
 	l.User = cmp.Or(s.TaskUser, l.info.GetCommand().GetUser(), l.User)
-	if s.TaskUser == "" && (!l.Spec.Debug || l.User != l.parent.User) {
+	if s.TaskUser == "" && (!l.Spec.Debug || l.User != parent.User) {
 		l.Spec.User = l.User
 	}
-	return nil
+	return parent, nil
 }
 
 // question returns what has to be allowed for the launch. Its owner is the parent's: that's whose container the caller enters.
-func (l *launching) question(s *agent.State) question {
+func (l *launching) question(s *agent.State, parent *target) question {
 	q := question{
 		nested: authorizer.LaunchNestedContainer, standalone: authorizer.LaunchStandaloneContainer,
-		becomesRoot: l.User == runas.Root && (l.parent == nil || l.parent.User != runas.Root),
+		becomesRoot: l.User == runas.Root && (parent == nil || parent.User != runas.Root),
 		container:   &access.Container{Name: l.Name, User: l.User, Owner: l.Owner},
 	}
 	task := &access.Task{
@@ -165,20 +181,20 @@ func (l *launching) question(s *agent.State) question {
 		Framework: &access.Framework{Principal: l.Owner, User: l.User},
 	}
 	task.AgentAttributes, _ = wire.AttributesFromMesos(s.Info.GetAttributes()) // the agent has started with them
-	if l.parent == nil {
+	if parent == nil {
 		q.task = task
 		return q
 	}
-	q.container.Owner, q.container.Executor = l.parent.Owner, l.parent.Executor
-	if l.parent.Executor != nil {
-		task.Framework = l.parent.Executor.Framework
+	q.container.Owner, q.container.Executor = parent.Owner, parent.Executor
+	if parent.Executor != nil {
+		task.Framework = parent.Executor.Framework
 	}
 	if l.Spec.Debug {
 		q.nested = authorizer.LaunchNestedContainerSession
 	}
 	// Only a session is confined as its parent is. Another container that asks for nothing has neither the parent's image nor its
 	// seccomp profile.
-	if !l.Spec.Debug || l.User != l.parent.User {
+	if !l.Spec.Debug || l.User != parent.User {
 		q.task = access.NestedTask{Task: task}
 	}
 	return q

@@ -56,6 +56,11 @@ func (e *Endpoints) permitted(r *http.Request, who access.Principal, call *agent
 	if err != nil {
 		return nil, err
 	}
+	leave, err := e.deciding.Admit(r.Context(), who)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
 	s, err := e.currentState()
 	if err != nil {
 		return nil, err

@@ -101,11 +101,9 @@ func executorTarget(x *agent.Executor, object *access.Executor) *target {
 		Container: access.Container{Name: x.Container, User: object.User, Owner: object.Framework.Principal, Executor: object},
 		id:        x.Container, sandbox: x.Directory, executor: x, ended: x.State == agent.ExecutorTerminated,
 	}
+	t.resources = resource.Sum(slices.Concat(x.Queued, x.Tasks), func(task **agent.Task) resource.Resources { return (*task).Resources })
 	if !x.CommandTask {
-		t.resources = x.Resources
-	}
-	for _, task := range slices.Concat(x.Queued, x.Tasks) {
-		t.resources, _ = t.resources.Add(task.Resources) // the agent has all of them, so they can be added
+		t.resources, _ = t.resources.Add(x.Resources) // the agent has all of them, so they can be added
 	}
 	return t
 }
