@@ -25,7 +25,14 @@ allow if not input.subject.authenticated
 # Administrators may do everything.
 allow if admin
 
-admin if input.subject.principal in data.admins
+admin if {
+	input.subject.principal in data.admins
+	not unprivileged_executor
+}
+
+# An executor launches containers in the name of its framework's principal. Unless it runs as root, it doesn't get an administrator's
+# rights that way: any of its tasks could use them to take over the machine.
+unprivileged_executor if input.subject.claims.executor_user != "root"
 
 admin if in_one_of(data.admin_groups)
 
@@ -295,6 +302,12 @@ limits := data.teams[input.subject.principal].limits
 users contains user if {
 	some user in data.teams[input.subject.principal].users
 	user != "root"
+}
+
+# An administrator's executor may keep its own user.
+users contains input.subject.claims.executor_user if {
+	input.subject.principal in data.admins
+	unprivileged_executor
 }
 
 within(name, role) if name == role

@@ -282,3 +282,14 @@ test_teams_gain_no_rights_in_containers if {
 	not allowed(web, "launch_nested_container_session", object.remove(own_container, ["user"]))
 	not allowed(web, "launch_standalone_container", {"user": "web", "owner": "web"})
 }
+
+executor_of(subject, user) := object.union(subject, {"claims": {"executor_user": user}})
+
+test_only_root_executors_are_administrators if {
+	task := {"user": "spark", "framework": {"principal": "operator"}}
+	allowed(executor_of(operator, "spark"), "run_task", task)
+	not allowed(executor_of(operator, "spark"), "run_task", object.union(task, {"user": "web"}))
+	not allowed(executor_of(operator, "spark"), "run_task", object.union(task, {"volumes": ["nfs/web-data"]}))
+	allowed(executor_of(operator, "root"), "run_task", object.union(task, {"host_paths": ["/etc"]}))
+	not allowed(executor_of(web, "spark"), "run_task", {"user": "spark", "framework": {"principal": "web"}})
+}

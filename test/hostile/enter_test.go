@@ -65,6 +65,28 @@ func TestEnterContainers(t *testing.T) {
 	}
 }
 
+// An administrator may run other people's code in an executor that isn't root. Its token doesn't give that code the administrator's rights.
+func TestExecutorOfAdministrator(t *testing.T) {
+	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
+	f := cluster.Subscribe(t, c, as(c.Site.Operator))
+	p := f.Puppet(c.Agents[0], "e")
+	p.Run()
+	own, call := f.ContainerOf("e"), cluster.ContainerCall
+	admin := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: c.Site.Operator.Header()}
+	executor := cluster.AgentAPI{T: t, Address: admin.Address, Header: []string{"Authorization", "Bearer " + p.Token}}
+	executor.Must(call(launchContainer, own+".x", asRoot), 403, "doesn't run as root") // whatever the policies say
+	mustGainNothing(executor, own)
+	for _, user := range []string{"root", "daemon"} {
+		command := fmt.Sprintf(`"command":{"value":"sleep 1000","user":%q}`, user)
+		executor.Must(call(launchContainer, own+"."+user, command), 403, "")
+		admin.Must(call(launchContainer, own+"."+user, command), 200, "")
+		executor.Must(call(launchSession, own+"."+user+".x", cluster.Running("true")), 403, "")
+		executor.Must(cluster.InputRecords(own+"."+user), 403, "")
+	}
+	executor.Must(call(launchContainer, own+".own", cluster.Running("test $(id -un) = nobody")), 200, "")
+	executor.Must(call("WAIT_CONTAINER", own+".own"), 200, `"exit_status":0`)
+}
+
 // mallorysExecutor starts an executor, and returns its container and its token.
 func mallorysExecutor(t *testing.T, c *cluster.Cluster) (container, token string) {
 	f := cluster.Subscribe(t, c, as(mallory))

@@ -9,10 +9,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/executortoken"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
+
+// claimExecutorUser is the claim that tells policies that the caller is an executor, and which user it runs as.
+const claimExecutorUser = "executor_user"
 
 // executorOf authenticates an executor by its token. Its requests count against the limits of its framework's principal.
 func (e *Endpoints) executorOf(r *http.Request) (access.Principal, error) {
@@ -99,6 +103,12 @@ func (e *Endpoints) decide(ctx context.Context, who access.Principal, q question
 		return "", &access.DeniedError{Principal: who, Action: q.action(), Reason: reason}
 	}
 	own := q.container.Owner == who.Name && q.container.Executor != nil
+	var executorUser string
+	if who.Executor != "" && own {
+		// Every task of the executor can read its token, so policies must be able to tell it from its principal, who may be an administrator.
+		executorUser = q.container.Executor.User
+		who.Claims = map[string]string{claimExecutorUser: executorUser}
+	}
 	guarded, known := e.Agent.Authenticates()
 	root, rootKnown := e.Agent.AllowsRoot()
 	early := endpoint.Unavailable(access.RetryAfter, "The agent has not reached a master yet")
@@ -109,7 +119,9 @@ func (e *Endpoints) decide(ctx context.Context, who access.Principal, q question
 		return deny("the master has root_submissions = false; choose another user")
 	case who.Executor != "" && (!own || !strings.HasPrefix(q.container.Name, who.Executor+".")):
 		return deny("an executor's token is only for the containers nested in its own")
-	case who.Executor != "" && q.task == nil:
+	case who.Executor != "" && q.container.User == runas.Root && executorUser != runas.Root:
+		return deny("an executor that doesn't run as root can't use containers that do")
+	case who.Executor != "" && q.task == nil && (q.container.User == executorUser || executorUser == runas.Root):
 		return "", nil
 	case access.Forwarded(ctx):
 	case !known:
