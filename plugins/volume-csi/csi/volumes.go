@@ -16,6 +16,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/mount"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
@@ -29,6 +30,7 @@ type Volumes struct {
 	created checkpoint.Store[string] // the IDs of the disks that CreateDisk has created, by driver and fileName
 	folder  string
 	logger  *slog.Logger
+	hashing turn.Lines // by user
 }
 
 // record is what is known about a volume that is or was being mounted.
@@ -96,8 +98,8 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 		if ok && !maps.Equal(old.Options, r.Options) { // they may decide whose data it has, and policies have allowed only these
 			return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "the volume is in use with other options")
 		}
-		if ok && !sameSecrets(old.Secrets, r) {
-			return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "the volume is in use with other secrets")
+		if ok {
+			err = v.checkSecrets(ctx, old.Secrets, r)
 		}
 		if ok || err != nil {
 			return volume.Mounted{Path: target}, err
@@ -141,7 +143,10 @@ func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest)
 	if err != nil {
 		return err
 	}
-	now := record{Driver: r.Driver, ID: r.Name, Disk: r.Disk, Options: r.Options, Secrets: hashSecrets(r, rand.Text())}
+	now := record{Driver: r.Driver, ID: r.Name, Disk: r.Disk, Options: r.Options}
+	if now.Secrets, err = v.hashSecrets(ctx, r, rand.Text()); err != nil {
+		return err
+	}
 	if err := v.records.Save(r.Instance, r.Volume, now); err != nil {
 		return err
 	}
