@@ -42,9 +42,11 @@ type hookOutbox struct {
 }
 
 // add calls send in the background, once the hooks have changed the message and those before it have been sent. The updates and ended executors
-// of one framework can pass those of another. Nothing passes any other message, or is passed by it.
+// of one framework can pass those of another. So can reports of operations and resources: later updates wait for those, and must not wait for
+// another tenant's through them. Nothing passes any other message, or is passed by it.
 func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
-	wait, done := o.join(cmp.Or(msg.GetUpdate().GetFrameworkId(), msg.GetExecutorExited().GetFrameworkId()))
+	framework := cmp.Or(msg.GetUpdate().GetFrameworkId(), msg.GetExecutorExited().GetFrameworkId())
+	wait, done := o.join(framework, framework == "" && msg.GetOperationUpdate() == nil && msg.GetResourcesChanged() == nil)
 	go func() {
 		defer done()
 		u := msg.GetUpdate()
@@ -66,12 +68,13 @@ func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
 	}()
 }
 
-// join gives a message its place in the order. wait returns when it may be sent. Call done after that.
-func (o *hookOutbox) join(framework string) (wait, done func()) {
+// join gives a message its place in the order: behind those of its framework and those of none, or behind all. wait returns when it may be sent.
+// Call done after that.
+func (o *hookOutbox) join(framework string, behindAll bool) (wait, done func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	sent, before := make(chan struct{}), []chan struct{}{o.last[""], o.last[framework]}
-	if framework == "" || o.last == nil {
+	if behindAll || o.last == nil {
 		before, o.last = slices.Collect(maps.Values(o.last)), map[string]chan struct{}{}
 	}
 	o.last[framework] = sent
@@ -95,7 +98,8 @@ func (o *hookOutbox) join(framework string) (wait, done func()) {
 func (o *hookOutbox) change(u *linkv1.StatusUpdate, status []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxStatusDelay)
 	defer cancel()
-	done, err := o.turns.Take(ctx, cmp.Or(string(u.GetPrincipal()), u.GetFrameworkId()), statusesAtOnce)
+	// A framework can choose its ID, but a principal's name has no colon.
+	done, err := o.turns.Take(ctx, cmp.Or(string(u.GetPrincipal()), ":"+u.GetFrameworkId()), statusesAtOnce)
 	if err != nil {
 		return status, fmt.Errorf("wait behind other updates of principal %q: %w", u.GetPrincipal(), err)
 	}
@@ -130,7 +134,7 @@ func cutData(status []byte) (rest, data []byte) {
 
 // flush waits until all messages that were added have been sent.
 func (o *hookOutbox) flush() {
-	wait, done := o.join("")
+	wait, done := o.join("", true)
 	defer done()
 	wait()
 }

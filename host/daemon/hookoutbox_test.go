@@ -102,6 +102,56 @@ func TestMessagesKeepTheirOrderBehindHooks(t *testing.T) {
 	})
 }
 
+func TestOperationsAndResourcesDontWaitForHooks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newStuckHook()
+		h.update("mallory", "m", nil)
+		var want []*linkv1.ToMaster
+		for range 50 {
+			want = append(want,
+				&linkv1.ToMaster{Body: &linkv1.ToMaster_OperationUpdate{OperationUpdate: &linkv1.OperationUpdate{}}},
+				&linkv1.ToMaster{Body: &linkv1.ToMaster_ResourcesChanged{ResourcesChanged: &linkv1.ResourcesChanged{}}})
+		}
+		for _, msg := range want {
+			h.post(msg)
+		}
+		h.update("shop", "s", nil)
+		h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_Unregister{Unregister: &linkv1.Unregister{}}})
+		synctest.Wait()
+		for i, msg := range want {
+			if len(h.sent) == 0 || <-h.sent != msg {
+				t.Errorf("message %d is late or out of order", i)
+				break
+			}
+		}
+		if sent := h.executors(); !slices.Equal(sent, []string{"s"}) {
+			t.Errorf("sent %q after the operations", sent)
+		}
+		close(h.release)
+		if sent := h.executors(); !slices.Equal(sent, []string{"m", ""}) {
+			t.Errorf("sent %q after the hook answered", sent)
+		}
+	})
+}
+
+func TestFrameworkIDDoesntTakeTheTurnsOfAPrincipal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newStuckHook()
+		status, _ := proto.Marshal(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_DROPPED.Enum()})
+		for range statusesAtOnce { // the updates of dropped tasks have no principal
+			h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{FrameworkId: "s", Status: status}}})
+		}
+		synctest.Wait()
+		h.update("shop", "s", nil)
+		if sent := h.executors(); !slices.Equal(sent, []string{"s"}) {
+			t.Errorf("sent %q", sent)
+		}
+		h.flush()
+	})
+}
+
 func TestDataDoesntWaitForHooks(t *testing.T) {
 	t.Parallel()
 	h, s := newStuckHook(), &mesos.TaskStatus{}
