@@ -12,7 +12,7 @@ const (
 	maxFilters = 250_000
 	// maxRefused is how many bytes the resources of these filters may take. In large clusters, it's maxRefusedEach for each agent,
 	// which is enough for five ordinary filters that all differ.
-	maxRefused     = 64 << 20
+	maxRefused     = 32 << 20
 	maxRefusedEach = 4 << 10
 )
 

@@ -80,6 +80,30 @@ func TestMemoryOfFiltersIsLimited(t *testing.T) { //nolint:paralleltest // it me
 	}
 }
 
+// A principal's constraints and the garbage come on top of its filters, and all of that must stay below 200 MB.
+func TestFiltersLeaveRoomForConstraints(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const agents, frameworks, inARow = 1000, 180, 3 // equal filters share their resources, so there can be more of them
+	w := newWorld(t)
+	for i := range frameworks {
+		w.tenant(fmt.Sprint(i))
+	}
+	for i := range agents {
+		w.agent(fmt.Sprint(i), largeAgent)
+	}
+	before := heapSize()
+	for i := range maxFilters / inARow {
+		r := scraps(t, i, 1)
+		for j := range inARow {
+			w.refuses(fmt.Sprint((i/agents*inARow+j)%frameworks), fmt.Sprint(i%agents), r, time.Hour)
+		}
+	}
+	w.a.expire(w.now.Add(2 * time.Second))
+	if got := (heapSize() - before) >> 20; got > 72 {
+		t.Errorf("filters take %d MiB, want at most 72", got)
+	}
+	runtime.KeepAlive(w)
+}
+
 // Five frameworks of a principal can each decline something else on every agent, however many there are.
 func TestOrdinaryFiltersFitLargeClusters(t *testing.T) {
 	t.Parallel()
