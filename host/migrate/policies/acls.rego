@@ -27,6 +27,15 @@ allow if {
 	administrator
 }
 
+# An executor launches containers in the name of its framework's principal, who may run the tasks of many users. So unless it runs
+# as root, it must keep its own user.
+deny contains "an executor that doesn't run as root may launch containers only as its own user" if {
+	input.action == "run_task"
+	user := input.subject.claims.executor_user
+	user != "root"
+	input.object.user != user
+}
+
 beyond_mesos if not data.actions[input.action]
 
 beyond_mesos if {

@@ -99,6 +99,26 @@ func TestMesosACLs(t *testing.T) {
 	}
 }
 
+// One framework may run the executors of many users. Their tokens don't let them become each other.
+func TestMesosACLsKeepExecutorsUser(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := errors.Join(os.CopyFS(dir, os.DirFS(aclPolicies)), os.Mkdir(dir+"/acls", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	write(t, dir, "acls/data.json", "{}")
+	a := start(t, dir)
+	for _, tt := range []struct {
+		executor, user string
+		want           bool
+	}{{"web", "web", true}, {"web", "db", false}, {"root", "db", true}} {
+		subject := authorizer.Subject{Principal: "ops", Authenticated: true, Claims: map[string]string{"executor_user": tt.executor}}
+		if got := ask(t, a, subject, authorizer.RunTask, map[string]any{"user": tt.user}).Decisions[0].Allowed; got != tt.want {
+			t.Errorf("an executor of %s launches a container as %s: got %v, want %v", tt.executor, tt.user, got, tt.want)
+		}
+	}
+}
+
 // compareWithMesos asks about each object for a random principal, and returns the number of requests.
 func compareWithMesos(t *testing.T, r *rand.Rand, a *Authorizer, f aclFile, action authorizer.Action, checks []aclCheck) int {
 	t.Helper()
