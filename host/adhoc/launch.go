@@ -29,8 +29,9 @@ var (
 
 // Launch describes a container to launch.
 type Launch struct {
-	// Name, Owner and User are those of the Container. The parts of Name must be valid names of files.
+	// Name, Owner, User and Private are those of the Container. The parts of Name must be valid names of files.
 	Name, Owner, User string
+	Private           bool
 	// Spec needs neither an ID nor a sandbox. With Debug, the container is a session.
 	Spec containerizer.Spec
 	// Available is what the outermost container has, without allocations. All nested ones together can't ask for more.
@@ -41,7 +42,7 @@ type Launch struct {
 // after Launch has returned. Other launches go on without their callers.
 func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 	c := &Container{Name: l.Name, Owner: l.Owner, User: l.User, Resources: l.Spec.Resources, ID: idPrefix + uuid.NewString(), Life: newLife()}
-	c.Input = l.Spec.Stdin || l.Spec.Terminal != nil
+	c.Private, c.Input = l.Private, l.Spec.Stdin || l.Spec.Terminal != nil
 	switch {
 	case !c.Nested():
 		c.Sandbox = filepath.Join(t.config.Folder, c.Name)

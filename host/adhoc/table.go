@@ -42,6 +42,8 @@ type Container struct {
 	// Owner is the principal that launched it, and User runs its command.
 	Owner string `json:"owner,omitempty"`
 	User  string `json:"user"`
+	// Private is set unless an executor has launched it.
+	Private bool `json:"private,omitempty"`
 	// Sandbox is empty for a session.
 	Sandbox   string             `json:"sandbox"`
 	Resources resource.Resources `json:"resources"`

@@ -83,6 +83,14 @@ func TestExecutorOfAdministrator(t *testing.T) {
 		executor.Must(call(launchSession, own+"."+user+".x", cluster.Running("true")), 403, "")
 		executor.Must(cluster.InputRecords(own+"."+user), 403, "")
 	}
+	// A session would get what the administrator has given these, even if it ran as the executor's user.
+	for name, fields := range map[string][]string{
+		"secret": {`"command":{"value":"sleep 1000","user":"root","environment":{"variables":[{"name":"PASSWORD","value":"the secret"}]}}`},
+		"volume": {cluster.Running("sleep 1000"), `"container":{"type":"MESOS","volumes":[{"mode":"RO","container_path":"etc","host_path":"/etc"}]}`},
+	} {
+		admin.Must(call(launchContainer, own+"."+name, fields...), 200, "")
+		mustKeepOut(executor, own+"."+name)
+	}
 	executor.Must(call(launchContainer, own+".own", cluster.Running("test $(id -un) = nobody")), 200, "")
 	executor.Must(call("WAIT_CONTAINER", own+".own"), 200, `"exit_status":0`)
 }

@@ -149,7 +149,7 @@ func onlyTerminal(c *mesos.ContainerInfo) bool {
 
 // place returns the container's parent, or nil for a standalone one. It adds what the container inherits.
 func (e *Endpoints) place(s *agent.State, l *launching, who access.Principal) (parent *target, _ error) {
-	l.Owner, l.User = who.Name, runas.Root
+	l.Owner, l.User, l.Private = who.Name, runas.Root, who.Executor == ""
 	l.Spec.Agent, l.Spec.Principal = s.AgentID, who.Name
 	if dot := strings.LastIndexByte(l.Name, '.'); dot >= 0 {
 		parent = e.lookUp(s, l.Name[:dot])
@@ -185,7 +185,7 @@ func (l *launching) question(s *agent.State, parent *target) question {
 		q.task = task
 		return q
 	}
-	q.container.Owner, q.container.Executor = parent.Owner, parent.Executor
+	q.container.Owner, q.container.Executor, q.private = parent.Owner, parent.Executor, parent.private()
 	if parent.Executor != nil {
 		task.Framework = parent.Executor.Framework
 	}

@@ -45,6 +45,8 @@ type question struct {
 	task access.Object
 	// becomesRoot is set if the call runs a command as root, and the parent's doesn't.
 	becomesRoot bool
+	// private is set if a client other than the executor has launched the container, or the parent of the one to launch.
+	private bool
 }
 
 func (q question) action() authorizer.Action {
@@ -73,7 +75,7 @@ func (e *Endpoints) permitted(r *http.Request, who access.Principal, call *agent
 	if t == nil {
 		return nil, notFound(name)
 	}
-	return t, e.permit(r, who, call, question{nested: nested, standalone: standalone, container: &t.Container})
+	return t, e.permit(r, who, call, question{nested: nested, standalone: standalone, container: &t.Container, private: t.private()})
 }
 
 // permit returns an error unless the caller may make a call, and writes the audit record.
@@ -119,6 +121,8 @@ func (e *Endpoints) decide(ctx context.Context, who access.Principal, q question
 		return deny("the master has root_submissions = false; choose another user")
 	case who.Executor != "" && (!own || !strings.HasPrefix(q.container.Name, who.Executor+".")):
 		return deny("an executor's token is only for the containers nested in its own")
+	case who.Executor != "" && q.private: // its principal may have given that one secrets, volumes or rights that the executor lacks
+		return deny("an executor's token is only for the containers that the executor has launched")
 	case who.Executor != "" && q.container.User == runas.Root && executorUser != runas.Root:
 		return deny("an executor that doesn't run as root can't use containers that do")
 	case who.Executor != "" && q.task == nil && (q.container.User == executorUser || executorUser == runas.Root):

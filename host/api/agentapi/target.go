@@ -28,6 +28,9 @@ type target struct {
 	ended       bool
 }
 
+// private reports whether a client other than an executor has launched the container.
+func (t *target) private() bool { return t.launched != nil && t.launched.Private }
+
 var validID = regexp.MustCompile(`^[^./\\\x00-\x20\x7f]+$`)
 
 // nameOf returns a container's IDs from the outermost to its own, joined by dots. field is where the call has the ID.
