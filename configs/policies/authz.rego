@@ -264,7 +264,7 @@ capabilities contains capability if some capability in data.teams[input.subject.
 # whose names begin with it, such as registry.example.com/web/.
 deny contains sprintf("the team may not use the image %s, only those that data.json lists for it", [image]) if {
 	input.action == "run_task"
-	images := data.teams[input.subject.principal].images
+	images := list_of("images")
 	some image in input.object.images
 	not listed(image, images)
 }
@@ -280,9 +280,20 @@ listed(image, images) if {
 # The same for networks. The network "host" is the agent's own.
 deny contains sprintf("the team may not use the network %s, only those that data.json lists for it", [network]) if {
 	input.action == "run_task"
-	networks := data.teams[input.subject.principal].networks
+	networks := list_of("networks")
 	some network in input.object.networks
 	not network in networks
+}
+
+# An administrator's executor usually has no team. If teams have lists, it must not get their images and networks for lack of one.
+list_of(name) := data.teams[input.subject.principal][name]
+
+list_of(name) := [] if {
+	unprivileged_executor
+	input.subject.principal in data.admins
+	not data.teams[input.subject.principal][name]
+	some team in data.teams
+	team[name]
 }
 
 # Quotas don't count limits above a task's request. A task with a higher limit for mem can fill its machine, and get other tasks killed. So a team

@@ -293,3 +293,16 @@ test_only_root_executors_are_administrators if {
 	allowed(executor_of(operator, "root"), "run_task", object.union(task, {"host_paths": ["/etc"]}))
 	not allowed(executor_of(web, "spark"), "run_task", {"user": "spark", "framework": {"principal": "web"}})
 }
+
+test_executors_of_administrators_keep_out_of_the_teams_lists if {
+	task := {"user": "spark", "framework": {"principal": "operator"}, "images": ["registry.example.com/batch/app"]}
+	not allowed(executor_of(operator, "spark"), "run_task", task)
+	allowed(executor_of(operator, "root"), "run_task", task)
+
+	# No team in these tests has a list of networks.
+	joining := object.union(task, {"images": [], "networks": ["web"]})
+	allowed(executor_of(operator, "spark"), "run_task", joining)
+	count(authz.deny) == 1 with input as {"subject": executor_of(operator, "spark"), "action": "run_task", "object": joining}
+		with data.admins as ["operator"]
+		with data.teams as {"web": {"networks": ["web"]}}
+}
