@@ -36,6 +36,17 @@ deny contains "an executor that doesn't run as root may launch containers only a
 	input.object.user != user
 }
 
+# The ACLs for entering containers look only at the executor's user. They would let a tenant type into a root shell that an
+# operator has opened in the tenant's task.
+deny contains "only administrators may type into another principal's container that runs as root, if its executor doesn't" if {
+	input.action == "attach_container_input"
+	input.subject.authenticated
+	not administrator
+	input.object.user == "root"
+	input.object.executor_user != "root"
+	input.object.owner != input.subject.principal
+}
+
 beyond_mesos if not data.actions[input.action]
 
 beyond_mesos if {

@@ -99,15 +99,32 @@ func TestMesosACLs(t *testing.T) {
 	}
 }
 
-// One framework may run the executors of many users. Their tokens don't let them become each other.
-func TestMesosACLsKeepExecutorsUser(t *testing.T) {
-	t.Parallel()
+// permissiveACLs starts an authorizer with ACLs that allow everything.
+func permissiveACLs(t *testing.T) *Authorizer {
+	t.Helper()
 	dir := t.TempDir()
 	if err := errors.Join(os.CopyFS(dir, os.DirFS(aclPolicies)), os.Mkdir(dir+"/acls", 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	write(t, dir, "acls/data.json", "{}")
-	a := start(t, dir)
+	return start(t, dir)
+}
+
+func TestMesosACLsProtectRootShells(t *testing.T) {
+	t.Parallel()
+	a, shell := permissiveACLs(t), map[string]any{"user": "root", "executor_user": "web", "owner": "ops"}
+	for principal, want := range map[string]bool{"ops": true, "web": false} {
+		subject := authorizer.Subject{Principal: principal, Authenticated: true}
+		if got := ask(t, a, subject, authorizer.AttachContainerInput, shell).Decisions[0].Allowed; got != want {
+			t.Errorf("%s types into the shell of ops: got %v, want %v", principal, got, want)
+		}
+	}
+}
+
+// One framework may run the executors of many users. Their tokens don't let them become each other.
+func TestMesosACLsKeepExecutorsUser(t *testing.T) {
+	t.Parallel()
+	a := permissiveACLs(t)
 	for _, tt := range []struct {
 		executor, user string
 		want           bool
