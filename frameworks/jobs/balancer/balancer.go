@@ -21,16 +21,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // When a client closes a tunnel, its port stays in use for a minute. These limit how often that can happen, so most of Linux's 28,000 ports
 // stay free.
 const halfClosesPerSecond, halfCloseBurst = 100, 2000
-
-// socketBuffer is the size of the kernel's buffers for a connection to an instance, in bytes. Linux doubles it. Left to the kernel, each stalled
-// transfer would take megabytes, and a few hundred would use up the memory that the machine allows for all its connections.
-const socketBuffer = 64 << 10
 
 type balancer struct {
 	port       string
@@ -142,7 +139,7 @@ func (b *balancer) dial(ctx context.Context, network, address string) (net.Conn,
 	}
 	conn, err := dialer().DialContext(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_, _ = tcp.SetReadBuffer(socketBuffer), tcp.SetWriteBuffer(socketBuffer) // these fail only if the connection is gone
+		strangers.LimitOutgoing(tcp)
 		return upstream{tcp, b.halfCloses}, nil
 	}
 	return conn, err

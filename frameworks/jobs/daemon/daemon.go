@@ -33,8 +33,7 @@ import (
 // store needs.
 const maxConnections, maxWaiting = 4000, 4000
 
-// Garbage can grow to gcPercent of the live heap plus the ballast. With Go's default, a team's data would use twice its size in memory.
-// The ballast keeps a small heap from being collected many times a second. Nothing writes to it, so it uses no physical memory.
+// These are for garbage.Limit. With Go's default, a team's data would use twice its size in memory.
 const (
 	gcPercent = 10
 	ballast   = 112 << 20
@@ -124,13 +123,12 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return conn, err
 }
 
-// dialPeer is like dial, but keeps the kernel's buffers small. The leader reads only a few of a team's bodies at a time, and each of the
-// hundreds that wait would take megabytes.
+// dialPeer is like dial, but keeps the kernel's buffers small. The leader reads only a few of a team's request bodies at a time, so hundreds
+// of them may be waiting.
 func dialPeer(ctx context.Context, network, address string) (net.Conn, error) {
-	const socketBuffer = 64 << 10 // Linux doubles it
 	conn, err := dial(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_, _ = tcp.SetReadBuffer(socketBuffer), tcp.SetWriteBuffer(socketBuffer) // these fail only if the connection is gone
+		strangers.LimitOutgoing(tcp)
 	}
 	return conn, err
 }
