@@ -23,8 +23,8 @@ import (
 const (
 	// maxStatusDelay is how long a status update waits for its turn and for all hooks together.
 	maxStatusDelay = 5 * time.Second
-	// statusesAtOnce is how many updates of one principal the hooks have at a time. If a hook handles one after another, other principals'
-	// updates wait behind that many.
+	// statusesAtOnce is how many of a principal's updates can be at the hooks at a time. If a hook handles updates one by one, other
+	// principals wait behind that many.
 	statusesAtOnce = 32
 )
 
@@ -37,13 +37,14 @@ type hookOutbox struct {
 	turns    turn.Lines
 
 	mu sync.Mutex
-	// last has a channel for the last unsent message of each framework, which is closed once that is sent. The key "" is for other messages.
+	// last has a channel for each framework, which is closed once its latest message has been sent. The key "" is for other messages.
 	last map[string]chan struct{}
 }
 
-// add calls send in the background, once the hooks have changed the message and those before it have been sent. The updates and ended executors
-// of one framework can pass those of another. So can reports of operations and resources: later updates wait for those, and must not wait for
-// another tenant's through them. Nothing passes any other message, or is passed by it.
+// add calls send in the background, once the hooks have changed the message. Messages stay in order, with two exceptions:
+//   - Status updates and executor exits don't wait for those of other frameworks.
+//   - Reports of operations and resources don't wait for status updates or executor exits. All later messages wait for such a report, so it
+//     would otherwise pass one tenant's delay on to the others.
 func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
 	framework := cmp.Or(msg.GetUpdate().GetFrameworkId(), msg.GetExecutorExited().GetFrameworkId())
 	wait, done := o.join(framework, framework == "" && msg.GetOperationUpdate() == nil && msg.GetResourcesChanged() == nil)
@@ -68,8 +69,8 @@ func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
 	}()
 }
 
-// join gives a message its place in the order: behind those of its framework and those of none, or behind all. wait returns when it may be sent.
-// Call done after that.
+// join queues a message behind those of its framework and those without a framework. With behindAll, it waits for all earlier messages.
+// wait blocks until the message may be sent. Call done after sending it.
 func (o *hookOutbox) join(framework string, behindAll bool) (wait, done func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -94,11 +95,11 @@ func (o *hookOutbox) join(framework string, behindAll bool) (wait, done func()) 
 	}
 }
 
-// change returns an encoded status of u with the changes of the hooks. After an error, it lacks some or all of them.
+// change applies the hooks to u's encoded status. It returns a status even with an error, but some or all changes are then missing.
 func (o *hookOutbox) change(u *linkv1.StatusUpdate, status []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxStatusDelay)
 	defer cancel()
-	// A framework can choose its ID, but a principal's name has no colon.
+	// The colon keeps a framework from taking a principal's turns by using the principal's name as its ID.
 	done, err := o.turns.Take(ctx, cmp.Or(string(u.GetPrincipal()), ":"+u.GetFrameworkId()), statusesAtOnce)
 	if err != nil {
 		return status, fmt.Errorf("wait behind other updates of principal %q: %w", u.GetPrincipal(), err)
@@ -116,7 +117,7 @@ func (o *hookOutbox) change(u *linkv1.StatusUpdate, status []byte) ([]byte, erro
 	return changed, missed
 }
 
-// cutData splits an encoded status into its field data, which shares the status's memory, and the rest.
+// cutData splits an encoded status into its data field and the rest. data shares the status's memory.
 func cutData(status []byte) (rest, data []byte) {
 	const dataField = 3
 	for at := 0; at < len(status); {

@@ -210,7 +210,7 @@ func (m *Master) checkOperationID(f *Framework, op *mesos.Offer_Operation) error
 const maxReserved = 64 << 10
 
 // checkRoomFor returns an error if the agent has no room for the result of a conversion. The conversion's resources must be
-// unallocated. principal may be empty. The disks of the result's roles count as the principal's, so that a tenant doesn't get one share for
+// unallocated. principal may be empty. Disks in the same roles as the result count toward the principal, so that a tenant doesn't get one share for
 // disks and another for volumes.
 func (m *Master) checkRoomFor(a *Agent, principal string, c conversion.Conversion) error {
 	if !slices.Contains(a.Capabilities, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) {

@@ -64,7 +64,8 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 	return s.report() // the agent assumed that the operation would succeed, so it needs the real total
 }
 
-// flush saves the operations that have begun or ended. It then starts the former, and reports the latter or starts to empty their disks.
+// flush saves the state, and then starts the new operations that need the driver. For those that have ended, it reports the result or starts
+// to empty their disks.
 func (s *storage) flush(ctx context.Context) error {
 	keys, begun := s.unsaved, s.unstarted
 	if len(keys)+len(begun) == 0 {

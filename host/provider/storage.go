@@ -28,7 +28,7 @@ type storage struct {
 	version []byte
 	workers workers
 	unsaved []string // the operations that have ended since the last flush
-	// unstarted has the operations that need the driver, and have begun since then.
+	// unstarted has the operations that need the driver. The next flush starts them.
 	unstarted []*resourceprovider.Event_ApplyOperation
 }
 

@@ -40,7 +40,7 @@ type container struct {
 	watcher *process
 	// probing has, for each check, the agent process that waits for its result.
 	probing [2]*process
-	// hurry ends a Resize's wait for volumes. It's nil unless there is one.
+	// hurry ends a Resize's wait for volumes. It's nil if no Resize is waiting.
 	hurry func()
 	// destroyed is set once the agent has asked to destroy the container. A stubborn one ignores SIGTERM, and
 	// an undead one ignores all signals.

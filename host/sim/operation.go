@@ -227,7 +227,7 @@ func (s *client) reconcileOperations() {
 	}
 }
 
-// notSaved records a change that the disk had no room for. If an operation is on disk already, its provider has stored its end.
+// notSaved records a change that the disk had no room for. If the operation is already on disk, its provider has stored the result.
 func (c *agentCheck) notSaved(op agent.SaveOperations) {
 	c.p.w.cover.hit("outcome", "operations not saved")
 	for _, change := range op.Changes {

@@ -7,8 +7,8 @@ import (
 	"runtime/debug"
 )
 
-// Limit limits garbage to a percentage of the live heap and ballast bytes together, until undo is called. A high percentage would multiply
-// whatever a tenant makes the process keep. The ballast keeps a small heap from being collected dozens of times a second. GOGC overrides this.
+// Limit lets garbage grow to percent of (the live heap + ballast bytes), until undo is called. A high percentage would multiply whatever a tenant
+// makes the process keep. The ballast keeps a small heap from being collected dozens of times a second. If GOGC is set, Limit does nothing.
 func Limit(percent, ballast int) (undo func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package overlay mounts overlays with any number of layers. It imports only golang.org/x/sys/unix, and little of the standard
+// Package overlay mounts overlays with hundreds of layers. It imports only golang.org/x/sys/unix, and little of the standard
 // library, because mezzo-init links it.
 package overlay
 
@@ -15,8 +15,8 @@ import (
 // page is the length at which mount(2) cuts options off. The paths of about 50 layers fit.
 const page = 4096
 
-// Mount is like [unix.Mount], but an overlay's options can be longer than a page. Such an overlay needs /proc and an absolute target, and
-// changes the working directory until Mount returns.
+// Mount is like [unix.Mount], but an overlay's options can be longer than a page. In that case, Mount needs /proc and an absolute target,
+// and changes the process's working directory until it returns.
 func Mount(source, target, kind string, flags uintptr, data string) error {
 	if kind != "overlay" || len(data) < page {
 		return unix.Mount(source, target, kind, flags, data)

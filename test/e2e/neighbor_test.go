@@ -68,7 +68,7 @@ func TestCacheIsClosed(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	t.Cleanup(server.Close)
-	if err := os.Chmod(filepath.Dir(t.TempDir()), 0o755); err != nil { // or that alone would keep tasks out of work_dir
+	if err := os.Chmod(filepath.Dir(t.TempDir()), 0o755); err != nil { // otherwise, this folder alone would keep tasks out of work_dir
 		t.Fatal(err)
 	}
 	c := cluster.Start(t, cluster.Site{})

@@ -63,7 +63,7 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	}), nil
 }
 
-// askForBody answers Expect: 100-continue; the server refuses other expectations. Left to itself, the server would answer when the transport
+// askForBody answers Expect: 100-continue; the server refuses other expectations. Otherwise, the server would answer when the transport
 // begins to read the body. Another goroutine may be passing on an instance's early hints just then, and both would write to the same buffer.
 func askForBody(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Expect") != "" && r.ProtoAtLeast(1, 1) && r.ContentLength != 0 {

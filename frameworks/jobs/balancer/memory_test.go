@@ -73,7 +73,7 @@ func memoryInUse() int {
 	return int(m.HeapAlloc + m.StackInuse) //nolint:gosec // it's small
 }
 
-// As many requests as the budget admits must leave 20 of 200 MiB for the rest of the program, whatever they do.
+// Even with the budget full of requests of any kind, 20 of the proxy's 200 MiB must be left for the rest of the program.
 func TestMemoryOfRequests(t *testing.T) { //nolint:paralleltest // it measures the whole process
 	instance, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

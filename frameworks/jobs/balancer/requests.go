@@ -25,7 +25,7 @@ func sizeOf(r *http.Request) int {
 }
 
 // requests limits the memory of requests in progress. A single source, such as another proxy, can use all of it until others need room.
-// strangers.Limit would end the oldest instead, so a burst of new requests would end a source's WebSockets.
+// It then loses its newest requests. strangers.Limit would end the oldest, so a burst of new requests would close a source's WebSockets.
 type requests struct {
 	mu      sync.Mutex
 	free    int

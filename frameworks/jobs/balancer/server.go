@@ -18,7 +18,7 @@ const maxWaiting = 4000
 // These are in bytes.
 const (
 	// busyMemory is the budget for requests in progress, and spareMemory is for all other connections. Uploads and tunnels have a second
-	// buffer for copying, so requests can take up to half as much again as they count.
+	// buffer for copying, so a request can take 50% more memory than it's charged for.
 	busyMemory, spareMemory = 80 << 20, 40 << 20
 	maxHeader               = 64 << 10
 	// MemoryLimit is for debug.SetMemoryLimit. The budgets keep the memory in use below it. Without it, garbage could double the
@@ -28,8 +28,8 @@ const (
 
 type connKey struct{}
 
-// yieldBySource returns a function that lets other work go first. While one of a source's connections does that, the rest leave Go's run queue
-// and wait in the source's line. If ctx ends meanwhile, the caller finds that out in its next step.
+// yieldBySource returns a function that lets other work go first. Only one connection per source waits in Go's run queue; the rest
+// wait in the source's line. If ctx ends, the function just returns, and the caller's next step fails.
 func yieldBySource() func(context.Context, net.Conn) {
 	var lines turn.Lines
 	return func(ctx context.Context, c net.Conn) {

@@ -82,8 +82,8 @@ type Endpoints struct {
 	viewing *endpoint.Allowance
 	// downloads is for fileapi.Reader.
 	downloads *endpoint.Allowance
-	// deciding limits how many of a principal's calls about containers are being looked up and authorized. Each of them adds up the tasks of an
-	// executor, and keeps a decoded framework in memory until the authorizer has answered.
+	// deciding limits how many of a principal's calls about containers are looked up and authorized at a time. Each call adds up the resources of an
+	// executor's tasks, and keeps a decoded framework in memory until the authorizer has answered.
 	deciding *endpoint.Allowance
 }
 

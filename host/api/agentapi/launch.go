@@ -81,8 +81,8 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 	return nil, endpoint.BadRequest("%v", err)
 }
 
-// permitLaunch places a container, and returns an error unless the caller may launch it. The error is adhoc.ErrExists if a task or an executor
-// has its name. lacking is the agent's State.Lacking.
+// permitLaunch finds a container's parent, and returns an error unless the caller may launch the container. The error is adhoc.ErrExists if
+// a task or an executor already has that name. lacking is the agent's State.Lacking.
 func (e *Endpoints) permitLaunch(r *http.Request, who access.Principal, call *v1.Call, l *launching) (lacking string, err error) {
 	leave, err := e.deciding.Admit(r.Context(), who)
 	if err != nil {

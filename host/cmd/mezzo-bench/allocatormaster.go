@@ -96,7 +96,7 @@ func (b *benchMaster) populate(ctx context.Context, agents, frameworks, roles in
 	b.byID = map[string]*benchFramework{}
 	for i := range frameworks {
 		f := &benchFramework{
-			// The master would refuse an ID that begins with its own.
+			// The master would refuse a framework ID that begins with the master's ID.
 			id: fmt.Sprintf("framework-%04d", i), role: fmt.Sprintf("role-%02d", i%roles), stream: master.StreamID(uuid.NewString()),
 		}
 		b.frameworks, b.byID[f.id] = append(b.frameworks, f), f

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 )
 
-// confine gives up what fetching doesn't need. Only root may do that, so call it before become.
+// confine gives up what fetching doesn't need. It needs root, so call it before become.
 func confine(job *fetcher.Job) error {
 	if err := isolate(job); err != nil {
 		return err

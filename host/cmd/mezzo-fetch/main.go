@@ -53,8 +53,8 @@ func run(job *fetcher.Job) error {
 	if err := confine(job); err != nil {
 		return fmt.Errorf("confine mezzo-fetch: %w", err)
 	}
-	// The task's user can't reach the cache, so open the folder first. But not before confine: a file URI could then lead through the
-	// descriptor to the hidden sandboxes.
+	// The task's user can't reach the cache, so open the folder before become. It must come after confine, or a file URI could reach the
+	// hidden sandboxes through the descriptor.
 	sandbox, err := os.OpenRoot(job.Sandbox)
 	if err != nil {
 		return fmt.Errorf("open the sandbox: %w", err)

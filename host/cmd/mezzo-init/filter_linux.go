@@ -21,7 +21,8 @@ func forbidCalls(plan *initproto.Plan) error {
 
 // forbiddenCalls returns the calls with which the command could harm other tasks. The machine's root may use all of them.
 func forbiddenCalls(plan *initproto.Plan) callfilter.Calls {
-	// The kernel keeps root in a user namespace from leaving its project, but not through an overlay, which acts for whoever mounted it.
+	// Root in a user namespace normally can't change a file's quota project. On an overlay it can, because the kernel uses the rights of
+	// whoever mounted the overlay.
 	const onFiles = callfilter.Projects | callfilter.Subvolumes | callfilter.Delays
 	if plan.Users != nil && !plan.SwitchUser {
 		return onFiles

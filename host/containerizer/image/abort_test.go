@@ -48,7 +48,7 @@ func together(ctx context.Context, n int32) func() {
 	}
 }
 
-// A tenant can give up one pull after another just before the end of a layer. So nobody waits for a second pull of it.
+// A tenant can abort pull after pull just before the end of a layer, so others must wait for only one of them.
 func TestAbortedPull(t *testing.T) {
 	t.Parallel()
 	h, folder := newHub(t), t.TempDir()

@@ -40,7 +40,7 @@ func TestBackendAfterFullDisk(t *testing.T) {
 	}
 }
 
-// A launcher may let the kernel cut the options of an overlay off. Part of a layer's path must not become a layer then: it could lead to all images.
+// A launcher may let the kernel truncate an overlay's options. A truncated path must not become a layer, because it could expose all images.
 func TestCutOptions(t *testing.T) {
 	t.Parallel()
 	s, root := open(t, t.TempDir()), t.TempDir()

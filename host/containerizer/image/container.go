@@ -69,7 +69,8 @@ func (s *Store) archives(destination string, i *Image) isolator.Mount {
 }
 
 // overlayOptions returns the mount options for layers (lowest first) and a container's own folder. They may be too long for mount(2); see
-// internal/overlay. If a launcher lets the kernel cut them off, this order makes the mount fail. Otherwise, part of a path could become a layer.
+// internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the options. Otherwise, a truncated path could become
+// a layer.
 func overlayOptions(layers []string, own string) []string {
 	down := slices.Clone(layers)
 	slices.Reverse(down)

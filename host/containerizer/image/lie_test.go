@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 )
 
-// described is a layer that a manifest describes in another way than usual.
+// described is a layer with a custom descriptor in the manifest.
 type described struct {
 	v1.Layer
 	as v1.Descriptor
@@ -48,7 +48,7 @@ func firstLayer(t *testing.T, i v1.Image) v1.Layer {
 	return layers[0]
 }
 
-// A manifest can contain a layer's data, and registries don't check that. False data must not be unpacked, because those who pull the
+// A manifest can contain a layer's data, and registries don't check that. Wrong data must not be unpacked, because those who pull the
 // real layer from the same registry would wait for it.
 func TestDataInManifest(t *testing.T) {
 	t.Parallel()
@@ -67,8 +67,8 @@ func TestDataInManifest(t *testing.T) {
 	}
 	s := open(t, t.TempDir())
 	_, err := pullNow(t, s, image.Request{Name: h.pushImage("liar/app", withDataOf(build(t, "huge")))})
-	mustFail(t, "false data", err, "its manifest has false data for the layer")
+	mustFail(t, "wrong data", err, "the data in its manifest doesn't match the digest of layer")
 	if got := content(t, s, mustPull(t, s, h.pushImage("team/app", withDataOf(honest)))); got != "base" {
-		t.Errorf("with true data, the container sees %q", got)
+		t.Errorf("with the right data, the container sees %q", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 const (
 	maxReferences    = 100
 	maxResolvedBytes = 2 * secret.MaxValue
-	// maxReferenceBytes is for a name and its key together. Tenants share the plugin, and a long path can take it many times its size in memory.
+	// maxReferenceBytes limits a name and its key together. Tenants share the plugin, which can need many times a path's size in memory.
 	maxReferenceBytes = 4 << 10
 )
 
@@ -36,7 +36,7 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 	case len(all) > maxReferences:
 		return fmt.Errorf("the task refers to %d secrets; the limit is %d", len(all), maxReferences)
 	case slices.ContainsFunc(all, func(r reference) bool { return len(r.Name)+len(r.Key) > maxReferenceBytes }):
-		return fmt.Errorf("the name and the key of a secret can have %d bytes together", maxReferenceBytes)
+		return fmt.Errorf("the name and key of a secret are too long; the limit is %d bytes in total", maxReferenceBytes)
 	}
 	ctx, stop := l.withTimeout(ctx)
 	defer stop()

@@ -24,7 +24,7 @@ func New(c launcher.Config) (*launcher.Launcher, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("start the linux containerizer: namespaces need root")
 	}
-	if err := keepDescriptors(); err != nil {
+	if err := closeInheritedOnExec(); err != nil {
 		return nil, fmt.Errorf("start the linux containerizer: %w", err)
 	}
 	c.Namespaces = true
@@ -35,9 +35,9 @@ func New(c launcher.Config) (*launcher.Launcher, error) {
 	return l, nil
 }
 
-// keepDescriptors keeps new processes from inheriting what the agent has inherited itself. If mezzo-fetch had an open folder of the machine,
-// a file URI could lead through it to the machine's /proc, and from there into the sandboxes of the user's other tasks.
-func keepDescriptors() error {
+// closeInheritedOnExec keeps the descriptors that the agent has inherited out of new processes. If mezzo-fetch had one of the machine's folders
+// open, a file URI could lead through it to the machine's /proc, and from there into the sandboxes of the user's other tasks.
+func closeInheritedOnExec() error {
 	all, err := os.ReadDir("/proc/self/fd")
 	for _, e := range all {
 		if fd, _ := strconv.Atoi(e.Name()); fd > syscall.Stderr {

@@ -131,7 +131,7 @@ func (i *Isolator) takeProject(folder *os.File) (uint32, error) {
 	if id == 0 {
 		return 0, err
 	}
-	err = setProject(folder, id) // without mu, because a task that has the folder can keep it locked
+	err = setProject(folder, id) // without mu, because a task that uses the folder can keep it locked
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	delete(i.claimed, id)

@@ -289,12 +289,12 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 			return sdk.Errorf(sdk.FailedPrecondition, "mount %s: with other runtimes, no volume can be above %s", m.Destination, used)
 		}
 		made := specs.Mount{Destination: path, Type: m.Type, Source: m.Source, Options: m.Options}
-		if m.Type == "bind" || m.Type == "overlay" { // runtimes can't mount many layers
-			done := func(option string) bool {
+		if m.Type == "bind" || m.Type == "overlay" { // runtimes can't mount an overlay with many layers
+			applied := func(option string) bool {
 				return option == "bind" || option == "rbind" || strings.Contains(option, "dir=")
 			}
 			made.Type, made.Source = "bind", filepath.Join(c.Folder, fmt.Sprint("mount", i))
-			made.Options = append([]string{"rbind"}, slices.DeleteFunc(slices.Clone(m.Options), done)...)
+			made.Options = append([]string{"rbind"}, slices.DeleteFunc(slices.Clone(m.Options), applied)...)
 			c.Root.Pinned = append(c.Root.Pinned, isolator.Mount{Source: m.Source, Destination: made.Source, Type: m.Type, Options: m.Options})
 		}
 		c.Spec.Mounts = append(c.Spec.Mounts, made)

@@ -38,7 +38,7 @@ func (v *Volumes) hashSecrets(ctx context.Context, r volume.MountRequest, salt s
 	if len(r.StageSecrets)+len(r.PublishSecrets) == 0 {
 		return "", nil
 	}
-	// A hash is slow on purpose. If one user's tasks had dozens at once, every step of others' mounts would wait behind them.
+	// Hashing is slow on purpose. If one user ran dozens of hashes at once, every step of other users' mounts would wait for a CPU.
 	done, err := v.hashing.Take(ctx, strconv.Itoa(int(r.UID)), 1)
 	if err != nil {
 		return "", sdk.Errorf(sdk.Unavailable, "wait for the user's other volumes with secrets: %w", err)

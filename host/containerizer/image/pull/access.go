@@ -76,8 +76,8 @@ func (s *source) blob(digest string) (string, error) {
 	return blob.String(), err
 }
 
-// layer returns a layer of the image by the digest of its content. It asks the library only once, because that decodes the image's whole
-// configuration each time. With a huge one, a pull could keep others waiting for a layer.
+// layer returns a layer of the image by the digest of its content. It caches the result, because the library decodes the image's whole
+// configuration for each lookup. With a huge configuration, that would delay other pulls that are waiting for the layer.
 func (s *source) layer(digest string) (v1.Layer, error) {
 	if known, ok := s.layers.Load(digest); ok {
 		return known.(v1.Layer), nil //nolint:forcetypeassert // stored below

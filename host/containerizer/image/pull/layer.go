@@ -50,7 +50,7 @@ func (p *puller) layer(found *source, digest string) error {
 	return found.remember(image.LayerFolder(p.job.Folder, digest), digest)
 }
 
-// freshLayer makes the folder of a layer in a locked one, with an empty folder for the content.
+// freshLayer creates a layer's folder in a locked staging folder, with an empty folder for the content.
 func freshLayer(staging string) (string, error) {
 	fresh := filepath.Join(staging, "layer")
 	return fresh, errors.Join(os.Mkdir(fresh, 0o700), os.Mkdir(filepath.Join(fresh, image.Content), 0o755))
@@ -84,8 +84,8 @@ func (p *puller) add(fresh, digest string) error {
 	}
 }
 
-// awaitFolder waits until no other pull uses a staging folder, and returns an empty one that is locked. If an earlier pull has given up
-// there, it's another folder, so that the remaining pulls don't wait for each other: a tenant could give up again and again.
+// awaitFolder waits until no other pull uses the shared staging folder, and returns it empty and locked. If an earlier pull gave up there, it
+// returns a new folder instead, so the remaining pulls don't wait for each other. Otherwise, a tenant could stall them by aborting pull after pull.
 func (p *puller) awaitFolder(shared string) (string, *os.File, error) {
 	if err := os.Mkdir(shared, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", nil, err
@@ -111,7 +111,7 @@ func (p *puller) ownFolder() (string, *os.File, error) {
 		if err := os.Mkdir(name, 0o700); err != nil {
 			return "", nil, err
 		}
-		if lock, err := image.Lock(name, true); !errors.Is(err, fs.ErrNotExist) { // or the store has just removed it
+		if lock, err := image.Lock(name, true); !errors.Is(err, fs.ErrNotExist) { // retry if the store has just removed it
 			return name, lock, err
 		}
 	}

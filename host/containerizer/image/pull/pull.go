@@ -179,7 +179,7 @@ func describe(name string, found *source) (*image.Image, error) {
 	return out, nil
 }
 
-// checkLayer returns an error if a layer's content wouldn't be what the registry has under the layer's digest.
+// checkLayer returns an error if a layer would come from outside the registry, or if the manifest embeds data that doesn't match the digest.
 func checkLayer(l v1.Descriptor) error {
 	if len(l.URLs) > 0 { // only images for Windows had those
 		return fmt.Errorf("its layer %s is to be downloaded from %.200s, and not from the registry", l.Digest, l.URLs[0])
@@ -189,7 +189,7 @@ func checkLayer(l v1.Descriptor) error {
 	}
 	// The library would check the data only after it's unpacked. Pulls of the real layer would have to wait for that.
 	if digest, _, err := v1.SHA256(bytes.NewReader(l.Data)); err != nil || digest != l.Digest {
-		return fmt.Errorf("its manifest has false data for the layer %s", l.Digest)
+		return fmt.Errorf("the data in its manifest doesn't match the digest of layer %s", l.Digest)
 	}
 	return nil
 }

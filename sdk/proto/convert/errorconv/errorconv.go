@@ -24,7 +24,7 @@ var toGRPC = map[sdk.Code]codes.Code{
 	sdk.Unimplemented:      codes.Unimplemented,
 }
 
-// maxMessage limits the message of an error, in bytes. Errors often quote what a tenant has sent, and both ends of the connection need many
+// maxMessage limits an error message, in bytes. Errors often quote what a tenant has sent, and both ends of the connection need many
 // times a message's size in memory.
 const maxMessage = 64 << 10
 
