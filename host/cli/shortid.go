@@ -8,9 +8,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 )
 
-// shortest is the minimum length of a shortened task ID.
-const shortest = 12
-
 // shortIDs returns a short form of each ID that is unique among them, and which commands accept. It is the beginning of
 // the ID. For IDs made by a master it is the end, because many of them begin alike.
 func shortIDs(ids []string) map[string]string {
@@ -24,7 +21,7 @@ func shortIDs(ids []string) map[string]string {
 		}
 	}
 	eachUnique(own, func(id string, n int) {
-		n = max(n, shortest)
+		n = max(n, client.ShortestID)
 		for n < len(id) && !utf8.RuneStart(id[n]) {
 			n++
 		}

@@ -61,7 +61,9 @@ func (c *Client) chooseTask(ctx context.Context, all []*mesos.Task, ref, owner s
 		id := f.GetFrameworkInfo().GetId().GetValue()
 		all = slices.DeleteFunc(all, func(t *mesos.Task) bool { return t.GetFrameworkId().GetValue() != id })
 	}
-	found := meant(ref, all, func(t *mesos.Task) (string, string) { return t.GetTaskId().GetValue(), t.GetName() })
+	found := meant(ref, all, func(t *mesos.Task) (id, name, owner string) {
+		return t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue()
+	})
 	if open := slices.DeleteFunc(slices.Clone(found), func(t *mesos.Task) bool { return framework.IsTerminal(t.GetState()) }); len(open) > 0 {
 		found = open
 	}
@@ -78,8 +80,8 @@ func (c *Client) FindFramework(ctx context.Context, ref string) (*master.Respons
 		return nil, err
 	}
 	type framework = *master.Response_GetFrameworks_Framework
-	names := func(f framework) (string, string) {
-		return f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName()
+	names := func(f framework) (id, name, owner string) {
+		return f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName(), f.GetFrameworkInfo().GetPrincipal()
 	}
 	found := meant(ref, active, names)
 	if len(found) == 0 {
@@ -98,31 +100,43 @@ func (c *Client) FindAgent(ctx context.Context, ref string) (*master.Response_Ge
 		return nil, err
 	}
 	type agent = *master.Response_GetAgents_Agent
-	found := meant(ref, agents, func(a agent) (string, string) {
-		return a.GetAgentInfo().GetId().GetValue(), a.GetAgentInfo().GetHostname()
+	found := meant(ref, agents, func(a agent) (id, name, owner string) {
+		return a.GetAgentInfo().GetId().GetValue(), a.GetAgentInfo().GetHostname(), a.GetAgentInfo().GetId().GetValue()
 	})
 	return only("agent", ref, "mezzo agents", found, func(a agent) []string {
 		return []string{a.GetAgentInfo().GetId().GetValue(), a.GetAgentInfo().GetHostname()}
 	})
 }
 
+// ShortestID is the minimum length of a shortened ID in a table, unless a master has created the ID.
+const ShortestID = 12
+
 // meant returns the values that match ref. IDs and names have the same priority: otherwise users could name their task
-// after the ID of another one, and commands would pick the wrong task.
-func meant[T any](ref string, all []T, names func(T) (id, name string)) []T {
+// after the ID of another one, and commands would pick the wrong task. For the same reason, an exact match doesn't hide
+// another owner's value whose ID a table may have shortened to ref.
+func meant[T any](ref string, all []T, names func(T) (id, name, owner string)) []T {
 	var exact, near []T
+	owners := map[string]bool{} // of the exact matches
 	for _, x := range all {
-		id, name := names(x)
+		id, name, owner := names(x)
 		switch {
 		case id == ref || name == ref:
-			exact = append(exact, x)
+			exact, owners[owner] = append(exact, x), true
 		case ref != "" && (strings.HasPrefix(id, ref) || endsWith(id, ref)):
 			near = append(near, x)
 		}
 	}
-	if len(exact) > 0 {
-		return exact
+	if len(exact) == 0 {
+		return near
 	}
-	return near
+	for _, x := range near {
+		id, _, owner := names(x)
+		shortened := endsWith(id, ref) || !IsClusterID(id) && len(ref) >= ShortestID
+		if shortened && (len(owners) > 1 || !owners[owner]) {
+			exact = append(exact, x)
+		}
+	}
+	return exact
 }
 
 // clusterID matches the IDs that masters create for agents and frameworks.

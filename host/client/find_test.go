@@ -15,17 +15,27 @@ func TestMeant(t *testing.T) {
 	all := []named{
 		{"web.1", "web"}, {"web.2", "web"}, {"db.1", "db"}, {"dbx", "backup"}, {master + "-0000", "marathon"},
 		{master + "-0001", "chronos"}, {master + "-S0", "node1"}, {"backup", "tool"},
+		{"database.3f2a", "database"}, {"decoy", "database.3f2"}, {master + "-0002", "spark"}, {"0002", "decoy"},
+		{master + "-S1", "node2"}, {master + "-S10", "node3"}, {"same-owner.10", "one"}, {"same-owner.100", "other"},
+	}
+	names := func(x named) (id, name, owner string) {
+		if strings.HasPrefix(x.id, "same-owner") {
+			return x.id, x.name, "same"
+		}
+		return x.id, x.name, x.id
 	}
 	for ref, want := range map[string]string{
-		"web.1": "web.1", "web": "web.1 web.2", "db": "db.1", "db.": "db.1", "dbx": "dbx", "d": "db.1 dbx", "marathon": master + "-0000",
-		"0001": master + "-0001", "S0": master + "-S0", master: master + "-0000 " + master + "-0001 " + master + "-S0",
+		"web.1": "web.1", "web": "web.1 web.2", "db": "db.1", "db.": "db.1", "dbx": "dbx", "d": "db.1 dbx database.3f2a decoy", "marathon": master + "-0000",
+		"0001": master + "-0001", "S0": master + "-S0", master + "-0": master + "-0000 " + master + "-0001 " + master + "-0002",
+		// A shortened ID can be hidden only by its own owner.
+		"database.3f2": "decoy database.3f2a", "0002": "0002 " + master + "-0002", "same-owner.10": "same-owner.10", master + "-S1": master + "-S1",
 		// An id and another's name: neither may hide the other.
 		"backup": "dbx backup",
 		// The end of an id that nobody's master made means nothing, and nor does an empty text.
 		"1": "", ".1": "", "": "", "nothing": "",
 	} {
 		var got []string
-		for _, x := range meant(ref, all, func(x named) (string, string) { return x.id, x.name }) {
+		for _, x := range meant(ref, all, names) {
 			got = append(got, x.id)
 		}
 		if strings.Join(got, " ") != want {
