@@ -93,6 +93,13 @@ func TestExecutorOfAdministrator(t *testing.T) {
 	}
 	executor.Must(call(launchContainer, own+".own", cluster.Running("test $(id -un) = nobody")), 200, "")
 	executor.Must(call("WAIT_CONTAINER", own+".own"), 200, `"exit_status":0`)
+
+	// A restarted agent still knows who has launched which container.
+	c.Agents[0].Kill()
+	c.Restart(c.Agents[0])
+	p.Subscribe()
+	mustKeepOut(executor, own+".volume")
+	executor.Must(call("WAIT_CONTAINER", own+".own"), 200, `"exit_status":0`)
 }
 
 // mallorysExecutor starts an executor, and returns its container and its token.
