@@ -23,6 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // When a client closes a tunnel, its port stays in use for a minute. These limit how often that can happen, so most of Linux's 28,000 ports
@@ -90,10 +91,16 @@ func badGateway(to *slog.Logger) func(http.ResponseWriter, *http.Request, error)
 func (b *balancer) follow(ctx context.Context, c *api.Client, name, tag string) {
 	defer b.transport.CloseIdleConnections()
 	for ctx.Err() == nil {
-		if s, err := c.Watch(ctx, name, tag); err == nil {
+		switch s, err := c.Watch(ctx, name, tag); {
+		case err == nil:
 			b.use(s)
 			tag = s.Tag
-		} else if backoff.Sleep(ctx, time.Second) == nil {
+		case leader.IsStatus(err, http.StatusNotFound): // any tenant can now get the ports that the job had
+			b.use(discovery.Service{})
+			tag = ""
+			slog.Warn("job not found; refusing requests", "job", name)
+			_ = backoff.Sleep(ctx, time.Second) // the loop ends if ctx has
+		case backoff.Sleep(ctx, time.Second) == nil:
 			slog.Warn("cannot get endpoints; still using the previous ones", "error", err)
 		}
 	}
