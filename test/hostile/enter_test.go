@@ -102,6 +102,24 @@ func TestExecutorOfAdministrator(t *testing.T) {
 	executor.Must(call("WAIT_CONTAINER", own+".own"), 200, `"exit_status":0`)
 }
 
+// A task could read the variables and volumes of any process of its user that it sees in /proc.
+func TestTaskCantSeeAdministratorsContainer(t *testing.T) {
+	c := start(t, cluster.Site{})
+	own, _ := mallorysExecutor(t, c)
+	admin := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: c.Site.Operator.Header()}
+	tenant := cluster.AgentAPI{T: t, Address: admin.Address, Header: mallory.Header()}
+	const withSecret = `"command":{"value":"sleep 1000","environment":{"variables":[{"name":"PASSWORD","value":"secret"}]}}`
+	search := func(name string, status int) {
+		t.Helper()
+		tenant.Must(cluster.ContainerCall(launchContainer, own+name, cluster.Running("cat /proc/[0-9]*/environ | grep -qa 'PASSWORD=[s]ecret'")), 200, "")
+		tenant.Must(cluster.ContainerCall("WAIT_CONTAINER", own+name), 200, fmt.Sprintf(`"exit_status":%d`, status<<8))
+	}
+	admin.Must(cluster.ContainerCall(launchContainer, own+".apart", withSecret), 200, "")
+	search(".first", 1)
+	admin.Must(cluster.ContainerCall(launchContainer, own+".shared", withSecret, `"container":{"type":"MESOS","linux_info":{"share_pid_namespace":true}}`), 200, "")
+	search(".second", 0)
+}
+
 // mallorysExecutor starts an executor, and returns its container and its token.
 func mallorysExecutor(t *testing.T, c *cluster.Cluster) (container, token string) {
 	f := cluster.Subscribe(t, c, as(mallory))

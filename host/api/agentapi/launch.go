@@ -161,6 +161,8 @@ func (e *Endpoints) place(s *agent.State, l *launching, who access.Principal) (p
 		if x := root.executor; x != nil {
 			l.Spec.Framework, l.Spec.Executor, l.Spec.Role, l.Spec.Principal = x.Framework, x.ID, x.Role, root.Owner
 		}
+		// Through /proc, the owner's tasks could read the variables and volumes that somebody else gives the container.
+		l.Spec.Apart = l.Private && who.Name != "" && who.Name != root.Owner
 	}
 	l.User = cmp.Or(s.TaskUser, l.info.GetCommand().GetUser(), l.User)
 	if s.TaskUser == "" && (!l.Spec.Debug || l.User != parent.User) {

@@ -77,6 +77,7 @@ func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err e
 	} else if p.Namespaces {
 		// Only a new process can have a user namespace, and a command's input needs a process that holds it.
 		guest = c.root().recorded().Heritage.Hosts && p.Users == nil && !p.Idle && !p.Stdin && !p.Terminal
+		guest = guest && (!c.spec.Apart || m.parentPID) // its host's /proc shows a guest, even one with its own pid namespace
 		if m.sharedPID, err = m.sharesProcesses(l.config.Privileges, guest && m.parent.Hosts && !h.Traces); err != nil {
 			return err
 		}
