@@ -99,10 +99,14 @@ func (o *hookOutbox) join(framework string, behindAll bool) (wait, done func()) 
 func (o *hookOutbox) change(u *linkv1.StatusUpdate, status []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxStatusDelay)
 	defer cancel()
-	// The colon keeps a framework from taking a principal's turns by using the principal's name as its ID.
-	done, err := o.turns.Take(ctx, cmp.Or(string(u.GetPrincipal()), ":"+u.GetFrameworkId()), statusesAtOnce)
+	// Without the prefixes, a framework could take a principal's turns by using that principal's name as its ID.
+	line := "principal " + string(u.GetPrincipal())
+	if len(u.GetPrincipal()) == 0 {
+		line = "framework " + u.GetFrameworkId()
+	}
+	done, err := o.turns.Take(ctx, line, statusesAtOnce)
 	if err != nil {
-		return status, fmt.Errorf("wait behind other updates of principal %q: %w", u.GetPrincipal(), err)
+		return status, fmt.Errorf("wait behind other updates of %.100q: %w", line, err)
 	}
 	defer done()
 	s := &mesos.TaskStatus{}

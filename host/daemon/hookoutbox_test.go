@@ -144,9 +144,12 @@ func TestFrameworkIDDoesntTakeTheTurnsOfAPrincipal(t *testing.T) {
 			h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{FrameworkId: "s", Status: status}}})
 		}
 		synctest.Wait()
-		h.update("shop", "s", nil)
-		if sent := h.executors(); !slices.Equal(sent, []string{"s"}) {
-			t.Errorf("sent %q", sent)
+		for _, principal := range []string{"s", ":s", "framework s"} { // the name in a token can contain any character
+			u := &linkv1.StatusUpdate{FrameworkId: "shop", ExecutorId: "s", Principal: []byte(principal), Status: status}
+			h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: u}})
+			if sent := h.executors(); !slices.Equal(sent, []string{"s"}) {
+				t.Errorf("principal %q: sent %q", principal, sent)
+			}
 		}
 		h.flush()
 	})
