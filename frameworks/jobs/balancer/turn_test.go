@@ -30,6 +30,14 @@ type pipeFrom struct {
 
 func (p pipeFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(p.host)} }
 
+// nthOf returns the server's end of connection n of total. The middle one is a bystander's, and the others share a source.
+func nthOf(server net.Conn, n, total int) pipeFrom {
+	if n == total/2 {
+		return pipeFrom{server, "192.0.2.2"}
+	}
+	return pipeFrom{server, "192.0.2.1"}
+}
+
 func TestRequestsTakeTurnsBySource(t *testing.T) { //nolint:paralleltest // it changes GOMAXPROCS
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
@@ -45,11 +53,7 @@ func TestRequestsTakeTurnsBySource(t *testing.T) { //nolint:paralleltest // it c
 		for n := range burst {
 			client, server := net.Pipe()
 			defer client.Close()
-			from := pipeFrom{server, "192.0.2.1"}
-			if n == burst/2 {
-				from.host = "192.0.2.2"
-			}
-			l <- from
+			l <- nthOf(server, n, burst)
 			clients = append(clients, client)
 		}
 		synctest.Wait()
@@ -86,11 +90,7 @@ func TestTransfersTakeTurnsBySource(t *testing.T) { //nolint:paralleltest // it 
 		for n := range downloads {
 			client, server := net.Pipe()
 			defer client.Close()
-			from := pipeFrom{server, "192.0.2.1"}
-			if n == downloads/2 {
-				from.host = "192.0.2.2"
-			}
-			l <- sink{from}
+			l <- sink{nthOf(server, n, downloads)}
 			_, _ = io.WriteString(client, "GET / HTTP/1.1\r\nHost: web\r\n\r\n") // a lost request isn't counted
 		}
 		synctest.Wait()
