@@ -285,7 +285,7 @@ deny contains sprintf("the team may not use the network %s, only those that data
 	not network in networks
 }
 
-# An administrator's executor usually has no team. If teams have lists, it must not get their images and networks for lack of one.
+# An administrator's executor usually has no team. If any team has a list, give the executor an empty one, or it could use everything.
 list_of(name) := data.teams[input.subject.principal][name]
 
 list_of(name) := [] if {

@@ -42,7 +42,7 @@ type Container struct {
 	// Owner is the principal that launched it, and User runs its command.
 	Owner string `json:"owner,omitempty"`
 	User  string `json:"user"`
-	// Private is set unless an executor has launched it.
+	// Private means that a client other than the executor launched it, so the executor's token can't reach it.
 	Private bool `json:"private,omitempty"`
 	// Sandbox is empty for a session.
 	Sandbox   string             `json:"sandbox"`

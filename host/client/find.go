@@ -112,8 +112,8 @@ func (c *Client) FindAgent(ctx context.Context, ref string) (*master.Response_Ge
 const ShortestID = 12
 
 // meant returns the values that match ref. IDs and names have the same priority: otherwise users could name their task
-// after the ID of another one, and commands would pick the wrong task. For the same reason, an exact match doesn't hide
-// another owner's value whose ID a table may have shortened to ref.
+// after the ID of another one, and commands would pick the wrong task. For the same reason, an exact match doesn't win
+// if ref could also be the shortened ID of another owner's value.
 func meant[T any](ref string, all []T, names func(T) (id, name, owner string)) []T {
 	var exact, near []T
 	owners := map[string]bool{} // of the exact matches

@@ -27,7 +27,7 @@ func TestMeant(t *testing.T) {
 	for ref, want := range map[string]string{
 		"web.1": "web.1", "web": "web.1 web.2", "db": "db.1", "db.": "db.1", "dbx": "dbx", "d": "db.1 dbx database.3f2a decoy", "marathon": master + "-0000",
 		"0001": master + "-0001", "S0": master + "-S0", master + "-0": master + "-0000 " + master + "-0001 " + master + "-0002",
-		// A shortened ID can be hidden only by its own owner.
+		// An exact match wins over a shortened ID only if both have the same owner.
 		"database.3f2": "decoy database.3f2a", "0002": "0002 " + master + "-0002", "same-owner.10": "same-owner.10", master + "-S1": master + "-S1",
 		// An id and another's name: neither may hide the other.
 		"backup": "dbx backup",

@@ -180,7 +180,7 @@ type Spec struct {
 	Parent string
 	// ShareCgroups confines a nested container together with its parent. Limited then comes for the owner of the cgroups.
 	ShareCgroups bool
-	// Apart hides a nested container's processes from those above it, unless it asks to share its parent's PID namespace.
+	// Apart hides a nested container's processes from the containers above it, unless it asks to share its parent's PID namespace.
 	Apart bool
 	// Debug runs the command in the parent itself: with its namespaces, files, environment, limits and rights, and as its user
 	// unless User is set. The container has no sandbox, can't be a parent, and ends with the agent.

@@ -43,8 +43,8 @@ type hookOutbox struct {
 
 // add calls send in the background, once the hooks have changed the message. Messages stay in order, with two exceptions:
 //   - Status updates and executor exits don't wait for those of other frameworks.
-//   - Reports of operations and resources don't wait for status updates or executor exits. All later messages wait for such a report, so it
-//     would otherwise pass one tenant's delay on to the others.
+//   - Reports of operations and resources don't wait for status updates or executor exits. Every later message waits for these
+//     reports, so one tenant's backlog would otherwise delay everybody.
 func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
 	framework := cmp.Or(msg.GetUpdate().GetFrameworkId(), msg.GetExecutorExited().GetFrameworkId())
 	wait, done := o.join(framework, framework == "" && msg.GetOperationUpdate() == nil && msg.GetResourcesChanged() == nil)
@@ -56,7 +56,7 @@ func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
 			send(msg)
 			return
 		}
-		// Hooks don't see the data. It can have megabytes and be repeated every second, so no copy of it may wait for them.
+		// The data can be megabytes long and is resent every second. Hooks don't need it, so don't copy it until they're done.
 		status, data := cutData(u.GetStatus())
 		status, err := o.change(u, status)
 		if err != nil {

@@ -66,7 +66,7 @@ func TestRoomForDisks(t *testing.T) {
 	}
 }
 
-// A tenant's disks and volumes have one share of an agent's room together, so others can still create disks.
+// A tenant's disks and volumes count toward a single share of an agent's room, so others can still create disks.
 func TestDisksAndVolumesShareTheRoom(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

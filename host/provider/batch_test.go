@@ -26,7 +26,7 @@ func (l listener) Post(e agent.Event) {
 	l.rig.Post(e)
 }
 
-// question returns an event that the provider answers at once.
+// question returns an event that the provider replies to immediately.
 func question() *resourceprovider.Event {
 	return &resourceprovider.Event{
 		Type:                resourceprovider.Event_RECONCILE_OPERATIONS.Enum(),
@@ -81,7 +81,7 @@ func TestWaitingOperationsAreSavedTogether(t *testing.T) {
 	})
 }
 
-// The same goes for operations that need the driver.
+// Operations that need the driver are saved in batches, too.
 func TestWaitingDiskOperationsAreSavedTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -64,7 +64,7 @@ func reap(pid int) error {
 func TestProcess(t *testing.T) {
 	const script = `echo $$ $A; pwd; ulimit -n; readlink /proc/self/fd/0 /proc/self/fd/3; ls /proc/self/fd; grep -E '^Sig(Blk|Ign)' /proc/self/status
 		grep ^NSsid /proc/self/status | grep -o '.1$'`
-	// Descriptors that the test has inherited would show up, or not, depending on the numbers that each way of starting uses.
+	// The two ways of starting a process reuse different descriptor numbers, so an inherited descriptor might survive only one of them.
 	check(t, unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC))
 	cgroup := newCgroup(t)
 	want, err := output("", script)

@@ -73,7 +73,7 @@ func askForBody(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// debugLog returns the log for net/http, which would otherwise write a line for each request that a client breaks off.
+// debugLog returns a debug-level logger for net/http, which logs a line for every request that a client aborts.
 func debugLog() *log.Logger { return slog.NewLogLogger(slog.Default().Handler(), slog.LevelDebug) }
 
 // badGateway returns a handler for requests that have failed. Any client can make them fail, and put its own text into the error. So it

@@ -42,7 +42,7 @@ func proxyTo(t *testing.T, instance net.Listener) http.Handler {
 	return h
 }
 
-// beginResponse reads the next request's header, and sends the start of a response. Like most servers, it compresses that if it may.
+// beginResponse reads the next request's header, and sends the start of a response. Like most servers, it uses gzip if the request allows it.
 func beginResponse(t *testing.T, instance net.Listener) {
 	t.Helper()
 	conn, err := instance.Accept()

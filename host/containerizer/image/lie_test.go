@@ -48,8 +48,8 @@ func firstLayer(t *testing.T, i v1.Image) v1.Layer {
 	return layers[0]
 }
 
-// A manifest can contain a layer's data, and registries don't check that. Wrong data must not be unpacked, because those who pull the
-// real layer from the same registry would wait for it.
+// A manifest can contain a layer's data, and registries don't check that. Wrong data must not be unpacked, because that would hold up
+// other pulls of the real layer.
 func TestDataInManifest(t *testing.T) {
 	t.Parallel()
 	h, honest := newHub(t), build(t, "base")

@@ -242,7 +242,7 @@ func (l *Launcher) limit(ctx context.Context, c *container, r resource.Resources
 	return l.backAgain(c, r)
 }
 
-// updateIsolators gives the isolators a container's new resources. It continues if one fails, because a task can cause that, for example by
+// updateIsolators passes a container's new resources to the isolators. It keeps going after a failure, because a task can cause one, for example by
 // filling the disk. ResourceExhausted stops it and takes priority over other errors: the agent then ends the container unless it shrinks.
 func (l *Launcher) updateIsolators(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit) (first error) {
 	for _, i := range l.isolatorsOf(c) {

@@ -20,7 +20,7 @@ func (i *countedImage) LayerByDiffID(h v1.Hash) (v1.Layer, error) {
 	return i.Image.LayerByDiffID(h)
 }
 
-// Looking up a layer takes long if the image's configuration is huge. So a pull doesn't do it again while others wait for the layer.
+// Looking up a layer is slow if the image's configuration is huge. So a pull doesn't do it again while others wait for the layer.
 func TestLayersAreLookedUpOnce(t *testing.T) {
 	t.Parallel()
 	i, err := random.Image(1, 1)
