@@ -19,9 +19,9 @@ func newLogs(o *Options) *cobra.Command {
 		Long: `Prints a task's standard output, or another file in its sandbox. The agent keeps the sandbox for a while after the task has
 ended. With -f it prints new output until the task ends, even if the agent or the master restarts in between.
 
-TASK is a name, an ID, or the beginning of an ID.`,
+TASK is a name, an ID, or the beginning of an ID. On a terminal, control sequences other than colors are shown as text.`,
 		Example: "  mezzo logs web\n  mezzo logs -f web\n  mezzo logs --stderr web\n  mezzo logs --file data/report.txt web",
-		RunE: func(cmd *cobra.Command, a []string) error {
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			c, err := o.Client()
 			if err != nil {
 				return err
@@ -35,13 +35,18 @@ TASK is a name, an ID, or the beginning of an ID.`,
 			if stderr {
 				file = "stderr"
 			}
-			sandbox := c.Sandbox(task)
+			sandbox, out := c.Sandbox(task), cmd.OutOrStdout()
+			if _, ok := screen(out); ok {
+				safe := &escaper{to: out}
+				out = safe
+				defer func() { err = errors.Join(err, safe.flush()) }()
+			}
 			if !follow {
-				_, err = sandbox.Copy(ctx, cmd.OutOrStdout(), file, 0)
+				_, err = sandbox.Copy(ctx, out, file, 0)
 				return err
 			}
 			endProgress(cmd)
-			err = sandbox.Follow(ctx, cmd.OutOrStdout(), file, ended(ctx, c, task), func(err error) {
+			err = sandbox.Follow(ctx, out, file, ended(ctx, c, task), func(err error) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "mezzo: output interrupted; waiting for the agent:", escapeLines(err.Error()))
 			})
 			if errors.Is(err, context.Canceled) {

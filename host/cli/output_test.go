@@ -135,3 +135,31 @@ func TestTableWithALongCell(t *testing.T) {
 		}
 	}
 }
+
+// The output is the same wherever the network splits it, and has no control sequences except harmless ones.
+func TestEscaper(t *testing.T) {
+	t.Parallel()
+	through := func(pieces ...string) string {
+		var b strings.Builder
+		e := &escaper{to: &b}
+		for _, piece := range pieces {
+			_, _ = e.Write([]byte(piece))
+		}
+		_ = e.flush()
+		return b.String()
+	}
+	const pretty = "\x1b[1;31m東京\x1b[0m\x1b[K\t50%\r100%\n"
+	if got := through(pretty + "\x1b]52;c;cm0=\a\x1b["); got != pretty+`\x1b]52;c;cm0=\a\x1b[` {
+		t.Errorf("%q", got)
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		pieces := rapid.SliceOf(rapid.SampledFrom([]string{"\x1b", "[", "]", "31", "m", "n", "\xe6", "\x9d", "\xb1", "\xc2", "\x9b"})).Draw(t, "pieces")
+		got := through(pieces...)
+		if whole := through(strings.Join(pieces, "")); got != whole {
+			t.Fatalf("in pieces: %q, whole: %q", got, whole)
+		}
+		if rest := harmless().ReplaceAllString(got, ""); rest != Escape(rest) {
+			t.Fatalf("unsafe output %q", got)
+		}
+	})
+}
