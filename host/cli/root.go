@@ -45,6 +45,7 @@ const DaemonGroup = "daemon"
 type Options struct {
 	Login  *leader.Login
 	Output string
+	byID   bool
 }
 
 // NewEveryday returns the command `mezzo` with the everyday commands. It leaves out help and completion, which take time to set
@@ -95,6 +96,7 @@ func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options
 	f := root.PersistentFlags()
 	o.Login.AddFlags(f)
 	f.StringVarP(&o.Output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide (more columns, full IDs) or json (env MEZZO_OUTPUT)")
+	f.BoolVar(&o.byID, "by-id", false, "find tasks, frameworks and agents only by their whole ID")
 	root.AddGroup(&cobra.Group{ID: "work", Title: "Use a cluster:"}, &cobra.Group{ID: DaemonGroup, Title: "Run a cluster:"}, &cobra.Group{ID: "check", Title: "Prepare and check:"})
 	for _, command := range commands {
 		root.AddCommand(command(o))
@@ -152,7 +154,7 @@ func (o *Options) Client() (*client.Client, error) {
 	if errors.As(err, &leader.UsageError{}) {
 		return nil, UsageError{err}
 	}
-	return &client.Client{Client: c}, err
+	return &client.Client{Client: c, ByID: o.byID}, err
 }
 
 // Args returns a usage error with the command's syntax if check rejects the number of arguments. If the command has

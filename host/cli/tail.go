@@ -134,7 +134,8 @@ func wildcards(texts ...string) *regexp.Regexp {
 
 func (t *tail) matches(pattern *regexp.Regexp, task *mesos.Task) bool {
 	ref := refOf(task)
-	return (t.framework == "" || t.framework == ref.framework) && (pattern.MatchString(task.GetName()) || pattern.MatchString(ref.id))
+	named := !t.client.ByID && pattern.MatchString(task.GetName())
+	return (t.framework == "" || t.framework == ref.framework) && (named || pattern.MatchString(ref.id))
 }
 
 // writer returns the output for a task. Its label is the task's name, or its ID if another task has that name.

@@ -7,4 +7,8 @@ package client
 import "github.com/mezzo-cluster/mezzo/sdk/leader"
 
 // Client connects to the leading master of a cluster, and to agents. It is safe for concurrent use.
-type Client struct{ *leader.Client }
+type Client struct {
+	*leader.Client
+	// ByID makes the Find methods match only whole IDs. Otherwise, a tenant can make any ID ambiguous by using it as a name.
+	ByID bool
+}

@@ -28,9 +28,8 @@ func (e AmbiguousError) Error() string { return string(e) }
 // shownCandidates is how many matches the error about an ambiguous name lists.
 const shownCandidates = 10
 
-// FindTask finds a task by its ID, its name, or the beginning of its ID. It prefers tasks that haven't ended. If
-// owner isn't empty, it looks only in that framework; see FindFramework. If several tasks match, the error lists
-// them.
+// FindTask finds a task by its ID, its name, or the beginning of its ID. Among one principal's tasks, it prefers those that haven't
+// ended. If owner isn't empty, it looks only in that framework; see FindFramework. If several tasks match, the error lists them.
 func (c *Client) FindTask(ctx context.Context, ref, owner string) (*mesos.Task, error) {
 	tasks, err := c.Tasks(ctx)
 	if err != nil {
@@ -61,19 +60,51 @@ func (c *Client) chooseTask(ctx context.Context, all []*mesos.Task, ref, owner s
 		id := f.GetFrameworkInfo().GetId().GetValue()
 		all = slices.DeleteFunc(all, func(t *mesos.Task) bool { return t.GetFrameworkId().GetValue() != id })
 	}
-	found := meant(ref, all, func(t *mesos.Task) (id, name, owner string) {
+	found := meant(ref, c.ByID, all, func(t *mesos.Task) (id, name, owner string) {
 		return t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue()
 	})
-	if open := slices.DeleteFunc(slices.Clone(found), func(t *mesos.Task) bool { return framework.IsTerminal(t.GetState()) }); len(open) > 0 {
-		found = open
+	principals, err := c.principalsOf(ctx, found)
+	if err != nil {
+		return nil, err
 	}
+	found = current(found, func(t *mesos.Task) (principal string, ended bool) {
+		return principals[t.GetFrameworkId().GetValue()], framework.IsTerminal(t.GetState())
+	})
 	return only("task", ref, "mezzo ps --all", found, func(t *mesos.Task) []string {
 		return []string{t.GetTaskId().GetValue(), t.GetName(), t.GetState().String(), "--framework=" + t.GetFrameworkId().GetValue()}
 	})
 }
 
-// FindFramework finds a framework by its ID, its name, or the beginning or end of its ID. It prefers frameworks that
-// haven't been removed. If several match, the error lists them.
+// principalsOf returns the principals of the tasks' frameworks by framework ID, or nothing if all tasks have the same framework.
+func (c *Client) principalsOf(ctx context.Context, tasks []*mesos.Task) (map[string]string, error) {
+	principals := map[string]string{}
+	if !slices.ContainsFunc(tasks, func(t *mesos.Task) bool { return t.GetFrameworkId().GetValue() != tasks[0].GetFrameworkId().GetValue() }) {
+		return principals, nil
+	}
+	active, completed, err := c.Frameworks(ctx)
+	for _, f := range slices.Concat(completed, active) {
+		principals[f.GetFrameworkInfo().GetId().GetValue()] = f.GetFrameworkInfo().GetPrincipal()
+	}
+	return principals, err
+}
+
+// current drops the matches that have ended if their principal has one that hasn't. Those of other principals stay: otherwise a
+// tenant could copy the name of another's task, and commands would pick the copy once the real one has ended.
+func current[T any](found []T, about func(T) (principal string, ended bool)) []T {
+	running := map[string]bool{}
+	for _, x := range found {
+		if principal, ended := about(x); !ended {
+			running[principal] = true
+		}
+	}
+	return slices.DeleteFunc(found, func(x T) bool {
+		principal, ended := about(x)
+		return ended && running[principal]
+	})
+}
+
+// FindFramework finds a framework by its ID, its name, or the beginning or end of its ID. Among one principal's frameworks, it
+// prefers those that haven't been removed. If several match, the error lists them.
 func (c *Client) FindFramework(ctx context.Context, ref string) (*master.Response_GetFrameworks_Framework, error) {
 	active, completed, err := c.Frameworks(ctx)
 	if err != nil {
@@ -83,10 +114,13 @@ func (c *Client) FindFramework(ctx context.Context, ref string) (*master.Respons
 	names := func(f framework) (id, name, owner string) {
 		return f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName(), f.GetFrameworkInfo().GetPrincipal()
 	}
-	found := meant(ref, active, names)
-	if len(found) == 0 {
-		found = meant(ref, completed, names)
+	removed := map[framework]bool{}
+	for _, f := range completed {
+		removed[f] = true
 	}
+	found := current(meant(ref, c.ByID, slices.Concat(active, completed), names), func(f framework) (principal string, ended bool) {
+		return f.GetFrameworkInfo().GetPrincipal(), removed[f]
+	})
 	return only("framework", ref, "mezzo frameworks --all", found, func(f framework) []string {
 		return []string{f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName()}
 	})
@@ -100,7 +134,7 @@ func (c *Client) FindAgent(ctx context.Context, ref string) (*master.Response_Ge
 		return nil, err
 	}
 	type agent = *master.Response_GetAgents_Agent
-	found := meant(ref, agents, func(a agent) (id, name, owner string) {
+	found := meant(ref, c.ByID, agents, func(a agent) (id, name, owner string) {
 		return a.GetAgentInfo().GetId().GetValue(), a.GetAgentInfo().GetHostname(), a.GetAgentInfo().GetId().GetValue()
 	})
 	return only("agent", ref, "mezzo agents", found, func(a agent) []string {
@@ -113,16 +147,16 @@ const ShortestID = 12
 
 // meant returns the values that match ref. IDs and names have the same priority: otherwise users could name their task
 // after the ID of another one, and commands would pick the wrong task. For the same reason, an exact match doesn't win
-// if ref could also be the shortened ID of another owner's value.
-func meant[T any](ref string, all []T, names func(T) (id, name, owner string)) []T {
+// if ref could also be the shortened ID of another owner's value. With byID, only whole IDs match.
+func meant[T any](ref string, byID bool, all []T, names func(T) (id, name, owner string)) []T {
 	var exact, near []T
 	owners := map[string]bool{} // of the exact matches
 	for _, x := range all {
 		id, name, owner := names(x)
 		switch {
-		case id == ref || name == ref:
+		case id == ref || name == ref && !byID:
 			exact, owners[owner] = append(exact, x), true
-		case ref != "" && (strings.HasPrefix(id, ref) || endsWith(id, ref)):
+		case ref != "" && !byID && (strings.HasPrefix(id, ref) || endsWith(id, ref)):
 			near = append(near, x)
 		}
 	}
@@ -153,7 +187,7 @@ func endsWith(id, text string) bool {
 	return strings.HasSuffix(id, text) && IsClusterID(id) && len(text) >= len(id)-strings.LastIndexByte(id, '-')-1
 }
 
-// only returns the single match. Without one, the error says where to look; with several, it lists them.
+// only returns the single match. Without one, the error says where to look; with several, it lists them. A description begins with the ID.
 func only[T any](kind, ref, list string, found []T, describe func(T) []string) (T, error) {
 	var none T
 	switch len(found) {
@@ -172,6 +206,10 @@ func only[T any](kind, ref, list string, found []T, describe func(T) []string) (
 	}
 	if more := len(found) - shownCandidates; more > 0 {
 		fmt.Fprintf(&b, "\n  and %d more (see `%s`)", more, list)
+	}
+	isRef := func(x T) bool { return describe(x)[0] == ref }
+	if slices.ContainsFunc(found, isRef) && slices.ContainsFunc(found, func(x T) bool { return !isRef(x) }) {
+		fmt.Fprintf(&b, "\nIf you mean the %s with this ID, add --by-id.", kind)
 	}
 	return none, AmbiguousError(b.String())
 }

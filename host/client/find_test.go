@@ -35,11 +35,16 @@ func TestMeant(t *testing.T) {
 		"1": "", ".1": "", "": "", "nothing": "",
 	} {
 		var got []string
-		for _, x := range meant(ref, all, names) {
+		for _, x := range meant(ref, false, all, names) {
 			got = append(got, x.id)
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%q means %q, want %q", ref, got, want)
+		}
+	}
+	for ref, want := range map[string][]named{"backup": {{"backup", "tool"}}, "0002": {{"0002", "decoy"}}, "web": nil} {
+		if got := meant(ref, true, all, names); !slices.Equal(got, want) {
+			t.Errorf("the ID %q means %v, want %v", ref, got, want)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func TestFollowGoesOn(t *testing.T) {
 	var got bytes.Buffer
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := (&Client{c}).Sandbox(task).Follow(ctx, &got, "stdout", done, nil); err != nil {
+	if err := (&Client{Client: c}).Sandbox(task).Follow(ctx, &got, "stdout", done, nil); err != nil {
 		t.Fatal(err)
 	}
 	if got.String() != string(f.file) {
@@ -122,7 +122,7 @@ func TestFollowDoesNotWaitForMistakes(t *testing.T) {
 	task := &mesos.Task{AgentId: &mesos.AgentID{Value: proto.String("S0")}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := (&Client{c}).Sandbox(task).Follow(ctx, io.Discard, "stdout", nil, nil); !leader.IsStatus(err, http.StatusForbidden) {
+	if err := (&Client{Client: c}).Sandbox(task).Follow(ctx, io.Discard, "stdout", nil, nil); !leader.IsStatus(err, http.StatusForbidden) {
 		t.Errorf("%v", err)
 	}
 }

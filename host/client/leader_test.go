@@ -30,7 +30,7 @@ func TestChangesAreNotRepeated(t *testing.T) {
 		if want := map[bool]error{true: leader.ErrUncertain}[name != "is cut off"]; !errors.Is(err, want) {
 			t.Errorf("a change at a master that %s: %v", name, err)
 		}
-		if _, err := (&Client{c}).Agents(t.Context()); err != nil {
+		if _, err := (&Client{Client: c}).Agents(t.Context()); err != nil {
 			t.Errorf("a read at a master that %s: %v", name, err)
 		}
 	}
@@ -41,7 +41,7 @@ func TestRedirectsKeepHTTPS(t *testing.T) {
 	s := httptest.NewTLSServer(http.RedirectHandler("http://127.0.0.1:1", http.StatusTemporaryRedirect))
 	defer s.Close()
 	c, _ := leader.New(leader.Config{Masters: []string{s.URL}, TLS: s.Client().Transport.(*http.Transport).TLSClientConfig})
-	if _, err := (&Client{c}).Agents(t.Context()); err == nil || !strings.Contains(err.Error(), "without HTTPS") {
+	if _, err := (&Client{Client: c}).Agents(t.Context()); err == nil || !strings.Contains(err.Error(), "without HTTPS") {
 		t.Error(err)
 	}
 }
