@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/cookiejar"
 	"net/url"
 	"os"
 	"strings"
@@ -187,21 +186,16 @@ func (s signInSite) session(t *testing.T) {
 func (s signInSite) visit(t *testing.T, next, forged string) (*url.URL, string) {
 	t.Helper()
 	s.provider.QueueUser(&mockoidc.MockUser{Subject: "web", Groups: []string{"ops"}})
-	jar, _ := cookiejar.New(nil)
-	browser := &http.Client{Jar: jar, Transport: cluster.Client.Transport, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
+	browser := newBrowser()
+	browser.CheckRedirect = func(r *http.Request, _ []*http.Request) error {
 		if query := r.URL.Query(); query.Has(forged) {
 			query.Set(forged, "forged")
 			r.URL.RawQuery = query.Encode()
 		}
 		return nil
-	}}
-	resp, err := browser.Get("http://" + s.Address + "/auth/oidc/start?provider=0&next=" + url.QueryEscape(cmp.Or(next, "/auth/session")))
-	if err != nil {
-		t.Fatal(err)
 	}
-	defer resp.Body.Close()
-	page, _ := io.ReadAll(resp.Body)
-	return resp.Request.URL, string(page)
+	resp, page := browse(t, browser, "http://"+s.Address+"/auth/oidc/start?provider=0&next="+url.QueryEscape(cmp.Or(next, "/auth/session")))
+	return resp.Request.URL, page
 }
 
 func (s signInSite) codeFlow(t *testing.T) {

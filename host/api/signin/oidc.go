@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -33,12 +34,23 @@ type Provider struct {
 
 func startURL(provider int) string { return startPath + "?provider=" + strconv.Itoa(provider) }
 
-// callbackURL uses the address that the browser uses. Providers accept only the ones that are registered with them.
-func callbackURL(r *http.Request) string {
-	if secure(r) {
-		return "https://" + r.Host + callbackPath
+// callbackPathOf returns where a provider sends browsers back to. Each has its own path, because nothing else says for sure which one has
+// issued a code. Otherwise, one provider could send a browser on to another, be given the code, and sign in with it (RFC 9700, section 4.4).
+func (a *API) callbackPathOf(p Provider) string {
+	if len(a.config.Providers) == 1 {
+		return callbackPath
 	}
-	return "http://" + r.Host + callbackPath
+	issuer, _ := url.Parse(p.Issuer) // NewProvider has checked it
+	return path.Join(callbackPath, issuer.Host, path.Clean(issuer.Path))
+}
+
+// callbackURL uses the address that the browser uses. Providers accept only the ones that are registered with them.
+func (a *API) callbackURL(r *http.Request, p Provider) string {
+	u := url.URL{Scheme: "http", Host: r.Host, Path: a.callbackPathOf(p)}
+	if secure(r) {
+		u.Scheme = "https"
+	}
+	return u.String()
 }
 
 // redirecting sends the browser where step says, or to the first page with step's error.
@@ -75,7 +87,7 @@ func (a *API) start(w http.ResponseWriter, r *http.Request) (string, error) {
 		"provider": {query.Get("provider")}, "next": {local(query.Get("next"))},
 		"state": {attempt.State}, "nonce": {attempt.Nonce}, "verifier": {attempt.Verifier},
 	}.Encode(), attemptTime)
-	return p.SignInURL(r.Context(), attempt, callbackURL(r))
+	return p.SignInURL(r.Context(), attempt, a.callbackURL(r, p))
 }
 
 func (a *API) callback(w http.ResponseWriter, r *http.Request) (string, error) {
@@ -92,10 +104,10 @@ func (a *API) callback(w http.ResponseWriter, r *http.Request) (string, error) {
 		return "", err
 	case query.Has("error"):
 		return "", fmt.Errorf("%s refused: %s %s", p.Name, query.Get("error"), query.Get("error_description"))
-	case query.Has("iss") && query.Get("iss") != p.Issuer:
+	case r.URL.Path != a.callbackPathOf(p), query.Has("iss") && query.Get("iss") != p.Issuer:
 		return "", errors.New("the answer is from another provider")
 	}
-	who, err := p.Exchange(r.Context(), r.RemoteAddr, attempt, callbackURL(r), query.Get("code"))
+	who, err := p.Exchange(r.Context(), r.RemoteAddr, attempt, a.callbackURL(r, p), query.Get("code"))
 	if err != nil {
 		return "", err
 	}

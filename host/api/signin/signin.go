@@ -40,7 +40,7 @@ func (a *API) Routes() []endpoint.Route {
 	return []endpoint.Route{
 		{Path: "/auth/session", Exact: true, Methods: []string{http.MethodGet, http.MethodPost, http.MethodDelete}, Handler: a.session},
 		{Path: startPath, Exact: true, Methods: get, Handler: redirecting(a.start)},
-		{Path: callbackPath, Exact: true, Methods: get, Handler: redirecting(a.callback)},
+		{Path: callbackPath, Methods: get, Handler: redirecting(a.callback)},
 	}
 }
 
