@@ -125,8 +125,14 @@ func (s signInSite) tokens(t *testing.T) {
 	unsigned, _ := jwt.NewWithClaims(jwt.SigningMethodNone, claims).SignedString(jwt.UnsafeAllowNoneSignatureType)
 	claims["iss"], claims["aud"] = s.provider.Issuer(), s.provider.ClientID
 	identity, _ := s.provider.Keypair.SignJWT(claims)
+	claims["aud"], claims["azp"] = []string{s.provider.ClientID, "shop"}, s.provider.ClientID
+	shared, _ := s.provider.Keypair.SignJWT(claims)
+	claims["azp"] = "shop"
+	ofAnotherClient, _ := s.provider.Keypair.SignJWT(claims)
+	claims["iss"], claims["aud"] = "ci", "mezzo"
+	forAnyClient, _ := s.provider.Keypair.SignJWT(claims)
 	for token, status := range map[string]int{
-		published: 200, identity: 200, unsigned: 401,
+		published: 200, identity: 200, unsigned: 401, shared: 200, ofAnotherClient: 401, forAnyClient: 200,
 		sharedKeyToken(time.Hour, jwt.MapClaims{"sub": "web", "groups": []string{"ops"}}): 200,
 		sharedKeyToken(time.Hour, jwt.MapClaims{"sub": "web", "level": 7}):                200,
 		sharedKeyToken(time.Hour, jwt.MapClaims{"sub": "web"}):                            403,

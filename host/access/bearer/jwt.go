@@ -32,6 +32,9 @@ type JWT struct {
 	Audience string
 	// PrincipalClaim and GroupsClaim are the names of claims, or paths such as realm_access.roles.
 	PrincipalClaim, GroupsClaim string
+
+	// ownTokensOnly refuses tokens that were issued to another client than Audience. Some providers add Audience to those, too.
+	ownTokensOnly bool
 }
 
 // clockSkew is how far the issuer's clock may be ahead.
@@ -86,6 +89,9 @@ func (j *JWT) verify(ctx context.Context, from sender, text string) (access.Prin
 	var all claims // only now, so that forged tokens cost less
 	if json.Unmarshal(payload, &all) != nil {
 		return access.Anonymous, nil, errMalformed
+	}
+	if j.ownTokensOnly && all["azp"] != nil && all.text("azp") != j.Audience {
+		return access.Anonymous, nil, errors.New("the token was issued to another application (claim azp)")
 	}
 	who, err := j.principal(all)
 	who.Expires = expires

@@ -44,6 +44,7 @@ type Client struct {
 
 // NewProvider returns the provider at tokens.Issuer, without connecting. tokens.Audience is the client ID.
 func NewProvider(tokens JWT, c Client, log *slog.Logger) (*Provider, error) {
+	tokens.ownTokensOnly = true
 	p := &Provider{JWT: tokens, client: c, reading: newClient(c.Roots), exchanging: newClient(c.Roots)}
 	p.Keys = &Keys{log: log.With("issuer", p.Issuer), read: p.discover}
 	return p, checkURL(p.Issuer)
@@ -128,7 +129,7 @@ func (p *Provider) exchange(ctx context.Context, remote string, a Attempt, callb
 	}
 	text, _ := tokens.Extra("id_token").(string)
 	who, all, err := p.verify(ctx, sender{remote: remote}, text)
-	if err == nil && (a.Nonce == "" || all.text("nonce") != a.Nonce || all["azp"] != nil && all.text("azp") != p.Audience) {
+	if err == nil && (a.Nonce == "" || all.text("nonce") != a.Nonce) {
 		return access.Anonymous, errors.New("the provider's token is for another sign-in")
 	}
 	return who, err
