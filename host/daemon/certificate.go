@@ -88,15 +88,31 @@ func (s secured) checkCertificate() (warnings, errs []error) {
 	return warnings, errs
 }
 
-// sharedCAs returns a warning for each authentication block that trusts the CA of masters and agents.
+// sharedCAs returns a warning for each authentication block that can mistake agents for clients, or the other way around.
 func (s secured) sharedCAs() (warnings []error) {
 	ours, _ := readCAs(s.tls.CAFile) // other checks report unreadable files
 	for _, a := range s.auth {
 		theirs, _ := readCAs(a.CAFile)
-		if a.Scheme == "certificate" && slices.ContainsFunc(theirs, func(c *x509.Certificate) bool { return slices.ContainsFunc(ours, c.Equal) }) {
-			warnings = append(warnings, a.At("ca_file", errors.New(
-				"this is the cluster's own CA, so every agent can sign in, and every client can join as an agent; use another CA for clients")))
+		if overlap := overlapOf(ours, theirs); a.Scheme == "certificate" && overlap != "" {
+			warnings = append(warnings, a.At("ca_file", errors.New(overlap+"; use another CA for clients")))
 		}
 	}
 	return warnings
+}
+
+// overlapOf says how the cluster's CAs and those of clients accept each other's certificates, or returns "".
+func overlapOf(cluster, clients []*x509.Certificate) string {
+	for _, ours := range cluster {
+		for _, theirs := range clients {
+			switch {
+			case theirs.Equal(ours):
+				return "this is the cluster's own CA, so every agent can sign in, and every client can join as an agent"
+			case theirs.CheckSignatureFrom(ours) == nil:
+				return "the cluster's CA has signed this one, so every client can join as an agent"
+			case ours.CheckSignatureFrom(theirs) == nil:
+				return "this CA has signed the cluster's, so every agent can sign in"
+			}
+		}
+	}
+	return ""
 }
