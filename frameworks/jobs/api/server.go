@@ -157,13 +157,31 @@ func (s *Server) forAdmins(next handler) handler {
 	}
 }
 
-// teamOf returns the team that a request names, or else the first that admits its sender.
+// teamOf returns the team that a request names, or else its sender's own. It never guesses: jobs and secrets would go to a team whose
+// members can read them. Whoever manages a group can even make the sender a member.
 func (s *Server) teamOf(r *http.Request, who identity, endpoints bool) (*Team, error) {
 	name := cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
+	var joined, others []*Team
 	for _, t := range s.Teams {
-		if (name == "" || name == t.Name) && (t.admits(who) || who.in(s.Admins) || endpoints && who.in(t.Balancers)) {
+		switch {
+		case name != "" && name != t.Name:
+		case who.Principal == t.Principal:
 			return t, nil
+		case t.admits(who) || endpoints && who.in(t.Balancers):
+			joined = append(joined, t)
+		default:
+			others = append(others, t)
 		}
+	}
+	if len(joined) == 0 && who.in(s.Admins) {
+		joined = others
+	}
+	if len(joined) == 1 {
+		return joined[0], nil
+	}
+	if len(joined) > 1 {
+		return nil, refusal{http.StatusBadRequest, fmt.Sprintf("%s may use several teams, such as %s and %s; choose one with --team, MEZZO_TEAM or the header %s",
+			who.Principal, joined[0].Name, joined[1].Name, teamHeader)}
 	}
 	which := "any team"
 	if name != "" {
