@@ -190,6 +190,32 @@ own_volume(volume) if {
 	startswith(volume, prefix)
 }
 
+# The volumes of a team web-shop, local/web-shop-*, also begin with local/web-. So the longest prefix in data.json decides who owns a
+# volume. To share volumes, list the same prefix for several teams.
+deny contains "the volume belongs to another team, whose prefix in data.json is longer than your team's" if {
+	input.action == "run_task"
+	input.subject.authenticated
+	not admin
+	some volume in input.object.volumes
+	some prefix in longer_prefixes
+	startswith(volume, prefix)
+	not own_volume_within(volume, prefix)
+}
+
+longer_prefixes contains prefix if {
+	some own in data.teams[input.subject.principal].volumes
+	some team in data.teams
+	some prefix in team.volumes
+	prefix != own
+	startswith(prefix, own)
+}
+
+own_volume_within(volume, prefix) if {
+	some own in data.teams[input.subject.principal].volumes
+	startswith(own, prefix)
+	startswith(volume, own)
+}
+
 # This keeps teams away from the files of the agents' machines, except for the folders that data.json lists for them.
 deny contains "teams may mount only the host_paths that data.json lists for them" if {
 	input.action == "run_task"

@@ -10,9 +10,10 @@ operator := {"principal": "operator", "authenticated": true, "claims": {}}
 nobody := {"authenticated": false, "claims": {}}
 
 teams := {
-	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-"], "volume_options": ["node_stage_secrets=password"], "reserve": true, "shrink": true},
+	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-", "nfs/web-shop-public-"], "volume_options": ["node_stage_secrets=password"], "reserve": true, "shrink": true},
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
 	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"], "limits": ["mem"]},
+	"web-shop": {"users": ["shop"], "volumes": ["local/web-shop-", "nfs/web-shop-"]},
 }
 
 # allowed is true if a subject may do something. The tests use their own data instead of data.json.
@@ -174,6 +175,15 @@ test_teams_keep_their_local_volumes_apart if {
 	allowed(web, "run_task", object.union(web_task, {"volumes": ["local/web-data"]}))
 	not allowed(web, "run_task", object.union(web_task, {"volumes": ["local/batch-data"]}))
 	not allowed(web, "run_task", object.union(web_task, {"volumes": ["local/data"]}))
+}
+
+test_the_longest_prefix_decides_who_owns_a_volume if {
+	web_task := {"user": "web", "framework": {"principal": "web"}}
+	not allowed(web, "run_task", object.union(web_task, {"volumes": ["local/web-data", "local/web-shop-orders"]}))
+	not allowed(web, "run_task", object.union(web_task, {"volumes": ["nfs/web-shop-orders"]}))
+	allowed(web, "run_task", object.union(web_task, {"volumes": ["local/web-shopping", "nfs/web-shop-public-logos"]}))
+	shop := {"principal": "web-shop", "authenticated": true}
+	allowed(shop, "run_task", {"user": "shop", "framework": {"principal": "web-shop"}, "volumes": ["local/web-shop-orders"]})
 }
 
 test_teams_mount_only_their_own_host_paths if {
