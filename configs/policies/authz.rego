@@ -25,16 +25,25 @@ allow if not input.subject.authenticated
 # Administrators may do everything.
 allow if admin
 
+# Keep this the only rule for admin, so that its exception applies to everybody. To name more administrators, add a rule for listed_admin.
 admin if {
-	input.subject.principal in data.admins
+	listed_admin
 	not unprivileged_executor
 }
+
+listed_admin if input.subject.principal in data.admins
+
+listed_admin if in_one_of(data.admin_groups)
 
 # An executor launches containers in the name of its framework's principal. Unless it runs as root, it doesn't get an administrator's
 # rights that way: any of its tasks could use them to take over the machine.
 unprivileged_executor if input.subject.claims.executor_user != "root"
 
-admin if in_one_of(data.admin_groups)
+# Any file can add a rule for admin. If one forgets the exception, the executor gets nothing instead of everything.
+deny contains "a rule for admin matches an executor that doesn't run as root; make it a rule for listed_admin" if {
+	unprivileged_executor
+	admin
+}
 
 in_one_of(groups) if {
 	some group in input.subject.groups
@@ -316,7 +325,7 @@ list_of(name) := data.teams[input.subject.principal][name]
 
 list_of(name) := [] if {
 	unprivileged_executor
-	input.subject.principal in data.admins
+	listed_admin
 	not data.teams[input.subject.principal][name]
 	some team in data.teams
 	team[name]
@@ -343,7 +352,7 @@ users contains user if {
 
 # An administrator's executor may keep its own user.
 users contains input.subject.claims.executor_user if {
-	input.subject.principal in data.admins
+	listed_admin
 	unprivileged_executor
 }
 

@@ -304,6 +304,26 @@ test_only_root_executors_are_administrators if {
 	not allowed(executor_of(web, "spark"), "run_task", {"user": "spark", "framework": {"principal": "web"}})
 }
 
+test_executors_get_no_rights_from_groups_of_administrators if {
+	person := {"principal": "person", "groups": ["staff"], "authenticated": true}
+	task := {"user": "spark", "framework": {"principal": "person"}}
+	mounting := object.union(task, {"host_paths": ["/etc"]})
+	not allowed(executor_of(person, "spark"), "run_task", mounting) with data.admin_groups as ["staff"]
+	allowed(executor_of(person, "spark"), "run_task", task) with data.admin_groups as ["staff"]
+	allowed(executor_of(person, "root"), "run_task", mounting) with data.admin_groups as ["staff"]
+}
+
+# This covers any rule for listed_admin that you add.
+test_no_list_makes_an_unprivileged_executor_an_administrator if {
+	not authz.admin with input.subject as executor_of(web, "web") with authz.listed_admin as true
+	authz.admin with input.subject as executor_of(web, "root") with authz.listed_admin as true
+}
+
+test_a_rule_for_admin_that_forgets_executors_gives_them_nothing if {
+	not allowed(executor_of(web, "web"), "run_task", {"user": "root"}) with authz.admin as true
+	allowed(web, "run_task", {"user": "root"}) with authz.admin as true
+}
+
 test_executors_of_administrators_keep_out_of_the_teams_lists if {
 	task := {"user": "spark", "framework": {"principal": "operator"}, "images": ["registry.example.com/batch/app"]}
 	not allowed(executor_of(operator, "spark"), "run_task", task)
