@@ -75,15 +75,7 @@ func (a AgentAPI) Must(body string, status int, text string) string {
 // Open makes a call whose response is a stream, which is closed when the test ends.
 func (a AgentAPI) Open(body string) io.ReadCloser {
 	a.T.Helper()
-	req, err := http.NewRequestWithContext(a.T.Context(), http.MethodPost, "http://"+a.Address+"/api/v1", strings.NewReader(body))
-	if err != nil {
-		a.T.Fatal(err)
-	}
-	req.Header.Set("Content-Type", JSON.Media)
-	for i := 0; i+1 < len(a.Header); i += 2 {
-		req.Header.Set(a.Header[i], a.Header[i+1])
-	}
-	resp, err := Client.Transport.RoundTrip(req)
+	resp, err := a.send(body)
 	if err != nil {
 		a.T.Fatal(err)
 	}
@@ -91,4 +83,30 @@ func (a AgentAPI) Open(body string) io.ReadCloser {
 		a.T.Fatal(Refusal(body, resp))
 	}
 	return resp.Body
+}
+
+// Peek is like Try for a call whose response is a stream. If the stream begins, Peek hangs up without reading it.
+func (a AgentAPI) Peek(body string) (Reply, error) {
+	resp, err := a.send(body)
+	if err != nil {
+		return Reply{}, err
+	}
+	defer resp.Body.Close()
+	var text []byte
+	if resp.StatusCode != http.StatusOK {
+		text, err = io.ReadAll(resp.Body)
+	}
+	return Reply{resp.StatusCode, resp.Header, string(text)}, err
+}
+
+func (a AgentAPI) send(body string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(a.T.Context(), http.MethodPost, "http://"+a.Address+"/api/v1", strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", JSON.Media)
+	for i := 0; i+1 < len(a.Header); i += 2 {
+		req.Header.Set(a.Header[i], a.Header[i+1])
+	}
+	return Client.Transport.RoundTrip(req)
 }
