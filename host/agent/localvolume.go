@@ -57,7 +57,6 @@ func refuseParent(c *mesos.ContainerInfo) error {
 
 func localVolume(v *mesos.Volume) containerizer.LocalVolume {
 	l := containerizer.LocalVolume{Path: filepath.Clean(v.GetContainerPath()), ReadOnly: v.GetMode() == mesos.Volume_RO}
-	host := v.GetSource().GetHostPath()
 	switch {
 	case v.GetSource().GetType() == mesos.Volume_Source_SECRET:
 		l.Secret = append([]byte{}, v.GetSource().GetSecret().GetValue().GetData()...)
@@ -70,15 +69,20 @@ func localVolume(v *mesos.Volume) containerizer.LocalVolume {
 	case v.Source == nil:
 		l.HostPath = filepath.Clean(v.GetHostPath())
 	default:
-		l.HostPath = filepath.Clean(host.GetPath())
-	}
-	switch host.GetMountPropagation().GetMode() {
-	case mesos.MountPropagation_HOST_TO_CONTAINER:
-		l.Propagation = "slave"
-	case mesos.MountPropagation_BIDIRECTIONAL:
-		l.Propagation = "shared"
+		host := v.GetSource().GetHostPath() // other types can have this field, too, but policies don't see them as host paths
+		l.HostPath, l.Propagation = filepath.Clean(host.GetPath()), propagation(host.GetMountPropagation())
 	}
 	return l
+}
+
+func propagation(p *mesos.MountPropagation) string {
+	switch p.GetMode() {
+	case mesos.MountPropagation_HOST_TO_CONTAINER:
+		return "slave"
+	case mesos.MountPropagation_BIDIRECTIONAL:
+		return "shared"
+	}
+	return ""
 }
 
 func localVolumes(all []*mesos.Volume) []containerizer.LocalVolume {
