@@ -49,28 +49,43 @@ func useOwnRoot(plan *initproto.Plan) error {
 	if err := giveSecrets(plan, volumes); err != nil {
 		return err
 	}
-	if len(plan.Volumes) > 0 {
-		r, err := openRoot("/")
-		if err != nil {
-			return err
-		}
-		defer r.close()
-		for i, v := range plan.Volumes {
-			err := volumes[i].mountVolume(v.Source, plan.Hidden, func(t tree) error {
-				if err := r.mountAll(plan.Volumes[i:i+1], []tree{t}); err != nil || isWorkingFolder(plan.Root.Sandbox) {
-					return err
-				}
-				return errors.New("mount a volume at " + v.Target + ": " + hidesSandbox)
-			})
-			if err != nil {
-				return err
-			}
-		}
+	if err := mountVolumesInRoot(plan, volumes); err != nil {
+		return err
 	}
 	if err := enterFolder(plan, plan.Root.Dir); err != nil || !plan.Root.ReadOnly {
 		return err
 	}
 	return protectRoot()
+}
+
+// mountVolumesInRoot mounts the volumes in this process's root. The working directory must be the sandbox.
+func mountVolumesInRoot(plan *initproto.Plan, trees []tree) error {
+	if len(plan.Volumes) == 0 {
+		return nil
+	}
+	r, err := openRoot("/")
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	for i, v := range plan.Volumes {
+		err := trees[i].mountVolume(v.Source, plan.Hidden, func(t tree) error {
+			if err := r.mountAll(plan.Volumes[i:i+1], []tree{t}); err != nil {
+				return err
+			}
+			if !isWorkingFolder(plan.Root.Sandbox) {
+				return errors.New("mount a volume at " + v.Target + ": " + hidesSandbox)
+			}
+			if err := t.checkPlace(v.Target, plan.Volumes[:i]); err != nil {
+				return errors.New("mount a volume at " + v.Target + ": " + err.Error())
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isWorkingFolder reports whether a path leads to this process's working directory.

@@ -3,11 +3,13 @@ package main
 import (
 	"errors"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
 // copyVolumes copies the sources of the plan's volumes. Policies have decided about their paths, and tasks can put links anywhere, so none
@@ -103,11 +105,35 @@ func mountVolumes(plan *initproto.Plan, trees []tree) error {
 			if leadsThrough(plan.Dir, target) {
 				return errors.New(hidesSandbox)
 			}
-			return t.attach(target)
+			if err := t.attach(target); err != nil {
+				return err
+			}
+			return t.checkPlace(v.Target, plan.Volumes[:i])
 		})
 		if err != nil {
 			return errors.New("mount a volume at " + v.Target + ": " + err.Error())
 		}
+	}
+	return nil
+}
+
+// checkPlace returns an error if a volume was meant to be mounted inside an earlier one, but has ended up elsewhere. Whoever can write to the
+// outer volume could otherwise use a link to cover programs that the container runs, perhaps as root.
+func (t tree) checkPlace(path string, earlier []initproto.Mount) error {
+	i := slices.IndexFunc(earlier, func(v initproto.Mount) bool { return strings.HasPrefix(path, v.Target+"/") })
+	if i < 0 {
+		return nil
+	}
+	top := earlier[i].Target // of the outermost one, because they're sorted; no volume can change where this path leads
+	outer, err := openRoot(top)
+	if err != nil {
+		return err
+	}
+	defer outer.close()
+	found, err := outer.resolve(path[len(top)+1:], unix.RESOLVE_BENEATH)
+	defer closeAll(found)
+	if err != nil || !workdir.SameMount(found, int(t)) {
+		return errors.New("a symbolic link leads out of the volume at " + top)
 	}
 	return nil
 }

@@ -130,3 +130,32 @@ if child == 0:
 while open(f"/proc/{child}/stat").read().split()[2] != "Z": time.sleep(0.01)'`))
 	awaitPrograms(t, root, "mezzo-init")
 }
+
+// A parent decides what is in its sandbox. With a link there, it could have its own files mounted over those that root runs in a nested container.
+func TestVolumeStaysInOuterVolume(t *testing.T) {
+	t.Parallel()
+	r := withNames(t)
+	r.launch(r.group("group"))
+	data, logs, at := r.sandbox("group")+"/data", r.sandbox("group")+"/logs", t.TempDir()
+	if err := errors.Join(
+		os.MkdirAll(data+"/real", 0o755), os.Mkdir(logs, 0o755), os.WriteFile(logs+"/name", []byte("logs"), 0o644),
+		os.Symlink("/etc", data+"/absolute"), os.Symlink(strings.Repeat("../", 20)+"etc", data+"/relative"), os.Symlink("real", data+"/inside"),
+		os.Mkdir(at+"/absolute", 0o755), os.Mkdir(at+"/relative", 0o755), os.Mkdir(at+"/inside", 0o755),
+	); err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range []string{"plain-", "image-"} {
+		below := func(link string) containerizer.Spec {
+			s := r.nested("group", kind+link, "cat "+at+"/real/name")
+			s.LocalVolumes = []containerizer.LocalVolume{
+				{SandboxPath: "data", InParent: true, Path: at}, {SandboxPath: "logs", InParent: true, Path: at + "/" + link},
+			}
+			return s
+		}
+		mustRefuse(t, r, below("absolute"), "leads out of the volume at "+at)
+		mustRefuse(t, r, below("relative"), "leads out of the volume at "+at)
+		if out := r.exec(below("inside")); out != "logs" {
+			t.Errorf("%s: a link within the volume: %q", kind, out)
+		}
+	}
+}
