@@ -3,7 +3,10 @@
 package hostile
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/sdk/logger"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -47,6 +51,31 @@ func TestExtensions(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// An executor's container has the executor's labels on top of its task's. They don't undo what a hook has set.
+func TestExecutorCantOverrideHook(t *testing.T) {
+	archive := t.TempDir()
+	c := configure(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
+		return c.Plugin("logger", "archive", fmt.Sprintf("config { folder = %q }", archive))
+	}})
+	cluster.Write(t, c.Dir, "master.hcl", c.MasterConfig()+c.Plugin("hook", "site", `config { task_labels = { site = "here" } }`))
+	c.Start()
+	f := cluster.Subscribe(t, c, as(mallory))
+	for id, launch := range map[string]func(*mesos.ExecutorInfo, ...*mesos.TaskInfo){"single": f.LaunchIn, "group": f.LaunchGroup} {
+		e := cluster.CustomExecutor(id, "true")
+		e.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("site"), Value: new("elsewhere")}, {Key: new("own"), Value: new("kept")}}}
+		launch(e, cluster.Shell(id, "true"))
+		container := f.End(id, "FAILED").GetContainerStatus().GetContainerId().GetValue()
+		var logged logger.Container
+		cluster.Eventually(t, "the logger is done", func() error {
+			text, err := os.ReadFile(filepath.Join(archive, container, "container.json"))
+			return errors.Join(err, json.Unmarshal(text, &logged))
+		})
+		if !maps.Equal(logged.Labels, map[string]string{"site": "here", "own": "kept"}) {
+			t.Errorf("%s: the logger sees the labels %v", id, logged.Labels)
+		}
+	}
 }
 
 func manyReferences(t *mesos.TaskInfo) {

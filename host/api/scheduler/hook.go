@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// Decorator lets the site's hooks change a task. It waits for hooks that are down until ctx ends.
-type Decorator func(ctx context.Context, r hook.DecorateTaskRequest, t *mesos.TaskInfo) error
+// Decorator lets the site's hooks change a task. ofGroup is the executor of the task's group, or nil. It waits for hooks that are down until ctx ends.
+type Decorator func(ctx context.Context, r hook.DecorateTaskRequest, t *mesos.TaskInfo, ofGroup *mesos.ExecutorInfo) error
 
 // Limits on what hooks do for one ACCEPT. The framework's other calls wait meanwhile.
 const (
@@ -43,7 +43,7 @@ func (e *Endpoint) decorate(ctx context.Context, c caller, offer *master.Offer, 
 			continue
 		}
 		for i, t := range tasks {
-			err := e.Decorate(ctx, whose, t)
+			err := e.Decorate(ctx, whose, t, operation.GetLaunchGroup().GetExecutor())
 			if err != nil && !sdk.CodeOf(err).Final() {
 				return nil, endpoint.Unavailable(time.Second, "%v", err)
 			}

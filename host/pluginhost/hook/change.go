@@ -26,14 +26,23 @@ func changeLabels(labels *mesos.Labels, c contract.LabelChanges) *mesos.Labels {
 	if len(c.Set)+len(c.Remove) == 0 {
 		return labels
 	}
-	list := slices.DeleteFunc(labels.GetLabels(), func(l *mesos.Label) bool {
-		_, set := c.Set[l.GetKey()]
-		return set || slices.Contains(c.Remove, l.GetKey())
-	})
+	dropLabels(labels, c)
+	list := labels.GetLabels()
 	for _, key := range slices.Sorted(maps.Keys(c.Set)) {
 		list = append(list, &mesos.Label{Key: &key, Value: new(c.Set[key])})
 	}
 	return &mesos.Labels{Labels: list}
+}
+
+// dropLabels removes the labels that the changes set or remove. labels may be nil.
+func dropLabels(labels *mesos.Labels, c contract.LabelChanges) {
+	if labels == nil {
+		return
+	}
+	labels.Labels = slices.DeleteFunc(labels.Labels, func(l *mesos.Label) bool {
+		_, set := c.Set[l.GetKey()]
+		return set || slices.Contains(c.Remove, l.GetKey())
+	})
 }
 
 // changeMap returns a changed copy.

@@ -69,8 +69,9 @@ func (c Chain) offer(ctx context.Context, point string, f call) (errs error) {
 	return errs
 }
 
-// DecorateTask changes a task's labels and resources. r says whose task it is. It waits for hooks that are down.
-func (c Chain) DecorateTask(ctx context.Context, r contract.DecorateTaskRequest, t *mesos.TaskInfo) error {
+// DecorateTask changes a task's labels and resources. r says whose task it is, and ofGroup is the executor of its group, or nil. It waits
+// for hooks that are down.
+func (c Chain) DecorateTask(ctx context.Context, r contract.DecorateTaskRequest, t *mesos.TaskInfo, ofGroup *mesos.ExecutorInfo) error {
 	return c.require(ctx, contract.DecorateTask, func(p *pluginhost.Plugin, client hookv1.HookServiceClient) error {
 		r.Task, r.Name, r.Labels = t.GetTaskId().GetValue(), t.GetName(), labelMap(t.GetLabels())
 		var err error
@@ -83,6 +84,8 @@ func (c Chain) DecorateTask(ctx context.Context, r contract.DecorateTaskRequest,
 			return err
 		}
 		t.Labels = changeLabels(t.GetLabels(), changes.Labels)
+		dropLabels(t.GetExecutor().GetLabels(), changes.Labels) // in the executor's container, they would win over the task's
+		dropLabels(ofGroup.GetLabels(), changes.Labels)
 		kept := slices.DeleteFunc(t.GetResources(), func(r *mesos.Resource) bool { return has(changes.Resources, r.GetName()) })
 		t.Resources = slices.Concat(kept, wire.ToMesos(changes.Resources.Allocate(r.Role), wire.Format{}))
 		return nil
