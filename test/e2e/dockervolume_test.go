@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -144,6 +146,42 @@ func TestVolumeOwner(t *testing.T) {
 			}
 			cluster.Eventually(t, "the volume is unmounted", func() error { return unused(d, "data") })
 		})
+	}
+}
+
+// serveFolders starts a driver that takes a volume's name as a path below a folder, as drivers for shared file systems do.
+func serveFolders(t *testing.T, top string) (driver string) {
+	t.Helper()
+	driver = "folders-" + strings.ToLower(rand.Text())
+	volumedriver.Serve(t, driver, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var asked struct{ Name string }
+		_ = json.NewDecoder(r.Body).Decode(&asked) // Plugin.Activate has no body
+		path := filepath.Join(top, asked.Name)
+		if err := os.MkdirAll(path, 0o755); err != nil {
+			t.Error(err)
+		}
+		_ = json.NewEncoder(w).Encode(map[string]any{"Implements": []string{"VolumeDriver"}, "Mountpoint": path})
+	}))
+	return driver
+}
+
+// A volume's name can't lead through a link in another volume. The task would get whatever folder of the machine the link points to.
+func TestVolumeNameThroughLink(t *testing.T) {
+	t.Parallel()
+	machine, driver := t.TempDir(), serveFolders(t, t.TempDir())
+	if err := os.Mkdir(filepath.Join(machine, "private"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.Start(t, cluster.Site{Isolators: withDrivers("api", driver), Agent: "  docker_volume_chown = true"})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	f.Output(a, "link", "ln -s "+machine+" data/link", volume(driver, "web-a", "data", mesos.Volume_RW), cluster.User("nobody"))
+	f.Launch(cluster.Shell("thief", "touch data/planted", volume(driver, "web-a/link/private", "data", mesos.Volume_RW), cluster.User("nobody")))
+	last := f.AwaitStatus("thief", "comes to an end", func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) })
+	if cluster.Exists(filepath.Join(machine, "private/planted")) {
+		t.Error("the task has written to a folder that only root could enter")
+	}
+	if !strings.Contains(last.GetMessage(), "allow_slashes") {
+		t.Errorf("the task ends with %s: %s", last.GetState(), last.GetMessage())
 	}
 }
 

@@ -30,7 +30,8 @@ type Config struct {
 
 // Driver is a driver block.
 type Driver struct {
-	Options map[string]string `config:"options" doc:"Options for new volumes, which tasks can't change. {name} stands for the volume's name."`
+	Options      map[string]string `config:"options" doc:"Options for new volumes, which tasks can't change. {name} stands for the volume's name."`
+	AllowSlashes bool              `config:"allow_slashes" doc:"Let volume names contain slashes. If the driver takes them as paths, a task can use a link in its own volume to reach any folder of the machine."`
 }
 
 // Volumes mounts volumes. Its callers make sure that calls about the same volume don't overlap.
@@ -83,6 +84,10 @@ func New(_ context.Context, h sdk.Host, c Config) (*Volumes, error) {
 
 // Mount implements volume.Driver.
 func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Mounted, error) {
+	// Many drivers take the name as a path. Both they and the agent would follow, as root, a link that a task has left in another volume.
+	if strings.Contains(r.Name, "/") && !v.drivers[r.Driver].AllowSlashes {
+		return volume.Mounted{}, sdk.Errorf(sdk.InvalidArgument, "the volume's name contains a slash; choose another name, or have an operator set allow_slashes for the driver %q", r.Driver)
+	}
 	options, err := v.options(r)
 	if err != nil {
 		return volume.Mounted{}, err

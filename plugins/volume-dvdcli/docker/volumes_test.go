@@ -68,6 +68,20 @@ func TestOneMountForTheDriver(t *testing.T) {
 	}
 }
 
+// A driver gets a name with a slash only if the operator allows that.
+func TestSlashes(t *testing.T) {
+	t.Parallel()
+	const name = "server/share"
+	d, v := volumedriver.Start(t), newVolumes(t, "api", t.TempDir())
+	if _, err := v.Mount(t.Context(), ask(d.Name, name)); sdk.CodeOf(err) != sdk.InvalidArgument || d.Options(name) != nil {
+		t.Errorf("Mount: %v; the driver got the options %v", err, d.Options(name))
+	}
+	v.drivers = map[string]Driver{d.Name: {AllowSlashes: true}}
+	if _, err := v.Mount(t.Context(), ask(d.Name, name)); err != nil || len(d.Users(name)) != 1 {
+		t.Errorf("Mount with allow_slashes: %v; mounted by %v", err, d.Users(name))
+	}
+}
+
 // The plugin dies after the driver has mounted a volume, before it could write that down.
 func TestDeathInMount(t *testing.T) {
 	t.Parallel()
