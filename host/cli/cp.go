@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -40,7 +41,9 @@ func newCp(o *Options) *cobra.Command {
 				return err
 			}
 			if source != "" {
-				return box.Download(cmd.Context(), from, to)
+				return box.Download(cmd.Context(), from, to, func(link string) {
+					fmt.Fprintf(cmd.ErrOrStderr(), "mezzo: link %q not copied: it could lead out of the copy\n", link)
+				})
 			}
 			return box.Upload(cmd.Context(), from, to)
 		},

@@ -53,7 +53,8 @@ func packFile(archive *tar.Writer, file, name string, info fs.FileInfo) error {
 }
 
 // unpack reads a tar archive of one file or folder with the given name, and creates that at to. It doesn't trust the archive.
-func unpack(r io.Reader, name, to string) error {
+// It calls leftOut for each link that could lead out of the copy.
+func unpack(r io.Reader, name, to string, leftOut func(link string)) error {
 	archive := tar.NewReader(r)
 	first, err := archive.Next()
 	switch {
@@ -86,7 +87,9 @@ func unpack(r io.Reader, name, to string) error {
 		if err != nil {
 			return err
 		}
-		if err := unpackEntry(root, name, header, archive); err != nil {
+		if err := unpackEntry(root, name, header, archive); errors.Is(err, errLeadsOut) {
+			leftOut(path.Clean(header.Name))
+		} else if err != nil {
 			return err
 		}
 	}
@@ -103,13 +106,38 @@ func unpackEntry(root *os.Root, folder string, header *tar.Header, content io.Re
 		_ = root.Remove(name) // from an earlier copy
 		return unpackFile(root.OpenFile, name, header, content)
 	case tar.TypeSymlink:
-		_ = root.Remove(name)
-		return root.Symlink(header.Linkname, name)
+		return unpackLink(root, name, header.Linkname)
 	case tar.TypeLink:
+		if target, err := root.Readlink(inside(header.Linkname)); err == nil { // in another folder, it leads elsewhere
+			return unpackLink(root, name, target)
+		}
 		_ = root.Remove(name)
 		return root.Link(inside(header.Linkname), name)
 	}
 	return nil
+}
+
+var errLeadsOut = errors.New("the link could lead out of the copy")
+
+// unpackLink creates a symbolic link, unless it could lead out of root. Otherwise, a user who edits a copied file or sends it back would
+// change or give away a file of the task's choice.
+func unpackLink(root *os.Root, name, target string) error {
+	// A ".." after another link could go anywhere. Cleaning leaves them only at the beginning, where they climb the link's real folders.
+	target = filepath.Clean(target)
+	if path.IsAbs(filepath.ToSlash(target)) || filepath.VolumeName(target) != "" || !filepath.IsLocal(filepath.Join(filepath.Dir(name), target)) {
+		return errLeadsOut
+	}
+	for folder := filepath.Dir(name); folder != "."; folder = filepath.Dir(folder) {
+		info, err := root.Lstat(folder)
+		if err != nil {
+			return err
+		}
+		if !info.IsDir() {
+			return errLeadsOut
+		}
+	}
+	_ = root.Remove(name)
+	return root.Symlink(target, name)
 }
 
 func unpackFile(open func(string, int, fs.FileMode) (*os.File, error), name string, header *tar.Header, content io.Reader) error {

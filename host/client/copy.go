@@ -43,8 +43,8 @@ func (c *Container) Upload(ctx context.Context, from, to string) error {
 }
 
 // Download copies a file or folder out of the container. If to is a folder, the copy is made in it. Whatever the container sends,
-// nothing is written outside of the copy. The container needs tar.
-func (c *Container) Download(ctx context.Context, from, to string) error {
+// nothing is written outside of the copy. Links that could lead out of it are passed to leftOut instead. The container needs tar.
+func (c *Container) Download(ctx context.Context, from, to string, leftOut func(link string)) error {
 	folder, name := path.Split(path.Clean(from))
 	if name == "" || name == ".." || path.Base(from) == "." {
 		folder, name = from, "."
@@ -60,7 +60,7 @@ func (c *Container) Download(ctx context.Context, from, to string) error {
 	go func() {
 		w.CloseWithError(c.Run(ctx, nil, w, "tar", "-c", "-f", "-", "-C", cmp.Or(folder, "."), "./"+name))
 	}()
-	if err := unpack(r, name, to); err != nil {
+	if err := unpack(r, name, to, leftOut); err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, r) // tar's failure comes after the end of the archive

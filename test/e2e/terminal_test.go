@@ -138,6 +138,8 @@ func copiesFiles(t *testing.T, c *cluster.Cluster) {
 		mustSay(t, c.Mezzo("cp", task+":missing", to), 1, "No such file")
 		mustSay(t, c.Mezzo("cp", from, task+":missing/folder/"), 1, "No such file")
 	}
+	mustSay(t, c.Mezzo("exec", "plain", "--", "sh", "-c", "mkdir trap && ln -s /etc/passwd trap/site.conf"), 0)
+	mustSay(t, c.Mezzo("cp", "plain:trap", t.TempDir()), 0, `link "trap/site.conf" not copied`)
 	mustSay(t, c.Mezzo("cp", "plain:/etc/shadow", t.TempDir()), 1, "Permission denied")
 	mustSay(t, c.Mezzo("cp", "web:\x1b[2J", t.TempDir()), 1, `\x1b[2J`) // the task's tar repeats the name
 	mustSay(t, c.Mezzo("cp", "a", "b"), 2, "TASK:PATH")
