@@ -86,6 +86,16 @@ deny contains sprintf("your team may use only these roles and those below them: 
 	every role in roles { not within(name, role) }
 }
 
+# A framework keeps its roles while it's subscribed. If data.json gives one to another team, the framework must not reach that team's
+# volumes and secrets.
+deny contains "your team no longer has this role; subscribe with one that data.json lists for it" if {
+	input.action == "run_task"
+	input.subject.authenticated
+	not listed_admin
+	role := input.object.role
+	not own_role(role)
+}
+
 # A team's framework may also register without a role. It gets no offers until it asks for a role.
 allow if {
 	input.action == "register_framework"
@@ -132,8 +142,7 @@ deny contains "teams may run commands in their tasks only as their own users, an
 # Teams may reserve resources for their own roles if data.json lets them. They may always give back what they have reserved.
 allow if {
 	input.action == "reserve_resources"
-	some role in data.teams[input.subject.principal].roles
-	within(input.object.role, role)
+	own_role(input.object.role)
 }
 
 allow if {
@@ -141,16 +150,18 @@ allow if {
 	input.object.principal == input.subject.principal
 }
 
-# Teams may create volumes and disks on what is reserved for their roles. Only its creator may resize or destroy a volume.
+# Teams may create volumes and disks on what is reserved for their roles. Only its creator may resize or destroy a volume, and
+# only while it has the volume's role. The role * means unreserved: a disk there would outlive its framework and count toward no quota.
 allow if {
 	input.action in {"create_volume", "create_mount_disk", "create_block_disk", "destroy_mount_disk", "destroy_block_disk"}
-	some role in data.teams[input.subject.principal].roles
-	within(input.object.role, role)
+	input.object.role != "*"
+	own_role(input.object.role)
 }
 
 allow if {
 	input.action in {"resize_volume", "destroy_volume"}
 	input.object.volume_principal == input.subject.principal
+	own_role(input.object.role)
 }
 
 allow if {
@@ -354,6 +365,11 @@ users contains user if {
 users contains input.subject.claims.executor_user if {
 	listed_admin
 	unprivileged_executor
+}
+
+own_role(name) if {
+	some role in data.teams[input.subject.principal].roles
+	within(name, role)
 }
 
 within(name, role) if name == role

@@ -243,6 +243,24 @@ test_teams_have_their_own_volumes if {
 	not allowed(web, "resize_volume", {"name": "disk", "role": "eng/web", "volume_principal": "batch"})
 }
 
+test_teams_lose_the_roles_that_are_taken_away if {
+	task := {"user": "web", "framework": {"principal": "web"}}
+	allowed(web, "run_task", object.union(task, {"role": "eng/web/blue"}))
+	not allowed(web, "run_task", object.union(task, {"role": "eng/website"}))
+	allowed(executor_of(operator, "spark"), "run_task", {"user": "spark", "role": "batch", "framework": {"principal": "operator"}})
+	every action in ["destroy_volume", "resize_volume"] {
+		not allowed(web, action, {"name": "disk", "role": "batch", "volume_principal": "web"})
+	}
+}
+
+test_teams_leave_unreserved_disks_alone if {
+	every action in ["create_mount_disk", "create_block_disk", "destroy_mount_disk", "destroy_block_disk"] {
+		allowed(web, action, {"name": "disk", "role": "eng/web"})
+		not authz.allow with input as {"subject": web, "action": action, "object": {"name": "disk", "role": "*"}}
+			with data.teams as {"web": {"roles": ["*"]}}
+	}
+}
+
 test_only_some_teams_may_shrink_volumes if {
 	research := {"principal": "research", "authenticated": true}
 	volume := {"name": "disk", "role": "research", "volume_principal": "research"}

@@ -1,0 +1,71 @@
+//go:build linux
+
+package hostile
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// inRole is like as, with another role.
+func inRole(who cluster.Login, role string) cluster.Option {
+	return func(f *cluster.Framework) {
+		as(who)(f)
+		f.Info.Role = &role
+		cluster.Capable(mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT)(f)
+	}
+}
+
+// A framework's roles are checked when it subscribes, and it can stay subscribed for months. If the operator gives one of them to another
+// team in the meantime, the first team must lose the role's volumes.
+func TestRoleGivenToAnotherTeam(t *testing.T) {
+	c := configure(t, cluster.Site{Allocator: `config { allocation_interval = "20ms" }`})
+	give := func(shops, mallorys string) {
+		cluster.Write(t, c.Site.Policies, "data.json", fmt.Sprintf(`{"admins": ["operator"], "teams": {
+			"shop": {"roles": [%q], "users": ["nobody"]}, "mallory": {"roles": [%q], "users": ["nobody"], "reserve": true}}}`, shops, mallorys))
+	}
+	give("shop", "db")
+	c.Start()
+	space := cluster.Disk(10, "db")
+	space.Reservations[0].Principal = &mallory.Principal
+	orders := cluster.Volume("orders", space)
+	orders.Disk.Persistence.Principal = &mallory.Principal
+	former := cluster.Subscribe(t, c, inRole(mallory, "db"))
+	former.MustOperate(former.OfferWith(), cluster.Reserve(space), cluster.Create(orders))
+	former.StepAside()
+
+	give("db", "mallory")
+	for _, address := range []string{c.Address, c.Agents[0].Address} {
+		if r := cluster.Ask(t, http.MethodPost, address, "/plugins/reload?kind=authorizer&name=opa", "", nil, c.Site.Operator.Header()...); r.Status != http.StatusOK {
+			t.Fatalf("reload: %d %s", r.Status, r.Body)
+		}
+	}
+	owner := cluster.Subscribe(t, c, inRole(shop, "db"))
+	owner.Operate(owner.OfferWith(orders), cluster.Launch(cluster.Shell("write", "echo private >orders/file", cluster.Using(orders))))
+	owner.End("write", "STARTING RUNNING FINISHED")
+	owner.Teardown()
+
+	former.StepBack()
+	former.Operate(former.OfferWith(orders), cluster.Launch(cluster.Shell("read", "grep private orders/file", cluster.Using(orders))))
+	last := former.AwaitStatus("read", "ends", func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) })
+	if last.GetReason() != mesos.TaskStatus_REASON_TASK_UNAUTHORIZED || !strings.Contains(last.GetMessage(), "no longer has this role") {
+		t.Errorf("the former team's task ends with %s: %s", last.GetState(), last.GetMessage())
+	}
+	destroy, err := proto.Marshal(&operator.Call{Type: operator.Call_DESTROY_VOLUMES.Enum(), DestroyVolumes: &operator.Call_DestroyVolumes{
+		AgentId: last.GetAgentId(), Volumes: []*mesos.Resource{orders},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := cluster.Ask(t, http.MethodPost, c.Address, "/api/v1", cluster.Protobuf.Media, destroy, mallory.Header()...); r.Status != http.StatusForbidden {
+		t.Errorf("the former team's DESTROY_VOLUMES gets %d %s", r.Status, r.Body)
+	}
+}
