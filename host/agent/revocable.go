@@ -19,6 +19,10 @@ type Estimated struct {
 
 func (Estimated) event() {}
 
+// maxEstimated limits the resources in an EstimateRequest, in bytes. Each container repeats the reservations and volumes that it uses, so
+// tenants could otherwise make the request too long to send, and nobody would be preempted.
+const maxEstimated = 2 << 20
+
 // EstimateRequest describes the agent and its running containers, without their usage. It includes those that are being killed,
 // because a grace period can be long.
 func (s *State) EstimateRequest() oversubscription.EstimateRequest {
@@ -38,7 +42,24 @@ func (s *State) EstimateRequest() oversubscription.EstimateRequest {
 		}
 		r.Containers = append(r.Containers, c)
 	}
+	for i := range r.Containers {
+		if c := &r.Containers[i]; c.Resources.Size() > maxEstimated/len(r.Containers) {
+			c.Resources = amountsOf(c.Resources)
+		}
+	}
 	return r
+}
+
+// amountsOf returns only how much there is of each scalar resource, and how much of that is revocable.
+func amountsOf(r resource.Resources) resource.Resources {
+	var all []resource.Resource
+	for x := range r.All() {
+		if x.Kind == resource.KindScalar {
+			all = append(all, resource.Resource{Name: x.Name, Scalar: x.Scalar, Revocable: x.Revocable})
+		}
+	}
+	amounts, _ := resource.New(all...) // they are valid, and their sums have fitted before
+	return amounts
 }
 
 // estimated changes the total first, so that the master doesn't offer again what the preempted containers leave.
