@@ -90,7 +90,7 @@ func TestMessagesKeepTheirOrderBehindHooks(t *testing.T) {
 		h := newStuckHook()
 		h.update("web", "first", nil)
 		h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_ExecutorExited{ExecutorExited: &linkv1.ExecutorExited{FrameworkId: "web", ExecutorId: "exited"}}})
-		h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{}}})
+		h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_Unregister{Unregister: &linkv1.Unregister{}}})
 		h.update("shop", "last", nil)
 		if sent := h.executors(); len(sent) > 0 {
 			t.Errorf("sent %q too early", sent)
@@ -99,6 +99,21 @@ func TestMessagesKeepTheirOrderBehindHooks(t *testing.T) {
 		if sent := h.executors(); !slices.Equal(sent, []string{"first", "exited", "", "last"}) {
 			t.Errorf("sent %q", sent)
 		}
+	})
+}
+
+// The updates before a registration are for a connection that has ended.
+func TestRegistrationDoesntWaitForHooks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newStuckHook()
+		h.update("mallory", "m", nil)
+		h.post(&linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{}}})
+		h.update("shop", "s", nil)
+		if sent := h.executors(); !slices.Equal(sent, []string{"", "s"}) {
+			t.Errorf("sent %q, want the registration and the other tenant's update", sent)
+		}
+		h.flush()
 	})
 }
 
