@@ -47,7 +47,10 @@ const (
 	ancestorOverhead  = 1024
 	// Constraints are kept in decoded form, and regular expressions are compiled.
 	constraintOverhead = 512
-	regexOverhead      = 16 << 10
+	regexOverhead      = 32 << 10
+	// textWeight is for each byte of constraints and minimums. The allocator has its own copy, and needs room for the principal's filters and
+	// for garbage, too. For the same reason, regexOverhead is about twice what an expression can take.
+	textWeight = 4
 	// taskOverhead includes the task's indexes and usualResources.
 	taskOverhead   = 856
 	usualResources = 768
@@ -219,7 +222,7 @@ func (m *Master) checkLimit(principal string, more, limit int) error {
 
 // sizeOf estimates the memory that a framework takes, without its tasks.
 func sizeOf(info *mesos.FrameworkInfo, constraints *scheduler.OfferConstraints) int {
-	size := frameworkOverhead*max(1, len(info.GetRoles())) + proto.Size(info) + proto.Size(constraints) + minimumsSize(info)
+	size := frameworkOverhead*max(1, len(info.GetRoles())) + proto.Size(info) + textWeight*proto.Size(constraints) + minimumsSize(info)
 	for _, role := range append([]string{info.GetRole()}, info.GetRoles()...) { //nolint:staticcheck // old frameworks use it
 		size += ancestorOverhead * strings.Count(role, "/")
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -26,17 +28,18 @@ type allocatorParts struct {
 // maxMinimums limits how many minimums a framework's offer_filters can have, for all roles together.
 const maxMinimums = 2 * MaxRoles
 
-// minimumsSize estimates the memory that the result of minAllocatableOf takes, here or in the allocator.
+// minimumsSize estimates the memory that the result of minAllocatableOf takes, here or in the allocator. See textWeight.
 func minimumsSize(info *mesos.FrameworkInfo) int {
 	const overhead = 128
-	parts := 0
+	parts, text := 0, 0
 	for _, filters := range info.GetOfferFilters() {
 		parts++
+		text += proto.Size(filters)
 		for _, q := range filters.GetMinAllocatableResources().GetQuantities() {
 			parts += 1 + len(q.GetQuantities())
 		}
 	}
-	return overhead * parts
+	return overhead*parts + textWeight*text
 }
 
 // minAllocatableOf reads FrameworkInfo.offer_filters: the smallest resources worth offering, by role.

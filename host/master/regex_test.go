@@ -27,7 +27,7 @@ func TestSlowExpressions(t *testing.T) {
 	}
 }
 
-// No expression that is accepted takes more memory than its principal is charged for.
+// No expression that is accepted takes more than half of the memory that its principal is charged for.
 func TestLargeExpressions(t *testing.T) { //nolint:paralleltest // it measures the heap
 	heap := func() int {
 		var m runtime.MemStats
@@ -48,7 +48,7 @@ func TestLargeExpressions(t *testing.T) { //nolint:paralleltest // it measures t
 			all[i], _ = allocator.NewConstraint(allocator.SelectHostname, "", allocator.TextMatches, text)
 			all[i].Match(&allocator.Agent{}) // compiles it
 		}
-		if each := (heap() - before) / len(all); each > regexOverhead {
+		if each := (heap() - before) / len(all); each > regexOverhead/2 {
 			t.Errorf("%.40s takes %d bytes", text, each)
 		}
 		runtime.KeepAlive(all)

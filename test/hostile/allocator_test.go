@@ -21,10 +21,10 @@ func TestMemoryOfAllocator(t *testing.T) {
 	pid := plugins[slices.IndexFunc(plugins, func(p leak.Process) bool { return strings.Contains(p.Command, "/allocator-") })].PID
 	before := peakMemory(t, pid)
 	var all []*cluster.Framework
-	for range 150 { // nearly all that the principal's memory allows
+	for range 56 { // nearly all that the principal's memory allows
 		all = append(all, cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf)))
 	}
-	for _, f := range slices.Repeat(all, 4) {
+	for _, f := range slices.Repeat(all, 10) {
 		f.Info.Id = f.ID
 		err := f.Send(&scheduler.Call{
 			Type:            scheduler.Call_UPDATE_FRAMEWORK.Enum(),
@@ -36,7 +36,7 @@ func TestMemoryOfAllocator(t *testing.T) {
 	}
 	grown := peakMemory(t, pid) - before
 	t.Logf("allocator +%d MB", grown)
-	if limit := maxMemory * 2 / 3; grown > limit { // the rest is for the principal's filters
+	if limit := maxMemory / 3; grown > limit { // the rest is for the principal's filters
 		t.Errorf("the allocator took %d MB more memory; the limit is %d MB", grown, limit)
 	}
 }

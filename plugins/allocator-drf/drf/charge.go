@@ -9,10 +9,10 @@ import (
 const (
 	// maxFilters is how many filters of a principal may last longer than an interval. Each takes over 100 bytes, besides
 	// its resources.
-	maxFilters = 250_000
+	maxFilters = 125_000
 	// maxRefused is how many bytes the resources of these filters may take. In large clusters, it's maxRefusedEach for each agent,
 	// which is enough for five ordinary filters that all differ.
-	maxRefused     = 32 << 20
+	maxRefused     = 16 << 20
 	maxRefusedEach = 4 << 10
 )
 

@@ -98,8 +98,8 @@ func TestFiltersLeaveRoomForConstraints(t *testing.T) { //nolint:paralleltest //
 		}
 	}
 	w.a.expire(w.now.Add(2 * time.Second))
-	if got := (heapSize() - before) >> 20; got > 72 {
-		t.Errorf("filters take %d MiB, want at most 72", got)
+	if got := (heapSize() - before) >> 20; got > 40 {
+		t.Errorf("filters take %d MiB, want at most 40", got)
 	}
 	runtime.KeepAlive(w)
 }
