@@ -35,3 +35,17 @@ func TestAnsible(t *testing.T) {
 		s.expect(s.on(number, "ps -e -o comm; find /usr /etc /var -name '*mezzo*'"), `(?m)mezzo|^sleep`, 0)
 	}
 }
+
+// An agent that was taken over gets only its own key, whatever it tells Ansible.
+func TestAnsibleDistrustsMachines(t *testing.T) {
+	s := newSite(t)
+	s.run(`mkdir ~/cluster ~/sent ~/packages; touch ~/packages/mezzo_1_any.deb ~/stolen
+		printf '%s\n' [mezzo_masters] master1 [mezzo_agents] agent1 [mezzo_agents:vars] ansible_host=10.0.0.4 ansible_connection=local \
+			ansible_become=false ansible_python_interpreter=$(command -v lying-python) ansible_remote_tmp=$HOME/sent \
+			mezzo_packages=$HOME/packages >~/cluster/hosts`)
+	const deploy = "ansible-playbook -i ~/cluster/hosts --limit agent1 deploy/ansible/deploy.yml"
+	s.expect(s.run("ANSIBLE_INJECT_FACT_VARS=true "+deploy+" || true"), "failed=1", 1)
+	s.run("ANSIBLE_INJECT_FACT_VARS=false " + deploy)
+	s.run(`grep -qF "$(sed -n 2p ~/cluster/secrets/tls/agent1/key.pem)" ~/stolen`)
+	s.expect(s.run(`grep -cF "$(sed -n 2p ~/cluster/secrets/tls/ca.key)" ~/stolen || true`), `^0\n`, 1)
+}

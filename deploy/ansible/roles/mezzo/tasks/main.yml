@@ -1,3 +1,12 @@
+# A machine can answer any task with facts of its choice. As variables, they would tell this role which of your files to copy there.
+- name: Check that machines can't set variables
+  ansible.builtin.assert:
+    that: not lookup('ansible.builtin.config', 'INJECT_FACTS_AS_VARS')
+    quiet: true
+    fail_msg: >-
+      Run `export ANSIBLE_INJECT_FACT_VARS=false`, or set inject_facts_as_vars = false in ansible.cfg.
+      Otherwise, a compromised machine can make Ansible send it the cluster's secrets.
+
 - name: Install the package
   ansible.builtin.import_tasks: install.yml
 
