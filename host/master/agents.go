@@ -112,10 +112,10 @@ func (m *Master) disconnect(a *Agent) {
 
 // loseUncheckpointed ends a task on a disconnected agent if its framework didn't ask for checkpointing. Like
 // Mesos, it sends TASK_LOST even to partition-aware frameworks. Tasks that have already ended and await an
-// acknowledgement aren't lost.
+// acknowledgement aren't lost. Nor are those of a framework that only an agent has described: that agent may have lied.
 func (m *Master) loseUncheckpointed(t *Task) {
 	f := m.frameworks.get(t.Framework)
-	if f == nil || f.Checkpoint {
+	if f == nil || f.Checkpoint || f.Recovered {
 		return
 	}
 	if !t.freed {

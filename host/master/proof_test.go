@@ -203,3 +203,27 @@ func TestEverythingInheritedCounts(t *testing.T) {
 		}
 	}
 }
+
+// The first agent that returns after a failover describes a framework. If it lies about checkpointing, other agents can still restart.
+func TestReportedFrameworkCannotEndOthersTasks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withSecret)
+	conn, real := r.agent("h1")
+	_, other := r.agent("h2")
+	stream, id := r.subscribe(framework("x", partitionAware))
+	info, lie := r.m.State().Framework(id).Info(), r.m.State().Framework(id).Info()
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", real, "cpus:1;mem:64")}, command("t", real, "cpus:1;mem:64")))
+	task := r.launched(conn, id)
+
+	r.failOver()
+	lie.Checkpoint = new(false)
+	r.say(r.connect("instance-h2"), registering(agentInfo(other, "h2"), nil, lie))
+	for range 2 {
+		conn = r.connect("instance-h1")
+		r.say(conn, registering(agentInfo(real, "h1"), []*linkv1.Task{task}, info))
+		r.step(AgentGone{Conn: conn})
+		if got := r.m.State().Task(id, "t"); got == nil || got.State != mesos.TaskState_TASK_RUNNING {
+			t.Fatalf("the task became %+v", got)
+		}
+	}
+}
