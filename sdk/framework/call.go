@@ -1,6 +1,7 @@
 package framework
 
 import (
+	"cmp"
 	"time"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -37,12 +38,13 @@ func (f *Framework) Kill(task, agent string) {
 }
 
 // Track asks for an update about a task until the master sends one. Call it for the tasks that an earlier scheduler has launched.
-// The agent's ID may be empty. Track does nothing with ExplicitReconciliation.
+// The agent's ID may be empty; if it isn't, updates from other agents are ignored. Track does nothing with ExplicitReconciliation.
 func (f *Framework) Track(task, agent string) {
 	if t := f.tracker; t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.doubt(key{id: task}, agentID(agent), 0).unreachable = false
+		x := t.doubt(key{id: task}, agentID(agent), 0)
+		x.unreachable, x.home = false, cmp.Or(agent, x.home)
 	}
 }
 

@@ -230,6 +230,9 @@ func (f *Framework) dispatch(ctx, life context.Context) {
 
 func (f *Framework) handle(e *scheduler.Event) {
 	h, status, operation := f.handlers, e.GetUpdate().GetStatus(), e.GetUpdateOperationStatus().GetStatus()
+	if status != nil && f.tracker != nil && f.tracker.foreign(status) {
+		return
+	}
 	news := f.tracker == nil || f.tracker.received(e)
 	switch {
 	case !news && (!f.config.ExplicitAcknowledgements || len(status.GetUuid())+len(operation.GetUuid().GetValue()) == 0):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -22,6 +23,30 @@ func TestOnlySoManyMessagesWait(t *testing.T) {
 		f.dispatch(t.Context(), ended)
 		if got[scheduler.Event_MESSAGE] != 16*round || got[scheduler.Event_FAILURE] != 100*round {
 			t.Errorf("round %d: the handler got %v", round, got)
+		}
+	}
+}
+
+// A new master passes on what any agent says about a task, until the task's own agent is back.
+func TestOnlyItsAgentSpeaksForTask(t *testing.T) {
+	t.Parallel()
+	for _, explicit := range []bool{false, true} {
+		f, heard := New(nil, Config{ExplicitAcknowledgements: explicit}), ""
+		f.handlers.Update = func(s *mesos.TaskStatus) { heard += s.GetTaskId().GetValue() + "@" + s.GetAgentId().GetValue() + " " }
+		launched := Task("launched", "true", 1, 32)
+		launched.AgentId = agentID("own")
+		f.Accept(nil, 0, Launch(launched))
+		f.Track("stored", "own")
+		f.Track("anywhere", "")
+		for _, task := range []string{"launched", "stored", "anywhere"} {
+			for _, agent := range []string{"liar", "own"} {
+				f.handle(&scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
+					TaskId: &mesos.TaskID{Value: &task}, AgentId: agentID(agent), State: mesos.TaskState_TASK_RUNNING.Enum(), Uuid: make([]byte, 16),
+				}}})
+			}
+		}
+		if want := "launched@own stored@own anywhere@liar anywhere@own "; heard != want {
+			t.Errorf("explicit acknowledgements %t: the handler heard %q, want %q", explicit, heard, want)
 		}
 	}
 }

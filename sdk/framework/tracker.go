@@ -36,6 +36,8 @@ type tracked struct {
 	kill  *scheduler.Call_Kill // nil unless it's being killed
 	due   time.Time            // when to ask about it, if it's in doubt
 	pause backoff.Backoff
+	// home is the agent that the framework has launched the task on, or empty if it hasn't said so. Updates never change it.
+	home string
 	// ending is set once the master has said that the task's last update is on its way.
 	ending bool
 	// unreachable is set if the framework has been told so.
@@ -87,7 +89,7 @@ func (t *tracker) send(call *scheduler.Call) {
 	}
 	for _, op := range call.GetAccept().GetOperations() {
 		for _, task := range tasksOf(op) {
-			t.track(key{id: task.GetTaskId().GetValue()}, task.GetAgentId())
+			t.track(key{id: task.GetTaskId().GetValue()}, task.GetAgentId()).home = task.GetAgentId().GetValue()
 		}
 		if op.GetId() != nil {
 			t.doubt(key{op.Id.GetValue(), true}, agent, firstQuestion)
@@ -116,6 +118,15 @@ func (t *tracker) launching(call *scheduler.Call) {
 			t.doubt(key{id: task.GetTaskId().GetValue()}, task.GetAgentId(), firstQuestion)
 		}
 	}
+}
+
+// foreign reports whether an update is from another agent than the task's. After a failover, the master can't know that until the task's
+// own agent is back.
+func (t *tracker) foreign(s *mesos.TaskStatus) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x, from := t.open[key{id: s.GetTaskId().GetValue()}], s.GetAgentId().GetValue()
+	return x != nil && x.home != "" && from != "" && from != x.home
 }
 
 // received notes an event, and reports whether it's news.
