@@ -123,3 +123,22 @@ func TestRunsAs(t *testing.T) {
 		t.Error("got RunsAs(65534) false or RunsAs(1) true, want the opposite")
 	}
 }
+
+// Daemons that don't run as root have their folders in /tmp, where another user can get there first and leave a link.
+func TestSharedFolderOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	shared, precious := testbinary.ShortDir(t), filepath.Join(t.TempDir(), "precious")
+	run := filepath.Join(shared, "run")
+	if err := errors.Join(os.WriteFile(precious, nil, 0o600), os.Symlink(filepath.Dir(precious), run), os.Chown(shared, 4243, 4243)); err != nil {
+		t.Fatal(err)
+	}
+	h := New(Options{RuntimeDir: run, UsersDir: shared})
+	err := h.Start(t.Context(), nil, Degraded)
+	h.Stop()
+	if err == nil || !strings.Contains(err.Error(), "belongs to user 4243") {
+		t.Errorf("Start returned %v", err)
+	}
+	if _, err := os.Stat(precious); err != nil {
+		t.Errorf("the host has emptied the folder that the link points to: %v", err)
+	}
+}

@@ -24,6 +24,12 @@ func (h *Host) claimRuntimeDir() error {
 	h.mu.Lock()
 	h.release = release
 	h.mu.Unlock()
+	// Check after the claim. Until then, another daemon can remove the shared folder, and anybody can create it again.
+	if shared := h.options.UsersDir; shared != "" {
+		if err := checkOwner(shared); err != nil {
+			return fmt.Errorf("claim the plugins' runtime folder: %w", err)
+		}
+	}
 	if err := emptyDir(dir); err != nil {
 		return fmt.Errorf("clear the plugins' runtime folder: %w", err)
 	}

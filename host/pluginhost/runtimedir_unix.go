@@ -47,6 +47,18 @@ func claimDir(dir string) (release func(), err error) {
 	}
 }
 
+// checkOwner returns an error unless a folder belongs to root or this process's user. Its owner can replace everything in it.
+func checkOwner(dir string) error {
+	var info unix.Stat_t
+	if err := unix.Lstat(dir, &info); err != nil {
+		return fmt.Errorf("find the owner of %s: %w", dir, err)
+	}
+	if owner := int(info.Uid); owner != 0 && owner != os.Geteuid() {
+		return fmt.Errorf("%s belongs to user %d, who could take over this daemon; remove it", dir, owner)
+	}
+	return nil
+}
+
 func same(f *os.File, dir string) bool {
 	held, err := f.Stat()
 	if err != nil {

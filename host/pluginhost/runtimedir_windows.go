@@ -36,3 +36,6 @@ func claimDir(dir string) (release func(), err error) {
 		_ = os.Remove(dir)
 	}, nil
 }
+
+// checkOwner does nothing: on Windows, the agent's folders are in its work_dir.
+func checkOwner(string) error { return nil }
