@@ -79,6 +79,18 @@ func TestWhatHappensToTheFiles(t *testing.T) {
 	}
 }
 
+// A task can rename any file in its sandbox, including one that it can't read.
+func TestFilesOfOthers(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{"chmod 600 stdout": "", "chmod 644 stdout": "text", "chmod 600 stdout; chown 65534 stdout": "text"} {
+		dir := t.TempDir()
+		shell(t, dir, "chown 65534:65534 .; printf text >stdout; "+line)
+		if p, err := (position{Stream: "stdout"}).read(dir, make([]byte, 64)); string(p.data) != want || err != nil {
+			t.Errorf("after %q: got %q, %v; want %q", line, p.data, err, want)
+		}
+	}
+}
+
 func TestNextAgentContinues(t *testing.T) {
 	t.Parallel()
 	sandbox, folder, log := t.TempDir(), t.TempDir(), slog.New(slog.DiscardHandler)

@@ -2,6 +2,7 @@ package logship
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 )
 
 // position says how far a stream has been sent.
@@ -113,7 +116,14 @@ func openSince(path string, last fileID) (files []file, err error) {
 	return files, nil
 }
 
-// open opens a file that a task may have replaced. It refuses links, which could lead to the files of others, and pipes.
+// Open opens a file of a stream, with the checks that Successor makes.
+func Open(path string) (*os.File, error) {
+	f, err := open(path)
+	return f.File, err
+}
+
+// open opens a file that a task may have replaced. It refuses links, which could lead to the files of others, pipes, and files that the task
+// can rename but not read.
 func open(path string) (file, error) {
 	f, err := openNoLink(path)
 	if err != nil {
@@ -122,6 +132,10 @@ func open(path string) (file, error) {
 	found, plain := describe(f)
 	if !plain {
 		return file{}, errors.Join(fs.ErrInvalid, f.Close())
+	}
+	sandbox, sandboxErr := os.Stat(filepath.Dir(path))
+	if info, err := f.Stat(); err != nil || sandboxErr != nil || !plainfile.OwnerMayRead(sandbox, info) {
+		return file{}, errors.Join(cmp.Or(err, sandboxErr, fs.ErrPermission), f.Close())
 	}
 	return found, nil
 }

@@ -5,6 +5,7 @@ package plainfile
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"syscall"
 )
@@ -28,4 +29,17 @@ func OpenOwn(path string, flags int) (*os.File, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+// OwnerMayRead reports whether the owner of a sandbox may read a file in it. The agent may be root, and somebody else's file may have been
+// moved or linked into the sandbox.
+func OwnerMayRead(sandbox, file fs.FileInfo) bool {
+	top, ok := sandbox.Sys().(*syscall.Stat_t)
+	st, ok2 := file.Sys().(*syscall.Stat_t)
+	if !ok || !ok2 {
+		return false
+	}
+	const group, others = 0o040, 0o004
+	mode := file.Mode().Perm()
+	return top.Uid == 0 || st.Uid == top.Uid || st.Gid == top.Gid && mode&group != 0 || mode&others != 0
 }

@@ -15,5 +15,3 @@ func (owners) describe(info fs.FileInfo) file {
 	}
 	return file{mode: kind | uint32(info.Mode().Perm()), nlink: 1}
 }
-
-func mayOwnerRead(_, _ fs.FileInfo) bool { return true }

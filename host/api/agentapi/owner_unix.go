@@ -42,16 +42,3 @@ func (o owners) name(kind string, id uint32) string {
 	o.names[kind+number] = name
 	return name
 }
-
-// mayOwnerRead reports whether the owner of a sandbox may read a file in it. The agent may be root, and somebody else's file may have been
-// moved or linked into the sandbox.
-func mayOwnerRead(sandbox, file fs.FileInfo) bool {
-	top, ok := sandbox.Sys().(*syscall.Stat_t)
-	st, ok2 := file.Sys().(*syscall.Stat_t)
-	if !ok || !ok2 {
-		return false
-	}
-	const group, others = 0o040, 0o004
-	mode := file.Mode().Perm()
-	return top.Uid == 0 || st.Uid == top.Uid || st.Gid == top.Gid && mode&group != 0 || mode&others != 0
-}

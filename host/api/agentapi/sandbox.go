@@ -149,7 +149,7 @@ func (e *Endpoints) open(ctx context.Context, who access.Principal, p string) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	if top, err := root.Stat("."); err != nil || !mayOwnerRead(top, info) {
+	if top, err := root.Stat("."); err != nil || !plainfile.OwnerMayRead(top, info) {
 		_ = f.Close()
 		return nil, nil, errNoFile
 	}

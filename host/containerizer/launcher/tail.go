@@ -37,7 +37,7 @@ func (l *Launcher) openTail(c *container, name string, replay bool) (*tail, erro
 	}
 	t := &tail{c: c, path: filepath.Join(sandbox, name)}
 	var err error
-	if t.file, err = openRegular(t.path, os.O_RDONLY); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if t.file, err = logship.Open(t.path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("open the container's output: %w", err)
 	}
 	if replay {

@@ -107,6 +107,29 @@ func TestAttach(t *testing.T) {
 	}
 }
 
+// A task can rename any file in its sandbox, including one that it can't read.
+func TestAttachToFileOfRoot(t *testing.T) {
+	t.Parallel()
+	r := withNames(t)
+	s := r.shell("task", "read x; mv secret stderr; echo ready; read x")
+	s.User, s.Stdin = "nobody", true
+	r.launch(s)
+	if err := os.WriteFile(filepath.Join(s.Sandbox, "secret"), []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	in, early := r.input("task"), r.output("task", false)
+	io.WriteString(in, "\n")
+	r.awaitOutput("task", "ready")
+	if _, err := r.c.Output(t.Context(), "task", false); !errors.Is(err, os.ErrPermission) {
+		t.Errorf("attach: %v", err)
+	}
+	io.WriteString(in, "\n")
+	r.end("task")
+	if got, _ := io.ReadAll(early.Stderr); len(got) > 0 {
+		t.Errorf("a client that was already attached gets %q", got)
+	}
+}
+
 func TestSessionLosesNothing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
