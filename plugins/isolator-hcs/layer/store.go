@@ -7,6 +7,7 @@
 package layer
 
 import (
+	"archive/tar"
 	"bufio"
 	"context"
 	"crypto/sha256"
@@ -14,7 +15,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -129,8 +132,29 @@ func (s Store) extract(ctx context.Context, archive, folder string, below []stri
 		return err
 	}
 	defer f.Close()
+	if err := checkLinks(io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		return err
+	}
 	_, err = ociwclayer.ImportLayerFromTar(ctx, bufio.NewReaderSize(f, 1<<20), folder, below)
 	return err
+}
+
+// checkLinks refuses links that aren't among the files of the container or of its virtual machine. hcsshim and Windows write their own files
+// next to those, such as bcd.bak, and would follow a link to any file of the machine. A hard link can be another name for a symbolic one.
+func checkLinks(archive io.Reader) error {
+	for entries := tar.NewReader(archive); ; {
+		h, err := entries.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		name := filepath.Clean(h.Name) // as hcsshim does
+		inside := strings.HasPrefix(name, `Files\`) || strings.HasPrefix(name, `UtilityVM\Files\`)
+		if !inside && (h.Typeflag == tar.TypeSymlink || h.Typeflag == tar.TypeLink) {
+			return fmt.Errorf("%.200q is a link outside of the container's files", h.Name)
+		}
+	}
 }
 
 func (s Store) temporary() string { return filepath.Join(s.Dir, "tmp") }

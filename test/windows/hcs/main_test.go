@@ -83,14 +83,18 @@ var build = int(windows.RtlGetVersion().BuildNumber)
 
 func version(build int) string { return fmt.Sprintf("10.0.%d.2700", build) }
 
-// archive returns a layer. Each entry is a folder, or a file with = and its content.
+// archive returns a layer. Each entry is a folder, a file with = and its content, a symbolic link with ->, or a hard link with =>.
 func archive(entries ...string) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, e := range entries {
 		name, content, isFile := strings.Cut(e, "=")
 		h := &tar.Header{Name: name, Typeflag: tar.TypeDir, ModTime: time.Unix(1e9, 0)}
-		if isFile {
+		if from, to, ok := strings.Cut(e, "->"); ok {
+			h.Name, h.Typeflag, h.Linkname = from, tar.TypeSymlink, to
+		} else if to, ok := strings.CutPrefix(content, ">"); ok {
+			h.Typeflag, h.Linkname, content = tar.TypeLink, to, ""
+		} else if isFile {
 			h.Typeflag, h.Size = tar.TypeReg, int64(len(content))
 		}
 		_ = w.WriteHeader(h) // into memory

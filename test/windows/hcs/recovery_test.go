@@ -5,6 +5,7 @@ package hcs
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -51,6 +52,30 @@ func TestFailures(t *testing.T) {
 
 	r.image = r.store(version(build), archive("Files", "Files/../../escaped=1", `C:/escaped=1`))
 	r.script("hostile", "rem").refused("unpack layer 1 of 1")
+}
+
+// hcsshim and Windows write their own files next to those of a layer, and would follow a link there.
+func TestLinksInLayers(t *testing.T) {
+	t.Parallel()
+	r := start(t, `{}`)
+	victim := cluster.Write(t, r.dir, "victim", "safe")
+	for n, links := range [][]string{
+		{"bcd.bak->" + victim},
+		{`Files\..\bcd.bak->` + victim},
+		{"Files/link->" + victim, "bcd.bak=>Files/link"},
+		{"Hives->" + r.dir},
+		{"UtilityVM/SystemTemplate.vhdx->" + victim},
+	} {
+		r.image = r.store(version(build), archive(slices.Concat([]string{"Files", "UtilityVM"}, links, []string{
+			"UtilityVM/Files", "UtilityVM/Files/EFI", "UtilityVM/Files/EFI/Microsoft", "UtilityVM/Files/EFI/Microsoft/Boot",
+			"UtilityVM/Files/EFI/Microsoft/Boot/BCD=changed",
+		})...))
+		r.script(fmt.Sprint("hostile", n), "rem").refused("is a link outside of the container's files")
+		expect(t, "the machine's file", read(victim), "safe")
+	}
+	r.image = r.store(version(build), archive("Files", "Files/Windows", fmt.Sprint("Files/Windows/build=", build), `Files/link->C:\Users`,
+		"UtilityVM", "UtilityVM/Files", `UtilityVM/Files/link->C:\Users`))
+	r.script("honest", "rem").finish(0)
 }
 
 // A container outlives the plugin with its output and exit code. It ends with its holder, and if the agent doesn't know it.
