@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package mount looks at mounts whose file systems may hang or be dead.
+// Package mount helps volume plugins: it fills in options, and looks at mounts whose file systems may hang or be dead.
 package mount
 
 import (

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/mount"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
@@ -145,12 +146,10 @@ func (d *driver) context(name string, task map[string]string) (map[string]string
 		if _, set := task[key]; set {
 			return nil, sdk.Errorf(sdk.InvalidArgument, "tasks can't set %q for volumes of the CSI driver %q, because the plugin's configuration does", key, d.name)
 		}
-		if strings.Contains(value, "{name}") {
-			if err := volume.CheckName(name); err != nil { // such as a path through a link in another volume
-				return nil, sdk.Errorf(sdk.InvalidArgument, "%w", err)
-			}
+		var err error
+		if all[key], err = mount.WithName(value, name); err != nil {
+			return nil, err
 		}
-		all[key] = strings.ReplaceAll(value, "{name}", name)
 	}
 	return all, nil
 }

@@ -163,6 +163,9 @@ func TestNameInContext(t *testing.T) {
 	if got, err := v.drivers[csidriver.Name].context("web-logs", nil); err != nil || got["subdir"] != "teams/web-logs" {
 		t.Errorf("the driver gets %v, %v", got, err)
 	}
+	if _, err := v.drivers[csidriver.Name].context("web,subdir=payroll", nil); sdk.CodeOf(err) != sdk.InvalidArgument {
+		t.Errorf("an ID with a comma: %v", err)
+	}
 	if _, err := v.Mount(t.Context(), ask); sdk.CodeOf(err) != sdk.InvalidArgument {
 		t.Errorf("an ID with a slash: %v", err)
 	}

@@ -85,8 +85,8 @@ func New(_ context.Context, h sdk.Host, c Config) (*Volumes, error) {
 // Mount implements volume.Driver.
 func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Mounted, error) {
 	// Many drivers take the name as a path. Both they and the agent would follow, as root, a link that a task has left in another volume.
-	if strings.Contains(r.Name, "/") && !v.drivers[r.Driver].AllowSlashes {
-		return volume.Mounted{}, sdk.Errorf(sdk.InvalidArgument, "the volume's name contains a slash; choose another name, or have an operator set allow_slashes for the driver %q", r.Driver)
+	if strings.ContainsAny(r.Name, `/\`) && !v.drivers[r.Driver].AllowSlashes {
+		return volume.Mounted{}, sdk.Errorf(sdk.InvalidArgument, "the volume's name contains a slash or a backslash; choose another name, or have an operator set allow_slashes for the driver %q", r.Driver)
 	}
 	options, err := v.options(r)
 	if err != nil {
@@ -119,12 +119,10 @@ func (v *Volumes) options(r volume.MountRequest) (map[string]string, error) {
 		if _, set := r.Options[key]; set {
 			return nil, sdk.Errorf(sdk.InvalidArgument, "tasks can't set the option %q of the driver %q, because the plugin's configuration does", key, r.Driver)
 		}
-		if strings.Contains(value, "{name}") {
-			if err := volume.CheckName(r.Name); err != nil { // such as ../other
-				return nil, sdk.Errorf(sdk.InvalidArgument, "%w", err)
-			}
+		var err error
+		if options[key], err = mount.WithName(value, r.Name); err != nil {
+			return nil, err
 		}
-		options[key] = strings.ReplaceAll(value, "{name}", r.Name)
 	}
 	return options, nil
 }

@@ -76,6 +76,9 @@ func TestSlashes(t *testing.T) {
 	if _, err := v.Mount(t.Context(), ask(d.Name, name)); sdk.CodeOf(err) != sdk.InvalidArgument || d.Options(name) != nil {
 		t.Errorf("Mount: %v; the driver got the options %v", err, d.Options(name))
 	}
+	if _, err := v.Mount(t.Context(), ask(d.Name, `web\..\payroll`)); sdk.CodeOf(err) != sdk.InvalidArgument {
+		t.Errorf("Mount with backslashes: %v", err)
+	}
 	v.drivers = map[string]Driver{d.Name: {AllowSlashes: true}}
 	if _, err := v.Mount(t.Context(), ask(d.Name, name)); err != nil || len(d.Users(name)) != 1 {
 		t.Errorf("Mount with allow_slashes: %v; mounted by %v", err, d.Users(name))
@@ -197,11 +200,15 @@ func TestOperatorsOptions(t *testing.T) {
 	if got := d.Options("reports"); got["remote"] != "data:reports" || got["size"] != "big" {
 		t.Errorf("the driver gets the options %v", got)
 	}
-	r := ask(d.Name, "../payroll")
-	if _, err := v.Mount(t.Context(), r); sdk.CodeOf(err) != sdk.InvalidArgument {
-		t.Errorf("a name with a path gives %v", err)
+	v.drivers[d.Name] = Driver{Options: v.drivers[d.Name].Options, AllowSlashes: true}
+	for _, name := range []string{"../payroll", "..", "web,remote='payroll:'", "web -o x", "web$(id)", "-o"} {
+		r := ask(d.Name, name)
+		r.Volume = rand.Text()
+		if _, err := v.Mount(t.Context(), r); sdk.CodeOf(err) != sdk.InvalidArgument {
+			t.Errorf("the name %q gives %v", name, err)
+		}
 	}
-	r = ask(d.Name, "reports")
+	r := ask(d.Name, "reports")
 	r.Options["remote"] = "data:payroll"
 	if _, err := v.Mount(t.Context(), r); sdk.CodeOf(err) != sdk.InvalidArgument || !strings.Contains(err.Error(), `"remote"`) {
 		t.Errorf("an option that the operator has set gives %v", err)
