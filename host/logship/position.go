@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -131,11 +130,11 @@ func open(path string) (file, error) {
 	}
 	found, plain := describe(f)
 	if !plain {
-		return file{}, errors.Join(fs.ErrInvalid, f.Close())
+		return file{}, errors.Join(plainfile.ErrNotRegular, f.Close())
 	}
 	sandbox, sandboxErr := os.Stat(filepath.Dir(path))
 	if info, err := f.Stat(); err != nil || sandboxErr != nil || !plainfile.OwnerMayRead(sandbox, info) {
-		return file{}, errors.Join(cmp.Or(err, sandboxErr, fs.ErrPermission), f.Close())
+		return file{}, errors.Join(cmp.Or(err, sandboxErr, plainfile.ErrNotOwn), f.Close())
 	}
 	return found, nil
 }

@@ -9,3 +9,6 @@ import "errors"
 
 // ErrNotRegular means that the path is a pipe, a device or another special file.
 var ErrNotRegular = errors.New("it is not a regular file")
+
+// ErrNotOwn is for files that fail OwnerMayRead.
+var ErrNotOwn = errors.New("the sandbox's owner may not read it")

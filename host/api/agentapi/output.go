@@ -82,8 +82,8 @@ func attachError(name string, err error) error {
 		return endpoint.Errorf(http.StatusConflict, "Another client is attached to container %s", name)
 	case errors.Is(err, containerizer.ErrNoInput):
 		return endpoint.BadRequest("Container %s takes no input: it has no terminal", name)
-	case errors.Is(err, plainfile.ErrNotRegular):
-		return endpoint.Errorf(http.StatusConflict, "Container %s has replaced its stdout or stderr with a link or another special file", name)
+	case errors.Is(err, plainfile.ErrNotRegular), errors.Is(err, plainfile.ErrNotOwn):
+		return endpoint.Errorf(http.StatusConflict, "Container %s has replaced its stdout or stderr with a link, a special file, or a file that it may not read", name)
 	}
 	return err
 }

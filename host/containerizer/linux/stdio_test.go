@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 )
 
 func (r *rig) input(id string) containerizer.Input {
@@ -120,7 +121,7 @@ func TestAttachToFileOfRoot(t *testing.T) {
 	in, early := r.input("task"), r.output("task", false)
 	io.WriteString(in, "\n")
 	r.awaitOutput("task", "ready")
-	if _, err := r.c.Output(t.Context(), "task", false); !errors.Is(err, os.ErrPermission) {
+	if _, err := r.c.Output(t.Context(), "task", false); !errors.Is(err, plainfile.ErrNotOwn) {
 		t.Errorf("attach: %v", err)
 	}
 	io.WriteString(in, "\n")
