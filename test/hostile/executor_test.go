@@ -25,6 +25,7 @@ import (
 
 // An executor gives a tenant nothing that policies deny to its tasks, and its floods don't harm others.
 func TestExecutors(t *testing.T) {
+	t.Parallel() // it mostly waits
 	c := configure(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
 	c.Agents[0].OpenFiles = agentFiles
 	c.Start()

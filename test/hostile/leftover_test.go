@@ -33,6 +33,7 @@ func trace(pid, _ string) error {
 
 // One task of a group keeps another task's process alive. The other task's memory isn't offered while the process holds it.
 func TestTracedLeftover(t *testing.T) {
+	t.Parallel() // it mostly waits
 	if scope, _ := os.ReadFile("/proc/sys/kernel/yama/ptrace_scope"); len(scope) > 0 && scope[0] != '0' {
 		t.Fatal("this test needs tasks that can trace each other: run sysctl kernel.yama.ptrace_scope=0")
 	}

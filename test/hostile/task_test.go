@@ -53,6 +53,7 @@ grep -q 'agent started' log || echo harm: the agent did not even try
 tail -n 3 log`
 
 func TestTasks(t *testing.T) {
+	t.Parallel() // it mostly waits
 	c := start(t, cluster.Site{Authorizer: "user = \"dynamic\"\n  tls = \"off\""})
 	b := newBystander(t, c)
 	f := cluster.Subscribe(t, c, as(mallory))
