@@ -3,7 +3,18 @@
 # User data for an EC2 instance with Debian that becomes an agent. docs/deployment.md shows how to fill in the variables.
 bootcmd:
   # The metadata service has this file and the instance's AWS credentials. Only root can reach it.
-  - ip rule add to 169.254.169.254 uidrange 1-4294967294 prohibit
+  # A routing rule isn't enough: the kernel ignores it if a user chooses the network interface.
+  - |
+    command -v nft >/dev/null || { apt-get update && apt-get install -y nftables; }
+    nft -f - <<END
+    table ip mezzo_metadata {
+      chain output {
+        type filter hook output priority filter;
+        ip daddr 169.254.169.254 meta skuid 0 accept
+        ip daddr 169.254.169.254 tcp flags & syn == syn reject
+      }
+    }
+    END
 
 write_files:
   - path: /etc/mezzo/agent.hcl
@@ -40,6 +51,7 @@ write_files:
 runcmd:
   - |
     set -e
+    nft list table ip mezzo_metadata # without these rules, tasks could get the secrets
     download=$(mktemp -d)
     trap 'rm -r "$download"' EXIT
     curl -fsSL --retry 5 -o "$download/secrets.tar" '${SECRETS_URL}'
