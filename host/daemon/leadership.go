@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"runtime"
 	"runtime/metrics"
 	"time"
@@ -24,10 +23,6 @@ func RegistryOptions(c *config.Master, log *slog.Logger) (o raftstore.Options, e
 	}
 	if c.RaftKeyFile == "" {
 		return o, nil
-	}
-	// On Windows, the file mode doesn't say who can read the file.
-	if info, err := os.Stat(c.RaftKeyFile); err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o007 != 0 {
-		return o, fmt.Errorf("all users of this machine can read raft_key_file, and take over the cluster with it: run chmod 600 %s", c.RaftKeyFile)
 	}
 	o.Key, err = peer.ReadKey(c.RaftKeyFile)
 	return o, err

@@ -11,13 +11,29 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
+	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // minKey is the least number of characters in a secret.
 const minKey = 32
+
+// Read returns the secrets in a file, one on each line. It refuses a file that is open to all users.
+func Read(path string) ([]string, error) {
+	// On Windows, the file mode doesn't say who can read the file.
+	if info, err := os.Stat(path); err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o007 != 0 {
+		return nil, fmt.Errorf("all users of this machine can read raft_key_file, and take over the cluster with it: run chmod 600 %s", path)
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read raft_key_file: %w", err)
+	}
+	return strings.Fields(string(data)), nil
+}
 
 // TLS returns the settings for both ends. It derives a certificate from the first secret, and accepts those of all secrets, if they
 // were derived for the same purpose. Errors name the peer that was expected.

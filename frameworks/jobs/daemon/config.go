@@ -139,11 +139,11 @@ func (c *Config) StoreOptions(log *slog.Logger) (store.Options, error) {
 	if c.RaftKeyFile == "" {
 		return o, nil
 	}
-	keys, err := os.ReadFile(c.RaftKeyFile)
-	if err == nil {
-		o.TLS, err = sharedkey.TLS("mezzo jobs v1", "a job scheduler", strings.Fields(string(keys)))
-	}
+	keys, err := sharedkey.Read(c.RaftKeyFile)
 	if err != nil {
+		return o, err
+	}
+	if o.TLS, err = sharedkey.TLS("mezzo jobs v1", "a job scheduler", keys); err != nil {
 		return o, fmt.Errorf("read raft_key_file: %w", err)
 	}
 	return o, nil

@@ -7,8 +7,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
-	"os"
-	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/sharedkey"
 )
@@ -21,11 +19,11 @@ type Key struct {
 
 // ReadKey reads a file with a key on each line. This master uses the first one and accepts all of them.
 func ReadKey(path string) (*Key, error) {
-	data, err := os.ReadFile(path)
+	secrets, err := sharedkey.Read(path)
 	if err != nil {
-		return nil, fmt.Errorf("read the masters' key: %w", err)
+		return nil, err
 	}
-	key, err := NewKey(strings.Fields(string(data))...)
+	key, err := NewKey(secrets...)
 	if err != nil {
 		return nil, fmt.Errorf("read the masters' key in %s: %w", path, err)
 	}
