@@ -20,7 +20,8 @@ func readFacts(ti *mesos.TaskInfo) (facts, error) {
 		f.killGrace = max(time.Duration(g.GetNanoseconds()), 0)
 	}
 	if c := ti.GetMaxCompletionTime(); c != nil {
-		f.completion = max(time.Duration(c.GetNanoseconds()), 0)
+		const longest = 100 * 365 * 24 * time.Hour // a deadline that overflows would be in the past
+		f.completion = min(max(time.Duration(c.GetNanoseconds()), 0), longest)
 	}
 	res, err := wire.FromMesos(ti.GetResources())
 	if err != nil {

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"math"
 	"testing"
 	"time"
 
@@ -176,6 +177,19 @@ func TestMaxCompletionTime(t *testing.T) {
 	r.expect("append", "kill killed", "timer kill 5s")
 	r.exited(c, 9)
 	r.expect("append", "cancel cleanup", "update t1 TASK_FAILED REASON_MAX_COMPLETION_TIME_REACHED", "timer update 10s", "destroy")
+}
+
+// Frameworks use the longest duration to say that a task has no limit.
+func TestLongestCompletionTime(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.pass(time.Second)
+	r.run("t1", completionTime(math.MaxInt64))
+	r.pass(time.Second)
+	if r.a.task("f1", "t1").kill != nil {
+		t.Error("the task was killed")
+	}
 }
 
 func TestKillWinsOverCompletionTime(t *testing.T) {
