@@ -4,9 +4,15 @@ package hostile
 
 import (
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -20,4 +26,71 @@ func TestInitIsReadOnly(t *testing.T) {
 	if info.Mode()&0o222 != 0 {
 		t.Errorf("mezzo-init has the mode %v", info.Mode())
 	}
+}
+
+// A task can make mezzo-init's work for it as expensive as it likes. Outside of the task's cgroups, that would take CPU time from the agent.
+func TestTaskPaysForItsInit(t *testing.T) {
+	c := start(t, cluster.Site{})
+	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory))
+	const write = "head -c 2000000 /dev/zero; exec sleep 1000"
+	f.Run(
+		cluster.Shell("terminal", write, func(t *mesos.TaskInfo) {
+			t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: &mesos.TTYInfo{}}
+		}),
+		cluster.Shell("signed", `exec /usr/bin/python3 -Sc '
+import socket, time
+s = socket.socket()
+for _ in range(4000): s.listen()
+time.sleep(1000)'`, func(t *mesos.TaskInfo) {
+			t.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("MEZZO_TCP_KEY"), Value: new("at least sixteen bytes")}}}
+		}),
+		cluster.Sleeper("output"), cluster.Sleeper("input"),
+	)
+	api := cluster.AgentAPI{T: t, Address: a.Address, Header: mallory.Header()}
+	output := api.Open(cluster.ContainerCall(launchSession, f.ContainerOf("output")+".x", cluster.Running(write)))
+	if _, err := io.CopyN(io.Discard, output, 2000000); err != nil {
+		t.Fatal(err)
+	}
+	reader := f.ContainerOf("input") + ".x"
+	api.Open(cluster.ContainerCall(launchSession, reader, cluster.Running("cat >/dev/null; exec sleep 1000")))
+	data := fmt.Sprintf(`{"type":"DATA","data":{"type":"STDIN","data":%q}}`, strings.Repeat("A", 40000))
+	api.Must(cluster.InputRecords(reader, slices.Repeat([]string{data}, 60)...), 200, "")
+
+	for _, task := range []string{"terminal", "signed", "output", "input"} {
+		var inside, outside int
+		cluster.Eventually(t, "mezzo-init works for "+task, func() error {
+			if inside, outside = readByInits(a.Cgroups(f.ContainerOf(task))); inside+outside < 1000000 {
+				return fmt.Errorf("it has read only %d bytes", inside+outside)
+			}
+			return nil
+		})
+		if outside > inside/10 {
+			t.Errorf("%s: mezzo-init has read %d bytes in the task's cgroups, and %d outside", task, inside, outside)
+		}
+	}
+}
+
+// readByInits returns how many bytes the threads of a container's mezzo-inits have read, by whether they're in its CPU cgroup. It leaves
+// out first threads, which set the container up.
+func readByInits(cgroups []string) (inside, outside int) {
+	read := func(path string) string {
+		b, _ := os.ReadFile(path) // processes may end
+		return string(b)
+	}
+	cpu := regexp.MustCompile(`(?m):(cpu(,.*)?)?:.*$`) // in either version of cgroups
+	for pid := range strings.FieldsSeq(read(cgroups[0] + "/cgroup.procs")) {
+		threads, _ := filepath.Glob("/proc/" + pid + "/task/*")
+		for _, thread := range threads {
+			var n int
+			_, _ = fmt.Sscanf(read(thread+"/io"), "rchar: %d", &n)
+			switch {
+			case filepath.Base(thread) == pid || read("/proc/"+pid+"/comm") != "mezzo-init\n":
+			case cpu.FindString(read(thread+"/cgroup")) == cpu.FindString(read("/proc/"+pid+"/cgroup")):
+				inside += n
+			default:
+				outside += n
+			}
+		}
+	}
+	return inside, outside
 }

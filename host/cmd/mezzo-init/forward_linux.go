@@ -18,6 +18,7 @@ func enlarge(pipe, socket int) {
 // command's own pages, and a client that doesn't read would keep them in use after the container has ended.
 func (p pump) forward(socket int) {
 	defer p.close()
+	chargeContainer()
 	_ = unix.SetNonblock(socket, true) // a write that waits would hold up the other goroutines
 	awaitRoom := roomWaiter(socket)
 	for buffer := make([]byte, 64<<10); ; {

@@ -40,3 +40,7 @@ func openTerminal(*initproto.Plan) (master, slave int, err error) { return -1, -
 func actAsOwner(int) error { return errNeedsLinux }
 
 func openCgroup(*initproto.Plan) error { return nil }
+
+func openCPUCgroups(*initproto.Plan) error { return nil }
+
+func chargeContainer() {}

@@ -119,6 +119,7 @@ func (s *signer) ask(request uintptr, argument unsafe.Pointer) unix.Errno {
 func (s *signer) serve() {
 	defer closeAll(int(s.calls)) //nolint:gosec // a descriptor
 	const collectEvery = 1024    // automatic garbage collection is off
+	chargeContainer()
 	for n := 1; ; n++ {
 		if n%collectEvery == 0 {
 			runtime.GC()
