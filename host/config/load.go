@@ -166,6 +166,7 @@ func (r *reader) finish() {
 	}
 	r.checkAuthentication()
 	s.Warnings = append(s.Warnings, s.openWarnings()...)
+	s.Warnings = append(s.Warnings, s.secretWarnings()...)
 	for _, p := range s.Plugins {
 		if p.User == "nobody" {
 			s.Warnings = append(s.Warnings, fmt.Sprintf("%s %q runs as nobody. Tasks can run as nobody, too, and could kill the plugin: "+

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -32,7 +31,6 @@ func authentication(blocks []*config.Authentication, plugins *pluginhost.Host, l
 		if c.Scheme == "plugin" && plugins == nil {
 			continue
 		}
-		warnIfReadable(cmp.Or(c.CredentialsFile, c.KeyFile, c.ClientSecretFile), log)
 		a, err := authenticator(c, plugins, &turns, log)
 		if err != nil {
 			return ways, err
@@ -48,14 +46,6 @@ func authentication(blocks []*config.Authentication, plugins *pluginhost.Host, l
 		ways.Authenticator, ways.Types = chain, slices.Compact(ways.Types)
 	}
 	return ways, nil
-}
-
-func warnIfReadable(path string, log *slog.Logger) {
-	// On Windows, the file mode doesn't say who can read the file.
-	if info, err := os.Stat(path); err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o007 != 0 {
-		log.Warn("all users of this machine can read the credentials file: run chmod 600 on it",
-			"file", path, "mode", info.Mode().Perm().String())
-	}
 }
 
 // authenticator returns the authenticator for one block.

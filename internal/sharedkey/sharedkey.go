@@ -1,5 +1,5 @@
-// Package sharedkey secures connections between processes that know the same secret. It imports only internal/strangers and the
-// standard library.
+// Package sharedkey secures connections between processes that know the same secret. It imports only internal/secretfile,
+// internal/strangers and the standard library.
 package sharedkey
 
 import (
@@ -12,10 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/secretfile"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
@@ -24,9 +24,8 @@ const minKey = 32
 
 // Read returns the secrets in a file, one on each line. It refuses a file that is open to all users.
 func Read(path string) ([]string, error) {
-	// On Windows, the file mode doesn't say who can read the file.
-	if info, err := os.Stat(path); err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("all users of this machine can read raft_key_file, and take over the cluster with it: run chmod 600 %s", path)
+	if err := secretfile.Check("raft_key_file", path); err != nil {
+		return nil, err
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -26,3 +26,24 @@ func TestReadableKeyIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestReadableSecretsAreWarnedOf(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for mode, warned := range map[os.FileMode]bool{0o600: false, 0o644: true} {
+		if err := os.Chmod(path, mode); err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range []Config{{KeyFile: path}, {Teams: []Team{{SecretFile: path}}}} {
+			var log strings.Builder
+			c.RaftKeyFile = path + ".missing" // so that Run ends before it listens
+			err := Run(t.Context(), &c, slog.New(slog.NewTextHandler(&log, nil)))
+			if err == nil || strings.Contains(log.String(), "chmod 600 "+path) != warned {
+				t.Errorf("mode %v: error = %v, log %q", mode, err, log.String())
+			}
+		}
+	}
+}

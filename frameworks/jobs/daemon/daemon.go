@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/garbage"
 	"github.com/mezzo-cluster/mezzo/internal/httpconn"
+	"github.com/mezzo-cluster/mezzo/internal/secretfile"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -48,9 +49,7 @@ var dnsStrangers = strangers.Budget{Each: 96 << 10, Total: 48 << 20, Paced: true
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
 	defer garbage.Limit(gcPercent, ballast)()
-	if c.Insecure {
-		log.Warn("insecure = true: whoever can reach this scheduler or its network may be able to run jobs")
-	}
+	c.warn(log)
 	options, err := c.StoreOptions(log)
 	if err != nil {
 		return err
@@ -78,6 +77,21 @@ func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
 		return err
 	}
 	return nil
+}
+
+// warn logs what the configuration leaves unprotected.
+func (c *Config) warn(log *slog.Logger) {
+	if c.Insecure {
+		log.Warn("insecure = true: whoever can reach this scheduler or its network may be able to run jobs")
+	}
+	if err := secretfile.Check("key_file", c.KeyFile); err != nil {
+		log.Warn(err.Error())
+	}
+	for _, t := range c.Teams {
+		if err := secretfile.Check("secret_file", t.SecretFile); err != nil {
+			log.Warn(err.Error(), "team", t.Name)
+		}
+	}
 }
 
 func lead(ctx context.Context, teams []*api.Team, commit store.Commit) {

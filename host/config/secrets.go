@@ -1,0 +1,37 @@
+package config
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/secretfile"
+)
+
+// secretWarnings returns a warning for each file with secrets that all users can read. Such files still work, as in Mesos.
+func (s *Settings) secretWarnings() (warnings []string) {
+	check := func(setting, path string) {
+		if err := secretfile.Check(setting, path); err != nil && !slices.Contains(warnings, err.Error()) {
+			warnings = append(warnings, err.Error())
+		}
+	}
+	checkBlocks := func(tls *TLS, blocks []*Authentication) {
+		if tls != nil {
+			check("key_file", tls.KeyFile)
+		}
+		for _, a := range blocks {
+			check("credentials_file", a.CredentialsFile)
+			check("key_file", a.KeyFile)
+			check("client_secret_file", a.ClientSecretFile)
+		}
+	}
+	if m := s.Master; m != nil {
+		checkBlocks(m.TLS, m.Authentication)
+	}
+	if a := s.Agent; a != nil {
+		checkBlocks(a.TLS, a.Authentication)
+		if path := string(a.Images.DockerConfig); filepath.IsAbs(path) {
+			check("docker_config", path)
+		}
+	}
+	return warnings
+}
