@@ -95,7 +95,7 @@ var examples = map[string]example{
 	},
 	"volume": {
 		noun: "a volume", doc: "Keeps each volume in its own folder.",
-		config: `{"root":"/tmp/mezzo-volumes"}`, hcl: `root = abspath("data/volumes")`, bad: `{"root":"/dev/null/x"}`,
+		config: `{}`, hcl: `root = abspath("data/volumes")`, bad: `{"root":"/dev/null/x"}`,
 	},
 }
 

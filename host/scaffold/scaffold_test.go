@@ -51,6 +51,9 @@ func TestFiles(t *testing.T) {
 			if strings.Contains(text, "{{") || strings.Contains(text, "<no value>") || strings.Contains(text, "\n\n\n") || !strings.HasSuffix(text, "\n") {
 				t.Errorf("%s %s is not filled in, or not tidy:\n%s", kind, name, text)
 			}
+			if strings.Contains(text, `"/tmp/`) {
+				t.Errorf("%s %s has a fixed path in /tmp, which another user can create first", kind, name)
+			}
 			if tidy, err := format.Source([]byte(text)); strings.HasSuffix(name, ".go") && (err != nil || string(tidy) != text) {
 				t.Errorf("%s %s is not formatted as gofmt does: %v", kind, name, err)
 			}
