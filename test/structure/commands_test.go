@@ -23,6 +23,9 @@ func TestDocumentedCommandsAreSafeAmongOtherUsers(t *testing.T) {
 			`DESTDIR=(/var)?/tmp/\S*`:             "another user can create the folder first",
 			`curl .*(-u|--user) \S*:\S+`:          "other users can read the secret",
 			`curl .*Authorization: [^"']*\$[^"]*`: "other users can read the token",
+			`> ?(/var)?/tmp/\S*`:                  "another user can create the file first",
+			`(?m)^touch .*\nchmod .*`:             "another user can open the file before the chmod",
+			"(?m)ssh .*tar -C / -x($|`)":          "the files keep their user ID, which may be a tenant's there",
 		} {
 			if command := regexp.MustCompile(pattern).Find(text); command != nil {
 				t.Errorf("%s: %s: %s", page, command, problem)
