@@ -86,6 +86,30 @@ func docker(network mesos.ContainerInfo_DockerInfo_Network, networks ...string) 
 	}
 }
 
+func inUserNamespace(t *mesos.TaskInfo) {
+	t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("user_namespace"), Value: proto.String("true")}}}
+}
+
+// With ipMasq, a connection from a port below 1024 looks like one of root's on the agent. NFS servers trust those.
+func TestLowPortsAreForRoot(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.bridge("bridge", 211)
+	saveImage(t, s.dir)
+	c := cluster.Start(t, cluster.Site{Isolators: s.isolator, Agent: fmt.Sprintf("  images {\n    registry = %q\n  }", s.dir)})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	const look = "busybox cat /proc/sys/net/ipv4/ip_unprivileged_port_start"
+	for user, want := range map[string]string{"root": "0\n", "nobody": "1024\n"} {
+		as := func(t *mesos.TaskInfo) { t.Command.User = &user }
+		f.Run(cluster.Shell(user, look, docker(mesos.ContainerInfo_DockerInfo_BRIDGE), inUserNamespace, as))
+		f.End(user, "STARTING RUNNING FINISHED")
+		if out := f.SandboxFile(a, user, "stdout"); out != want {
+			t.Errorf("the lowest port for %s is %q, want %q", user, out, want)
+		}
+	}
+	s.awaitNothingLeft(a)
+}
+
 // Containers of type DOCKER have the networks HOST, BRIDGE, NONE and USER, and port mappings.
 func TestDockerNetworks(t *testing.T) {
 	t.Parallel()
@@ -100,9 +124,7 @@ func TestDockerNetworks(t *testing.T) {
 		t.Container.Docker.PortMappings = []*mesos.ContainerInfo_DockerInfo_PortMapping{{HostPort: proto.Uint32(31997), ContainerPort: proto.Uint32(80)}}
 	}
 	f.Run(cluster.Shell("server", "exec busybox nc -ll -p 80 -e /bin/busybox hostname", docker(mesos.ContainerInfo_DockerInfo_BRIDGE), mapped,
-		func(t *mesos.TaskInfo) { // port 80 works even in a user namespace
-			t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("user_namespace"), Value: proto.String("true")}}}
-		}))
+		inUserNamespace)) // port 80 works even there
 	host := f.Await("server", mesos.TaskState_TASK_RUNNING).GetContainerStatus().GetContainerId().GetValue()
 	const look = "busybox cat /etc/hosts; busybox cat /proc/net/dev | busybox grep -c :; busybox test -s /etc/resolv.conf || echo empty"
 	for id, tt := range map[string]struct {

@@ -11,8 +11,8 @@ type Users struct {
 	Mapping string
 	// Images is the folder that contains the files of the container's images.
 	Images string
-	// OwnNetwork says that the container doesn't use the machine's network.
-	OwnNetwork bool
+	// LowPorts opens the ports below 1024 to the container, which must have its own network.
+	LowPorts bool
 }
 
 // MachineID returns the machine's ID for a user or group of the container.
@@ -31,12 +31,12 @@ func (w *writer) users(u *Users) {
 	w.uint(uint64(u.First))
 	w.str(u.Mapping)
 	w.str(u.Images)
-	w.bool(u.OwnNetwork)
+	w.bool(u.LowPorts)
 }
 
 func (r *reader) users() *Users {
 	if !r.bool() {
 		return nil
 	}
-	return &Users{First: r.uint32(), Mapping: r.str(), Images: r.str(), OwnNetwork: r.bool()}
+	return &Users{First: r.uint32(), Mapping: r.str(), Images: r.str(), LowPorts: r.bool()}
 }

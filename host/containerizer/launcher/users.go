@@ -55,11 +55,20 @@ func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) 
 	if err != nil {
 		return err
 	}
-	p.Users = &initproto.Users{
-		First: l.config.Privileges.FirstID, Mapping: mapping, Images: images,
-		OwnNetwork: slices.ContainsFunc(m.Namespaces, func(n isolator.Namespace) bool { return n.Type == isolator.NetworkNamespace }),
-	}
+	p.Users = &initproto.Users{First: l.config.Privileges.FirstID, Mapping: mapping, Images: images, LowPorts: m.lowPorts(p.Capabilities)}
 	return nil
+}
+
+// lowPorts reports whether a container in a user namespace gets the ports below 1024. It does only if it would have them without
+// one: NAT gives its connections the machine's address, and servers such as NFS take those from low ports for root's.
+func (m *merged) lowPorts(c *initproto.Capabilities) bool {
+	if !slices.ContainsFunc(m.Namespaces, func(n isolator.Namespace) bool { return n.Type == isolator.NetworkNamespace }) {
+		return false
+	}
+	if c == nil {
+		return m.owner == nil
+	}
+	return slices.Contains(capabilitiesOf(c.Effective), "CAP_NET_BIND_SERVICE")
 }
 
 // userMapping returns the path of a user namespace with the IDs of containers. The first call makes it.
