@@ -36,23 +36,26 @@ func actAsOwner(folder int) error {
 	if err := unix.Fstat(folder, &s); err != nil {
 		return err
 	}
-	return errors.Join(unix.Setfsgid(int(s.Gid)), unix.Setfsuid(int(s.Uid)), unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)) // new IDs reset it
+	return actAs(int(s.Uid), int(s.Gid))
 }
 
-// openInParent opens a path in the parent's sandbox. Missing folders are made by its owner.
+// actAs makes this thread use files with these IDs.
+func actAs(uid, gid int) error {
+	return errors.Join(unix.Setfsgid(gid), unix.Setfsuid(uid), unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)) // new IDs reset it
+}
+
+// openInParent opens a path in the parent's sandbox. Missing folders are made by its owner. The parent's links can make that take seconds of
+// CPU time, so it stays on this thread: with cgroups version 1, no other is in the container's cgroups.
 func openInParent(plan *initproto.Plan, path string) (fd int, err error) {
 	sandbox, err := openRoot(plan.ParentDir)
 	if err != nil {
 		return -1, err
 	}
 	defer sandbox.close()
-	err = onOwnThread(func() (err error) {
-		if err = actAsOwner(int(sandbox)); err == nil {
-			fd, err = sandbox.target("/"+path, true)
-		}
-		return err
-	})
-	return fd, err
+	if err = actAsOwner(int(sandbox)); err == nil {
+		fd, err = sandbox.target("/"+path, true)
+	}
+	return fd, errors.Join(err, actAs(unix.Geteuid(), unix.Getegid()))
 }
 
 // shareParentIPC puts the parent's shared memory and message queues in place of the machine's.

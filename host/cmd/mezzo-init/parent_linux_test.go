@@ -1,0 +1,42 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+)
+
+// With cgroups version 1, the container pays only for the thread that sets it up. A umask that no other thread has shows which one made a folder.
+func TestPathInParentIsOpenedOnThisThread(t *testing.T) {
+	t.Parallel()
+	plan, owner := &initproto.Plan{}, os.Geteuid()
+	if plan.ParentDir = t.TempDir(); owner == 0 {
+		owner = 65534
+	}
+	var made, later unix.Stat_t
+	err := onOwnThread(func() error {
+		if err := errors.Join(os.Chown(plan.ParentDir, owner, -1), unix.Unshare(unix.CLONE_FS)); err != nil {
+			return err
+		}
+		unix.Umask(0o054)
+		fd, err := openInParent(plan, "new")
+		if err != nil {
+			return err
+		}
+		defer closeAll(fd)
+		return errors.Join(unix.Fstat(fd, &made), unix.Mkdirat(fd, "later", 0o700), unix.Fstatat(fd, "later", &later, 0))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if mode := made.Mode & 0o777; mode != 0o701 || int(made.Uid) != owner {
+		t.Errorf("the folder has the mode %o and the owner %d", mode, made.Uid)
+	}
+	if int(later.Uid) != os.Geteuid() {
+		t.Errorf("the thread still acts as user %d", later.Uid)
+	}
+}
