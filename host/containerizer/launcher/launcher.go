@@ -51,6 +51,7 @@ type Launcher struct {
 	removing  turns
 	borrowing turns
 	looking   turns
+	searching turns
 	visiting  turns
 	placing   turn.Lines // by container; see inSandbox
 	group     sync.WaitGroup

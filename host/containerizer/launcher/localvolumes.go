@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
@@ -20,6 +21,10 @@ import (
 // looksAtOnce is how many tasks of one principal may have their volumes looked for at a time. As long as a file system hangs, each of
 // them keeps one of the agent's threads.
 const looksAtOnce = 16
+
+// searchTurn is how long a principal's other searches for volumes wait for the one that runs. A task's links can make a search take a good part of
+// that in the agent's CPU time, so they go one at a time. A search that takes longer is waiting for a file system.
+const searchTurn = time.Second
 
 // findVolumes finds a container's volumes on the machine, and adds the mounts of those that no driver provides. It returns an error if
 // a file system doesn't answer within the launch timeout.
@@ -36,6 +41,8 @@ func (l *Launcher) findVolumes(c *container, plan *merged) error {
 		found, spec := make(chan error, 1), c.spec // the search may outlast the launch
 		go func() {
 			defer done()
+			leave, _ := l.searching.takeBriefly(l.ctx, c, 1, searchTurn) // also if the launch is given up, which a task can do at will
+			defer leave()
 			look := func(path string) { at.Store("the file system of " + path) }
 			found <- errors.Join(plan.addLocalVolumes(c.ctx, &l.config, &spec, look), plan.placeVolumes(spec.Sandbox))
 		}()
