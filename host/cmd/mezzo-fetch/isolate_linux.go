@@ -19,7 +19,10 @@ func isolate(job *fetcher.Job) error {
 	if !job.Private {
 		return nil
 	}
-	if err := private.SetUp(job.Sandboxes, job.Sandbox, private.Memory{}); err != nil || job.Charged {
+	if err := private.SetUp(job.Sandboxes, job.Sandbox, private.Memory{}); err != nil {
+		return err
+	}
+	if err := private.HideLocks(); err != nil || job.Charged {
 		return err
 	}
 	// Do this last, because mounting takes a lock that all launches need. Use the process group, or Linux would change only one thread.

@@ -91,6 +91,12 @@ func shareRoot(plan *initproto.Plan) error {
 			return err
 		}
 	}
+	// An unconfined task could mount another /proc in a user namespace. It may need to, and the cover would prevent that.
+	if plan.NoUserNamespaces || plan.SwitchUser && plan.Seccomp != "" {
+		if err := private.HideLocks(); err != nil {
+			return err
+		}
+	}
 	for _, m := range plan.Mounts {
 		if err := mount(m, plan.Dir); err != nil {
 			return errors.New("mount " + m.Source + " at " + m.Target + ": " + err.Error())

@@ -14,6 +14,7 @@ import (
 var (
 	hiddenInProc = [...]string{
 		"acpi", "asound", "interrupts", "kcore", "keys", "key-users", "latency_stats", "sched_debug", "scsi", "timer_list", "timer_stats",
+		"locks", // see private.HideLocks
 	}
 	readOnlyInProc = [...]string{"bus", "fs", "irq", "sys", "sysrq-trigger"}
 	hiddenInSys    = [...]string{"firmware", "devices/virtual/powercap"}

@@ -75,6 +75,7 @@ func TestFetchingIsConfined(t *testing.T) {
 		"by another task's process": {"/proc/" + strconv.Itoa(started.Pid) + "/cwd/password", "no such file"},
 		"by an inherited folder":    {fmt.Sprintf("/proc/self/fd/%d/proc/%d/cwd/password", inherited, command), "no such file"},
 		"the fetcher's own memory":  {"/proc/self/environ", "permission denied"},
+		"the list of locks":         {"/proc/locks", "not a regular file"},
 		"a device":                  {"/dev/zero", "not a regular file"},
 	} {
 		spec := r.shell(strings.ReplaceAll(name, " ", "-"), "stat -c '%U %G' "+filepath.Base(c.uri))

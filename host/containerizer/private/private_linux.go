@@ -78,6 +78,15 @@ func CoverTemporary(sandbox string) error {
 	return nil
 }
 
+// HideLocks makes /proc/locks empty. While a process reads that file, nobody on the machine can lock or unlock a file, and a task with
+// millions of locks makes each read take seconds. Call SetUp first.
+func HideLocks() error {
+	if err := unix.Mount("/dev/null", "/proc/locks", "", unix.MS_BIND, ""); err != nil && err != unix.ENOENT {
+		return errors.New("hide /proc/locks: " + err.Error())
+	}
+	return nil
+}
+
 // hideOthers covers the folder of all sandboxes with an empty one, and mounts this sandbox there at its usual path.
 func hideOthers(sandboxes, sandbox string) error {
 	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
