@@ -15,6 +15,7 @@ var sharedLimits = []struct {
 	{"kernel.pty.max", 1 << 18}, {"fs.aio-max-nr", 1 << 30}, {"kernel.pid_max", 1 << 20},
 	{"user.max_pid_namespaces", 1 << 30}, {"user.max_mnt_namespaces", 1 << 30}, {"user.max_ipc_namespaces", 1 << 30},
 	{"user.max_uts_namespaces", 1 << 30}, {"user.max_cgroup_namespaces", 1 << 30},
+	{"net.ipv4.neigh.default.gc_thresh3", 1 << 17}, {"net.ipv6.neigh.default.gc_thresh3", 1 << 17},
 }
 
 // warnOfLowLimits logs a warning for each of them that is too low. settings is Linux's /proc/sys; other systems have none.
