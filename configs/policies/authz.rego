@@ -25,7 +25,7 @@ allow if not input.subject.authenticated
 # Administrators may do everything.
 allow if admin
 
-# Keep this the only rule for admin, so that its exception applies to everybody. To name more administrators, add a rule for listed_admin.
+# To name more administrators, add a rule for listed_admin. Another rule for admin would lack the exception for executors.
 admin if {
 	listed_admin
 	not unprivileged_executor
@@ -87,7 +87,7 @@ deny contains sprintf("your team may use only these roles and those below them: 
 }
 
 # A framework keeps its roles while it's subscribed. If data.json gives one to another team, the framework must not reach that team's
-# volumes and secrets.
+# volumes and secrets. Agents check this, too, so their data.json must list the roles.
 deny contains "your team no longer has this role; subscribe with one that data.json lists for it" if {
 	input.action == "run_task"
 	input.subject.authenticated
@@ -150,14 +150,15 @@ allow if {
 	input.object.principal == input.subject.principal
 }
 
-# Teams may create volumes and disks on what is reserved for their roles. Only its creator may resize or destroy a volume, and
-# only while it has the volume's role. The role * means unreserved: a disk there would outlive its framework and count toward no quota.
+# Teams may create volumes and disks on what is reserved for their roles. The role * means unreserved: a disk there would outlive
+# its framework and count toward no quota.
 allow if {
 	input.action in {"create_volume", "create_mount_disk", "create_block_disk", "destroy_mount_disk", "destroy_block_disk"}
 	input.object.role != "*"
 	own_role(input.object.role)
 }
 
+# Only the team that created a volume may resize or destroy it, and only while the team has the volume's role.
 allow if {
 	input.action in {"resize_volume", "destroy_volume"}
 	input.object.volume_principal == input.subject.principal

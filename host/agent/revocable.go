@@ -58,7 +58,7 @@ func amountsOf(r resource.Resources) resource.Resources {
 			all = append(all, resource.Resource{Name: x.Name, Scalar: x.Scalar, Revocable: x.Revocable})
 		}
 	}
-	amounts, _ := resource.New(all...) // they are valid, and their sums have fitted before
+	amounts, _ := resource.New(all...) // it can't fail: r has the same names and sums
 	return amounts
 }
 

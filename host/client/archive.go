@@ -108,7 +108,7 @@ func unpackEntry(root *os.Root, folder string, header *tar.Header, content io.Re
 	case tar.TypeSymlink:
 		return unpackLink(root, name, header.Linkname)
 	case tar.TypeLink:
-		if target, err := root.Readlink(inside(header.Linkname)); err == nil { // in another folder, it leads elsewhere
+		if target, err := root.Readlink(inside(header.Linkname)); err == nil { // check it again: a relative target depends on the link's folder
 			return unpackLink(root, name, target)
 		}
 		_ = root.Remove(name)

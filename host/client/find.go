@@ -88,8 +88,8 @@ func (c *Client) principalsOf(ctx context.Context, tasks []*mesos.Task) (map[str
 	return principals, err
 }
 
-// current drops the matches that have ended if their principal has one that hasn't. Those of other principals stay: otherwise a
-// tenant could copy the name of another's task, and commands would pick the copy once the real one has ended.
+// current drops an ended match only if the same principal has a running one. Otherwise, a tenant could copy the name of another's
+// task, and commands would pick the copy once the real one has ended.
 func current[T any](found []T, about func(T) (principal string, ended bool)) []T {
 	running := map[string]bool{}
 	for _, x := range found {
@@ -187,7 +187,7 @@ func endsWith(id, text string) bool {
 	return strings.HasSuffix(id, text) && IsClusterID(id) && len(text) >= len(id)-strings.LastIndexByte(id, '-')-1
 }
 
-// only returns the single match. Without one, the error says where to look; with several, it lists them. A description begins with the ID.
+// only returns the single match. Without one, the error says where to look; with several, it lists them. describe must return the ID first.
 func only[T any](kind, ref, list string, found []T, describe func(T) []string) (T, error) {
 	var none T
 	switch len(found) {

@@ -43,8 +43,9 @@ type hookOutbox struct {
 
 // add calls send in the background, once the hooks have changed the message. Messages stay in order, with two exceptions:
 //   - Status updates and executor exits don't wait for those of other frameworks.
-//   - Of the other messages, only Unregister waits for status updates and executor exits. Every later message waits for these
-//     messages, so one tenant's backlog would otherwise delay everybody. Any updates before a registration are for an earlier connection.
+//   - The agent's own messages, except Unregister, don't wait for status updates and executor exits. Everything later waits for
+//     the agent's messages, so one tenant's backlog would delay everybody. Register may overtake updates because they're for an
+//     earlier connection.
 func (o *hookOutbox) add(msg *linkv1.ToMaster, send func(*linkv1.ToMaster)) {
 	framework := cmp.Or(msg.GetUpdate().GetFrameworkId(), msg.GetExecutorExited().GetFrameworkId())
 	wait, done := o.join(framework, msg.GetUnregister() != nil)

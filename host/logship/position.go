@@ -115,14 +115,14 @@ func openSince(path string, last fileID) (files []file, err error) {
 	return files, nil
 }
 
-// Open opens a file of a stream, with the checks that Successor makes.
+// Open opens a task's output file for reading. It refuses a link, a special file, and a file that the sandbox's owner may not read.
 func Open(path string) (*os.File, error) {
 	f, err := open(path)
 	return f.File, err
 }
 
-// open opens a file that a task may have replaced. It refuses links, which could lead to the files of others, pipes, and files that the task
-// can rename but not read.
+// open opens a file that a task may have replaced. A link could lead to somebody else's file, and a task can rename files
+// that it can't read.
 func open(path string) (file, error) {
 	f, err := openNoLink(path)
 	if err != nil {

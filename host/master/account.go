@@ -48,8 +48,8 @@ const (
 	// Constraints are kept in decoded form, and regular expressions are compiled.
 	constraintOverhead = 512
 	regexOverhead      = 32 << 10
-	// textWeight is for each byte of constraints and minimums. The allocator has its own copy, and needs room for the principal's filters and
-	// for garbage, too. For the same reason, regexOverhead is about twice what an expression can take.
+	// textWeight is how many bytes each byte of constraints and minimums counts as. The allocator keeps a copy, and also needs room for the
+	// principal's filters and for garbage. For the same reason, regexOverhead is about twice what an expression can take.
 	textWeight = 4
 	// taskOverhead includes the task's indexes and usualResources.
 	taskOverhead   = 856

@@ -54,7 +54,7 @@ func checkOwner(dir string) error {
 		return fmt.Errorf("find the owner of %s: %w", dir, err)
 	}
 	if owner := int(info.Uid); owner != 0 && owner != os.Geteuid() {
-		return fmt.Errorf("%s belongs to user %d, who could take over this daemon; remove it", dir, owner)
+		return fmt.Errorf("%s belongs to user %d, who could take over this daemon; change its owner, or remove it if you didn't create it", dir, owner)
 	}
 	return nil
 }

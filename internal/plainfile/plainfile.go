@@ -10,5 +10,5 @@ import "errors"
 // ErrNotRegular means that the path is a pipe, a device or another special file.
 var ErrNotRegular = errors.New("it is not a regular file")
 
-// ErrNotOwn is for files that fail OwnerMayRead.
+// ErrNotOwn means that OwnerMayRead is false for a file.
 var ErrNotOwn = errors.New("the sandbox's owner may not read it")

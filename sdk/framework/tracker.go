@@ -36,7 +36,7 @@ type tracked struct {
 	kill  *scheduler.Call_Kill // nil unless it's being killed
 	due   time.Time            // when to ask about it, if it's in doubt
 	pause backoff.Backoff
-	// home is the agent that the framework has launched the task on, or empty if it hasn't said so. Updates never change it.
+	// home is the agent that the framework named when it launched or tracked the task, if any. Unlike agent, updates never change it.
 	home string
 	// ending is set once the master has said that the task's last update is on its way.
 	ending bool
@@ -120,8 +120,8 @@ func (t *tracker) launching(call *scheduler.Call) {
 	}
 }
 
-// foreign reports whether an update is from another agent than the task's. After a failover, the master can't know that until the task's
-// own agent is back.
+// foreign reports whether an update comes from an agent that doesn't have the task. After a failover, the master passes such updates on
+// until the task's own agent is back.
 func (t *tracker) foreign(s *mesos.TaskStatus) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

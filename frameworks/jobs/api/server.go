@@ -157,8 +157,8 @@ func (s *Server) forAdmins(next handler) handler {
 	}
 }
 
-// teamOf returns the team that a request names, or else its sender's own. It never guesses: jobs and secrets would go to a team whose
-// members can read them. Whoever manages a group can even make the sender a member.
+// teamOf returns the team that a request names, or else its sender's own. It doesn't guess among several: the wrong team's members could
+// read the sender's jobs and secrets, and whoever manages a team's group can add the sender to it.
 func (s *Server) teamOf(r *http.Request, who identity, endpoints bool) (*Team, error) {
 	name := cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
 	var joined, others []*Team

@@ -33,7 +33,7 @@ type JWT struct {
 	// PrincipalClaim and GroupsClaim are the names of claims, or paths such as realm_access.roles.
 	PrincipalClaim, GroupsClaim string
 
-	// ownTokensOnly refuses tokens that were issued to another client than Audience. Some providers add Audience to those, too.
+	// ownTokensOnly refuses tokens that were issued to any client but Audience. Some providers list Audience in their claim aud, too.
 	ownTokensOnly bool
 }
 

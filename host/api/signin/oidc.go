@@ -34,7 +34,7 @@ type Provider struct {
 
 func startURL(provider int) string { return startPath + "?provider=" + strconv.Itoa(provider) }
 
-// callbackPathOf returns where a provider sends browsers back to. Each has its own path, because nothing else says for sure which one has
+// callbackPathOf returns the path that a provider sends browsers back to. Each has its own, because only that shows which provider
 // issued a code. Otherwise, one provider could send a browser on to another, be given the code, and sign in with it (RFC 9700, section 4.4).
 func (a *API) callbackPathOf(p Provider) string {
 	if len(a.config.Providers) == 1 {

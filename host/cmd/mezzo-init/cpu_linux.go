@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// cpuCgroups are the files through which a thread joins the container's CPU cgroups of version 1. Version 2 has all threads from the start.
+// cpuCgroups are the files through which a thread joins the container's CPU cgroups of version 1. With version 2, all threads are in
+// the container's cgroup from the start.
 var cpuCgroups []int
 
 // openCPUCgroups opens cpuCgroups. Call it before the container's mounts are made, which could put other files in their place.
@@ -36,6 +37,6 @@ func chargeContainer() {
 	}
 	runtime.LockOSThread() // it isn't unlocked, so the thread ends with this goroutine
 	for _, fd := range cpuCgroups {
-		_, _ = unix.Write(fd, []byte("0")) // the first thread is there, so the cgroup exists
+		_, _ = unix.Write(fd, []byte("0")) // the cgroup can't be gone, because the first thread is in it
 	}
 }

@@ -124,7 +124,7 @@ func (t tree) checkPlace(path string, earlier []initproto.Mount) error {
 	if i < 0 {
 		return nil
 	}
-	top := earlier[i].Target // of the outermost one, because they're sorted; no volume can change where this path leads
+	top := earlier[i].Target // volumes are sorted, so this is the outermost one, and no volume can redirect its path
 	outer, err := openRoot(top)
 	if err != nil {
 		return err

@@ -59,8 +59,8 @@ func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) 
 	return nil
 }
 
-// lowPorts reports whether a container in a user namespace gets the ports below 1024. It does only if it would have them without
-// one: NAT gives its connections the machine's address, and servers such as NFS take those from low ports for root's.
+// lowPorts reports whether a container in a user namespace may use ports below 1024. That needs the same capability as outside of
+// one: NAT gives its connections the machine's address, and servers such as NFS assume that only root can use a low port.
 func (m *merged) lowPorts(c *initproto.Capabilities) bool {
 	if !slices.ContainsFunc(m.Namespaces, func(n isolator.Namespace) bool { return n.Type == isolator.NetworkNamespace }) {
 		return false

@@ -139,8 +139,8 @@ func (s Store) extract(ctx context.Context, archive, folder string, below []stri
 	return err
 }
 
-// checkLinks refuses links that aren't among the files of the container or of its virtual machine. hcsshim and Windows write their own files
-// next to those, such as bcd.bak, and would follow a link to any file of the machine. A hard link can be another name for a symbolic one.
+// checkLinks allows links only in the folders for the container's files and its virtual machine's. hcsshim and Windows write files
+// such as bcd.bak next to those folders, and would follow a link to any file of the machine. A hard link can be another name for a symbolic one.
 func checkLinks(archive io.Reader) error {
 	for entries := tar.NewReader(archive); ; {
 		h, err := entries.Next()
