@@ -473,3 +473,23 @@ func TestFiltersAreCached(t *testing.T) {
 		t.Errorf("the authorizer was asked %d times, want 1", asked[authorizer.ViewRole])
 	}
 }
+
+// If an administrator opens a page from a mail program, and that page redirects here, the browser says that no page has sent the request.
+func TestOpeningAnAddressChangesNothing(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, options{})
+	for _, tt := range []struct {
+		method, path, site string
+		status             int
+	}{
+		{"GET", "/logging/toggle?level=3&duration=100weeks", "none", 403},
+		{"GET", "/debug/pprof/goroutine", "none", 403},
+		{"GET", "/state", "none", 200},
+		{"GET", "/debug/pprof/goroutine", "", 200},
+		{"POST", "/debug/pprof/goroutine", "none", 200}, // from a browser's extension
+	} {
+		if resp, body := c.do(t, tt.method, tt.path, "", "Sec-Fetch-Site", tt.site); resp.StatusCode != tt.status {
+			t.Errorf("%s %s from %q: got %d %.100q, want %d", tt.method, tt.path, tt.site, resp.StatusCode, body, tt.status)
+		}
+	}
+}

@@ -15,5 +15,12 @@ func Foreign(w http.ResponseWriter, r *http.Request) bool {
 	return protection.Check(&http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header}) != nil
 }
 
+// Unknown reports whether a browser has opened an address without saying where it's from. Its user may have typed it. But the request looks
+// the same if they've typed another address, or followed a link in a mail program, and that server has redirected them. So it must not
+// change anything.
+func Unknown(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") == "none"
+}
+
 // Refusal is the text for a foreign request.
 const Refusal = "Pages on other sites may not use this endpoint; if you followed a link, enter its address yourself"

@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/fileapi"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/duration"
 )
@@ -55,6 +56,9 @@ func (d *Daemon) SetVerbosity(r *http.Request, who access.Principal, verbosity u
 
 // permit authorizes a request and records it in the audit log.
 func (d *Daemon) permit(r *http.Request, entry access.Entry, action authorizer.Action, object access.Object) (err error) {
+	if origin.Unknown(r) {
+		return endpoint.Errorf(http.StatusForbidden, "Another site may have sent your browser here; use `mezzo log-level` or `mezzo profile` instead")
+	}
 	if entry.Revision, err = d.Control.Check(r.Context(), entry.Principal, action, object); err != nil {
 		entry.Denied = err.Error()
 	}

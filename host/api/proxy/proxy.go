@@ -34,7 +34,7 @@ var paths = regexp.MustCompile(`^/(api/v1(/events)?|containers|containerizer/deb
 
 // requestHeaders are those that agents get to see.
 var requestHeaders = []string{
-	"Accept", "Accept-Encoding", "Content-Type", "If-Range", "Message-Accept", "Message-Content-Type", "Range", "User-Agent",
+	"Accept", "Accept-Encoding", "Content-Type", "If-Range", "Message-Accept", "Message-Content-Type", "Range", "Sec-Fetch-Site", "User-Agent",
 }
 
 // callerHeader has a caller, as JSON in base64. Agents only read it in tunnels.

@@ -212,3 +212,15 @@ func TestUnreadDownloadsBlockNothing(t *testing.T) {
 	r.agent.Send(r.conn, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{}}})
 	<-r.messages
 }
+
+// Only the agent knows which of its GETs change something.
+func TestAgentLearnsWhatCausedABrowsersRequest(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(w http.ResponseWriter, q *http.Request, _ access.Principal) error {
+		_, err := io.WriteString(w, q.Header.Get("Sec-Fetch-Site"))
+		return err
+	})
+	if seen, _ := io.ReadAll(r.post(t, "", nil, http.Header{"Sec-Fetch-Site": {"none"}}).Body); string(seen) != "none" {
+		t.Errorf("the agent saw %q", seen)
+	}
+}
