@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -44,8 +45,8 @@ type Config struct {
 	Principal, Secret string
 	// Token returns the bearer token for a request. It may be nil.
 	Token func() string
-	// TLS has the settings for HTTPS. If it is nil, the client uses HTTP for addresses without a scheme, otherwise
-	// HTTPS.
+	// TLS has the settings for HTTPS. Addresses without a scheme use HTTPS if it's set, or if any of Masters begins with
+	// https://. Otherwise, they use HTTP.
 	TLS *tls.Config
 	// Dial connects to a master. It should give up after a few seconds, so that the client tries the next. It may be nil.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -82,7 +83,7 @@ func New(c Config) (*Client, error) {
 		scheme:    "http",
 		principal: c.Principal, secret: c.Secret, bearer: c.Token,
 	}
-	if c.TLS != nil {
+	if c.TLS != nil || slices.ContainsFunc(c.Masters, isHTTPS) {
 		client.scheme = "https"
 	}
 	for _, text := range c.Masters {
@@ -97,6 +98,8 @@ func New(c Config) (*Client, error) {
 	}
 	return client, nil
 }
+
+func isHTTPS(master string) bool { return strings.HasPrefix(strings.ToLower(master), "https://") }
 
 // stay makes net/http return redirects instead of following them: the client has to send the body again.
 func stay(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
