@@ -52,10 +52,16 @@ func openInParent(plan *initproto.Plan, path string) (fd int, err error) {
 		return -1, err
 	}
 	defer sandbox.close()
+	// Undo createAs first: Linux drops the right to ignore permissions only when the user changes from root to another one.
+	self := unix.Geteuid()
+	creator, _ := unix.SetfsuidRetUid(self)
 	if err = actAsOwner(int(sandbox)); err == nil {
 		fd, err = sandbox.target("/"+path, true)
 	}
-	return fd, errors.Join(err, actAs(unix.Geteuid(), unix.Getegid()))
+	if err = errors.Join(err, actAs(self, unix.Getegid())); creator != self {
+		err = errors.Join(err, createAs(creator))
+	}
+	return fd, err
 }
 
 // shareParentIPC puts the parent's shared memory and message queues in place of the machine's.

@@ -40,3 +40,31 @@ func TestPathInParentIsOpenedOnThisThread(t *testing.T) {
 		t.Errorf("the thread still acts as user %d", later.Uid)
 	}
 }
+
+// For a user namespace, the thread creates files as another user, but keeps root's rights. It must not use those in the parent's sandbox.
+func TestPathInParentWithUserNamespace(t *testing.T) {
+	t.Parallel()
+	const mappedRoot, owner = 70000, 65534
+	if os.Geteuid() != 0 {
+		t.Skip("this test needs root")
+	}
+	plan := &initproto.Plan{}
+	plan.ParentDir = t.TempDir()
+	if err := errors.Join(os.Chown(plan.ParentDir, owner, -1), os.Mkdir(plan.ParentDir+"/closed", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	var later unix.Stat_t
+	err := onOwnThread(func() error {
+		if err := createAs(mappedRoot); err != nil {
+			return err
+		}
+		if fd, err := openInParent(plan, "closed/new"); err == nil {
+			closeAll(fd)
+			t.Error("it has entered a folder that is closed to the sandbox's owner")
+		}
+		return errors.Join(unix.Mkdir(plan.ParentDir+"/closed/later", 0o700), unix.Stat(plan.ParentDir+"/closed/later", &later))
+	})
+	if err != nil || later.Uid != mappedRoot || later.Gid != mappedRoot {
+		t.Errorf("the thread then creates files as %d:%d: %v", later.Uid, later.Gid, err)
+	}
+}
