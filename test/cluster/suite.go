@@ -23,7 +23,7 @@ var Suite struct {
 }
 
 // atOnce is how many tests run in parallel by default. They wait most of the time.
-const atOnce = "4"
+const atOnce = "3"
 
 // Main runs a package's tests and exits. It fails if they leave anything behind on the machine.
 func Main(m *testing.M) {
