@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
@@ -153,7 +152,7 @@ func (t *tail) writer(task *mesos.Task) *lineWriter {
 	return &lineWriter{to: out, label: label}
 }
 
-var colorOrReturn = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;]*m|\r`) })
-
 // withoutControls defuses the control sequences with which a task could overwrite the lines of others.
-func withoutControls(s string) string { return escapeLines(colorOrReturn().ReplaceAllString(s, "")) }
+func withoutControls(s string) string {
+	return escapeLines(strings.ReplaceAll(harmless().ReplaceAllString(s, ""), "\r", ""))
+}

@@ -114,12 +114,8 @@ func (c *Client) FindFramework(ctx context.Context, ref string) (*master.Respons
 	names := func(f framework) (id, name, owner string) {
 		return f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName(), f.GetFrameworkInfo().GetPrincipal()
 	}
-	removed := map[framework]bool{}
-	for _, f := range completed {
-		removed[f] = true
-	}
 	found := current(meant(ref, c.ByID, slices.Concat(active, completed), names), func(f framework) (principal string, ended bool) {
-		return f.GetFrameworkInfo().GetPrincipal(), removed[f]
+		return f.GetFrameworkInfo().GetPrincipal(), slices.Contains(completed, f)
 	})
 	return only("framework", ref, "mezzo frameworks --all", found, func(f framework) []string {
 		return []string{f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName()}

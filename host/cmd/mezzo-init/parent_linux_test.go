@@ -46,7 +46,7 @@ func TestPathInParentWithUserNamespace(t *testing.T) {
 	t.Parallel()
 	const mappedRoot, owner = 70000, 65534
 	if os.Geteuid() != 0 {
-		t.Skip("this test needs root")
+		t.Fatal("this test needs root")
 	}
 	plan := &initproto.Plan{}
 	plan.ParentDir = t.TempDir()
