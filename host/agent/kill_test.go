@@ -179,7 +179,7 @@ func TestMaxCompletionTime(t *testing.T) {
 	r.expect("append", "cancel cleanup", "update t1 TASK_FAILED REASON_MAX_COMPLETION_TIME_REACHED", "timer update 10s", "destroy")
 }
 
-// Frameworks use the longest duration to say that a task has no limit.
+// Some frameworks set max_completion_time to the largest int64 to mean "no limit".
 func TestLongestCompletionTime(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -6,7 +6,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// With BIDIRECTIONAL, mounts appear on the machine and outlive the task. Policies can deny that only for host paths.
+// With BIDIRECTIONAL, mounts appear on the machine and outlive the task. Policies can only check host paths, so no other volume may use it.
 func TestOnlyHostPathsPropagateMounts(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[mesos.Volume_Source_Type]string{

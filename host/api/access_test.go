@@ -474,7 +474,7 @@ func TestFiltersAreCached(t *testing.T) {
 	}
 }
 
-// If an administrator opens a page from a mail program, and that page redirects here, the browser says that no page has sent the request.
+// If an administrator opens a page from a mail program, and that page redirects here, the request looks as if they had typed the address.
 func TestOpeningAnAddressChangesNothing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, options{})

@@ -44,7 +44,7 @@ func TestUnpackStaysInTheCopy(t *testing.T) {
 	}
 }
 
-// A user who sends a copied file back must not send one of their own files instead.
+// A task's link could point to one of the user's own files. Copying it back would give that file to the task.
 func TestUnpackLeavesOutLinks(t *testing.T) {
 	t.Parallel()
 	link := func(name, target string) tar.Header {

@@ -204,7 +204,8 @@ func TestEverythingInheritedCounts(t *testing.T) {
 	}
 }
 
-// The first agent that returns after a failover describes a framework. If it lies about checkpointing, other agents can still restart.
+// After a failover, the master learns about a framework from the first agent that returns. If that agent lies about checkpointing, tasks on
+// other agents must still survive a restart.
 func TestReportedFrameworkCannotEndOthersTasks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withSecret)

@@ -27,7 +27,7 @@ func TestSlowExpressions(t *testing.T) {
 	}
 }
 
-// No expression that is accepted takes more than half of the memory that its principal is charged for.
+// A principal is charged at least twice the memory that an accepted expression takes.
 func TestLargeExpressions(t *testing.T) { //nolint:paralleltest // it measures the heap
 	heap := func() int {
 		var m runtime.MemStats

@@ -27,7 +27,7 @@ func TestOnlySoManyMessagesWait(t *testing.T) {
 	}
 }
 
-// A new master passes on what any agent says about a task, until the task's own agent is back.
+// After a failover, the master forwards updates from any agent until the task's own agent reconnects. The client must ignore the wrong ones.
 func TestOnlyItsAgentSpeaksForTask(t *testing.T) {
 	t.Parallel()
 	for _, explicit := range []bool{false, true} {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The credentials for masters that use HTTPS go elsewhere without it only if the user says so.
+// If the masters use HTTPS, the client sends credentials over HTTP only to an address that begins with http://.
 func TestAddressesHaveTheMastersScheme(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

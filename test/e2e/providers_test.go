@@ -35,7 +35,7 @@ func browse(t *testing.T, browser *http.Client, address string) (*http.Response,
 	return resp, string(page)
 }
 
-// startThief starts a provider that sends browsers on to the address in lure, with their own state. It passes on the codes that it gets.
+// startThief starts a provider that redirects browsers to the address in lure, and keeps their state parameter. It reports the codes that it gets.
 func startThief(t *testing.T, keys string, lure <-chan *url.URL, codes chan<- string) (issuer string) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {

@@ -23,7 +23,7 @@ const (
 	harmlessSignal = `"signal":18` // SIGCONT, so that the next caller finds the container running
 )
 
-// attempt is a way to use a right.
+// attempt is a call that needs one of the rights.
 type attempt struct {
 	// name begins with the type of a call, or with a path.
 	name, right string
@@ -35,11 +35,11 @@ type attempt struct {
 type probe struct {
 	// request is a path with its query, or the body of a call.
 	request string
-	// shows is set for a list. It's a text that is in the list if the caller may see the container.
+	// shows is set for lists: the response contains this text if the caller may see the container.
 	shows string
 	// hides is set if a refusal may pretend that there is no such file.
 	hides bool
-	// excuse is an error that only those who are let in get, if any.
+	// excuse is the error that an authorized caller gets instead of success. It may be empty.
 	excuse string
 	// launches is the container that the request starts, if any.
 	launches string
@@ -76,7 +76,7 @@ func controlling(fields ...string) func(string, *box) *probe {
 			p.excuse = "belongs to a task or an executor"
 		case verb == "ATTACH" && b.session:
 			p.excuse = "Another client"
-		case verb == "KILL" && b.idle: // those who may do this try only after its end
+		case verb == "KILL" && b.idle: // authorized callers try this only after the container has ended
 			p.excuse = "cannot be found"
 		}
 		return p
@@ -101,7 +101,7 @@ func listingContainers(kind string, b *box) *probe {
 	return p
 }
 
-// listingFrameworks is for the lists that have only what frameworks have launched.
+// listingFrameworks probes a list that shows only containers launched by frameworks.
 func listingFrameworks(kind string, b *box) *probe {
 	switch {
 	case b.framework == "":
@@ -161,7 +161,7 @@ func (who caller) send(kind, request string) (cluster.Reply, error) {
 	return who.api.Try(request)
 }
 
-// refusals returns the statuses that a caller without the right may get. Any other error could hide a missing check.
+// refusals returns the HTTP statuses that count as a denial. Accepting any other error could hide a missing check.
 func (p *probe) refusals(who caller) []int {
 	switch {
 	case who.unknown, who.token && isPath(p.request):

@@ -70,7 +70,7 @@ func TestNamedAfterEnded(t *testing.T) {
 		}
 	}
 
-	// Nor can the tenant protect its framework by giving its ID to another one as a name.
+	// The tenant also can't block a teardown by naming a second framework after the first one's ID.
 	id := thief.ID.GetValue()
 	cluster.Subscribe(t, c, as(mallory), named(id))
 	if r := c.Mezzo("teardown", id); r.Status == 0 || !strings.Contains(r.Stderr, "add --by-id") {

@@ -107,7 +107,7 @@ func TestRightsOnAgent(t *testing.T) {
 	}
 }
 
-// mustListAllCalls fails if the agent has a call or a path that nobody has sorted into attempts or otherCalls.
+// mustListAllCalls fails if the agent has a call or a path that is missing from both attempts and otherCalls.
 func mustListAllCalls(t *testing.T, s *scene) {
 	help := cluster.Ask(t, http.MethodGet, s.admin.Address, "/help", "", nil, s.admin.Header...)
 	var all []string
@@ -127,7 +127,7 @@ func mustListAllCalls(t *testing.T, s *scene) {
 	}
 }
 
-// rightsRow is a line of rights.
+// rightsRow is a row of the rights table.
 type rightsRow struct {
 	box *box
 	// callers has the names of those who have each right.

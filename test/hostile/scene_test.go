@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// scene is a cluster with the callers and the containers of rights.
+// scene is a cluster with all callers and containers from the rights table.
 type scene struct {
 	t       *testing.T
 	admin   cluster.AgentAPI
@@ -29,13 +29,13 @@ type caller struct {
 	unknown, token bool
 }
 
-// box is a container of rights.
+// box is a container from the rights table.
 type box struct {
-	// label is its name in rights. name is as from ContainerOf, and empty for a standalone container that doesn't exist yet.
+	// label is its name in the table. name is what ContainerOf returns, or empty for a standalone container that doesn't exist yet.
 	label, name string
 	// sandbox is its path in the files API, with a slash at the end.
 	sandbox string
-	// framework is the ID of the framework that has launched it. It's empty if a client of the agent has.
+	// framework is the ID of the framework that launched it, or empty if it was launched through the agent's API.
 	framework string
 	// idle is set for a group's own container. It has no command, so it takes no sessions, and any signal ends it.
 	idle bool

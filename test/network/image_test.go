@@ -90,7 +90,7 @@ func inUserNamespace(t *mesos.TaskInfo) {
 	t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("user_namespace"), Value: proto.String("true")}}}
 }
 
-// With ipMasq, a connection from a port below 1024 looks like one of root's on the agent. NFS servers trust those.
+// With ipMasq, a connection from a port below 1024 seems to come from root on the agent. NFS servers trust those.
 func TestLowPortsAreForRoot(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// With cgroups version 1, the container pays only for the thread that sets it up. A umask that no other thread has shows which one made a folder.
+// With cgroups version 1, the container pays only for the thread that sets it up. The test gives that thread its own
+// umask, so the folder's mode shows which thread created it.
 func TestPathInParentIsOpenedOnThisThread(t *testing.T) {
 	t.Parallel()
 	plan, owner := &initproto.Plan{}, os.Geteuid()
@@ -34,7 +35,7 @@ func TestPathInParentIsOpenedOnThisThread(t *testing.T) {
 		t.Fatal(err)
 	}
 	if mode := made.Mode & 0o777; mode != 0o701 || int(made.Uid) != owner {
-		t.Errorf("the folder has the mode %o and the owner %d", mode, made.Uid)
+		t.Errorf("new folder: got mode %o and owner %d, want 701 and %d", mode, made.Uid, owner)
 	}
 	if int(later.Uid) != os.Geteuid() {
 		t.Errorf("the thread still acts as user %d", later.Uid)
@@ -60,11 +61,11 @@ func TestPathInParentWithUserNamespace(t *testing.T) {
 		}
 		if fd, err := openInParent(plan, "closed/new"); err == nil {
 			closeAll(fd)
-			t.Error("it has entered a folder that is closed to the sandbox's owner")
+			t.Error("opened a path in a folder that the sandbox's owner can't enter")
 		}
 		return errors.Join(unix.Mkdir(plan.ParentDir+"/closed/later", 0o700), unix.Stat(plan.ParentDir+"/closed/later", &later))
 	})
 	if err != nil || later.Uid != mappedRoot || later.Gid != mappedRoot {
-		t.Errorf("the thread then creates files as %d:%d: %v", later.Uid, later.Gid, err)
+		t.Errorf("afterward, the thread creates files as %d:%d, not as the mapped root (error: %v)", later.Uid, later.Gid, err)
 	}
 }

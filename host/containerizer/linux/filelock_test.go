@@ -17,7 +17,7 @@ func TestListOfLocksIsHidden(t *testing.T) {
 	}{
 		{"plain", plain, false, "hidden\n"},
 		{"image", image, false, "hidden\n"},
-		{"unconfined", plain, true, ""}, // with a cover, it couldn't mount /proc in a user namespace
+		{"unconfined", plain, true, ""}, // hiding the file would keep it from mounting /proc in a user namespace
 	} {
 		spec := c.rig.shell(c.name, "test -c /proc/locks && echo hidden")
 		spec.User, spec.Linux.Unconfined = "nobody", c.unconfined

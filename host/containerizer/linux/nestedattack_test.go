@@ -131,7 +131,7 @@ while open(f"/proc/{child}/stat").read().split()[2] != "Z": time.sleep(0.01)'`))
 	awaitPrograms(t, root, "mezzo-init")
 }
 
-// A parent decides what is in its sandbox. With a link there, it could have its own files mounted over those that root runs in a nested container.
+// A task controls its sandbox. With a link there, it could replace the programs that root runs in a nested container.
 func TestVolumeStaysInOuterVolume(t *testing.T) {
 	t.Parallel()
 	r := withNames(t)
