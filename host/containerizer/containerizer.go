@@ -423,7 +423,7 @@ type Exited struct {
 }
 
 // Cleaned reports that everything about the container was removed, except its sandbox and its checkpoint. Destroy deletes
-// the checkpoint.
+// the checkpoint. After both, the id can be used again.
 type Cleaned struct {
 	ID string
 	// Err is what couldn't be removed. The next Recover tries again.

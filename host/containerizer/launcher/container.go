@@ -30,7 +30,7 @@ const (
 	running         // the command was released
 	ended           // no process is left, and none will be started
 	reported        // Exited or Failed is emitted next, so limits aren't reported any more
-	cleaned         // Cleaned was emitted
+	cleaned         // Cleaned is emitted next
 )
 
 // container is one container, from Launch or Recover until it's forgotten. One goroutine takes it through its phases;
@@ -350,7 +350,6 @@ func (l *Launcher) finish(c *container, err error) {
 		l.spawn(func() { l.cleanUpLater(c) })
 	}
 	c.cancel(nil)
-	l.emit(containerizer.Cleaned{ID: c.id, Err: err})
 	c.mu.Lock()
 	c.phase = cleaned
 	dismissed := c.dismissed
@@ -358,6 +357,8 @@ func (l *Launcher) finish(c *container, err error) {
 	if dismissed {
 		l.forget(c)
 	}
+	// This comes last, because the agent may answer by launching a container with the same id.
+	l.emit(containerizer.Cleaned{ID: c.id, Err: err})
 }
 
 // cleanUpLater goes on until a container is cleaned up. The agent has long heard of its end.
@@ -373,13 +374,13 @@ func (l *Launcher) cleanUpLater(c *container) {
 // forget removes everything that was kept about a container.
 func (l *Launcher) forget(c *container) {
 	l.mu.Lock()
-	known := l.containers[c.id] == c
+	if l.containers[c.id] != c {
+		l.mu.Unlock()
+		return
+	}
 	delete(l.containers, c.id)
 	l.linger(c)
 	l.mu.Unlock()
-	if !known {
-		return
-	}
 	var err error
 	if c.runtime != nil {
 		err = c.runtime.forget(c)

@@ -22,6 +22,8 @@ type fake struct {
 	late  bool // its Watch returns NotFound after Cleanup has started
 	plan  isolator.Plan
 
+	onCleanup func() // may be nil
+
 	mu    sync.Mutex
 	calls []string
 	errs  map[string]error // the errors to return, by method
@@ -127,6 +129,9 @@ func (f *fake) Usage(context.Context, isolator.UsageRequest) (map[string]isolato
 }
 
 func (f *fake) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
+	if f.onCleanup != nil {
+		f.onCleanup()
+	}
 	if f.late {
 		close(f.gone)
 		time.Sleep(50 * time.Millisecond) // so that Watch returns first

@@ -26,6 +26,8 @@ import (
 
 // store keeps checkpoints in memory.
 type store struct {
+	onDelete func() // may be nil
+
 	mu      sync.Mutex
 	records map[string][]byte
 }
@@ -38,6 +40,9 @@ func (s *store) Put(id string, record []byte) error {
 }
 
 func (s *store) Delete(id string) error {
+	if s.onDelete != nil {
+		s.onDelete()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.records, id)
@@ -207,6 +212,26 @@ func TestLaunchUsedID(t *testing.T) {
 	f.end("c1") <- isolator.ExitStatus{Known: true}
 	next[containerizer.Exited](r)
 	next[containerizer.Cleaned](r)
+}
+
+// Whoever has dismissed a container and seen Cleaned can use its id again.
+func TestIDIsFreeAfterCleaned(t *testing.T) {
+	t.Parallel()
+	f := newFake("one")
+	r := newRig(t, f)
+	waiting := make(chan int, 1)
+	f.onCleanup = func() { r.l.Destroy(t.Context(), "c1") }
+	r.store.onDelete = func() { waiting <- len(r.l.Events()) }
+	r.launch("c1")
+	next[containerizer.Started](r)
+	f.end("c1") <- isolator.ExitStatus{Known: true}
+	if n := <-waiting; n != 1 {
+		t.Fatalf("%d events came before the checkpoint was deleted, want only Exited", n)
+	}
+	next[containerizer.Exited](r)
+	next[containerizer.Cleaned](r)
+	r.launch("c1")
+	next[containerizer.Started](r)
 }
 
 func TestPluginTwoLaunchers(t *testing.T) {
