@@ -269,11 +269,13 @@ func TestUnregister(t *testing.T) {
 
 func TestMasterFailover(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	_, agent := r.agent("h1")
+	r := newRig(t, withSecret)
+	conn, agent := r.agent("h1")
 	_, silent := r.agent("h2")
 	_, late := r.agent("h3")
 	stream, id := r.subscribe(framework("x", partitionAware))
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:64")}, command("t", agent, "cpus:1;mem:64")))
+	task := r.launched(conn, id)
 	r.step(EpochEnded{})
 	if !r.ended[stream] || r.m.Step(r.now, Started{}) != nil {
 		t.Fatal("the old master is still active")
@@ -290,7 +292,7 @@ func TestMasterFailover(t *testing.T) {
 		t.Fatalf("statuses are %v", got)
 	}
 	c := r.connect("instance-h1")
-	r.say(c, registering(agentInfo(agent, "h1"), []*linkv1.Task{linkTask(id, "t", agent, mesos.TaskState_TASK_RUNNING, 1)}, info))
+	r.say(c, registering(agentInfo(agent, "h1"), []*linkv1.Task{task}, info))
 	r.reconcileOne(stream, id, "t", "")
 	if got := r.statuses(stream); len(got) != 1 || got[0].GetState() != mesos.TaskState_TASK_RUNNING {
 		t.Fatalf("statuses are %v", got)

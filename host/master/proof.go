@@ -17,7 +17,7 @@ import (
 //
 // A task without a valid proof still belongs to its framework, because a master of an earlier release may have launched
 // it. But it gives way as soon as the framework launches a task with its ID, or another agent proves that it has the
-// task.
+// task. And its framework doesn't hear of it while the master is waiting for agents.
 
 // proofSize is the length of a proof in bytes.
 const proofSize = 16
@@ -80,6 +80,12 @@ func (m *Master) condense(data []byte) []byte {
 // isProven reports whether a master has launched a task for f's principal on the agent that reports it. f may be nil.
 func (m *Master) isProven(f *Framework, agent string, rt *reportedTask) bool {
 	return f != nil && rt.agent == agent && len(rt.proof) == proofSize && hmac.Equal(rt.proof, m.proofOf(f.Principal, f.ID, rt.encoded))
+}
+
+// mayBeElsewhere reports whether a task could really be on an agent that hasn't come back since the failover. t is nil if the task is
+// unknown. Frameworks hear nothing about such a task. An honest agent repeats its updates, so they only arrive later.
+func (m *Master) mayBeElsewhere(t *Task) bool {
+	return m.expectedAgents > 0 && (t == nil || t.reported && !t.proven)
 }
 
 // dropClaims makes room for a task on the given agent: tasks with the same ID that other agents have reported without

@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 func withSecret(c *Config) { c.Secret = []byte("only masters know this") }
@@ -95,6 +96,71 @@ func TestProvenTasksStay(t *testing.T) {
 		if s := r.lastStatus(stream); s.GetMessage() != "Task has duplicate ID: t" {
 			t.Errorf("a second task with the same ID got %v", s)
 		}
+	}
+}
+
+// Until a task's own agent is back after a failover, no other agent can tell the framework what became of the task.
+func TestNoForgedUpdatesAfterFailover(t *testing.T) {
+	t.Parallel()
+	for _, claims := range []bool{false, true} {
+		r := newRig(t, withSecret)
+		conn, real := r.agent("h1")
+		_, other := r.agent("h2")
+		stream, id := r.subscribe(framework("x", partitionAware))
+		info := r.m.State().Framework(id).Info()
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", real, "cpus:1;mem:64")}, command("t", real, "cpus:1;mem:64")))
+		task := r.launched(conn, id)
+
+		r.failOver()
+		stream, _ = r.subscribe(info)
+		var claimed []*linkv1.Task
+		if claims {
+			claimed = append(claimed, linkTask(id, "t", other, mesos.TaskState_TASK_RUNNING, 1))
+		}
+		liar := r.connect("instance-h2")
+		r.say(liar, registering(agentInfo(other, "h2"), claimed, info))
+		r.reconcileOne(stream, id, "t", "")
+		r.call(id, stream, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
+		r.say(liar, update(id, other, "t", 2, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED))
+		r.say(r.connect("instance-h2"), registering(agentInfo(other, "h2"), nil, info)) // the master ends what the agent no longer has
+		if got := r.statuses(stream); len(got) > 0 {
+			t.Errorf("claims %t: the framework was told %v", claims, got)
+		}
+
+		r.say(r.connect("instance-h1"), registering(agentInfo(real, "h1"), []*linkv1.Task{task}, info))
+		r.reconcileOne(stream, id, "t", "")
+		if s := r.lastStatus(stream); s.GetState() != mesos.TaskState_TASK_RUNNING || s.GetAgentId().GetValue() != real {
+			t.Errorf("claims %t: the task became %v", claims, s)
+		}
+	}
+}
+
+// While an agent is missing after a failover, only the updates of tasks without proof wait.
+func TestOnlyUnprovenUpdatesWait(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withSecret)
+	conn, agent := r.agent("h1")
+	_, late := r.agent("h2")
+	stream, id := r.subscribe(framework("x", partitionAware))
+	info := r.m.State().Framework(id).Info()
+	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:64")}, command("proven", agent, "cpus:1;mem:64")))
+	tasks := []*linkv1.Task{r.launched(conn, id), linkTask(id, "old", agent, mesos.TaskState_TASK_RUNNING, 1)}
+
+	r.failOver()
+	stream, _ = r.subscribe(info)
+	conn = r.connect("instance-h1")
+	r.say(conn, registering(agentInfo(agent, "h1"), tasks, info))
+	arrives := func(task string) bool {
+		before := len(r.statuses(stream))
+		r.say(conn, update(id, agent, task, 2, mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FINISHED))
+		return len(r.statuses(stream)) > before
+	}
+	if proven, old := arrives("proven"), arrives("old"); !proven || old {
+		t.Errorf("the proven task's update arrived: %t, the other's: %t", proven, old)
+	}
+	r.say(r.connect("instance-h2"), registering(agentInfo(late, "h2"), nil))
+	if !arrives("old") {
+		t.Error("all agents are back, but the repeated update didn't arrive")
 	}
 }
 

@@ -47,9 +47,12 @@ func (m *Master) decodeLatest(t *Task) *mesos.TaskStatus {
 // reconciled returns the status of one of the framework's tasks, or nil if it isn't known yet.
 func (m *Master) reconciled(f *Framework, task, agent string) *mesos.TaskStatus {
 	if t := m.tasks.get(taskKey(f.ID, task)); t != nil {
+		if m.mayBeElsewhere(t) {
+			return nil
+		}
 		return m.latest(t)
 	}
-	if t := m.unreachableTasks.get(taskKey(f.ID, task)); t != nil {
+	if t := m.unreachableTasks.get(taskKey(f.ID, task)); t != nil && !m.mayBeElsewhere(t) {
 		agent = t.Agent
 	}
 	state, message := m.missing(agent)

@@ -42,12 +42,7 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 			m.lateUpdate(a, u, status)
 			return
 		}
-		// Nobody remembers such a task. Like Mesos, the master still tells the framework.
-		m.count(countValidUpdates)
-		if f.strayUpdates < maxStrayUpdates {
-			m.editFramework(f.ID).strayUpdates++
-		}
-		m.sendStatus(f, status)
+		m.strayUpdate(f, status)
 		return
 	}
 	if t.launchedAfter(u) {
@@ -56,6 +51,20 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 	}
 	m.count(countValidUpdates)
 	m.takeUpdate(f, t, status, stateOf(u.GetLatestState()))
+	if !m.mayBeElsewhere(t) {
+		m.sendStatus(f, status)
+	}
+}
+
+// strayUpdate handles an update of a task that nobody remembers. Like Mesos, the master still tells the framework.
+func (m *Master) strayUpdate(f *Framework, status *mesos.TaskStatus) {
+	m.count(countValidUpdates)
+	if m.mayBeElsewhere(nil) {
+		return
+	}
+	if f.strayUpdates < maxStrayUpdates {
+		m.editFramework(f.ID).strayUpdates++
+	}
 	m.sendStatus(f, status)
 }
 

@@ -120,8 +120,8 @@ func (t *tracker) launching(call *scheduler.Call) {
 	}
 }
 
-// foreign reports whether an update comes from an agent that doesn't have the task. After a failover, the master passes such updates on
-// until the task's own agent is back.
+// foreign reports whether an update comes from an agent that doesn't have the task. The master passes such updates on
+// if the task's own agent has been unreachable since a failover.
 func (t *tracker) foreign(s *mesos.TaskStatus) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
