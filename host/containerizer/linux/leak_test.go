@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // TestNothingLeaks runs containers that end in different ways, and compares this process and the machine before and after.
-func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it counts descriptors and mounts
+func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it looks at all descriptors and mounts
 	r := withCgroups(t, cgroups.Config{})
 	round := func(n int) {
 		var ids []string
@@ -43,19 +44,26 @@ func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it counts descrip
 	}
 	round(0)
 	r.restart() // so that no spare is being started
-	before := counts(t)
+	before := holdings(t)
 	for n := range 5 {
 		round(n + 1)
 	}
-	until(t, "descriptors, mounts and threads as before: "+before, func() bool { return counts(t) == before })
+	// Only what is new counts, because what earlier tests left behind can go away at any time.
+	var added []string
+	defer func() { t.Logf("new, including spares: %q", added) }()
+	until(t, "only spares have new descriptors, mounts or processes", func() bool {
+		const perSpare = 4 // a process and three descriptors
+		added = slices.DeleteFunc(holdings(t), func(h string) bool { return slices.Contains(before, h) })
+		return len(added) <= perSpare*len(spares(t))
+	})
 	until(t, "no file or cgroup is left", func() bool {
 		left, err := os.ReadDir(filepath.Join(r.config.RuntimeDir, r.config.Instance))
 		return err == nil && len(left) == 0 && len(r.cgroupsLeft()) == 0
 	})
 }
 
-// counts returns the numbers of this process's descriptors and children, and of mounts. It leaves out spares.
-func counts(t *testing.T) string {
+// holdings lists the mounts, and this process's descriptors and descendants.
+func holdings(t *testing.T) []string {
 	t.Helper()
 	fds, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
@@ -65,8 +73,14 @@ func counts(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const fdsPerSpare = 3
-	n := len(spares(t))
-	return itoa(len(fds)-n*fdsPerSpare) + " descriptors, " + itoa(strings.Count(string(mounts), "\n")) + " mounts, " +
-		itoa(len(descendants(t, os.Getpid()))-n) + " processes"
+	all := slices.Collect(strings.Lines(string(mounts)))
+	for _, fd := range fds {
+		if target, err := os.Readlink("/proc/self/fd/" + fd.Name()); err == nil {
+			all = append(all, "descriptor "+fd.Name()+" of "+target)
+		}
+	}
+	for _, pid := range descendants(t, os.Getpid()) {
+		all = append(all, "process "+itoa(pid))
+	}
+	return all
 }
