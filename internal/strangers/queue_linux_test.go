@@ -152,6 +152,32 @@ func TestSourceIsTheUser(t *testing.T) {
 	}
 }
 
+// One user can have 65,536 subordinate IDs, and give each socket another.
+func TestRangeOfUserIDsHasFewSources(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Fatal("this test needs root, to give a socket to another user")
+	}
+	q := newQueued(t, mostWaiting)
+	for _, c := range []struct {
+		name              string
+		first, step, want int
+	}{
+		{"ordinary users", 1000, 1, 100},
+		{"one range", 100_000, 1, perGroup},
+		{"different ranges", 100_000, 65_536, 100},
+	} {
+		sources := map[string]bool{}
+		for i := range 100 {
+			q.dial("127.0.0.1", c.first+i*c.step)
+			sources[Source(q.accept())] = true
+		}
+		if len(sources) != c.want {
+			t.Errorf("%s: 100 IDs have %d sources, want %d", c.name, len(sources), c.want)
+		}
+	}
+}
+
 // One machine can have a whole /64, and so can a whole cluster.
 func TestIPv6NetworkHasFewSources(t *testing.T) {
 	t.Parallel()
@@ -163,8 +189,8 @@ func TestIPv6NetworkHasFewSources(t *testing.T) {
 		return len(sources)
 	}
 	for _, format := range []string{"[2001:db8::%x]:1", "[2001:db8::%x:0:0:1]:1"} {
-		if few, many := count(format, perNetwork), count(format, 5000); few != perNetwork || many != perNetwork {
-			t.Errorf("%s: %d addresses have %d sources, and 5,000 have %d", format, perNetwork, few, many)
+		if few, many := count(format, perGroup), count(format, 5000); few != perGroup || many != perGroup {
+			t.Errorf("%s: %d addresses have %d sources, and 5,000 have %d", format, perGroup, few, many)
 		}
 	}
 	if got := count("[2001:db8:0:%x::1]:1", 1000); got != 1000 {

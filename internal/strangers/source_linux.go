@@ -83,14 +83,24 @@ func (o *owners) source(c ends) string {
 			return "unknown user"
 		}
 		if uid != 0 && uid != o.self {
-			return "user " + strconv.Itoa(uid)
+			return userSource(uid)
 		}
 	}
 	return remoteSource(c.client.Addr())
 }
 
-// perNetwork is how many sources an IPv6 /64 has.
-const perNetwork = 32
+// perGroup is how many sources an IPv6 /64 or a block of user IDs has.
+const perGroup = 32
+
+// userSource returns the Source of a user. Above the ordinary IDs, one client can have a whole block: a user's subordinate IDs (see subuid(5)),
+// or those of a container's user namespace. Directory services give such IDs to accounts, too, so a block has a few sources, like an IPv6 /64.
+func userSource(uid int) string {
+	const block = 1 << 16
+	if uid < block {
+		return "user " + strconv.Itoa(uid)
+	}
+	return "users from " + strconv.Itoa(uid-uid%block) + " part " + strconv.Itoa(uid%perGroup)
+}
 
 // remoteSource returns the Source of an address. The addresses of an IPv6 /64 share a few sources. With a source per address, one machine
 // could take all turns. With a single source, one machine could delay its whole network. Consecutive addresses get different sources, no
@@ -104,7 +114,7 @@ func remoteSource(ip netip.Addr) string {
 		sum += b
 	}
 	network, _ := ip.Prefix(64) // it's IPv6
-	return network.String() + " part " + strconv.Itoa(int(sum%perNetwork))
+	return network.String() + " part " + strconv.Itoa(int(sum%perGroup))
 }
 
 // user returns the owner of a client's socket. It returns false if the client has closed it.
