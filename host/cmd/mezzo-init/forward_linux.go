@@ -22,7 +22,7 @@ func (p pump) forward(socket int) {
 	_ = unix.SetNonblock(socket, true) // a write that waits would hold up the other goroutines
 	awaitRoom := roomWaiter(socket)
 	for buffer := make([]byte, 64<<10); ; {
-		n, err := p.from.Read(buffer)
+		n, err := p.Read(buffer)
 		for rest := buffer[:n]; len(rest) > 0 && err == nil; rest = rest[n:] {
 			if n, err = descriptor(socket).Write(rest); errors.Is(err, unix.EAGAIN) {
 				awaitRoom()

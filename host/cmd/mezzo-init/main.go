@@ -93,7 +93,7 @@ func prepare(socket *os.File) (s *server, err error) {
 		resetAllTimers() // while /proc is the machine's
 	}
 	surviveSignals(plan)
-	if err := errors.Join(openCgroup(plan), openCPUCgroups(plan)); err != nil {
+	if err := errors.Join(openCgroup(plan), openThreadCgroups(plan)); err != nil {
 		return nil, err
 	}
 	if plan.Outside() {

@@ -41,6 +41,8 @@ func actAsOwner(int) error { return errNeedsLinux }
 
 func openCgroup(*initproto.Plan) error { return nil }
 
-func openCPUCgroups(*initproto.Plan) error { return nil }
+func openThreadCgroups(*initproto.Plan) error { return nil }
 
 func chargeContainer() {}
+
+func chargeRead() {}

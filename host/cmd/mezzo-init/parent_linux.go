@@ -146,5 +146,6 @@ func openCgroup(plan *initproto.Plan) error {
 		return err
 	}
 	defer folder.close()
+	readsUntilJoin.Store(freeReads)
 	return unix.Dup3(int(folder), cgroupFD, unix.O_CLOEXEC)
 }

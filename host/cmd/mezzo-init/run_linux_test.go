@@ -35,7 +35,7 @@ func TestReapingMakesNoGarbage(t *testing.T) { //nolint:paralleltest // it waits
 	}
 }
 
-// A session can pass on any amount of output, and with cgroups version 2 no container is charged for its mezzo-init.
+// A session can pass on any amount of output, and the collector is off.
 func TestForwardingMakesNoGarbage(t *testing.T) { //nolint:paralleltest // it counts the allocations of the whole process
 	r, w, err := newPipe()
 	if err != nil {

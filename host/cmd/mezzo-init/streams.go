@@ -185,12 +185,18 @@ func (s *streams) addPump(from int) pump {
 	return p
 }
 
+// Read implements io.Reader.
+func (p pump) Read(b []byte) (int, error) {
+	chargeRead()
+	return p.from.Read(b)
+}
+
 // run drops what can't be written, so that a full disk doesn't stop the command.
 func (p pump) run(to io.Writer) {
 	defer close(p.done)
 	chargeContainer()
 	for buffer := make([]byte, 64<<10); ; {
-		n, err := p.from.Read(buffer)
+		n, err := p.Read(buffer)
 		if err != nil {
 			return
 		}
@@ -201,7 +207,7 @@ func (p pump) run(to io.Writer) {
 // runWhileRead closes its end when the reader is gone, so that the writer notices.
 func (p pump) runWhileRead(to io.Writer) {
 	chargeContainer()
-	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, p.from, make([]byte, 64<<10)) // a file's ReadFrom wouldn't use the buffer
+	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, p, make([]byte, 64<<10)) // a file's ReadFrom wouldn't use the buffer
 	p.close()
 }
 

@@ -90,8 +90,8 @@ type Nesting struct {
 	// stays out of its pid namespace. The start socket stays open, and the command is killed when the agent closes it.
 	// If stdout and stderr are sockets, the command gets pipes that lead to them.
 	Visit bool
-	// Cgroup is the cgroup of version 2 for the command of a Visit. mezzo-init stays out of it, where tasks can't starve it. With a
-	// Root, the command gets a cgroup namespace that starts there.
+	// Cgroup is the cgroup of version 2 for the command of a Visit. mezzo-init joins it only if it has much to copy, so tasks can't
+	// starve it while it starts the command. With a Root, the command gets a cgroup namespace that starts there.
 	Cgroup string
 	// Note is what agents can Recall. It has secrets, so it's on no disk.
 	Note string

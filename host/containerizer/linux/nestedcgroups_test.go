@@ -3,7 +3,13 @@
 package linux_test
 
 import (
+	"fmt"
 	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -141,4 +147,53 @@ func TestNoUserNamespacesInNestedContainers(t *testing.T) {
 	for _, id := range []string{"usual", "unconfined", "root", "unconfined-root", "group"} {
 		r.end(id)
 	}
+}
+
+// A task can make the copying of its session's streams expensive, and keep the pages of its input with splice. The agent must pay for neither.
+func TestContainerPaysForStreams(t *testing.T) {
+	t.Parallel()
+	r := withCgroups(t, cgroups.Config{})
+	r.launch(r.confined("task", "sleep 1000", 500, 64000))
+	pid := r.launch(debug("task", "session", "cat"))
+	in, err := r.c.Input(t.Context(), "session")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+	out := r.output("session", true).Stdout
+	const pieces, size = 40, 32 << 10
+	for range pieces {
+		if _, err := in.Write(make([]byte, size)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.CopyN(io.Discard, out, size); err != nil {
+			t.Fatal(err)
+		}
+	}
+	paid := regexp.MustCompile(`(?m)^\d+:(cpu(,.*)?|memory):.*$`)
+	if wantUnified {
+		paid = regexp.MustCompile(`(?m)^0::.*$`)
+	}
+	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/task/*")
+	copiers := 0
+	for _, thread := range threads {
+		var read int
+		counts, _ := os.ReadFile(thread + "/io")
+		if _, _ = fmt.Sscanf(string(counts), "rchar: %d", &read); read < pieces*size/4 {
+			continue
+		}
+		copiers++
+		all, _ := os.ReadFile(thread + "/cgroup")
+		for _, line := range paid.FindAllString(string(all), -1) {
+			if !strings.HasSuffix(line, "/task") {
+				t.Errorf("a thread that has copied %d bytes is in the cgroup %s", read, line)
+			}
+		}
+	}
+	if copiers == 0 {
+		t.Error("no thread of mezzo-init has copied the streams")
+	}
+	r.c.Destroy(t.Context(), "task")
+	r.end("session")
+	r.end("task")
 }

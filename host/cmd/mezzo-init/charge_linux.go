@@ -1,0 +1,59 @@
+package main
+
+import (
+	"errors"
+	"runtime"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+)
+
+// The command can make mezzo-init's work for it expensive. Each system call can take milliseconds, for example with thousands of epoll
+// entries for its output, and with splice it can keep the pages that its input arrives in. The container must pay for both, not the agent.
+
+// threadCgroups are the files through which a thread joins the container's cgroups of version 1 for CPUs and memory. With version 2, only
+// whole processes can join, and all but visitors are in the container's cgroup from the start.
+var threadCgroups []int
+
+// openThreadCgroups opens threadCgroups. Call it before the container's mounts are made, which could put other files in their place.
+func openThreadCgroups(plan *initproto.Plan) error {
+	for _, name := range plan.JoinFiles {
+		if !strings.HasPrefix(name, "/sys/fs/cgroup/cpu") && !strings.HasPrefix(name, "/sys/fs/cgroup/memory") { // also cpuacct and cpuset
+			continue
+		}
+		fd, err := unix.Open(name, unix.O_WRONLY|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return errors.New("join a cgroup: open " + name + ": " + err.Error())
+		}
+		threadCgroups = append(threadCgroups, fd)
+	}
+	return nil
+}
+
+// chargeContainer makes the container pay for this goroutine's work. Call it before work that the command causes.
+func chargeContainer() {
+	if len(threadCgroups) == 0 {
+		return
+	}
+	runtime.LockOSThread() // it isn't unlocked, so the thread ends with this goroutine
+	for _, fd := range threadCgroups {
+		_, _ = unix.Write(fd, []byte("0")) // the cgroup can't be gone, because the first thread is in it
+	}
+}
+
+// freeReads is how often a visitor reads from its streams before it joins the container's cgroup of version 2. Moving a process takes the
+// kernel milliseconds, which short commands shouldn't wait for.
+const freeReads = 16
+
+// readsUntilJoin counts down from freeReads if cgroupFD is open. Otherwise it starts at zero, and never gets there again.
+var readsUntilJoin atomic.Int64
+
+// chargeRead is called for each read from a stream.
+func chargeRead() {
+	if readsUntilJoin.Add(-1) == 0 {
+		_ = writeIn(cgroupFD, "cgroup.procs", "0") // it fails only if the container has ended
+	}
+}
