@@ -26,7 +26,7 @@ type Agent struct {
 // Room is resources that the team can use.
 type Room struct {
 	amounts [len(amountNames)]resource.Scalar
-	ports   resource.Ranges
+	ports   portSet
 	taken   []int // of the ports
 }
 
@@ -39,10 +39,10 @@ func NewRoom(r resource.Resources) (room Room) {
 	}
 	for x := range r.Flatten().All() {
 		if x.Name == "ports" {
-			room.ports = x.Ranges
+			room.ports = newPortSet(x.Ranges)
 		}
 	}
-	room.amounts[len(amountNames)-1], _ = resource.Whole(room.ports.Cardinality()) // ranges can always be counted
+	room.amounts[len(amountNames)-1], _ = resource.Whole(room.ports.count()) // ports can always be counted
 	return room
 }
 
@@ -68,7 +68,7 @@ func (r *Room) lacks(n *need) string {
 		}
 	}
 	for _, p := range n.ports {
-		if at := uint64(p.Static); at != 0 && (slices.Contains(r.taken, p.Static) || !r.ports.Contains(resource.Ranges{{Begin: at, End: at}})) {
+		if p.Static != 0 && (slices.Contains(r.taken, p.Static) || !r.ports.has(p.Static)) {
 			return "port " + strconv.Itoa(p.Static)
 		}
 	}
@@ -89,25 +89,15 @@ func (r *Room) take(n *need, id string) (ports []job.BoundPort) {
 	at := uint64(crc32.ChecksumIEEE([]byte(id)))
 	for _, p := range n.ports {
 		if p.Static == 0 {
-			for slices.Contains(r.taken, r.port(at)) {
+			for slices.Contains(r.taken, r.ports.at(at)) {
 				at++
 			}
-			p.Static = r.port(at)
+			p.Static = r.ports.at(at)
 			r.taken = append(r.taken, p.Static)
 		}
 		ports = append(ports, job.BoundPort{Name: p.Name, Number: p.Static, Protocol: p.Protocol})
 	}
 	return ports
-}
-
-// port returns the port at a position, which wraps around.
-func (r *Room) port(at uint64) int {
-	at %= r.ports.Cardinality()
-	spans := r.ports
-	for ; at > spans[0].End-spans[0].Begin; spans = spans[1:] {
-		at -= spans[0].End - spans[0].Begin + 1
-	}
-	return int(spans[0].Begin + at)
 }
 
 // SetAgents replaces the list of agents.

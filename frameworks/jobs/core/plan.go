@@ -115,7 +115,7 @@ func giveBack(sites []*site, e *entry, instances []*job.Instance) {
 		if r == nil {
 			continue
 		}
-		ports := append(resource.Ranges{}, r.ports...)
+		ports := r.ports.ranges()
 		for _, p := range i.Ports {
 			ports = append(ports, resource.Range{Begin: uint64(p.Number), End: uint64(p.Number)})
 		}
@@ -123,7 +123,7 @@ func giveBack(sites []*site, e *entry, instances []*job.Instance) {
 		if err != nil {
 			continue // the list of agents is older than the instance
 		}
-		r.ports = ports
+		r.ports = newPortSet(ports)
 		for n, amount := range needOf(e.TaskOf(i)).amounts {
 			r.amounts[n] += amount
 		}

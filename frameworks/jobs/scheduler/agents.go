@@ -34,17 +34,16 @@ func (s *session) watchAgents(ctx context.Context) error {
 func (t *Team) listAgents(ctx context.Context) (agents []*core.Agent, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	answer, err := t.Masters.Operator(ctx, &master.Call{Type: master.Call_GET_AGENTS.Enum()})
-	if err != nil {
-		return nil, fmt.Errorf("list agents: %w", err)
-	}
-	for _, m := range answer.GetGetAgents().GetAgents() {
+	recovered, err := t.Masters.EachAgent(ctx, func(m *master.Response_GetAgents_Agent) {
 		a, total := describeAgent(m.GetAgentInfo(), ""), t.usable(m.GetTotalResources())
 		a.Total, a.Free = core.NewRoom(total), core.NewRoom(total.Minus(t.usable(m.GetAllocatedResources()).Unallocate()))
 		a.Closed, a.Draining = !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
 		agents = append(agents, &a)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list agents: %w", err)
 	}
-	for _, info := range answer.GetGetAgents().GetRecoveredAgents() {
+	for _, info := range recovered {
 		a := describeAgent(info, "")
 		a.Closed = true
 		agents = append(agents, &a)
