@@ -1,6 +1,6 @@
-// Package workdir checks a container's working directory. Root enters it for the command, and so can pass through folders that the
-// command's user can't enter. That's harmless in the container's own root filesystem, but a volume may contain other users' files. The package
-// imports no other part of Mezzo.
+// Package workdir checks a container's working directory and mount points. Root looks them up for the command, and so can pass through
+// folders that the command's user can't enter. That's harmless in the container's own root filesystem, but a volume may contain other users'
+// files and links. The package imports no other part of Mezzo.
 package workdir
 
 import (

@@ -24,19 +24,8 @@ func openRoot(path string) (root, error) {
 func (r root) close() { _ = unix.Close(int(r)) }
 
 // open opens a path below the root, without any access to its contents.
-func (r root) open(path string) (int, error) { return r.resolve(path, unix.RESOLVE_IN_ROOT) }
-
-// resolve is like open. scope says what to do with links that lead out of the root, as in openat2(2).
-func (r root) resolve(path string, scope uint64) (int, error) {
-	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: scope | unix.RESOLVE_NO_MAGICLINKS}
-	// The kernel gives up if another container moves folders of the path at the same time.
-	const tries = 1000
-	for range tries {
-		if fd, err := unix.Openat2(int(r), path, &how); err != unix.EAGAIN && err != unix.EINTR {
-			return fd, err
-		}
-	}
-	return -1, unix.EAGAIN
+func (r root) open(path string) (int, error) {
+	return workdir.Open(int(r), path, unix.RESOLVE_IN_ROOT)
 }
 
 // target opens the path of a mount point. It makes a folder, or a file, if nothing is there, and the folders above it.

@@ -117,8 +117,7 @@ func mountVolumes(plan *initproto.Plan, trees []tree) error {
 	return nil
 }
 
-// checkPlace returns an error if a volume was meant to be mounted inside an earlier one, but has ended up elsewhere. Whoever can write to the
-// outer volume could otherwise use a link to cover programs that the container runs, perhaps as root.
+// checkPlace returns an error if a volume was meant to be mounted inside an earlier one, but has ended up elsewhere.
 func (t tree) checkPlace(path string, earlier []initproto.Mount) error {
 	i := slices.IndexFunc(earlier, func(v initproto.Mount) bool { return strings.HasPrefix(path, v.Target+"/") })
 	if i < 0 {
@@ -130,9 +129,7 @@ func (t tree) checkPlace(path string, earlier []initproto.Mount) error {
 		return err
 	}
 	defer outer.close()
-	found, err := outer.resolve(path[len(top)+1:], unix.RESOLVE_BENEATH)
-	defer closeAll(found)
-	if err != nil || !workdir.SameMount(found, int(t)) {
+	if !workdir.StaysInside(int(outer), path[len(top)+1:], int(t)) {
 		return errors.New("a symbolic link leads out of the volume at " + top)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/overlay"
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -72,8 +73,8 @@ func (r *root) mount(at string) error {
 		}
 		defer r.sandbox.Close() //nolint:errcheck // it only names the folder
 	}
-	for _, m := range r.Others {
-		if err := r.add(at, m); err != nil {
+	for i, m := range r.Others {
+		if err := r.add(at, m, r.Others[:i]); err != nil {
 			return fmt.Errorf("mount %s at %s: %w", m.Source, m.Destination, err)
 		}
 	}
@@ -134,7 +135,7 @@ func upgradeHint() string {
 func (r *root) mountImage(at string) error {
 	for i, m := range r.Mounts {
 		if i > 0 {
-			if err := r.add(at, m); err != nil {
+			if err := r.add(at, m, nil); err != nil {
 				return err
 			}
 			continue
@@ -247,10 +248,11 @@ func cover(at, folder string) error {
 // descriptorPath returns a path that leads to what a descriptor names.
 func descriptorPath(f *os.File) string { return fmt.Sprintf("/proc/thread-self/fd/%d", f.Fd()) }
 
-// add makes one mount in the root filesystem.
-func (r *root) add(at string, m isolator.Mount) error {
+// add makes one mount in the root filesystem, after some earlier ones.
+func (r *root) add(at string, m isolator.Mount, earlier []isolator.Mount) error {
+	open := func(at, path string, folder bool) (*os.File, error) { return r.nestedTarget(at, path, folder, earlier) }
 	if m.Type != "bind" {
-		target, err := r.target(at, m.Destination, true)
+		target, err := open(at, m.Destination, true)
 		if err != nil {
 			return err
 		}
@@ -262,7 +264,34 @@ func (r *root) add(at string, m isolator.Mount) error {
 	if err != nil {
 		return err
 	}
-	return attach(source, at, m.Destination, r.target)
+	return attach(source, at, m.Destination, open)
+}
+
+// nestedTarget is like target, but returns an error if the path is below an earlier mount and a link leads out of that mount. It checks all of
+// them, because the outermost one may be the sandbox.
+func (r *root) nestedTarget(at, path string, folder bool, earlier []isolator.Mount) (*os.File, error) {
+	target, err := r.target(at, path, folder)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range earlier {
+		below, nested := strings.CutPrefix(path, m.Destination+"/")
+		if !nested {
+			continue
+		}
+		outer, err := r.target(at, m.Destination, true)
+		if err == nil {
+			if !workdir.StaysInside(int(outer.Fd()), below, int(target.Fd())) {
+				err = fmt.Errorf("a symbolic link leads out of the volume at %s", m.Destination)
+			}
+			_ = outer.Close() // it only names the folder
+		}
+		if err != nil {
+			_ = target.Close() // as above
+			return nil, err
+		}
+	}
+	return target, nil
 }
 
 // target opens a mount point in the root filesystem. A missing one is made in an image or in the sandbox, but never among the

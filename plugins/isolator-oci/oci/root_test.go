@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	goruntime "runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -80,6 +81,44 @@ func TestLinksInSandbox(t *testing.T) {
 	}
 	if left, err := os.ReadDir(outside); err != nil || len(left) != 1 {
 		t.Errorf("outside of the sandbox are %v, %v", left, err)
+	}
+}
+
+// Whoever can write to a volume could use a link there to have another volume cover the container's programs.
+func TestVolumeStaysInOuterVolume(t *testing.T) {
+	t.Parallel()
+	sandbox, image, data, logs := t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()
+	if err := errors.Join(
+		os.Mkdir(image+"/etc", 0o700), os.Mkdir(sandbox+"/etc", 0o700), os.Mkdir(data+"/real", 0o700),
+		os.Symlink("/etc", data+"/absolute"), os.Symlink("../etc", data+"/relative"), os.Symlink("real", data+"/inside"),
+	); err != nil {
+		t.Fatal(err)
+	}
+	bind := func(from, to string) isolator.Mount {
+		return isolator.Mount{Type: "bind", Source: from, Destination: to}
+	}
+	inImage := []isolator.Mount{bind(image, "/")}
+	for _, c := range []struct {
+		rootFS, own []isolator.Mount
+		outer       string
+	}{
+		{nil, nil, "/mnt"},
+		{nil, nil, sandbox + "/data"},
+		{inImage, nil, "/data"},
+		{inImage, []isolator.Mount{bind(sandbox, "/sandbox")}, "/sandbox/data"},
+	} {
+		for name, allowed := range map[string]bool{"absolute": false, "relative": false, "inside": true, "real": true} {
+			path := c.outer + "/" + name
+			for _, inner := range []isolator.Mount{bind(logs, path), {Type: "tmpfs", Source: "tmpfs", Destination: path}} {
+				r := root{Sandbox: sandbox, Mounts: c.rootFS, Others: slices.Concat(c.own, []isolator.Mount{bind(data, c.outer), inner})}
+				at := t.TempDir()
+				inHolder(func() {
+					if err := r.mount(at); (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "leads out of the volume") {
+						t.Errorf("%s mount at %s: %v", inner.Type, path, err)
+					}
+				})
+			}
+		}
 	}
 }
 
