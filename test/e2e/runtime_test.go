@@ -59,7 +59,7 @@ func TestRuntimesAreAlike(t *testing.T) {
 	const rights = `grep -E "^(Cap|NoNewPrivs|Seccomp:|Uid|Gid|Groups)" /proc/self/status; `
 	tasks := map[string]func(id string, changes ...cluster.Change) *mesos.TaskInfo{
 		"image": func(id string, changes ...cluster.Change) *mesos.TaskInfo {
-			return cluster.Shell(id, rights+`pwd; echo $FROM; ls /dev | grep -v core; cat /proc/kcore; echo x >/proc/sys/kernel/hostname; ls /sys/firmware; touch /sys/x; grep -E '[0-9]:(cpu|memory|pids):' /proc/self/cgroup; ls /sys/fs/cgroup/memory; echo kept >/mnt/mesos/sandbox/x; exit 3`, append(changes, inImage(image))...)
+			return cluster.Shell(id, rights+`pwd; echo $FROM; ls /dev | grep -v core; cat /proc/kcore; test -c /proc/locks && echo hidden; echo x >/proc/sys/kernel/hostname; ls /sys/firmware; touch /sys/x; grep -E '[0-9]:(cpu|memory|pids):' /proc/self/cgroup; ls /sys/fs/cgroup/memory; echo kept >/mnt/mesos/sandbox/x; exit 3`, append(changes, inImage(image))...)
 		},
 		"image-nobody": func(id string, changes ...cluster.Change) *mesos.TaskInfo {
 			return cluster.Shell(id, rights+`id -u; pwd; echo $$ >/dev/null; cat /proc/1/environ; exit 0`, append(changes, inImage(image), cluster.User("nobody"))...)
