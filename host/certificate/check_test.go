@@ -63,7 +63,7 @@ func TestCheck(t *testing.T) {
 		"no CA":           {Files{good.Cert, good.Key, empty}, 0, "ca_file: " + empty + " holds no PEM certificate"},
 		"not a CA":        {Files{good.Cert, good.Key, b.Cert}, 0, `ca_file: "CN=b" is not a CA certificate`},
 		"absent":          {Files{"/absent", good.Key, good.CA}, 0, "cert_file: open /absent: no such file or directory"},
-		"another host":    {b, 0, "cert_file: clients connect to 10.0.0.1, but the certificate is for b, localhost, 127.0.0.1, ::1"},
+		"another host":    {b, 0, "cert_file: clients connect to 10.0.0.1, but the certificate is for b"},
 		"no host":         {issue(t, dir, x509.Certificate{ExtKeyUsage: both}), 0, "cert_file: the certificate has no host names; it needs 10.0.0.1 as a subject alternative name"},
 		"not for clients": {issue(t, dir, x509.Certificate{IPAddresses: ip, ExtKeyUsage: both[:1]}), 0, "cert_file: the certificate is not for clients"},
 		"not for servers": {issue(t, dir, x509.Certificate{IPAddresses: ip, ExtKeyUsage: both[1:]}), 0, "cert_file: the certificate is not for servers"},

@@ -171,13 +171,14 @@ func (ca *authority) sign(template *x509.Certificate) (key *ecdsa.PrivateKey, de
 	return key, der, nil
 }
 
-// write creates a machine's folder. The certificate is also valid for localhost, for commands that run on the machine.
+// write creates a machine's folder. The certificate is valid only for the listed hosts: with localhost in every one, any agent's key could pose
+// as the daemons on another machine's loopback address.
 func (ca *authority) write(dir string, m Machine, now, expires time.Time) error {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: m[0]}, NotBefore: now.Add(-clockSkew), NotAfter: expires,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	for _, host := range append(slices.Clone(m), "localhost", "127.0.0.1", "::1") {
+	for _, host := range m {
 		if ip := net.ParseIP(host); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
 		} else {

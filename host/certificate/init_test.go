@@ -35,12 +35,17 @@ func TestInit(t *testing.T) {
 		t.Error("the second call created another CA")
 	}
 	for machine, hosts := range map[string][]string{
-		"master1": {"master1", "10.0.0.1", "localhost", "127.0.0.1"}, "agent1": {"10.0.0.7"}, "agent2": {"agent2", "fd00::2", "::1"},
+		"master1": {"master1", "10.0.0.1"}, "agent1": {"10.0.0.7"}, "agent2": {"agent2", "fd00::2"},
 	} {
 		files := filesOf(dir, machine)
 		files.CA = filesOf(dir, "agent1").CA // all machines have the same
 		if got := Check(files, Use{Hosts: hosts, Mutual: true}, now.Add(2*time.Hour)); len(got) != 0 {
 			t.Errorf("%s: got %v, want no problems", machine, got)
+		}
+		for _, loopback := range []string{"localhost", "127.0.0.1", "::1"} {
+			if got := Check(files, Use{Hosts: []string{loopback}}, now.Add(2*time.Hour)); len(got) != 1 {
+				t.Errorf("%s can pose as a daemon at %s on other machines", machine, loopback)
+			}
 		}
 		for file, want := range map[string]os.FileMode{files.Key: 0o600, files.Cert: 0o644, filepath.Join(dir, CAKeyFile): 0o600, dir: 0o700} {
 			if info, err := os.Stat(file); err != nil || info.Mode().Perm() != want {

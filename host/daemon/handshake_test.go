@@ -59,7 +59,7 @@ func (l *logged) await(t *testing.T, want ...string) {
 func tlsOf(t *testing.T, name string) *config.TLS {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "tls")
-	if _, err := certificate.Init(dir, []certificate.Machine{{name}}, time.Now()); err != nil {
+	if _, err := certificate.Init(dir, []certificate.Machine{{name, "127.0.0.1"}}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	return &config.TLS{

@@ -51,7 +51,7 @@ func newGreeter(t *testing.T, files *config.TLS, secret string) greeter {
 func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
-	if _, err := certificate.Init(dir, []certificate.Machine{{"master1"}, {"master2"}, {"agent1"}}, time.Now()); err != nil {
+	if _, err := certificate.Init(dir, []certificate.Machine{{"master1", "127.0.0.1"}, {"master2"}, {"agent1"}}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	files := func(name string) *config.TLS {

@@ -163,7 +163,7 @@ func (m *masters) configure(ctx context.Context, bin, dir string) error {
 
 // secure creates one certificate for everybody, and returns the tls block.
 func (m *masters) secure(dir string) (string, error) {
-	if _, err := certificate.Init(dir, []certificate.Machine{{"bench"}}, time.Now()); err != nil {
+	if _, err := certificate.Init(dir, []certificate.Machine{{"bench", "127.0.0.1"}}, time.Now()); err != nil {
 		return "", err
 	}
 	file := func(name string) string { return filepath.Join(dir, "bench", name) }

@@ -29,7 +29,7 @@ accept each other's certificates if the same CA signed them.
 
 Pass --host once for each machine, with all names and IP addresses that others use to reach it. The
 machine's folder is named after the first one. Without --host there is one certificate, for this
-machine.
+machine and its loopback addresses.
 
 To add machines later, run the command again with the same --dir. It uses the CA it finds there and never overwrites a
 file. Certificates are valid for one year; to renew one, remove its folder and run the command again.`,
@@ -55,7 +55,8 @@ file. Certificates are valid for one year; to renew one, remove its folder and r
 	return cmd
 }
 
-// machines parses the --host flags. Without any, it returns this machine.
+// machines parses the --host flags. Without any, it returns this machine, with its loopback addresses, which
+// daemons and commands use by default.
 func machines(hosts []string) ([]certificate.Machine, error) {
 	var all []certificate.Machine
 	for _, h := range hosts {
@@ -78,7 +79,7 @@ func machines(hosts []string) ([]certificate.Machine, error) {
 			self = append(self, ip.IP.String())
 		}
 	}
-	return []certificate.Machine{self}, nil
+	return []certificate.Machine{append(self, "localhost", "127.0.0.1", "::1")}, nil
 }
 
 // printCertificates prints where the certificates are and what to do with them.
