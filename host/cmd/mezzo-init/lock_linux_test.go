@@ -13,7 +13,7 @@ import (
 // Without user namespaces, a container still gets /proc, and /proc/sys is read-only even without the mount that covers it.
 func TestProcWithoutUserNamespaces(t *testing.T) { //nolint:paralleltest // another test waits for all children
 	if unix.Geteuid() != 0 || !callfilter.Available() {
-		t.Skip("this test needs root and seccomp")
+		t.Fatal("this test needs root and seccomp")
 	}
 	folder := t.TempDir()
 	err := onOwnThread(func() error {
