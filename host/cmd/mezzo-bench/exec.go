@@ -107,7 +107,7 @@ func execLatency(ctx context.Context, c *cluster, box *client.Container, times i
 		return nil, err
 	}
 	if err := exec.CommandContext(ctx, "crun", "run", "--detach", "--bundle", bundle, name).Run(); err != nil {
-		return nil, fmt.Errorf("crun run: %w (it refuses machines with both versions of cgroups; see scripts/bench)", err)
+		return nil, fmt.Errorf("crun run: %w (it refuses machines with both versions of cgroups; use scripts/bench-one)", err)
 	}
 	defer func() {
 		err = errors.Join(err, exec.CommandContext(context.WithoutCancel(ctx), "crun", "delete", "--force", name).Run())
