@@ -132,7 +132,10 @@ func TestForkedGuestSaysWhyItFailed(t *testing.T) {
 	t.Parallel()
 	folder, err := os.MkdirTemp("/sys/fs/cgroup/cpuset", "mezzo-test-") // it has no CPUs
 	if err != nil {
-		t.Fatal("this needs the cpuset controller of cgroups v1:", err)
+		if os.Getenv("CI") != "" {
+			t.Fatal("this needs the cpuset controller of cgroups v1:", err)
+		}
+		t.Skip("this needs the cpuset controller of cgroups v1:", err)
 	}
 	t.Cleanup(func() { _ = os.Remove(folder) })
 	r := newRig(t, func(c *launcher.Config) {
