@@ -63,7 +63,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	s.server.ConnContext, s.server.ConnState = stream.ConnContext, turn.AfterRequest
 	httpconn.Configure(s.server)
 	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), log: log}
-	limited.Listener = turn.Listener{Listener: strangers.CloseAbandoned(strangers.Queue(l, limited.unused)), TLS: settings != nil}
+	limited.Listener = strangers.ReadInTurns(strangers.CloseAbandoned(strangers.Queue(l, limited.unused)), settings != nil)
 	spare := httpconn.Spare(limited, spareMemory, settings != nil)
 	limited.room = spare.CloseOne
 	l = stream.Listener{Listener: httpconn.Listener{Listener: spare, TLS: settings, Shaken: afterHandshake(clients, newHandshakeLog(log))}}

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // For each CPU, a listener with Budget.Paced works for up to turnsPerSource connections of one source at a time, and turnsInTotal of all
@@ -67,6 +69,21 @@ func EndPacing(c net.Conn) {
 		found.paced.Store(false)
 		found.endTurn()
 	}
+}
+
+// YieldBySource returns a function that lets other work go first. Only atOnce connections per source wait in Go's run queue; the rest
+// wait in the source's line. If ctx ends, the function just returns, and the caller's next step fails.
+func YieldBySource(atOnce int) turn.Yield {
+	var lines turn.Lines
+	return func(ctx context.Context, c net.Conn) {
+		_ = lines.Do(ctx, Source(c), atOnce, func() error { runtime.Gosched(); return nil })
+	}
+}
+
+// ReadInTurns returns a turn.Listener whose connections take turns by Source when they read. Writes take turns by connection, because a
+// proxy's event streams would otherwise fall behind while the server is busy. Set secure if TLS reads from the connections.
+func ReadInTurns(l net.Listener, secure bool) net.Listener {
+	return turn.Listener{Listener: l, TLS: secure, Reading: YieldBySource(runtime.GOMAXPROCS(0))}
 }
 
 // mostAwaitingTurn is how many connections of a source can wait for a turn before its Queue holds back the rest.

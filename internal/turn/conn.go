@@ -2,6 +2,7 @@ package turn
 
 import (
 	"context"
+	"encoding/binary"
 	"net"
 	"net/http"
 	"runtime"
@@ -15,6 +16,9 @@ const (
 	writeSlice, writeCost = 64 << 10, 2 << 10
 )
 
+// recordCost is how many extra bytes each TLS record counts as. A key update has only 27 bytes, but makes TLS derive new keys.
+const recordCost = 256
+
 // Listener accepts connections that take turns on the CPUs. Put it below TLS, because a client can keep TLS busy with messages that have no data.
 // An HTTP server also needs AfterRequest.
 type Listener struct {
@@ -22,9 +26,13 @@ type Listener struct {
 
 	// TLS says that TLS reads from the connections. TLS processes everything that it has read without a pause, so Read returns one slice at a time.
 	TLS bool
-	// Yield lets others run, and must return when ctx ends. If it's nil, a connection goes to the back of Go's run queue.
-	Yield func(ctx context.Context, c net.Conn)
+	// Reading and Writing are called after each slice. If one is nil, a connection goes to the back of Go's run queue. That isn't enough for
+	// reading, because a client can send input that is slow to process on hundreds of connections.
+	Reading, Writing Yield
 }
+
+// Yield lets others run before a connection continues. It must return when ctx ends.
+type Yield func(ctx context.Context, c net.Conn)
 
 // Accept implements net.Listener.
 func (l Listener) Accept() (net.Conn, error) {
@@ -32,21 +40,24 @@ func (l Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: raw, tls: l.TLS, yield: runtime.Gosched, stopWaiting: func() {}}
-	if l.Yield != nil {
-		ctx, cancel := context.WithCancel(context.Background())
-		c.yield, c.stopWaiting = func() { l.Yield(ctx, raw) }, cancel
+	ctx, cancel := context.WithCancel(context.Background())
+	bind := func(yield Yield) func() {
+		if yield == nil {
+			return runtime.Gosched
+		}
+		return func() { yield(ctx, raw) }
 	}
-	return c, nil
+	return &conn{Conn: raw, tls: l.TLS, reading: bind(l.Reading), writing: bind(l.Writing), stopWaiting: cancel}, nil
 }
 
 // conn allows one reader and one writer at a time.
 type conn struct {
 	net.Conn
 
-	tls                bool
-	yield, stopWaiting func()
-	read, written      int // since the connection last let others run
+	tls                           bool
+	reading, writing, stopWaiting func()
+	read, written                 int // since the connection last let others run
+	records                       records
 }
 
 // Close implements net.Conn. A closed connection must not wait for a turn, because no budget counts its memory anymore.
@@ -55,25 +66,47 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Read implements net.Conn.
+// Read implements net.Conn. It lets others run before it returns the data. Otherwise, a client could have a slice processed on all its connections
+// at once.
 func (c *conn) Read(b []byte) (int, error) {
-	if c.read >= readSlice {
-		c.read = 0
-		c.yield()
-	}
 	if c.tls {
 		b = b[:min(len(b), readSlice)]
 	}
 	n, err := c.Conn.Read(b)
-	c.read += n + readCost
+	c.read = min(c.read+n+readCost, readSlice)
+	if c.tls {
+		c.read += recordCost * c.records.count(b[:n])
+	}
+	for ; c.read >= readSlice && err == nil; c.read -= readSlice {
+		c.reading()
+	}
 	return n, err
+}
+
+// records finds the records in a TLS stream.
+type records struct {
+	header []byte // the start of an incomplete header
+	left   int    // bytes of the current record
+}
+
+// count consumes the next part of the stream, and returns how many headers end in it.
+func (r *records) count(data []byte) (n int) {
+	const headerSize = 5 // the type, the version and the length
+	for len(data) > r.left {
+		r.header, data, r.left = append(r.header, data[r.left]), data[r.left+1:], 0
+		if len(r.header) == headerSize {
+			r.header, r.left, n = r.header[:0], int(binary.BigEndian.Uint16(r.header[3:])), n+1
+		}
+	}
+	r.left -= len(data)
+	return n
 }
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
 	if c.written >= writeSlice {
 		c.written = 0
-		c.yield()
+		c.writing()
 	}
 	c.written += len(b) + writeCost
 	return c.Conn.Write(b)

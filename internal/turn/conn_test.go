@@ -1,10 +1,13 @@
 package turn
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -47,7 +50,7 @@ func TestBusyConnectionsYield(t *testing.T) { //nolint:paralleltest // see above
 func TestClosedConnectionsStopWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(*testing.T) {
-		c, _ := Listener{Listener: eagerListener{}, Yield: func(ctx context.Context, _ net.Conn) { <-ctx.Done() }}.Accept()
+		c, _ := Listener{Listener: eagerListener{}, Writing: func(ctx context.Context, _ net.Conn) { <-ctx.Done() }}.Accept()
 		_, _ = c.Write(make([]byte, writeSlice))
 		go func() { synctest.Wait(); c.Close() }()
 		_, _ = c.Write(nil)
@@ -56,7 +59,54 @@ func TestClosedConnectionsStopWaiting(t *testing.T) {
 
 func TestTLSGetsOneSlice(t *testing.T) {
 	t.Parallel()
-	if n, _ := (&conn{Conn: eager{}, tls: true}).Read(make([]byte, 64<<10)); n != readSlice {
+	c, _ := Listener{Listener: eagerListener{}, TLS: true}.Accept()
+	if n, _ := c.Read(make([]byte, 64<<10)); n != readSlice {
 		t.Errorf("TLS gets %d bytes at once", n)
+	}
+}
+
+// replay is a connection whose client has sent everything.
+type replay struct {
+	net.Conn
+
+	sent io.Reader
+}
+
+func (r replay) Read(b []byte) (int, error) { return r.sent.Read(b) }
+
+// tlsRecords returns n records that each have size bytes after the header.
+func tlsRecords(n, size int) []byte {
+	return bytes.Repeat(append([]byte{23, 3, 3, byte(size >> 8), byte(size)}, make([]byte, size)...), n)
+}
+
+func TestShortRecordsWaitBeforeTLSGetsThem(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		sent   []byte
+		yields int
+	}{
+		"a request":   {tlsRecords(2, 1000), 0},
+		"an upload":   {tlsRecords(1, 16<<10), 1},
+		"key updates": {tlsRecords(100, 22), 6},
+	} {
+		yields := 0
+		_, _ = (&conn{Conn: replay{sent: bytes.NewReader(c.sent)}, tls: true, reading: func() { yields++ }}).Read(make([]byte, readSlice))
+		if yields != c.yields {
+			t.Errorf("%s: the first read lets others run %d times, want %d", name, yields, c.yields)
+		}
+	}
+}
+
+func TestRecordsCanBeSplitAnywhere(t *testing.T) {
+	t.Parallel()
+	sent := append(tlsRecords(3, 0), tlsRecords(4, 300)...)
+	for size := 1; size <= len(sent); size++ {
+		found, r := 0, records{}
+		for piece := range slices.Chunk(sent, size) {
+			found += r.count(piece)
+		}
+		if found != 7 {
+			t.Fatalf("found %d records in pieces of %d bytes, want 7", found, size)
+		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"runtime"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/httpconn"
@@ -28,18 +27,9 @@ const (
 
 type connKey struct{}
 
-// yieldBySource returns a function that lets other work go first. Only one connection per source waits in Go's run queue; the rest
-// wait in the source's line. If ctx ends, the function just returns, and the caller's next step fails.
-func yieldBySource() func(context.Context, net.Conn) {
-	var lines turn.Lines
-	return func(ctx context.Context, c net.Conn) {
-		_ = lines.Do(ctx, strangers.Source(c), 1, func() error { runtime.Gosched(); return nil })
-	}
-}
-
 // Serve serves h until ctx ends. New connections, requests and transfers take turns by source.
 func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
-	beforeRequest, duringTransfer := yieldBySource(), yieldBySource() // a source's requests don't wait for its transfers
+	beforeRequest, duringTransfer := strangers.YieldBySource(1), strangers.YieldBySource(1) // a source's requests don't wait for its transfers
 	busy := &requests{free: busyMemory, sources: strangers.Usage{}}
 	server := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ConnState: turn.AfterRequest,
@@ -61,7 +51,8 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	}
 	httpconn.Configure(server)
 	defer context.AfterFunc(ctx, func() { server.Close() })()
-	l = turn.Listener{Listener: strangers.CloseAbandoned(strangers.Queue(l, func() int { return maxWaiting })), Yield: duringTransfer}
+	l = strangers.CloseAbandoned(strangers.Queue(l, func() int { return maxWaiting }))
+	l = turn.Listener{Listener: l, Reading: duringTransfer, Writing: duringTransfer}
 	if err := server.Serve(httpconn.Listener{Listener: httpconn.Spare(l, spareMemory, false)}); ctx.Err() == nil {
 		return err
 	}

@@ -173,7 +173,7 @@ func listen(ctx context.Context, address string, secure bool) (net.Listener, err
 		return nil, fmt.Errorf("%w; is another scheduler running?", err)
 	}
 	l = strangers.Queue(l, func() int { return maxWaiting })
-	l = turn.Listener{Listener: strangers.CloseAbandoned(l), TLS: secure}
+	l = strangers.ReadInTurns(strangers.CloseAbandoned(l), secure)
 	l = netutil.LimitListener(l, maxConnections)
 	context.AfterFunc(ctx, func() { l.Close() })
 	return l, nil
