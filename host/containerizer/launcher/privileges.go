@@ -82,9 +82,12 @@ func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containeriz
 // misleadsPrograms reports whether the task could use setuid programs to get more rights. A volume may hide files such as /etc/sudoers,
 // which the machine's setuid programs trust. Without some capabilities or system calls, they fail to give up root. And an image may come
 // with setuid programs of its own: whoever may not run tasks as root would be root in the container, also for its volumes.
+//
+// A network comes with a host name and /etc/hosts, also for nested containers. The task can choose that name, and sudo chooses its rules by it.
 func (m *merged) misleadsPrograms(s containerizer.Spec) bool {
 	restricted := s.Linux.Bounding != nil || s.Linux.Effective != nil || s.Linux.SeccompProfile != ""
-	return m.image != nil || restricted || len(m.volumes) > 0 && len(m.RootFS) == 0
+	renamed := m.Hostname != "" || len(m.parent.NetworkFiles) > 0
+	return m.image != nil || restricted || (renamed || len(m.volumes) > 0) && len(m.RootFS) == 0
 }
 
 // capabilities returns what the command is restricted to, or nil for what its user normally has.

@@ -190,6 +190,22 @@ func TestNoNewPrivs(t *testing.T) {
 	}
 }
 
+// sudo would apply the rules of whichever host the container is named after.
+func TestNoNewPrivsWithAnotherHostName(t *testing.T) {
+	t.Parallel()
+	r := withNames(t)
+	r.launch(r.group("network"), r.group("plain"))
+	for id, c := range map[string]struct{ parent, want string }{
+		"own-network": {"", "1\n"}, "inherited": {"network", "1\n"}, "machine": {"plain", "0\n"},
+	} {
+		spec := r.shell(id, "grep NoNewPrivs /proc/self/status | cut -f 2")
+		spec.User, spec.Parent = "nobody", c.parent
+		if _, stdout, stderr := r.runToEnd(spec); stdout != c.want {
+			t.Errorf("%s: stdout %q, want %q; stderr %q", id, stdout, c.want, stderr)
+		}
+	}
+}
+
 // A container has its own shared memory, of the size that it asks for, or the machine's if the site allows that.
 func TestSharedMemoryOfChoice(t *testing.T) {
 	t.Parallel()
