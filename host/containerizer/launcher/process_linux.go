@@ -80,6 +80,22 @@ func findProcess(pid int, start uint64, _ string) (*osProcess, error) {
 
 // openProcess returns the process that has an ID now, or os.ErrProcessDone.
 func openProcess(pid int) (*osProcess, error) {
+	p, err := holdProcess(pid)
+	if err != nil {
+		return nil, err
+	}
+	if p.start, err = startTime(pid); err == nil && !p.ended() {
+		return p, nil
+	}
+	p.close()
+	if err != nil && !isGone(err) {
+		return nil, fmt.Errorf("look at process %d: %w", pid, err)
+	}
+	return nil, os.ErrProcessDone
+}
+
+// holdProcess is like openProcess, but doesn't read the start time.
+func holdProcess(pid int) (*osProcess, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	// If a thread has the number by now, older kernels answer EINVAL and newer ones ENOENT.
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
@@ -92,14 +108,12 @@ func openProcess(pid int) (*osProcess, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open process %d: %w", pid, err)
 	}
-	if p.start, err = startTime(pid); err == nil && !p.ended() {
-		return p, nil
-	}
-	p.close()
-	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH) {
-		return nil, fmt.Errorf("look at process %d: %w", pid, err)
-	}
-	return nil, os.ErrProcessDone
+	return p, nil
+}
+
+// isGone reports whether an error means that a process has ended.
+func isGone(err error) bool {
+	return errors.Is(err, os.ErrProcessDone) || errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH)
 }
 
 // pollable returns a pidfd as a file, so that waiting for it doesn't block a thread.
@@ -209,6 +223,9 @@ func findNamed(name string) ([]*osProcess, error) {
 	}
 	var found []*osProcess
 	for _, p := range all {
+		if !runsAsAgent(p.PID) { // a task can make us wait for its start time and its arguments, or pose as a mezzo-init
+			continue
+		}
 		// The start time comes first: if the number goes to another process meanwhile, findProcess notices.
 		stat, err := p.Stat()
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"testing"
 
 	"github.com/prometheus/procfs"
@@ -51,5 +52,30 @@ func TestNumberOfAThread(t *testing.T) {
 		if p, err := findProcess(id, 1, ""); p != nil || err != nil {
 			t.Errorf("thread %d: got %v, %v; want no process", id, p, err)
 		}
+	}
+}
+
+// Reading a task's arguments could take forever, and it could pose as a container that the agent has to end.
+func TestTasksAreNotFoundByName(t *testing.T) {
+	t.Parallel()
+	name := "1000." + strconv.Itoa(os.Getpid())
+	var own int
+	for _, user := range []uint32{nobody, 0} {
+		cmd := exec.CommandContext(t.Context(), "sleep", name)
+		cmd.Args[0], cmd.SysProcAttr = initName, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user}}
+		if err := cmd.Start(); err != nil {
+			t.Fatal("this test must run as root:", err)
+		}
+		t.Cleanup(func() { _ = cmd.Wait() })
+		own = cmd.Process.Pid
+	}
+	found, err := findNamed(name)
+	for _, p := range found {
+		if p.close(); p.pid != own {
+			t.Errorf("found process %d of another user", p.pid)
+		}
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -63,6 +63,8 @@ func closesRanges() bool { return false }
 
 func openProcess(int) (*osProcess, error) { return nil, errors.New("guests need Linux") }
 
+func findEarlierGuest(*container) (*osProcess, error) { return nil, errors.New("guests need Linux") }
+
 // findProcess returns a process that an earlier agent started, or nil if it has ended.
 func findProcess(pid int, _ uint64, file string) (*osProcess, error) {
 	status, err := os.Open(file)

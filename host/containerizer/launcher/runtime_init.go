@@ -100,11 +100,14 @@ func (l *initRuntime) find(c *container) error {
 	if c.record.Pid == 0 || c.record.Boot != l.boot {
 		return nil
 	}
-	p, err := findProcess(c.record.Pid, c.record.Start, c.file)
-	if guest := (&guestProcess{launcher: l.Launcher, c: c, command: p}); err == nil && c.record.Guest && (p != nil || guest.unrecorded()) {
-		c.process = guest
-		return nil
+	if c.record.Guest {
+		p, err := findEarlierGuest(c)
+		if guest := (&guestProcess{launcher: l.Launcher, c: c, command: p}); err == nil && (p != nil || guest.unrecorded()) {
+			c.process = guest
+		}
+		return err
 	}
+	p, err := findProcess(c.record.Pid, c.record.Start, c.file)
 	if err != nil || p == nil {
 		return err
 	}

@@ -1,0 +1,93 @@
+package launcher
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+)
+
+// On some kernels, /proc/PID/stat can't be read while the process is replacing its program, and a task can draw that out for as long as it
+// likes. /proc/PID/status never waits. So we use that to find out whose process it is, before we read anything else.
+
+// lineage says where a process belongs.
+type lineage struct {
+	parent int
+	user   int // the saved user ID, which mezzo-init never changes
+}
+
+// lineageOf returns the lineage of the process that has an ID now.
+func lineageOf(pid int) (l lineage, err error) {
+	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/status", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return l, err
+	}
+	defer unix.Close(fd) //nolint:errcheck // only read
+	var start [512]byte
+	n, err := unix.Read(fd, start[:])
+	if err != nil {
+		return l, err
+	}
+	_, rest, _ := strings.Cut(string(start[:n]), "\nPPid:") // the kernel escapes line breaks in the name
+	var other int
+	if _, err := fmt.Sscanf(rest, "%d\nTracerPid: %d\nUid: %d %d %d", &l.parent, &other, &other, &other, &l.user); err != nil {
+		return l, fmt.Errorf("read /proc/%d/status: %w", pid, err)
+	}
+	return l, nil
+}
+
+// processTree returns the IDs of the machine's processes, by those of their parents.
+func processTree() (map[int][]int, error) {
+	all, err := procfs.AllProcs()
+	children := map[int][]int{}
+	for _, p := range all {
+		if l, err := lineageOf(p.PID); err == nil { // otherwise, it has ended
+			children[l.parent] = append(children[l.parent], p.PID)
+		}
+	}
+	return children, err
+}
+
+// findChild returns the process with an ID, or nil unless it's a child of p. The result has no start time.
+func (p *osProcess) findChild(pid int) (*osProcess, error) {
+	child, err := holdProcess(pid)
+	if err == nil {
+		var l lineage
+		// Until they have ended, no other process can have either ID.
+		if l, err = lineageOf(pid); err == nil && l.parent == p.pid && !child.ended() && !p.ended() {
+			return child, nil
+		}
+		child.close()
+	}
+	if err == nil || isGone(err) {
+		return nil, nil //nolint:nilnil // see above
+	}
+	return nil, fmt.Errorf("look at process %d: %w", pid, err)
+}
+
+// findEarlierGuest returns the command of a guest that an earlier agent started, or nil if it has ended.
+func findEarlierGuest(c *container) (*osProcess, error) {
+	if c.record.HostPid == 0 { // older releases didn't record it
+		return findProcess(c.record.Pid, c.record.Start, "")
+	}
+	host, err := findProcess(c.record.HostPid, c.record.HostStart, "")
+	if host == nil {
+		return nil, err
+	}
+	defer host.close()
+	p, err := host.findChild(c.record.Pid)
+	if s, _ := readStatus(c.file); p != nil && s.Exited { // another process of the group has the ID by now
+		p.close()
+		return nil, nil //nolint:nilnil // see above
+	}
+	return p, err
+}
+
+// runsAsAgent reports whether a process has the agent's user.
+func runsAsAgent(pid int) bool {
+	l, err := lineageOf(pid)
+	return err == nil && l.user == os.Geteuid()
+}
