@@ -81,8 +81,11 @@ func (p process) killSession(ctx context.Context, spared int) {
 		all, _ := filepath.Glob("/proc/[0-9]*")
 		for _, entry := range all {
 			pid, err := strconv.Atoi(filepath.Base(entry))
-			state, session, started := procstat.Read(pid)
-			if err == nil && pid != spared && session == strconv.Itoa(p.pid) && !procstat.Ended(state) {
+			// Don't read about other containers' processes: on some kernels, they can make that wait for as long as they like.
+			if session, _ := unix.Getsid(pid); err != nil || pid == spared || session != p.pid {
+				continue
+			}
+			if state, session, started := procstat.Read(pid); session == strconv.Itoa(p.pid) && !procstat.Ended(state) {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 				killed = append(killed, process{pid, started})
 			}

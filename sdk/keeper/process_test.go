@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"runtime"
@@ -79,5 +80,22 @@ func TestKillingDoesntPoll(t *testing.T) { //nolint:paralleltest // it counts th
 	}
 	if err := errors.Join(err, syscall.PtraceDetach(pid), wait()); err != nil {
 		t.Error(err)
+	}
+}
+
+// Another container's process could make the keeper wait for its files in /proc.
+func TestKillingLeavesOtherSessionsUnread(t *testing.T) { //nolint:paralleltest // it counts the calls of the whole process
+	const others = 20
+	for range others {
+		cmd := exec.CommandContext(t.Context(), "sleep", "1000")
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = cmd.Wait() })
+	}
+	before := readCalls(t)
+	process{pid: math.MaxInt32}.killSession(t.Context(), 0)
+	if n := readCalls(t) - before; n >= others {
+		t.Errorf("killing an empty session made %d read calls", n)
 	}
 }
