@@ -124,18 +124,18 @@ func union(ranges resource.Ranges) resource.Ranges {
 }
 
 // strayPorts returns the ports that a container listens on without having them, and those that it has now.
-func (i *Isolator) strayPorts(c isolator.Container) (stray, has resource.Ranges) {
+func (i *Isolator) strayPorts(ctx context.Context, c isolator.Container) (stray, has resource.Ranges) {
 	t, err := i.loadTenant(c)
 	if err != nil {
 		return nil, nil
 	}
 	has = t.Ports
-	if stray = i.without(i.listeners.of(t.PIDs, time.Now().Add(-i.listeners.every/2)), has); len(stray) > 0 {
+	if stray = i.without(i.listeners.of(ctx, t.PIDs, time.Now().Add(-i.listeners.every/2)), has); len(stray) > 0 {
 		has = i.families.ports(cmp.Or(t.Root, c.ID))
 		stray = i.without(stray, has)
 	}
 	if len(stray) > 0 { // the last look may have seen a task that has ended since, and has taken its ports along
-		now := i.listeners.of(t.PIDs, time.Now())
+		now := i.listeners.of(ctx, t.PIDs, time.Now())
 		stray = i.without(i.without(now, has), i.families.ports(cmp.Or(t.Root, c.ID)))
 	}
 	return stray, has

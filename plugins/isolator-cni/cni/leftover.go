@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/prometheus/procfs"
@@ -22,13 +21,10 @@ func endLeftovers(ctx context.Context, container string) error {
 	if err != nil {
 		return fmt.Errorf("look for CNI plugins: %w", err)
 	}
-	own, err := os.Readlink("/proc/self/ns/pid")
-	if err != nil {
-		return fmt.Errorf("look for CNI plugins: %w", err)
-	}
 	for _, p := range all {
-		// Skip tasks. Each of their processes can have an environment with a million variables, at no cost to the task.
-		if theirs, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", p.PID)); theirs != own {
+		// Skip tasks, which are in other pid namespaces. Each of their processes can have an environment with a million variables, at no
+		// cost to the task. On some kernels, it can also make us wait for its link to the namespace, but not for its status.
+		if status, _ := p.NewStatus(); len(status.NSpids) != 1 {
 			continue
 		}
 		fd, err := unix.PidfdOpen(p.PID, 0) // first, so that the process that is looked at is the one that is killed

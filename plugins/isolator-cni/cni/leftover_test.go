@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -35,12 +36,35 @@ func TestLeftoversAreNotTasks(t *testing.T) {
 		return err != nil
 	}
 	plugin, task := start(0), start(syscall.CLONE_NEWPID)
-	if err := endLeftovers(t.Context(), id); err != nil {
+	if err := withOwnNamespaces(task.Process.Pid, func() error { return endLeftovers(t.Context(), id) }); err != nil {
 		t.Fatal(err)
 	}
 	if !ended(plugin) || ended(task) {
 		t.Errorf("CNI plugin ended: %v, task ended: %v; want only the first", ended(plugin), ended(task))
 	}
+}
+
+// withOwnNamespaces calls f on a thread to which a process seems to be in our namespaces. A task could keep the plugin waiting for those
+// links, so they must not be used.
+func withOwnNamespaces(pid int, f func() error) error {
+	done := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		if syscall.Gettid() == os.Getpid() { // the first thread never ends, and /proc/self describes it
+			defer runtime.UnlockOSThread()
+			done <- withOwnNamespaces(pid, f)
+			return
+		}
+		err := syscall.Unshare(syscall.CLONE_NEWNS)
+		if err == nil {
+			err = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, "")
+		}
+		if err == nil {
+			err = syscall.Mount("/proc/self/ns", fmt.Sprintf("/proc/%d/ns", pid), "", syscall.MS_BIND, "")
+		}
+		done <- errors.Join(err, f())
+	}()
+	return <-done
 }
 
 // After an interrupted connection, a container waits for its own principal's searches, but not for other principals'.

@@ -128,7 +128,7 @@ func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func
 			return nil
 		case <-ticker.C:
 		}
-		taken, has := i.strayPorts(r.Container)
+		taken, has := i.strayPorts(ctx, r.Container)
 		if len(taken) == 0 || said == taken.String() {
 			continue
 		}
@@ -167,21 +167,43 @@ func unassigned(has, taken resource.Ranges) (isolator.Limitation, error) {
 type listeners struct {
 	every time.Duration
 
-	mu    sync.Mutex
-	at    time.Time                  // when the last scan began
-	ports map[string]resource.Ranges // by pid namespace
+	mu       sync.Mutex
+	at       time.Time                  // when the last finished scan began
+	ports    map[string]resource.Ranges // by pid namespace
+	scanning chan struct{}              // closed when the running scan ends; nil if there is none
 }
 
 // of returns the ports of the processes in a pid namespace, each as a range. It scans again unless the last scan began later than
-// the given time.
-func (l *listeners) of(pids string, since time.Time) resource.Ranges {
+// the given time. It returns nothing once ctx ends: on some kernels, a task can hold up a scan, and the agent waits for Watch to return
+// before it reports the end of any other task.
+func (l *listeners) of(ctx context.Context, pids string, since time.Time) resource.Ranges {
+	for {
+		l.mu.Lock()
+		if l.at.After(since) {
+			defer l.mu.Unlock()
+			return slices.Clone(l.ports[pids])
+		}
+		if l.scanning == nil {
+			l.scanning = make(chan struct{})
+			go l.scan()
+		}
+		done := l.scanning
+		l.mu.Unlock()
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (l *listeners) scan() {
+	began := time.Now()
+	ports := look()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.at.After(since) {
-		l.at = time.Now()
-		l.ports = look()
-	}
-	return slices.Clone(l.ports[pids])
+	close(l.scanning)
+	l.at, l.ports, l.scanning = began, ports, nil
 }
 
 // look lists the ports by pid namespace. Processes that end in the meantime are left out.

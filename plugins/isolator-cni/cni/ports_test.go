@@ -3,6 +3,7 @@
 package cni
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -25,10 +26,21 @@ func TestSecondLookIsShared(t *testing.T) {
 	}
 	l := &f.i.listeners
 	l.at, l.ports = time.Now().Add(-time.Second), map[string]resource.Ranges{"ended": {{Begin: 80, End: 80}}}
-	if stray, _ := f.i.strayPorts(c); len(stray) > 0 {
+	if stray, _ := f.i.strayPorts(t.Context(), c); len(stray) > 0 {
 		t.Errorf("it's blamed for the ports %s of an earlier look", stray)
 	}
 	if len(l.ports["ended"]) > 0 {
 		t.Error("other containers don't get the result of the second look")
+	}
+}
+
+// A task can hold up the look at its processes. That must not delay the ends of other tasks.
+func TestStuckLookDoesntHoldUpWatchers(t *testing.T) {
+	t.Parallel()
+	l := &listeners{scanning: make(chan struct{})}
+	ended, stop := context.WithCancel(t.Context())
+	stop()
+	if ports := l.of(ended, "ended", time.Now()); len(ports) > 0 || !l.at.IsZero() {
+		t.Errorf("got the ports %s from a look at %v; want no look", ports, l.at)
 	}
 }
