@@ -24,6 +24,8 @@ const (
 	maxDatagram = 8192
 	// maxQuery limits a query, in bytes. With DNS compression, two bytes can stand for a name that takes a kilobyte of memory.
 	maxQuery = 512
+	// maxUnsent is how many answers can wait for the UDP socket. About as many queries fit into the kernel's buffer.
+	maxUnsent = 256
 	// literal begins a name that contains its own address, which SRV records point to.
 	literal = "ip-"
 )
@@ -41,7 +43,30 @@ type DNS struct {
 func (d *DNS) Serve(streams net.Listener, packets net.PacketConn) error {
 	server := &dns.Server{Listener: streams, PacketConn: packets, Handler: d, UDPSize: maxQuery}
 	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{r} }
+	if packets != nil {
+		unsent := make(chan struct{}, maxUnsent)
+		server.DecorateWriter = func(w dns.Writer) dns.Writer { return packetWriter{w, unsent} }
+	}
 	return server.ActivateAndServe()
+}
+
+// packetWriter drops answers while too many are waiting. Writes block when the socket's buffer is full, for example with answers to
+// addresses that don't exist. The server keeps reading queries meanwhile, and each would keep its goroutine.
+type packetWriter struct {
+	dns.Writer
+
+	unsent chan struct{}
+}
+
+// Write implements dns.Writer.
+func (w packetWriter) Write(answer []byte) (int, error) {
+	select {
+	case w.unsent <- struct{}{}:
+		defer func() { <-w.unsent }()
+		return w.Writer.Write(answer)
+	default:
+		return 0, errors.New("too many answers are waiting")
+	}
 }
 
 // queryReader limits the work that unauthenticated clients can cause.
