@@ -12,7 +12,7 @@ import (
 )
 
 // Answers to addresses that don't exist fill the socket's buffer, and writes then block.
-func TestAnswersDoNotPileUpWhileWritesBlock(t *testing.T) {
+func TestAnswersDoNotPileUpWhileWritesBlock(t *testing.T) { //nolint:paralleltest // it counts goroutines
 	packets, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
