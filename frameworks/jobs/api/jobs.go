@@ -1,10 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -12,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // longestWatch is how long a request waits for endpoints to change.
@@ -62,13 +66,46 @@ func (t *Team) addRoutes() {
 
 func submission[T any](call func(context.Context, job.Submission) (T, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
-		s, decoder := job.Submission{Author: Principal(r.Context())}, json.NewDecoder(r.Body)
-		decoder.DisallowUnknownFields()
-		if err := decoder.Decode(&s); err != nil {
+		var body struct {
+			job.Submission
+
+			Jobs specs `json:"jobs"`
+		}
+		if err := strictDecoder(r.Body).Decode(&body); err != nil {
 			return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 		}
+		s := body.Submission
+		s.Jobs, s.Author = body.Jobs, Principal(r.Context())
 		return call(r.Context(), s)
 	}
+}
+
+func strictDecoder(r io.Reader) *json.Decoder {
+	d := json.NewDecoder(r)
+	d.DisallowUnknownFields()
+	return d
+}
+
+// specs is a list of jobs that checks its length while it's decoded. An empty job has two bytes in JSON, but takes hundreds in memory.
+type specs []job.Spec
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *specs) UnmarshalJSON(data []byte) error {
+	d := strictDecoder(bytes.NewReader(data))
+	if first, _ := d.Token(); first != nil && first != json.Delim('[') { // the caller has checked the syntax
+		return errors.New("jobs must be a list")
+	}
+	for *l = nil; d.More(); {
+		if len(*l) == scheduler.MaxSubmission {
+			return fmt.Errorf("a request can name at most %d jobs", scheduler.MaxSubmission)
+		}
+		var s job.Spec
+		if err := d.Decode(&s); err != nil {
+			return err
+		}
+		*l = append(*l, s)
+	}
+	return nil
 }
 
 // submit lets a job keep a definition from Marathon's API, but not bring its own: that API hasn't checked it.

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// maxSubmission is how many jobs, and how many instances, one request can name.
-	maxSubmission = 1000
+	// MaxSubmission is how many jobs, and how many instances, one request can name.
+	MaxSubmission = 1000
 	// eventBuffer is how many events a listener can be behind.
 	eventBuffer = 2048
 )
@@ -100,8 +100,8 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 }
 
 func normalize(s *job.Submission) error {
-	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Secrets)) > maxSubmission {
-		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, maxSubmission)
+	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Secrets)) > MaxSubmission {
+		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, MaxSubmission)
 	}
 	s.Jobs = slices.Clone(s.Jobs)
 	for n := range s.Jobs {
