@@ -28,7 +28,15 @@ const (
 type change struct {
 	job.Submission
 	apps map[string]*definition
-	size int // of their definitions
+	size int // of their definitions; see count
+}
+
+// count adds an encoded definition to the change's size, and reports whether there was room. The change keeps its definitions decoded, where
+// each field or item takes much more memory than in JSON.
+func (ch *change) count(text string) bool {
+	const itemSize = 32
+	ch.size += len(text) + itemSize*strings.Count(text, ",")
+	return ch.size <= maxChangeSize
 }
 
 func newChange(apps ...*definition) *change {
@@ -99,7 +107,7 @@ func (ch *change) add(id string, fields object, base *definition) error {
 	}
 	// A few bytes of a request can bring in a large base.
 	text := d.encode()
-	if ch.size += len(text); len(text) > job.MaxSize || strings.Count(text, "{") > maxObjects || ch.size > maxChangeSize {
+	if len(text) > job.MaxSize || strings.Count(text, "{") > maxObjects || !ch.count(text) {
 		return invalid("", "%s is too large, or all apps of the request together", id)
 	}
 	d.ID, ch.apps[id] = id, d
@@ -110,7 +118,7 @@ func (ch *change) add(id string, fields object, base *definition) error {
 func (ch *change) reuse(v *job.Version) (*definition, error) {
 	id := "/" + v.Spec.Name
 	if ch.apps[id] == nil {
-		if ch.size += len(v.Spec.Meta[job.AppKey]); ch.size > maxChangeSize {
+		if !ch.count(v.Spec.Meta[job.AppKey]) {
 			return nil, invalid("", "the apps of the request are too large together; change fewer at once")
 		}
 		ch.apps[id] = definitionOf(v)

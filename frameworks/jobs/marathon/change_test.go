@@ -95,3 +95,39 @@ func TestAbandonedDeployment(t *testing.T) {
 	must(t, err)
 	has(t, "the deployments", list, `[{"affectedApps":["/early"]`)
 }
+
+// A short request can bring in stored apps whose lists take ten times their size once they're decoded.
+func TestChangeCountsItems(t *testing.T) {
+	t.Parallel()
+	d, err := parse(object{"cmd": "x", "acceptedResourceRoles": append(make([]string, 12_000), "*")}, nil)
+	must(t, err)
+	var change job.Change
+	var updates []string
+	for n := range 30 {
+		d.ID = fmt.Sprint("/shop/", n)
+		s, err := d.spec("*")
+		must(t, err)
+		change.Jobs = append(change.Jobs, &job.Job{Name: s.Name, Versions: []*job.Version{{Number: 1, Revision: 1, Spec: s}}})
+		updates = append(updates, fmt.Sprintf(`{"id": %q, "instances": 2}`, d.ID))
+	}
+	s := job.NewState().Apply(change)
+	_, scaled := dryRun(s, http.MethodPut, "/shop", `{"scaleBy": 2}`).updateGroup()
+	_, updated := dryRun(s, http.MethodPut, "/", "["+strings.Join(updates, ",")+"]").updateApps()
+	for _, err := range []error{scaled, updated} {
+		if err == nil || !strings.Contains(fmt.Sprint(refusalOf(err).Details), "too large") {
+			t.Errorf("got the error %v, want one about the size", err)
+		}
+	}
+}
+
+// The most apps that a request can name still fit if they're ordinary.
+func TestChangeOfManyApps(t *testing.T) {
+	t.Parallel()
+	var apps []string
+	for n := range maxChanged {
+		apps = append(apps, fmt.Sprintf(`{"id": "a%d", "container": {"docker": {"image": "web"}}, "env": {"A": "1", "B": "2", "C": "3"},
+			"labels": {"a": "1", "b": "2"}, "ports": [0, 0], "healthChecks": [{"path": "/"}], "readinessChecks": [{"portName": "port0"}]}`, n))
+	}
+	_, err := dryRun(job.NewState(), http.MethodPut, "/", "["+strings.Join(apps, ",")+"]").updateApps()
+	must(t, err)
+}
