@@ -31,16 +31,20 @@ const shownCandidates = 10
 // FindTask finds a task by its ID, its name, or the beginning of its ID. Among one principal's tasks, it prefers those that haven't
 // ended. If owner isn't empty, it looks only in that framework; see FindFramework. If several tasks match, the error lists them.
 func (c *Client) FindTask(ctx context.Context, ref, owner string) (*mesos.Task, error) {
-	tasks, err := c.Tasks(ctx)
+	all, s, err := c.skimTasks(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return c.chooseTask(ctx, tasks.All(), ref, owner)
+	task, err := c.chooseTask(ctx, all, ref, owner)
+	if err != nil {
+		return nil, err
+	}
+	return s.whole(task)
 }
 
 // FindContainer finds a task as FindTask does, and returns the container that it runs in.
 func (c *Client) FindContainer(ctx context.Context, ref, owner string) (*Container, error) {
-	all, err := c.skimTasks(ctx)
+	all, _, err := c.skimTasks(ctx)
 	if err != nil {
 		return nil, err
 	}

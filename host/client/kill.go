@@ -74,13 +74,13 @@ func (c *Client) task(ctx context.Context, task *mesos.Task) (*mesos.Task, error
 	// Agents report their tasks when they register. The task is gone only if it is still missing after its agent has
 	// registered, so look twice.
 	for range 2 {
-		tasks, err := c.Tasks(ctx)
+		tasks, s, err := c.skimTasks(ctx)
 		if err != nil {
 			return nil, err
 		}
-		for _, t := range tasks.All() {
+		for _, t := range tasks {
 			if t.GetTaskId().GetValue() == task.GetTaskId().GetValue() && t.GetFrameworkId().GetValue() == task.GetFrameworkId().GetValue() {
-				return t, nil
+				return s.whole(t)
 			}
 		}
 		r, err := c.Operator(ctx, &master.Call{Type: master.Call_GET_AGENTS.Enum()})

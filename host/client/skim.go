@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -19,6 +20,9 @@ import (
 
 // Protobuf sets up its codecs by reflection when they're first used, which would take a sixth of the time of `mezzo exec`. So that
 // command sends JSON, whose encoders are generated, and picks the few fields that it needs out of the responses.
+//
+// Other commands that look for one task skim the list, too. An administrator gets the tasks of all tenants, and a tenant can fill its own with
+// empty labels, which take over 20 times their size once they're decoded.
 
 // postQuickly is like leader.Post, but sends JSON if it can. JSON has only UTF-8, and the arguments of a command can have any bytes.
 func postQuickly(path string, call proto.Message) (leader.Request, error) {
@@ -31,7 +35,11 @@ func postQuickly(path string, call proto.Message) (leader.Request, error) {
 }
 
 // skimmer reads encoded messages. After the first error, it finds no more fields.
-type skimmer struct{ err error }
+type skimmer struct {
+	err error
+	// encoded has the whole description of each task that was skimmed.
+	encoded map[*mesos.Task][]byte
+}
 
 // field is a field of a message. It has either bytes or an integer.
 type field struct {
@@ -76,32 +84,45 @@ func (s *skimmer) find(message []byte, number protowire.Number) (last field) {
 // id returns the value of any kind of ID.
 func (s *skimmer) id(message []byte) *string { return new(string(s.find(message, 1).bytes)) }
 
-// skimTasks returns all tasks that the user may see, with only what it takes to find one and its container.
-func (c *Client) skimTasks(ctx context.Context) ([]*mesos.Task, error) {
+// skimTasks returns all tasks that the user may see, with only what it takes to find one and its container. The skimmer can add the rest.
+func (c *Client) skimTasks(ctx context.Context) ([]*mesos.Task, *skimmer, error) {
 	req, err := postQuickly("/api/v1", &master.Call{Type: master.Call_GET_TASKS.Enum()})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	data, err := c.ask(ctx, nil, req)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var s skimmer
+	s := &skimmer{}
 	tasks := s.tasks(data)
 	if s.err != nil {
-		return nil, fmt.Errorf("decode response to GET_TASKS: %w", s.err)
+		return nil, nil, fmt.Errorf("decode response to GET_TASKS: %w", s.err)
 	}
-	return tasks, nil
+	return tasks, s, nil
 }
 
-func (s *skimmer) tasks(response []byte) (all []*mesos.Task) {
+// tasks returns the tasks in the same order as Tasks.All.
+func (s *skimmer) tasks(response []byte) []*mesos.Task {
 	const getTasks, active, completed, unreachable = 13, 2, 3, 5
+	lists := map[protowire.Number][]*mesos.Task{}
+	s.encoded = map[*mesos.Task][]byte{}
 	for f := range s.fields(s.find(response, getTasks).bytes) {
 		if f.number == active || f.number == completed || f.number == unreachable {
-			all = append(all, s.task(f.bytes))
+			t := s.task(f.bytes)
+			lists[f.number], s.encoded[t] = append(lists[f.number], t), f.bytes
 		}
 	}
-	return all
+	return slices.Concat(lists[active], lists[unreachable], lists[completed])
+}
+
+// whole returns all fields of a task that was skimmed.
+func (s *skimmer) whole(skimmed *mesos.Task) (*mesos.Task, error) {
+	t := &mesos.Task{}
+	if err := proto.Unmarshal(s.encoded[skimmed], t); err != nil {
+		return nil, fmt.Errorf("decode response to GET_TASKS: %w", err)
+	}
+	return t, nil
 }
 
 func (s *skimmer) task(message []byte) *mesos.Task {

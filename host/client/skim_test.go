@@ -1,11 +1,16 @@
 package client
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -42,6 +47,37 @@ func TestSkimTasks(t *testing.T) {
 	}
 	if s.tasks(data[:len(data)-1]); s.err == nil {
 		t.Error("a response that was cut off is accepted")
+	}
+}
+
+// A tenant's labels must not slow down an administrator's commands about other tasks. This test counts allocations, so it isn't parallel.
+func TestFindingDecodesOnlyTheMatch(t *testing.T) {
+	const n, items = 100, 500
+	var tasks []*mesos.Task
+	for i := range n {
+		id := fmt.Sprint(i)
+		tasks = append(tasks, &mesos.Task{
+			Name: &id, TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: &id}, AgentId: &mesos.AgentID{Value: &id},
+			State: mesos.TaskState_TASK_RUNNING.Enum(), Labels: &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, items)},
+		})
+	}
+	data, _ := proto.Marshal(&master.Response{GetTasks: &master.Response_GetTasks{Tasks: tasks}})
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(data) }))
+	defer s.Close()
+	masters, _ := leader.New(leader.Config{Masters: []string{s.URL}})
+	c := &Client{Client: masters}
+	for name, find := range map[string]func() (*mesos.Task, error){
+		"by name":      func() (*mesos.Task, error) { return c.FindTask(t.Context(), "7", "") },
+		"after a kill": func() (*mesos.Task, error) { return c.task(t.Context(), tasks[7]) },
+	} {
+		var got *mesos.Task
+		var err error
+		if allocations := testing.AllocsPerRun(1, func() { got, err = find() }); allocations > n*items/2 {
+			t.Errorf("finding a task %s takes %v allocations", name, allocations)
+		}
+		if err != nil || !proto.Equal(got, tasks[7]) {
+			t.Errorf("the task found %s is incomplete, with the error %v", name, err)
+		}
 	}
 }
 
