@@ -60,6 +60,9 @@ const (
 	entryOverhead = 1024
 	// partOverhead is for each message or item of a list that stays decoded.
 	partOverhead = 160
+	// usualFrameworkParts is how many labels and capabilities frameworkOverhead includes. The master keeps them encoded, but it and its clients decode
+	// them for each list of frameworks. Without a charge, a tenant could make every such list take seconds.
+	usualFrameworkParts = 32
 )
 
 // decodedSize estimates the memory that resources take.
@@ -223,6 +226,7 @@ func (m *Master) checkLimit(principal string, more, limit int) error {
 // sizeOf estimates the memory that a framework takes, without its tasks.
 func sizeOf(info *mesos.FrameworkInfo, constraints *scheduler.OfferConstraints) int {
 	size := frameworkOverhead*max(1, len(info.GetRoles())) + proto.Size(info) + textWeight*proto.Size(constraints) + minimumsSize(info)
+	size += partOverhead * max(0, len(info.GetLabels().GetLabels())+len(info.GetCapabilities())-usualFrameworkParts)
 	for _, role := range append([]string{info.GetRole()}, info.GetRoles()...) { //nolint:staticcheck // old frameworks use it
 		size += ancestorOverhead * strings.Count(role, "/")
 	}

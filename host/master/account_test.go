@@ -3,6 +3,7 @@ package master
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +43,33 @@ func TestDisconnectedFrameworksCountAgainstTheLimit(t *testing.T) {
 	}
 	if _, id := subscribe("modest"); id == "" {
 		t.Fatal("a framework of another principal was refused")
+	}
+}
+
+// An empty label has four bytes, but every list of frameworks has to decode it.
+func TestLongListsOfFrameworksCount(t *testing.T) {
+	t.Parallel()
+	const limit, items = 1 << 20, 1000
+	for name, fill := range map[string]func(*mesos.FrameworkInfo){
+		"labels": func(f *mesos.FrameworkInfo) {
+			f.Labels = &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, items)}
+		},
+		"capabilities": func(f *mesos.FrameworkInfo) {
+			f.Capabilities = append(f.Capabilities, slices.Repeat([]*mesos.FrameworkInfo_Capability{{}}, items)...)
+		},
+	} {
+		r, accepted := newRig(t, func(c *Config) { c.MaxPrincipalBytes = limit }), 0
+		for range 20 {
+			info := framework("x")
+			info.Principal = new("greedy")
+			fill(info)
+			if _, id := r.subscribe(info); id != "" {
+				accepted++
+			}
+		}
+		if want := limit / (items * partOverhead); accepted != want {
+			t.Errorf("%d frameworks with %d %s were accepted, want %d", accepted, items, name, want)
+		}
 	}
 }
 
