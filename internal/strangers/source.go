@@ -1,6 +1,9 @@
 package strangers
 
-import "net"
+import (
+	"context"
+	"net"
+)
 
 // Source returns who has opened a connection, as far as a server can tell without credentials. That's the client's host, or the source that a
 // Queue has identified.
@@ -10,6 +13,14 @@ func Source(c net.Conn) string {
 	}
 	host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
 	return host
+}
+
+// RequestSource is Source for a context from ConnContext. It returns "" for other contexts.
+func RequestSource(ctx context.Context) string {
+	if c, ok := ctx.Value(connKey{}).(net.Conn); ok {
+		return Source(c)
+	}
+	return ""
 }
 
 // sourceAddr carries what a Queue knows about a connection, because every wrapper around a connection forwards RemoteAddr.

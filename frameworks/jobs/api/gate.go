@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -10,25 +11,32 @@ import (
 const maxStrangers, maxPerSource = 8, 2
 
 // gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead
-// of other sources.
+// of other sources. Sources that one machine can have, such as its users, then share a second line, so it can't take all slots.
 type gate struct {
-	slots   chan struct{}
-	sources turn.Lines
+	slots             chan struct{}
+	sources, machines turn.Lines
 }
 
 func newGate() *gate { return &gate{slots: make(chan struct{}, maxStrangers)} }
 
 // enter waits for a client's turn. Unless it returns an error, call leave after the check.
 func (g *gate) enter(ctx context.Context, remote string) (leave func(), _ error) {
-	done, err := g.sources.Take(ctx, turn.Source(remote), maxPerSource)
+	machine := turn.Source(remote)
+	leaveSource, err := g.sources.Take(ctx, machine+" "+strangers.RequestSource(ctx), maxPerSource)
 	if err != nil {
+		return nil, err
+	}
+	leaveMachine, err := g.machines.Take(ctx, machine, maxPerSource)
+	if err != nil {
+		leaveSource()
 		return nil, err
 	}
 	select {
 	case g.slots <- struct{}{}:
-		return func() { <-g.slots; done() }, nil
+		return func() { <-g.slots; leaveMachine(); leaveSource() }, nil
 	case <-ctx.Done():
-		done()
+		leaveMachine()
+		leaveSource()
 		return nil, ctx.Err()
 	}
 }

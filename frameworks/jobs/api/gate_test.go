@@ -4,13 +4,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -45,21 +48,69 @@ func TestStrangersDontLockOutUsers(t *testing.T) {
 		signIn := func(ctx context.Context, from, credentials string) (identity, error) {
 			return s.authenticate((&http.Request{RemoteAddr: from, Header: http.Header{"Authorization": {credentials}}}).WithContext(ctx))
 		}
-		var strangers sync.WaitGroup
+		var flooding sync.WaitGroup
 		for n := range cap(asked) {
-			strangers.Go(func() { _, _ = signIn(flood, fmt.Sprintf(addresses, n+1), fmt.Sprint("wrong", n)) })
+			flooding.Go(func() { _, _ = signIn(flood, fmt.Sprintf(addresses, n+1), fmt.Sprint("wrong", n)) })
 		}
 		<-asked
 		if who, err := signIn(t.Context(), "192.0.2.2:1", "right"); who.Principal != "alice" {
 			t.Errorf("a user can't sign in: %v", err)
 		}
 		end()
-		strangers.Wait()
+		flooding.Wait()
 		master.Close()
 		if left := len(s.strangers.slots); left > 0 {
 			t.Errorf("%d sources and slots are left", left)
 		}
 	}
+}
+
+// connFrom is a connection that has only a client's address.
+type connFrom struct {
+	net.Conn
+
+	from net.Addr
+}
+
+func (c connFrom) RemoteAddr() net.Addr { return c.from }
+
+// If the scheduler listens on loopback, all clients are on one machine.
+func TestSourcesOfOneMachineTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const flood = 100
+		g, checking, answer := newGate(), make(chan string, flood+1), make(chan struct{})
+		signIn := func(host string) {
+			from := &net.TCPAddr{IP: net.ParseIP(host), Port: 1}
+			leave, err := g.enter(strangers.ConnContext(t.Context(), connFrom{from: from}), from.String())
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer leave()
+			checking <- host
+			<-answer
+		}
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for range flood {
+			clients.Go(func() { signIn("127.0.0.2") })
+		}
+		synctest.Wait()
+		clients.Go(func() { signIn("127.0.0.3") })
+		synctest.Wait()
+		if len(checking) != maxPerSource {
+			t.Errorf("one machine has %d slots, want %d", len(checking), maxPerSource)
+		}
+		ahead := 0
+		for ; <-checking != "127.0.0.3"; ahead++ {
+			answer <- struct{}{}
+			synctest.Wait()
+		}
+		if close(answer); ahead > maxPerSource {
+			t.Errorf("a user waited for %d checks of another source, want at most %d", ahead, maxPerSource)
+		}
+	})
 }
 
 // The master is slow to refuse a header that is too long, so such credentials would tie up the slots that other clients need.
