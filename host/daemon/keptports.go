@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/mezzo-cluster/mezzo/internal/keptport"
 	"github.com/mezzo-cluster/mezzo/internal/spawn"
 )
 
@@ -48,7 +49,7 @@ func (k *keptPorts) keepOwn(l net.Listener) error {
 		return err
 	}
 	if address, ok := l.Addr().(*net.TCPAddr); ok {
-		k.keepLocalhost(address)
+		keptport.Localhost(address, k.log, k.put)
 	}
 	return k.put(port)
 }
@@ -64,32 +65,12 @@ func (k *keptPorts) keepMaster(master string) {
 	if port == nil {
 		return
 	}
-	k.keepLocalhost(address)
+	keptport.Localhost(address, k.log, k.put)
 	if err := k.put(port); err != nil {
 		k.log.Warn("a task could take the master's port while the master is down", "master", master, "error", err)
 		return
 	}
 	k.masters[master] = true
-}
-
-// keepLocalhost keeps the port of ::1 for a daemon at 127.0.0.1, and the other way round: localhost can mean either, so clients would
-// send their secrets to a task that listens there.
-func (k *keptPorts) keepLocalhost(of *net.TCPAddr) {
-	if !of.IP.IsLoopback() {
-		return
-	}
-	other := &net.TCPAddr{IP: net.IPv6loopback, Port: of.Port}
-	if of.IP.To4() == nil {
-		other.IP = net.IPv4(127, 0, 0, 1)
-	}
-	port, err := bindShared(other)
-	if err == nil {
-		err = k.put(port)
-	}
-	if err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.EAFNOSUPPORT) { // the machine has only one of them
-		k.log.Warn("clients that connect to localhost may reach another program instead of this daemon", "daemon", of.String(),
-			"address", other.String(), "error", err)
-	}
 }
 
 // put moves a socket into the queue.

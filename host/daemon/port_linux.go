@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/keptport"
 )
 
 // listenShared listens on an address that another socket of this user may have been bound to, but on which nobody listens. Only
@@ -23,7 +24,7 @@ func listenShared(address string) (net.Listener, error) {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: os.NewSyscallError("bind", unix.EADDRINUSE)}
 	}
 	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return withDescriptor(c, sharePort)
+		return withDescriptor(c, keptport.Share)
 	}}
 	return config.Listen(context.Background(), "tcp", address)
 }
@@ -41,7 +42,7 @@ func keepPort(l net.Listener) (*os.File, error) {
 	}
 	var kept *os.File
 	err = withDescriptor(raw, func(fd int) (err error) {
-		kept, err = bindLike(fd)
+		kept, err = keptport.BindLike(fd)
 		return err
 	})
 	if err != nil {
@@ -60,7 +61,7 @@ func keepMasterPort(address string) (*os.File, *net.TCPAddr) {
 	if err != nil {
 		return nil, nil
 	}
-	kept, err := bindShared(to)
+	kept, err := keptport.Bind(to)
 	if err != nil {
 		return nil, nil
 	}
@@ -73,64 +74,6 @@ func keepMasterPort(address string) (*os.File, *net.TCPAddr) {
 	_ = conn.Close()
 	return kept, to
 }
-
-// bindShared binds a new socket to an address that other sockets of this user can be bound to as well.
-func bindShared(to *net.TCPAddr) (*os.File, error) {
-	domain, at := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: to.Port, Addr: [16]byte(to.IP.To16())})
-	if ip := to.IP.To4(); ip != nil {
-		domain, at = unix.AF_INET, &unix.SockaddrInet4{Port: to.Port, Addr: [4]byte(ip)}
-	}
-	fd, err := unix.Socket(domain, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return nil, err
-	}
-	if err := bindToKeep(fd, at); err != nil {
-		return nil, errors.Join(err, unix.Close(fd))
-	}
-	return os.NewFile(uintptr(fd), "kept port"), nil //nolint:gosec // a descriptor
-}
-
-// bindLike binds a new socket to the address of another one.
-func bindLike(other int) (_ *os.File, err error) {
-	domain, err := unix.GetsockoptInt(other, unix.SOL_SOCKET, unix.SO_DOMAIN)
-	if err != nil {
-		return nil, err
-	}
-	address, err := unix.Getsockname(other)
-	if err != nil {
-		return nil, err
-	}
-	fd, err := unix.Socket(domain, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return nil, err
-	}
-	kept := os.NewFile(uintptr(fd), "kept port") //nolint:gosec // a descriptor
-	defer func() {
-		if err != nil {
-			_ = kept.Close()
-		}
-	}()
-	if domain == unix.AF_INET6 {
-		only, err := unix.GetsockoptInt(other, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY)
-		if err != nil {
-			return nil, err
-		}
-		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, only); err != nil {
-			return nil, err
-		}
-	}
-	return kept, bindToKeep(fd, address)
-}
-
-// bindToKeep binds a socket so that only this user can listen at the address. It needs SO_REUSEADDR while connections of an earlier
-// server linger. But afterwards, that option would let anybody listen.
-func bindToKeep(fd int, address unix.Sockaddr) error {
-	reuse := func(on int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, on) }
-	return errors.Join(sharePort(fd), reuse(1), unix.Bind(fd, address), reuse(0))
-}
-
-// sharePort lets other sockets of the same user be bound to the same port.
-func sharePort(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) }
 
 // withDescriptor calls f with a socket's descriptor.
 func withDescriptor(c syscall.RawConn, f func(fd int) error) error {

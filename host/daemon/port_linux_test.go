@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/keptport"
 )
 
 // bindAs binds a socket to an address as another user would.
@@ -31,7 +33,7 @@ func bindAs(uid int, address *net.TCPAddr) error {
 		}
 		defer unix.Close(fd)
 		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
-		_ = sharePort(fd)
+		_ = keptport.Share(fd)
 		result <- unix.Bind(fd, to)
 	}()
 	return <-result

@@ -12,8 +12,6 @@ func listenShared(address string) (net.Listener, error) { return net.Listen("tcp
 
 func keepMasterPort(string) (*os.File, *net.TCPAddr) { return nil, nil }
 
-func bindShared(*net.TCPAddr) (*os.File, error) { return nil, syscall.EAFNOSUPPORT }
-
 func keepPort(net.Listener) (*os.File, error) { return nil, nil } //nolint:nilnil // other systems don't keep ports
 
 func refuseFiles(_, _ string, _ syscall.RawConn) error { return nil }

@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/garbage"
 	"github.com/mezzo-cluster/mezzo/internal/httpconn"
+	"github.com/mezzo-cluster/mezzo/internal/keptport"
 	"github.com/mezzo-cluster/mezzo/internal/secretfile"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
@@ -183,6 +184,12 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 	l, err := listen(ctx, c.Listen, c.CertFile != "")
 	if err != nil {
 		return err
+	}
+	if address, ok := l.Addr().(*net.TCPAddr); ok {
+		keptport.Localhost(address, log, func(port *os.File) error {
+			context.AfterFunc(ctx, func() { port.Close() })
+			return nil
+		})
 	}
 	var settings *tls.Config
 	if c.CertFile != "" {
