@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/tracing"
 	"github.com/mezzo-cluster/mezzo/host/version"
 	"github.com/mezzo-cluster/mezzo/host/web"
+	"github.com/mezzo-cluster/mezzo/internal/keptport"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -47,6 +49,7 @@ type masterDaemon struct {
 	spare   spareProcessors
 
 	listener   net.Listener
+	localhost  *os.File // the listener's port on the other loopback address; may be nil
 	advertised string
 	hostname   string
 	agents     string    // the address that agents have to connect to
@@ -90,6 +93,9 @@ func newMaster(o Options, h *pluginhost.Host) (_ *masterDaemon, err error) {
 	}
 	if m.listener, err = listen(m.conf.Listen, "the master's HTTP API"); err != nil {
 		return nil, err
+	}
+	if address, ok := m.listener.Addr().(*net.TCPAddr); ok {
+		keptport.Localhost(address, m.Log, func(port *os.File) error { m.localhost = port; return nil })
 	}
 	m.advertised = advertised(m.conf.Advertise, m.listener)
 	// Lock the registry before listening for agents: the socket belongs to this data_dir, too.
@@ -224,6 +230,7 @@ func (m *masterDaemon) close() error {
 	} else if m.listener != nil {
 		_ = m.listener.Close()
 	}
+	_ = m.localhost.Close() // fails if there is none
 	if m.link != nil {
 		m.link.Stop()
 	}

@@ -4,11 +4,13 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -278,5 +280,20 @@ func TestOperatorPaths(t *testing.T) {
 	var metrics map[string]float64
 	if err := c.Get("/metrics/snapshot", &metrics); err != nil || metrics["master/elected"] != 1 || metrics["master/slaves_active"] != 1 {
 		t.Errorf("/metrics/snapshot: %v %v", metrics, err)
+	}
+}
+
+// Clients that connect to localhost may try ::1 first. No other program can get their secrets there, even if no agent holds the master's port.
+func TestMasterHoldsTheOtherLocalhost(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{})
+	c.Agents[0].Kill()
+	_, port, _ := net.SplitHostPort(c.Address)
+	thief, err := net.Listen("tcp", "[::1]:"+port)
+	if err == nil {
+		_ = thief.Close()
+	}
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("listening at ::1: got %v, want that the address is in use", err)
 	}
 }
