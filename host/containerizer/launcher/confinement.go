@@ -51,7 +51,7 @@ func (l *Launcher) confinement(s containerizer.Spec, m *merged) (isolator.Confin
 	if len(m.RootFS) > 0 {
 		out.Cwd = m.workingDir()
 	} else if l.config.Sandboxes != "" {
-		out.Hidden = append([]string{l.config.Sandboxes, l.controlFolder()}, m.hiddenStarters(s.Sandbox)...)
+		out.Hidden = append([]string{l.config.Sandboxes, l.controlFolder()}, m.hiddenFolders(s.Sandbox)...)
 	}
 	if p.Seccomp == "" {
 		return out, nil

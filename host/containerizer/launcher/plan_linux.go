@@ -104,6 +104,16 @@ func hideFolders(p *initproto.Plan, folders []string) {
 	p.Mounts = append(covers, p.Mounts...) // isolators may cover the folders' parents
 }
 
+// hideSockets covers sockets of the machine with /dev/null, which refuses connections.
+func hideSockets(p *initproto.Plan, sockets []string) {
+	if !p.Namespaces {
+		return
+	}
+	for _, socket := range sockets {
+		p.Mounts = slices.Insert(p.Mounts, 0, initproto.Mount{Source: "/dev/null", Target: socket, Flags: unix.MS_BIND})
+	}
+}
+
 // protectCgroups makes the cgroups v1 memory hierarchy read-only for a container that sees the machine's files. It only does so if any user
 // can register for the hierarchy's events, as on older kernels. Those kernels don't charge anyone for a registration, so a task could use
 // up the machine's memory.

@@ -32,6 +32,9 @@ func hideControl(*initproto.Plan, string) {}
 // hideFolders does nothing either.
 func hideFolders(*initproto.Plan, []string) {}
 
+// hideSockets does nothing either.
+func hideSockets(*initproto.Plan, []string) {}
+
 // protectCgroups does nothing: these systems have no cgroups.
 func protectCgroups(*initproto.Plan, string) {}
 

@@ -32,7 +32,8 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 		return nil, err
 	}
 	hideControl(start, l.controlFolder())
-	hideFolders(start, plan.hiddenStarters(c.spec.Sandbox))
+	hideFolders(start, plan.hiddenFolders(c.spec.Sandbox))
+	hideSockets(start, plan.hiddenSockets(c.spec.Sandbox))
 	protectCgroups(start, uncounted.Hierarchy)
 	if err := l.addHooks(start, c, plan); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -19,20 +20,40 @@ var starters = []string{
 	"/var/spool/fcron",
 }
 
-// hiddenStarters returns the starters to hide from a container that sees the machine's files. Root could get around that anyway. It leaves
-// out folders that the container needs, for its sandbox or for what an isolator mounts.
-func (m *merged) hiddenStarters(sandbox string) (hidden []string) {
-	if m.owner == nil || len(m.RootFS) > 0 {
-		return nil
-	}
-	for _, folder := range starters {
-		if info, err := os.Stat(folder); err != nil || !info.IsDir() {
-			continue
-		}
-		inside := func(path string) bool { return strings.HasPrefix(path+"/", folder+"/") }
-		if !inside(sandbox) && !slices.ContainsFunc(m.Mounts, func(m isolator.Mount) bool { return inside(m.Source) || inside(m.Destination) }) {
+// systemd is the folder with the sockets of systemd and journald. Both have one thread, and a task can block it by sending a descriptor that
+// takes long to close. The folder as a whole must stay visible, because /etc/resolv.conf often leads there.
+const systemd = "/run/systemd"
+
+// hiddenFolders returns the folders of the machine's services that a container must not see.
+func (m *merged) hiddenFolders(sandbox string) (hidden []string) {
+	for _, folder := range slices.Concat(starters, []string{systemd + "/journal", systemd + "/userdb"}) {
+		if m.hides(folder, sandbox, fs.ModeDir) {
 			hidden = append(hidden, folder)
 		}
 	}
 	return hidden
+}
+
+// hiddenSockets returns the sockets directly in systemd's folder that a container must not see. Each version of systemd has different ones.
+func (m *merged) hiddenSockets(sandbox string) (hidden []string) {
+	entries, _ := os.ReadDir(systemd) // not every machine has it
+	for _, e := range entries {
+		if path := systemd + "/" + e.Name(); e.Type() == fs.ModeSocket && m.hides(path, sandbox, fs.ModeSocket) {
+			hidden = append(hidden, path)
+		}
+	}
+	return hidden
+}
+
+// hides reports whether the machine has a file of this type that can be hidden from the container. A container with an image doesn't see it,
+// and root could get around the cover. The container may also need the file, for its sandbox or for what an isolator mounts.
+func (m *merged) hides(file, sandbox string, kind fs.FileMode) bool {
+	if m.owner == nil || len(m.RootFS) > 0 {
+		return false
+	}
+	if info, err := os.Stat(file); err != nil || info.Mode().Type() != kind {
+		return false
+	}
+	inside := func(path string) bool { return strings.HasPrefix(path+"/", file+"/") }
+	return !inside(sandbox) && !slices.ContainsFunc(m.Mounts, func(m isolator.Mount) bool { return inside(m.Source) || inside(m.Destination) })
 }

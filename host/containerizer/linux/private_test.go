@@ -227,3 +227,35 @@ func TestStartersAreHidden(t *testing.T) { //nolint:paralleltest // it changes t
 		}
 	}
 }
+
+// A task can't reach the sockets of systemd and journald, which it could block. It can still look up host names.
+func TestSystemdIsHidden(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
+	if err := errors.Join(os.MkdirAll("/run/systemd", 0o755), syscall.Mount("none", "/run/systemd", "tmpfs", 0, "mode=755")); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount("/run/systemd", syscall.MNT_DETACH)
+	sockets := []string{"journal/dev-log", "userdb/io.systemd.DynamicUser", "notify", "io.system.ManagedOOM", "resolve/io.systemd.Resolve"}
+	for _, name := range sockets {
+		path := "/run/systemd/" + name
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), syscall.Mknod(path, syscall.S_IFSOCK|0o666, 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := newRig(t, func(c *launcher.Config) { c.Volumes = folderPlugin("/run/systemd") })
+	look := "cd /run/systemd; for f in " + strings.Join(sockets, " ") + "; do if test -S $f; then echo $f; fi; done"
+	for id, c := range map[string]struct {
+		user    string
+		volumes []containerizer.Volume
+		want    []string
+	}{
+		"nobody": {"nobody", nil, sockets[4:]},
+		"root":   {"root", nil, sockets},
+		"volume": {"nobody", []containerizer.Volume{{Driver: "folder", Name: "journal", Path: "/run/systemd/journal"}}, []string{sockets[0], sockets[4]}},
+	} {
+		spec := r.shell(id, look)
+		spec.User, spec.Volumes = c.user, c.volumes
+		if status, stdout, stderr := r.runToEnd(spec); status != 0 || !slices.Equal(strings.Fields(stdout), c.want) {
+			t.Errorf("%s: wait status %d, it reaches %q; %s", id, status, stdout, stderr)
+		}
+	}
+}
