@@ -42,7 +42,7 @@ type Log struct {
 
 // Open opens a log. The configuration must be valid.
 func Open(stderr io.Writer, c Config) (*Log, error) {
-	l := &Log{File: cmp.Or(c.ExternalFile, c.File), out: output{stderr: stderr, quiet: c.Quiet}}
+	l := &Log{File: cmp.Or(c.ExternalFile, c.File), out: output{quiet: c.Quiet}}
 	_ = l.Level.configured.UnmarshalText([]byte(c.Level)) // if it is empty, the level stays at info
 	l.Level.requests = c.Requests
 	if c.File != "" {
@@ -52,10 +52,14 @@ func Open(stderr io.Writer, c Config) (*Log, error) {
 		}
 	}
 	o := &slog.HandlerOptions{Level: &l.Level, ReplaceAttr: shorten}
-	l.Logger = slog.New(slog.NewTextHandler(l.out, o))
-	if c.Format == "json" {
-		l.Logger = slog.New(slog.NewJSONHandler(l.out, o))
+	newLogger := func(w io.Writer) *slog.Logger {
+		if c.Format == "json" {
+			return slog.New(slog.NewJSONHandler(w, o))
+		}
+		return slog.New(slog.NewTextHandler(w, o))
 	}
+	l.out.stderr = withoutWaiting(stderr, newLogger)
+	l.Logger = newLogger(l.out)
 	return l, nil
 }
 
