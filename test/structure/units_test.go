@@ -19,3 +19,17 @@ func TestUnitsDelegateCgroups(t *testing.T) {
 		}
 	}
 }
+
+// journald counts the lines of a whole unit, so with its rate limit, one tenant could have the audit lines of all others dropped.
+func TestUnitsKeepAllLines(t *testing.T) {
+	t.Parallel()
+	for _, daemon := range []string{"master", "agent"} {
+		unit, err := os.ReadFile("../../configs/systemd/mezzo-" + daemon + ".service")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(unit), "\nLogRateLimitBurst=10000000\n") {
+			t.Errorf("the %s's unit doesn't lift journald's rate limit", daemon)
+		}
+	}
+}
