@@ -171,6 +171,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	}
 	if !o.Local {
 		warnOfLowLimits(os.DirFS("/proc/sys"), o.Log)
+		warnOfCoreHandler(os.DirFS("/proc/sys"), o.Log)
 	}
 	a, err := openAgent(o)
 	if err != nil {

@@ -28,3 +28,12 @@ func warnOfLowLimits(settings fs.FS, log *slog.Logger) {
 		}
 	}
 }
+
+// warnOfCoreHandler logs a warning if the kernel sends core dumps to a program or a socket. RLIMIT_CORE doesn't limit those.
+func warnOfCoreHandler(settings fs.FS, log *slog.Logger) {
+	text, _ := fs.ReadFile(settings, "kernel/core_pattern")
+	if pattern := strings.TrimSpace(string(text)); strings.HasPrefix(pattern, "|") || strings.HasPrefix(pattern, "@") {
+		log.Warn("core dumps go to a program outside of the tasks' limits, so a task can fill the disk: set kernel.core_pattern to core",
+			"pattern", pattern)
+	}
+}

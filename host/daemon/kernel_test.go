@@ -40,3 +40,14 @@ func TestLowKernelLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestCoreHandler(t *testing.T) {
+	t.Parallel()
+	for pattern, want := range map[string]bool{"": false, "core": false, "|/lib/systemd/systemd-coredump %P": true, "@/run/coredump": true} {
+		log := &strings.Builder{}
+		warnOfCoreHandler(fstest.MapFS{"kernel/core_pattern": {Data: []byte(pattern + "\n")}}, slog.New(slog.NewTextHandler(log, nil)))
+		if warned := log.Len() > 0; warned != want {
+			t.Errorf("with %q, the log is %q", pattern, log)
+		}
+	}
+}
