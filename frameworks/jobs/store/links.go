@@ -23,6 +23,8 @@ type greeting struct {
 	ID      string `json:"id"`
 	Group   string `json:"group"`
 	Applied uint64 `json:"applied"`
+	// Address is where the scheduler that answers expects to be called. Earlier releases leave it out.
+	Address string `json:"address"`
 }
 
 func (g greeting) send(conn net.Conn) error {
@@ -121,7 +123,7 @@ func (l *links) greet(conn net.Conn) {
 	if s := l.store; json.NewDecoder(conn).Decode(&call) == nil {
 		strangers.Trust(conn)
 		welcome := call.ID == s.id && l.join(call.Group)
-		if (greeting{s.id, s.group(), s.raft.AppliedIndex()}).send(conn) == nil && welcome {
+		if (greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address}).send(conn) == nil && welcome {
 			select {
 			case l.accepted <- conn:
 				return

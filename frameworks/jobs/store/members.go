@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -19,12 +20,17 @@ type peer struct {
 	err     error
 }
 
+// survey asks the schedulers at some addresses about themselves. Anybody can take the port of one that is down, and pass connections on to
+// another, without the key. So an answer counts only if it names the address that was asked.
 func (f *folder) survey(ctx context.Context, addresses []string) []peer {
 	peers := make([]peer, len(addresses))
 	var asking sync.WaitGroup
 	for n, address := range addresses {
 		asking.Go(func() {
 			_, answer, err := f.dial(ctx, "", address)
+			if answer.Address != "" && answer.Address != address {
+				answer, err = greeting{}, fmt.Errorf("the scheduler at %s answers there; check raft_advertise, and which program has the port", answer.Address)
+			}
 			peers[n] = peer{answer, address, err}
 		})
 	}
