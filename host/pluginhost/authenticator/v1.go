@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
@@ -30,6 +31,9 @@ const (
 	// maxCached and maxValid limit how many accepted credentials are remembered, and for how long.
 	maxCached = 1024
 	maxValid  = 5 * time.Minute
+	// maxRejection is how much of a rejection is kept, in bytes. It may quote the client, who must not be able to make the result
+	// invalid: errors don't count as wrong guesses.
+	maxRejection = 1000
 )
 
 // Client calls an authenticator plugin. It is safe for concurrent use.
@@ -130,6 +134,7 @@ func (c *Client) ask(ctx context.Context, remote string, r *authenticatorv1.Auth
 			// The plugin's timeout limits the call.
 			response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(context.WithoutCancel(ctx), r)
 			result = authenticatorconv.ResultFromProto(response.GetResult())
+			result.Rejected = excerpt.Of(result.Rejected, maxRejection)
 			return c.plugin.Check(err, result.Validate())
 		})
 	})

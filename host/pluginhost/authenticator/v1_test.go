@@ -180,3 +180,13 @@ func TestCacheDoesNotConfirmGuesses(t *testing.T) {
 		t.Error("the cache confirms a guess")
 	}
 }
+
+// A rejection may quote the client. If a long name could turn it into an error, the guess wouldn't be counted.
+func TestLongRejectionIsStillOne(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "quotes")
+	got, err := c.Authenticate(request("X-Test", strings.Repeat("x", 5000)))
+	if err != nil || !strings.HasPrefix(got.Rejected, "wrong") {
+		t.Errorf("got %.20q, %v; want a rejection", got.Rejected, err)
+	}
+}

@@ -91,6 +91,7 @@
 //	escapes     reads files outside its folder (secrets)
 //	nameless    has a scheme without a name (authenticators)
 //	tells       logs credentials (authenticators)
+//	quotes      quotes credentials when it rejects them (authenticators)
 package main
 
 import (

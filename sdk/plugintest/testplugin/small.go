@@ -73,6 +73,8 @@ func (s *small) Authenticate(_ context.Context, r authenticator.AuthenticateRequ
 	switch {
 	case s.mode == "lies":
 		return authenticator.Result{Principal: "root", Rejected: "wrong"}, nil
+	case s.mode == "quotes":
+		return authenticator.Result{Rejected: "wrong: " + r.Credentials}, nil
 	case s.mode == "tells":
 		s.host.Logger.Warn("wrong credentials", "credentials", r.Credentials)
 	case r.Credentials == s.config.Marker:
