@@ -184,7 +184,18 @@ func (r root) mount(m initproto.Mount, source tree) error {
 	if fs.Type == unix.PROC_SUPER_MAGIC {
 		return errors.New("nothing can be mounted in /proc")
 	}
+	// Such a mount would become the root of whoever enters the container later, and checkAsUser skips the folders of a root.
+	// The kernel would also refuse the user namespace that locks mounts.
+	if r.is(target) {
+		return errors.New("nothing can be mounted over /")
+	}
 	return attachAt(m, source, target)
+}
+
+// is reports whether a descriptor names the root itself.
+func (r root) is(fd int) bool {
+	var top, other unix.Stat_t
+	return unix.Fstat(int(r), &top) == nil && unix.Fstat(fd, &other) == nil && top.Dev == other.Dev && top.Ino == other.Ino
 }
 
 // attachAt makes a mount on what a descriptor names. source is the copy of a bind mount's source.

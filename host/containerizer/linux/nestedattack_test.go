@@ -91,6 +91,18 @@ func TestVolumeOverSandboxInImage(t *testing.T) {
 	}
 }
 
+// A link in an image can't put a volume over the root. It would be the root of debug containers, whose working directory could then be
+// below a closed folder of the volume.
+func TestVolumeOverRoot(t *testing.T) {
+	t.Parallel()
+	for id, link := range map[string]string{"volume": "data", "sandbox": "mnt/mesos/sandbox"} {
+		r, _ := withImage(t, map[string]string{link: "-> /"})
+		s := r.shell(id, "true")
+		s.LocalVolumes = []containerizer.LocalVolume{{SandboxPath: "cover", Path: "/data"}}
+		mustRefuse(t, r, s, "nothing can be mounted over /")
+	}
+}
+
 // mezzo-init holds descriptors for the sandboxes of nested containers, as the agent sees them. A check can't run a program through those.
 func TestCheckCannotUseDescriptorsOfInit(t *testing.T) {
 	t.Parallel()
