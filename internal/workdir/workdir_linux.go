@@ -40,15 +40,39 @@ func SameMount(a, b int) bool {
 	return err == nil && first.Mnt_id == second.Mnt_id
 }
 
-// CheckEntered is like Check, but succeeds if this thread can't enter the folder itself: a command can't reach anything from there.
-func CheckEntered(root, folder int) error {
+// CheckEntered is like Check, but allows a folder that this thread can't enter, as long as it can reach the folder by its path. The folder's
+// owner may open it later, and the command could then go up from there.
+func CheckEntered(root, folder int, path string) error {
 	self, err := unix.Openat(folder, ".", unix.O_PATH|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.EACCES) {
-		return nil
+		return checkReachable(root, folder, path)
 	}
 	if err != nil {
 		return err
 	}
 	defer unix.Close(self) //nolint:errcheck // it only names the folder
 	return Check(root, folder)
+}
+
+// checkReachable returns an error unless a folder is on root's mount, or a path leads this thread to it.
+func checkReachable(root, folder int, path string) error {
+	if SameMount(root, folder) {
+		return nil
+	}
+	found, err := Open(root, path, unix.RESOLVE_IN_ROOT)
+	if err != nil {
+		return ErrClosed
+	}
+	defer unix.Close(found) //nolint:errcheck // it only names the folder
+	if !SameFile(found, folder) {
+		return ErrClosed
+	}
+	return nil
+}
+
+// SameFile reports whether two descriptors name the same file on the same mount.
+func SameFile(a, b int) bool {
+	var first, second unix.Stat_t
+	err := errors.Join(unix.Fstatat(a, "", &first, unix.AT_EMPTY_PATH), unix.Fstatat(b, "", &second, unix.AT_EMPTY_PATH))
+	return err == nil && first.Dev == second.Dev && first.Ino == second.Ino && SameMount(a, b)
 }

@@ -35,6 +35,41 @@ func TestWorkingDirectoryOfRoot(t *testing.T) {
 	}
 }
 
+// A task can start in a volume that its user can't enter. But that mustn't be below a closed folder, because its owner can open it later.
+func TestClosedWorkingDirectory(t *testing.T) {
+	t.Parallel()
+	folder, registry := t.TempDir(), serveRegistry(t, nil)
+	err := errors.Join(os.Chmod(folder, 0o755), os.Mkdir(folder+"/closed", 0o700), os.Mkdir(folder+"/closed/open", 0o755),
+		os.WriteFile(folder+"/closed/open/secret", []byte("hunter2"), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	launch := func(id, dir, command string, more cluster.Change) {
+		own := t.TempDir()
+		if err := errors.Join(os.Chown(own, 65534, 65534), os.Chmod(own, 0)); err != nil {
+			t.Fatal(err)
+		}
+		name := push(t, registry+"/"+id, busybox(t, v1.Config{Env: []string{"PATH=/bin"}, WorkingDir: dir}))
+		f.Launch(cluster.Shell(id, command, inImage(name), cluster.User("nobody"), more, func(ti *mesos.TaskInfo) {
+			ti.Container.Volumes = []*mesos.Volume{
+				{Mode: mesos.Volume_RW.Enum(), ContainerPath: new("/data"), HostPath: &folder},
+				{Mode: mesos.Volume_RW.Enum(), ContainerPath: &dir, HostPath: &own},
+			}
+		}))
+	}
+	for kind, change := range map[string]cluster.Change{"plain": byRuntime(""), "mapped": userNamespace("true"), "runc": byRuntime("runc")} {
+		launch(kind+"-read", "/data/closed/open/own", "chmod 700 /proc/self/cwd; cat ../secret", change)
+		last := f.AwaitStatus(kind+"-read", "ends", func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) })
+		if !strings.Contains(last.GetMessage()+f.SandboxFile(a, kind+"-read", "stderr"), "user can't enter") {
+			t.Errorf("%s: %s %q, and the task prints %q", kind, last.GetState(), last.GetMessage(), f.SandboxFile(a, kind+"-read", "stdout"))
+		}
+		launch(kind+"-honest", "/data/own", "true", change)
+		f.End(kind+"-honest", "STARTING RUNNING FINISHED")
+	}
+}
+
 // Root enters an image's working directory. That must not lead the task through a volume's folder that its user can't enter.
 func TestWorkingDirectoryInVolume(t *testing.T) {
 	t.Parallel()

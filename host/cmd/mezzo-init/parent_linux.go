@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
 // onOwnThread calls f on a thread that ends afterwards, so f can change its namespaces and rights.
@@ -123,7 +122,7 @@ func visit(plan *initproto.Plan) (err error) {
 	}
 	dir, err := top.open(plan.Dir)
 	if err == nil && plan.Root != nil {
-		if err = top.checkAsUser(plan, dir, workdir.CheckEntered); err != nil {
+		if err = top.checkEntered(plan, dir, plan.Dir); err != nil {
 			_ = unix.Close(dir)
 		}
 	}

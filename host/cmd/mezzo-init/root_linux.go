@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/overlay"
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
 // useOwnRoot sets up a container with its own root filesystem. Whoever made the image, or shares a volume with the container, must
@@ -52,7 +53,10 @@ func useOwnRoot(plan *initproto.Plan) error {
 	if err := mountVolumesInRoot(plan, volumes); err != nil {
 		return err
 	}
-	if err := enterFolder(plan, plan.Root.Dir); err != nil || !plan.Root.ReadOnly {
+	if plan.Root.Dir != plan.Root.Sandbox { // don't look the sandbox up again: by now, its path may lead through volumes
+		err = enterFolder(plan, plan.Root.Dir)
+	}
+	if err != nil || !plan.Root.ReadOnly {
 		return err
 	}
 	return protectRoot()
@@ -186,16 +190,10 @@ func (r root) mount(m initproto.Mount, source tree) error {
 	}
 	// Such a mount would become the root of whoever enters the container later, and checkAsUser skips the folders of a root.
 	// The kernel would also refuse the user namespace that locks mounts.
-	if r.is(target) {
+	if workdir.SameFile(int(r), target) {
 		return errors.New("nothing can be mounted over /")
 	}
 	return attachAt(m, source, target)
-}
-
-// is reports whether a descriptor names the root itself.
-func (r root) is(fd int) bool {
-	var top, other unix.Stat_t
-	return unix.Fstat(int(r), &top) == nil && unix.Fstat(fd, &other) == nil && top.Dev == other.Dev && top.Ino == other.Ino
 }
 
 // attachAt makes a mount on what a descriptor names. source is the copy of a bind mount's source.

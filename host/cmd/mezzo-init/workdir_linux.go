@@ -19,7 +19,7 @@ func enterFolder(plan *initproto.Plan, path string) error {
 	}
 	defer top.close()
 	var fd int
-	if path == plan.Root.Sandbox { // no volume hides it
+	if path == plan.Root.Sandbox { // no volume is mounted yet
 		fd, err = top.target(path, true)
 	} else {
 		fd, err = top.workingFolder(plan, path)
@@ -55,11 +55,16 @@ func (r root) workingFolder(plan *initproto.Plan, path string) (int, error) {
 			return -1, err
 		}
 	}
-	if err := r.checkAsUser(plan, fd, workdir.CheckEntered); err != nil {
+	if err := r.checkEntered(plan, fd, path); err != nil {
 		_ = unix.Close(fd)
 		return -1, err
 	}
 	return fd, nil
+}
+
+// checkEntered returns an error unless the command may start in a folder, which root has found at path.
+func (r root) checkEntered(plan *initproto.Plan, folder int, path string) error {
+	return r.checkAsUser(plan, folder, func(root, folder int) error { return workdir.CheckEntered(root, folder, path) })
 }
 
 // checkAsUser checks a folder while this thread has only the file permissions of the command's user.

@@ -103,6 +103,26 @@ func TestVolumeOverRoot(t *testing.T) {
 	}
 }
 
+// Links can make the sandbox's path lead through a volume's closed folder, to another mount of the sandbox. The command must not start there.
+func TestSandboxBehindClosedFolder(t *testing.T) {
+	t.Parallel()
+	r, _ := withImage(t, map[string]string{"mnt": "-> /links", "links/mesos/sandbox/.keep": ""})
+	data, links := t.TempDir(), t.TempDir()
+	if err := errors.Join(
+		os.Chmod(data, 0o755), os.Mkdir(data+"/closed", 0o700), os.Mkdir(data+"/closed/open", 0o755),
+		os.WriteFile(data+"/closed/open/secret", []byte("hunter2"), 0o644), os.Symlink("/data/closed/open", links+"/mesos"),
+	); err != nil {
+		t.Fatal(err)
+	}
+	s := r.shell("task", "cat ../secret; ls stdout")
+	s.User, s.LocalVolumes = "nobody", []containerizer.LocalVolume{
+		{HostPath: data, Path: "/data"}, {SandboxPath: ".", Path: "/data/closed/open/sandbox"}, {HostPath: links, Path: "/links"},
+	}
+	if _, stdout, stderr := r.runToEnd(s); stdout != "stdout\n" {
+		t.Errorf("stdout %q, stderr %q", stdout, stderr)
+	}
+}
+
 // mezzo-init holds descriptors for the sandboxes of nested containers, as the agent sees them. A check can't run a program through those.
 func TestCheckCannotUseDescriptorsOfInit(t *testing.T) {
 	t.Parallel()

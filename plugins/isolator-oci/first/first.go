@@ -144,8 +144,9 @@ func checkWorkingDir() error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(root) //nolint:errcheck // it only names the folder
-	return workdir.CheckEntered(root, unix.AT_FDCWD)
+	defer unix.Close(root)  //nolint:errcheck // it only names the folder
+	path, _ := unix.Getwd() // without it, a closed folder is refused
+	return workdir.CheckEntered(root, unix.AT_FDCWD, path)
 }
 
 // forward passes signals on to the command's process group.
