@@ -24,16 +24,18 @@ func withLabels(resources, labels int) (all []*mesos.Resource) {
 	return all
 }
 
-// Sorting resources with many labels takes milliseconds, so a step handles only one task, operation or request that has them.
-func TestLabelsEndTheStep(t *testing.T) {
-	t.Parallel()
-	const times = 5
-	resources := withLabels(40, 8)
-	for name, call := range map[string]func(offer []string, agent string) *scheduler.Call{
+// callsWith returns calls that repeat some resources, one for each place that can have them.
+func callsWith(resources []*mesos.Resource, times int) map[string]func(offer []string, agent string) *scheduler.Call {
+	return map[string]func(offer []string, agent string) *scheduler.Call{
 		"tasks": func(offer []string, agent string) *scheduler.Call {
 			task := command("t", agent, "mem:1")
 			task.Resources = resources
 			return accepting(offer, slices.Repeat([]*mesos.TaskInfo{task}, times)...)
+		},
+		"groups": func(offer []string, agent string) *scheduler.Call {
+			op := grouping("e", command("t", agent, "mem:1"))
+			op.LaunchGroup.Executor.Resources = append(op.LaunchGroup.Executor.Resources, resources...)
+			return acceptingOps(offer, slices.Repeat([]*mesos.Offer_Operation{op}, times)...)
 		},
 		"operations": func(offer []string, _ string) *scheduler.Call {
 			op := &mesos.Offer_Operation{Type: mesos.Offer_Operation_UNRESERVE.Enum(), Unreserve: &mesos.Offer_Operation_Unreserve{Resources: resources}}
@@ -43,11 +45,34 @@ func TestLabelsEndTheStep(t *testing.T) {
 			requests := slices.Repeat([]*mesos.Request{{Resources: resources}}, times)
 			return &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{Requests: requests}}
 		},
-	} {
-		d := newDiscard(t, 1)
-		if steps, _ := d.finish(d.event(call([]string{d.offered(d.agents[0], small)}, d.agents[0]))); steps < times {
-			t.Errorf("%d %s took %d steps", times, name, steps)
+	}
+}
+
+// Sorting resources with many labels takes up to milliseconds, so a step handles only a few tasks, groups, operations or requests that have them.
+func TestLabelsEndTheStep(t *testing.T) {
+	t.Parallel()
+	const times = 100
+	for resources, perStep := range map[int]int{40: 1, 13: 25} {
+		for name, call := range callsWith(withLabels(resources, 8), times) {
+			d := newDiscard(t, 1)
+			if steps, _ := d.finish(d.event(call([]string{d.offered(d.agents[0], small)}, d.agents[0]))); steps < times/perStep {
+				t.Errorf("%d %s with %d resources took %d steps", times, name, resources, steps)
+			}
 		}
+	}
+}
+
+// An executor is copied and encoded for each of its tasks, even if they're refused.
+func TestLongExecutorsEndTheStep(t *testing.T) {
+	t.Parallel()
+	const times = 5
+	d := newDiscard(t, 1)
+	task := command("t", d.agents[0], "cpus:1000")
+	task.Executor = &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("e")}, Command: task.GetCommand()}
+	task.Command, task.Executor.Command.Arguments = nil, make([]string, 1000)
+	call := accepting([]string{d.offered(d.agents[0], small)}, slices.Repeat([]*mesos.TaskInfo{task}, times)...)
+	if steps, _ := d.finish(d.event(call)); steps < times {
+		t.Errorf("%d tasks took %d steps", times, steps)
 	}
 }
 

@@ -145,6 +145,7 @@ func (x *acceptance) beginGroup(op *mesos.Offer_Operation) operation {
 	for _, t := range o.tasks()[:min(o.parts(), maxGroup)] { // last, because it may use up the step's budget
 		x.m.weigh(x.agent, conversion.Parts(t.GetResources()))
 	}
+	x.m.weighParts(conversion.Parts(op.GetLaunchGroup().GetExecutor().GetResources()))
 	if err != nil {
 		o.message = truncate(err.Error())
 		return o

@@ -180,17 +180,21 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 // agent that has many resources. Call it before the resources are read. It counts no more than it takes to end the step.
 func (m *Master) weigh(a *Agent, parts int) {
 	const perTouch, most = 16, 60
-	for range min((a.Total.Len()+parts/8)/perTouch, most, m.budget.Room()) {
+	for range min(a.Total.Len()/perTouch, most, m.budget.Room()) {
 		m.budget.Touch()
 	}
 	m.weighParts(parts)
 }
 
-// weighParts ends the step after resources with many parts, because sorting them can take milliseconds.
+// weighParts shortens the step after something with more parts than usual, and ends it after many. Sorting or copying them can take milliseconds.
 func (m *Master) weighParts(parts int) {
-	const many = 256
+	const usual, perTouch, many = 64, 4, 256
 	if parts > many {
 		m.budget.End()
+		return
+	}
+	for range min((parts-usual)/perTouch, m.budget.Room()) {
+		m.budget.Touch()
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/secret"
+	"github.com/mezzo-cluster/mezzo/host/wirecheck"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -34,6 +35,8 @@ func (x *acceptance) checkExecutor(e *mesos.ExecutorInfo, need resource.Resource
 	next := &Executor{
 		Framework: x.f.ID, Agent: x.agent.ID, ID: e.GetExecutorId().GetValue(), Encoded: encode(public), Resources: own, account: x.f.account,
 	}
+	parts, _ := wirecheck.Check(next.Encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
+	x.m.weighParts(parts)
 	switch old := x.m.executors.get(next.key()); {
 	case old != nil && bytes.Equal(old.Encoded, next.Encoded):
 		return nil, need, nil
