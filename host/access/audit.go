@@ -3,7 +3,6 @@ package access
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,14 +34,11 @@ type Entry struct {
 // Auditor logs all calls that change something, and remembers recent denials. It never leaves a call out; see Delay. A daemon has
 // only one. It is safe for concurrent use.
 type Auditor struct {
-	log *slog.Logger
+	log     *slog.Logger
+	written *Meter
 
 	mu      sync.Mutex
 	denials []Denial
-	// written holds the time when each principal's records would all be written at auditRate. Times in the past are removed once the map has
-	// sweepAt entries.
-	written map[string]time.Time
-	sweepAt int
 }
 
 // A principal can add auditRate bytes a second to the log, with bursts of up to auditBurst. The limit exists because a busy disk delays
@@ -55,44 +51,16 @@ const (
 
 // NewAuditor returns an Auditor that writes to log.
 func NewAuditor(log *slog.Logger) *Auditor {
-	return &Auditor{log: log, written: map[string]time.Time{}}
+	return &Auditor{log: log, written: NewMeter(auditRate, auditBurst)}
 }
 
 // Delay returns how long a principal's next request has to wait, because its calls have filled the log too fast. Callers without a
 // name can't be told apart, so they never wait.
-func (a *Auditor) Delay(who Principal) time.Duration {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	until, found := a.written[who.Name]
-	if !found {
-		return 0
-	}
-	return max(0, time.Until(until)-auditBurst/auditRate*time.Second)
-}
-
-// charge counts an entry toward its principal's Delay.
-func (a *Auditor) charge(e Entry) {
-	name, now := e.Principal.Name, time.Now()
-	if name == "" {
-		return
-	}
-	bytes := lineOverhead + len(strconv.Quote(name+short(e.Object)+short(e.Denied))) // the log escapes text, too
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(a.written) >= a.sweepAt {
-		maps.DeleteFunc(a.written, func(_ string, until time.Time) bool { return until.Before(now) })
-		a.sweepAt = 2*len(a.written) + 100
-	}
-	until := a.written[name]
-	if until.Before(now) {
-		until = now
-	}
-	a.written[name] = until.Add(time.Duration(bytes) * time.Second / auditRate)
-}
+func (a *Auditor) Delay(who Principal) time.Duration { return a.written.Delay(who) }
 
 // Record logs an entry.
 func (a *Auditor) Record(ctx context.Context, e Entry) {
-	a.charge(e)
+	a.written.Charge(e.Principal, lineOverhead+len(strconv.Quote(e.Principal.Name+short(e.Object)+short(e.Denied)))) // the log escapes text, too
 	if e.Told && e.Denied != "" {
 		a.remember(e)
 	}

@@ -49,11 +49,13 @@ type Endpoint struct {
 	streams *Streams
 	queues  *callQueues
 	refused refusals
+	// broadcasts counts the descriptions of frameworks that are sent to agents.
+	broadcasts *access.Meter
 }
 
 // New returns an Endpoint.
 func New(c Config) *Endpoint {
-	e := &Endpoint{Config: c, queues: newCallQueues()}
+	e := &Endpoint{Config: c, queues: newCallQueues(), broadcasts: access.NewMeter(broadcastRate, broadcastBurst)}
 	e.streams = NewStreams(c.Limit, e.closed)
 	return e
 }
@@ -170,6 +172,9 @@ func (e *Endpoint) sendSubscribe(r *http.Request, who access.Principal, sub *sch
 	if err := e.Throttles.wait(r.Context(), info.GetPrincipal(), scheduler.Call_SUBSCRIBE); err != nil {
 		return err
 	}
+	if err := e.awaitBroadcast(r.Context(), who, info); err != nil {
+		return err
+	}
 	denied := ""
 	return e.Changes.Send(r.Context(), change.Change{
 		Who: who, Address: r.RemoteAddr, Name: scheduler.Call_SUBSCRIBE.String(), Object: subscriber(info),
@@ -234,6 +239,11 @@ func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call 
 	defer queued.done()
 	if err := e.Throttles.wait(r.Context(), c.framework.Principal, call.GetType()); err != nil {
 		return err
+	}
+	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
+		if err := e.awaitBroadcast(r.Context(), c.who, call.GetUpdateFramework().GetFrameworkInfo()); err != nil {
+			return err
+		}
 	}
 	kind := typeOf(call)
 	event := master.Call{Framework: c.framework.ID, Stream: stream, Call: call, Principal: c.who.Name}
