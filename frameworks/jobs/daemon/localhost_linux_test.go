@@ -14,7 +14,7 @@ import (
 // Clients that connect to localhost try ::1 first, and would send their credentials to whoever listens there.
 func TestOthersCantListenOnTheOtherLocalhost(t *testing.T) {
 	t.Parallel()
-	free, err := net.Listen("tcp", ":0") // on both addresses
+	free, err := net.Listen("tcp", ":0") // on all addresses
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestOthersCantListenOnTheOtherLocalhost(t *testing.T) {
 	var group errgroup.Group
 	ctx, stop := context.WithCancel(t.Context())
 	defer func() { stop(); _ = group.Wait() }()
-	c := &Config{Listen: "127.0.0.1:" + port}
+	c := &Config{Listen: "127.0.57.1:" + port} // at 127.0.0.1, another test could have taken the port by now
 	if err := c.serveAPI(ctx, &group, oneTeam(t, fakeMaster(t), http.NotFoundHandler()), slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
@@ -34,6 +34,6 @@ func TestOthersCantListenOnTheOtherLocalhost(t *testing.T) {
 		t.Error("another program can listen at ::1")
 	}
 	if _, err := net.Dial("tcp", "[::1]:"+port); err == nil {
-		t.Error("::1 accepts connections, so clients don't go on to 127.0.0.1")
+		t.Error("::1 accepts connections, so clients don't go on to IPv4")
 	}
 }
