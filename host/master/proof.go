@@ -83,7 +83,8 @@ func (m *Master) isProven(f *Framework, agent string, rt *reportedTask) bool {
 }
 
 // mayBeElsewhere reports whether a task could really be on an agent that hasn't come back since the failover. t is nil if the task is
-// unknown. Frameworks hear nothing about such a task. An honest agent repeats its updates, so they only arrive later.
+// unknown. Frameworks hear nothing about such a task. An honest agent repeats its updates, so they only arrive later. The master's own
+// updates aren't repeated; a framework has to reconcile.
 func (m *Master) mayBeElsewhere(t *Task) bool {
 	return m.expectedAgents > 0 && (t == nil || t.reported && !t.proven)
 }
