@@ -30,7 +30,7 @@ func (u *unsent) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// withoutWaiting returns a writer that drops lines while w is a full socket, and later says how many. If w is no socket, it returns w.
+// withoutWaiting returns a writer that drops lines while w is a full socket, and later says how many. If w isn't a socket, it returns w.
 func withoutWaiting(w io.Writer, newLogger func(io.Writer) *slog.Logger) io.Writer {
 	file, ok := w.(*os.File)
 	if !ok {

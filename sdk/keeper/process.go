@@ -81,7 +81,7 @@ func (p process) killSession(ctx context.Context, spared int) {
 		all, _ := filepath.Glob("/proc/[0-9]*")
 		for _, entry := range all {
 			pid, err := strconv.Atoi(filepath.Base(entry))
-			// Don't read about other containers' processes: on some kernels, they can make that wait for as long as they like.
+			// Don't read /proc for other containers' processes: on some kernels, they can block the read for as long as they like.
 			if session, _ := unix.Getsid(pid); err != nil || pid == spared || session != p.pid {
 				continue
 			}

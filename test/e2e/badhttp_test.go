@@ -294,6 +294,6 @@ func TestMasterHoldsTheOtherLocalhost(t *testing.T) {
 		_ = thief.Close()
 	}
 	if !errors.Is(err, syscall.EADDRINUSE) {
-		t.Errorf("listening at ::1: got %v, want that the address is in use", err)
+		t.Errorf("listening at ::1: got %v, want EADDRINUSE", err)
 	}
 }

@@ -29,7 +29,7 @@ func (f *folder) survey(ctx context.Context, addresses []string) []peer {
 		asking.Go(func() {
 			_, answer, err := f.dial(ctx, "", address)
 			if answer.Address != "" && answer.Address != address {
-				answer, err = greeting{}, fmt.Errorf("the scheduler at %s answers there; check raft_advertise, and which program has the port", answer.Address)
+				answer, err = greeting{}, fmt.Errorf("the answer came from the scheduler at %s; check raft_advertise and who is using the port", answer.Address)
 			}
 			peers[n] = peer{answer, address, err}
 		})

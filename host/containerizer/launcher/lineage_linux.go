@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// On some kernels, /proc/PID/stat can't be read while the process is replacing its program, and a task can draw that out for as long as it
+// On some kernels, /proc/PID/stat can't be read while the process is replacing its program, and a task can stall that for as long as it
 // likes. /proc/PID/status never waits. So we use that to find out whose process it is, before we read anything else.
 
 // lineage says where a process belongs.

@@ -83,7 +83,7 @@ func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containeriz
 // which the machine's setuid programs trust. Without some capabilities or system calls, they fail to give up root. And an image may come
 // with setuid programs of its own: whoever may not run tasks as root would be root in the container, also for its volumes.
 //
-// A network comes with a host name and /etc/hosts, also for nested containers. The task can choose that name, and sudo chooses its rules by it.
+// A network comes with a host name and /etc/hosts, which nested containers inherit. The task can choose that name, and sudo picks its rules by it.
 func (m *merged) misleadsPrograms(s containerizer.Spec) bool {
 	restricted := s.Linux.Bounding != nil || s.Linux.Effective != nil || s.Linux.SeccompProfile != ""
 	renamed := m.Hostname != "" || len(m.parent.NetworkFiles) > 0
