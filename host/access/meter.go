@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Meter tracks how far each principal is ahead of a rate in bytes. Callers without a name can't be told apart, so they never wait. It is safe
+// Meter limits how many bytes per second each principal can use. Callers without a name can't be told apart, so they never wait. It is safe
 // for concurrent use.
 type Meter struct {
 	rate  int
 	burst time.Duration
 
 	mu sync.Mutex
-	// paid holds the time when the rate covers all of each principal's bytes. Times in the past are removed once the map has sweepAt entries.
+	// paid holds the time when each principal will have paid off its bytes. Times in the past are removed once the map has sweepAt entries.
 	paid    map[string]time.Time
 	sweepAt int
 }
@@ -34,7 +34,7 @@ func (m *Meter) Delay(who Principal) time.Duration {
 	return max(0, time.Until(until)-m.burst)
 }
 
-// Charge counts bytes toward a principal's Delay. It returns the Delay from before, so concurrent callers get different ones.
+// Charge counts bytes toward a principal's Delay. It returns the Delay before this charge, so concurrent callers wait for different times.
 func (m *Meter) Charge(who Principal, bytes int) time.Duration {
 	if who.Name == "" {
 		return 0

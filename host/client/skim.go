@@ -21,8 +21,8 @@ import (
 // Protobuf sets up its codecs by reflection when they're first used, which would take a sixth of the time of `mezzo exec`. So that
 // command sends JSON, whose encoders are generated, and picks the few fields that it needs out of the responses.
 //
-// Other commands that look for one task skim the list, too. An administrator gets the tasks of all tenants, and a tenant can fill its own with
-// empty labels, which take over 20 times their size once they're decoded.
+// Other commands that look for one task skim the list, too. An administrator gets the tasks of all tenants, and a tenant can fill its tasks
+// with empty labels, which take over 20 times their size once they're decoded.
 
 // postQuickly is like leader.Post, but sends JSON if it can. JSON has only UTF-8, and the arguments of a command can have any bytes.
 func postQuickly(path string, call proto.Message) (leader.Request, error) {

@@ -48,9 +48,7 @@ func (k *keptPorts) keepOwn(l net.Listener) error {
 	if port == nil || err != nil {
 		return err
 	}
-	if address, ok := l.Addr().(*net.TCPAddr); ok {
-		keptport.Localhost(address, k.log, k.put)
-	}
+	keptport.Localhost(l.Addr(), k.log, k.put)
 	return k.put(port)
 }
 

@@ -94,9 +94,7 @@ func newMaster(o Options, h *pluginhost.Host) (_ *masterDaemon, err error) {
 	if m.listener, err = listen(m.conf.Listen, "the master's HTTP API"); err != nil {
 		return nil, err
 	}
-	if address, ok := m.listener.Addr().(*net.TCPAddr); ok {
-		keptport.Localhost(address, m.Log, func(port *os.File) error { m.localhost = port; return nil })
-	}
+	keptport.Localhost(m.listener.Addr(), m.Log, func(port *os.File) error { m.localhost = port; return nil })
 	m.advertised = advertised(m.conf.Advertise, m.listener)
 	// Lock the registry before listening for agents: the socket belongs to this data_dir, too.
 	if err := m.openRegistry(); err != nil {

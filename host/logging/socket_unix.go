@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// socket writes lines to a socket without waiting for its reader. That's usually journald, which any task that reaches it can block. The
-// daemon would then stop at its next line. systemd gives the socket a buffer of megabytes, so a reader that is only slow loses nothing.
+// socket writes lines to a socket without waiting for its reader. The reader is usually journald. A task can block that, and the daemon would
+// then hang on its next line. systemd gives the socket a buffer of megabytes, so a reader that is only slow loses nothing.
 //
 // The log's handler makes one call at a time.
 type socket struct {

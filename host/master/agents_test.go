@@ -274,8 +274,7 @@ func TestMasterFailover(t *testing.T) {
 	_, silent := r.agent("h2")
 	_, late := r.agent("h3")
 	stream, id := r.subscribe(framework("x", partitionAware))
-	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:64")}, command("t", agent, "cpus:1;mem:64")))
-	task := r.launched(conn, id)
+	task := r.launchProven(id, stream, conn, agent, "t")
 	r.step(EpochEnded{})
 	if !r.ended[stream] || r.m.Step(r.now, Started{}) != nil {
 		t.Fatal("the old master is still active")

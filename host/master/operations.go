@@ -186,7 +186,8 @@ func (m *Master) weigh(a *Agent, parts int) {
 	m.weighParts(parts)
 }
 
-// weighParts shortens the step after something with more parts than usual, and ends it after many. Sorting or copying them can take milliseconds.
+// weighParts charges the step for an unusually large number of parts, and ends it if there are very many. Sorting or copying them can take
+// milliseconds.
 func (m *Master) weighParts(parts int) {
 	const usual, perTouch, many = 64, 4, 256
 	if parts > many {

@@ -15,9 +15,9 @@ import (
 // which the agent returns when it registers. Only masters can make proofs, with a secret from the registry. A proof covers the
 // principal, who pays for what is proven: once a framework is forgotten, an agent can report its ID with any principal.
 //
-// A task without a valid proof still belongs to its framework, because a master of an earlier release may have launched
-// it. But it gives way as soon as the framework launches a task with its ID, or another agent proves that it has the
-// task. And its framework doesn't hear of it while the master is waiting for agents.
+// A task without a valid proof still belongs to its framework, because a master of an earlier release may have launched it. But it gives way
+// as soon as the framework launches a task with its ID, or another agent proves that it has the task. While the master is waiting for agents,
+// it sends no updates about such a task.
 
 // proofSize is the length of a proof in bytes.
 const proofSize = 16

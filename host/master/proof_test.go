@@ -32,6 +32,13 @@ func (r *rig) launched(c ConnID, framework string) *linkv1.Task {
 	return nil
 }
 
+// launchProven launches a task, and returns it with its proof, as the agent reports it.
+func (r *rig) launchProven(framework string, stream StreamID, c ConnID, agent, task string) *linkv1.Task {
+	r.t.Helper()
+	r.call(framework, stream, accepting([]string{r.mustOffer(framework, "*", agent, "cpus:1;mem:64")}, command(task, agent, "cpus:1;mem:64")))
+	return r.launched(c, framework)
+}
+
 // An agent that was taken over can't use up the task IDs of a framework.
 func TestInventedTasksGiveWay(t *testing.T) {
 	t.Parallel()
@@ -72,8 +79,7 @@ func TestProvenTasksStay(t *testing.T) {
 		_, other := r.agent("h2")
 		stream, id := r.subscribe(framework("x", partitionAware))
 		info := r.m.State().Framework(id).Info()
-		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", real, "cpus:1;mem:64")}, command("t", real, "cpus:1;mem:64")))
-		task := r.launched(conn, id)
+		task := r.launchProven(id, stream, conn, real, "t")
 
 		r.failOver()
 		stream, _ = r.subscribe(info)
@@ -108,8 +114,7 @@ func TestNoForgedUpdatesAfterFailover(t *testing.T) {
 		_, other := r.agent("h2")
 		stream, id := r.subscribe(framework("x", partitionAware))
 		info := r.m.State().Framework(id).Info()
-		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", real, "cpus:1;mem:64")}, command("t", real, "cpus:1;mem:64")))
-		task := r.launched(conn, id)
+		task := r.launchProven(id, stream, conn, real, "t")
 
 		r.failOver()
 		stream, _ = r.subscribe(info)
@@ -143,8 +148,7 @@ func TestOnlyUnprovenUpdatesWait(t *testing.T) {
 	_, late := r.agent("h2")
 	stream, id := r.subscribe(framework("x", partitionAware))
 	info := r.m.State().Framework(id).Info()
-	r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:64")}, command("proven", agent, "cpus:1;mem:64")))
-	tasks := []*linkv1.Task{r.launched(conn, id), linkTask(id, "old", agent, mesos.TaskState_TASK_RUNNING, 1)}
+	tasks := []*linkv1.Task{r.launchProven(id, stream, conn, agent, "proven"), linkTask(id, "old", agent, mesos.TaskState_TASK_RUNNING, 1)}
 
 	r.failOver()
 	stream, _ = r.subscribe(info)

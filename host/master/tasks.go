@@ -257,8 +257,8 @@ func (m *Master) sendStatus(f *Framework, s *mesos.TaskStatus) {
 	})
 }
 
-// sendStatusOf is sendStatus for a status in which the master itself reports what became of a task. An agent that was taken over can
-// make up any number of tasks, and lose them again. That mustn't end the framework's stream.
+// sendStatusOf is like sendStatus, for an update from the master itself. It sends nothing if the task mayBeElsewhere. An agent that was taken
+// over can make up any number of tasks, and lose them again. That mustn't end the framework's stream.
 func (m *Master) sendStatusOf(f *Framework, t *Task, s *mesos.TaskStatus) {
 	if f.Connected && !m.mayBeElsewhere(t) {
 		m.emit(SendScheduler{Framework: f.ID, Stream: f.Stream, Losable: t.reported, Event: &scheduler.Event{

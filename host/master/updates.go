@@ -56,7 +56,7 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 	}
 }
 
-// strayUpdate handles an update of a task that nobody remembers. Like Mesos, the master still tells the framework.
+// strayUpdate handles an update for an unknown task. Like Mesos, the master forwards it, unless it's still waiting for agents.
 func (m *Master) strayUpdate(f *Framework, status *mesos.TaskStatus) {
 	m.count(countValidUpdates)
 	if m.mayBeElsewhere(nil) {

@@ -12,8 +12,9 @@ import (
 
 // Localhost binds the port of ::1 for a daemon at 127.0.0.1, and the other way round: localhost can mean either, so clients would
 // send their secrets to a task that listens there. It passes the socket to keep, and logs failures. It ignores addresses that aren't on loopback.
-func Localhost(of *net.TCPAddr, log *slog.Logger, keep func(*os.File) error) {
-	if !of.IP.IsLoopback() {
+func Localhost(daemon net.Addr, log *slog.Logger, keep func(*os.File) error) {
+	of, ok := daemon.(*net.TCPAddr)
+	if !ok || !of.IP.IsLoopback() {
 		return
 	}
 	other := &net.TCPAddr{IP: net.IPv6loopback, Port: of.Port}

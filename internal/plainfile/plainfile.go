@@ -10,5 +10,5 @@ import "errors"
 // ErrNotRegular means that the path is a pipe, a device or another special file.
 var ErrNotRegular = errors.New("it is not a regular file")
 
-// ErrNotOwn means that a file is in a sandbox whose owner may not read it.
+// ErrNotOwn means that the sandbox's owner isn't allowed to read the file.
 var ErrNotOwn = errors.New("the sandbox's owner may not read it")

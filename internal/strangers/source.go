@@ -15,7 +15,7 @@ func Source(c net.Conn) string {
 	return host
 }
 
-// RequestSource is Source for a context from ConnContext. It returns "" for other contexts.
+// RequestSource is like Source, but takes a context from ConnContext. It returns "" for other contexts.
 func RequestSource(ctx context.Context) string {
 	if c, ok := ctx.Value(connKey{}).(net.Conn); ok {
 		return Source(c)

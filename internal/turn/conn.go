@@ -66,8 +66,8 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Read implements net.Conn. It lets others run before it returns the data. Otherwise, a client could have a slice processed on all its connections
-// at once.
+// Read implements net.Conn. It lets others run before it returns the data. Otherwise, all of a client's connections could process a slice
+// before any of them waits.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.tls {
 		b = b[:min(len(b), readSlice)]

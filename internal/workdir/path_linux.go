@@ -6,8 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Open opens a path below a folder, without any access to its contents. scope says what to do with links that lead out of the folder, as in
-// openat2(2).
+// Open opens a path below a folder with O_PATH. scope says what to do with links that lead out of the folder, as in openat2(2).
 func Open(folder int, path string, scope uint64) (int, error) {
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: scope | unix.RESOLVE_NO_MAGICLINKS}
 	// The kernel gives up if another container moves folders of the path at the same time.
@@ -21,7 +20,7 @@ func Open(folder int, path string, scope uint64) (int, error) {
 }
 
 // StaysInside reports whether a path leads from the top of a volume to the mount that a file is on, without leaving the volume. If it doesn't,
-// whoever can write to the volume could have another volume cover programs that the container runs, perhaps as root.
+// anyone who can write to the volume could put another volume over programs that the container runs, perhaps as root.
 func StaysInside(volume int, path string, file int) bool {
 	found, err := Open(volume, path, unix.RESOLVE_BENEATH)
 	if err != nil {

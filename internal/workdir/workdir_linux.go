@@ -40,8 +40,8 @@ func SameMount(a, b int) bool {
 	return err == nil && first.Mnt_id == second.Mnt_id
 }
 
-// CheckEntered is like Check, but allows a folder that this thread can't enter, as long as it can reach the folder by its path. The folder's
-// owner may open it later, and the command could then go up from there.
+// CheckEntered is like Check, but the folder itself may be closed to this thread. The folders along its path must still be open: the owner
+// could open the folder later, and the command could then reach them through "..".
 func CheckEntered(root, folder int, path string) error {
 	self, err := unix.Openat(folder, ".", unix.O_PATH|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.EACCES) {
@@ -54,7 +54,7 @@ func CheckEntered(root, folder int, path string) error {
 	return Check(root, folder)
 }
 
-// checkReachable returns an error unless a folder is on root's mount, or a path leads this thread to it.
+// checkReachable returns an error unless a folder is on root's mount, or this thread can find it at path.
 func checkReachable(root, folder int, path string) error {
 	if SameMount(root, folder) {
 		return nil

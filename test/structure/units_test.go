@@ -20,7 +20,7 @@ func TestUnitsDelegateCgroups(t *testing.T) {
 	}
 }
 
-// journald counts the lines of a whole unit, so with its rate limit, one tenant could have the audit lines of all others dropped.
+// journald counts the lines of a whole unit, so one tenant could hit the rate limit and make it drop everybody's audit lines.
 func TestUnitsKeepAllLines(t *testing.T) {
 	t.Parallel()
 	for _, daemon := range []string{"master", "agent"} {

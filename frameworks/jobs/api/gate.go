@@ -10,8 +10,8 @@ import (
 // The master checks up to maxStrangers unknown credentials at once, and up to maxPerSource for each source.
 const maxStrangers, maxPerSource = 8, 2
 
-// gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead
-// of other sources. Sources that one machine can have, such as its users, then share a second line, so it can't take all slots.
+// gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead of other
+// sources. One machine can have several sources, such as its users. They also share a second line, so the machine can't take all slots.
 type gate struct {
 	slots             chan struct{}
 	sources, machines turn.Lines

@@ -65,7 +65,7 @@ func TestStrangersDontLockOutUsers(t *testing.T) {
 	}
 }
 
-// connFrom is a connection that has only a client's address.
+// connFrom is a connection that only knows its client's address.
 type connFrom struct {
 	net.Conn
 

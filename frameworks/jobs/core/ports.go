@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// portSet is like resource.Ranges, in a quarter of the memory. Every team keeps the free ports of every agent, and anybody's tasks
-// can cut those into many pieces.
+// portSet is like resource.Ranges, but takes a quarter of the memory. Every team keeps a list of each agent's free ports, and any tenant's
+// tasks can split those into many ranges.
 type portSet []struct{ begin, end uint16 }
 
 // newPortSet leaves out numbers that are too large for a port.
@@ -43,7 +43,7 @@ func (s portSet) has(port int) bool {
 	return i < len(s) && int(s[i].begin) <= port
 }
 
-// at returns the port at a position, which wraps around.
+// at returns the port at a position. Positions past the end wrap around.
 func (s portSet) at(position uint64) int {
 	position %= s.count()
 	for ; position > uint64(s[0].end-s[0].begin); s = s[1:] {

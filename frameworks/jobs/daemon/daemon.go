@@ -185,12 +185,10 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 	if err != nil {
 		return err
 	}
-	if address, ok := l.Addr().(*net.TCPAddr); ok {
-		keptport.Localhost(address, log, func(port *os.File) error {
-			context.AfterFunc(ctx, func() { port.Close() })
-			return nil
-		})
-	}
+	keptport.Localhost(l.Addr(), log, func(port *os.File) error {
+		context.AfterFunc(ctx, func() { port.Close() })
+		return nil
+	})
 	var settings *tls.Config
 	if c.CertFile != "" {
 		certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)

@@ -120,7 +120,7 @@ func TestChangeCountsItems(t *testing.T) {
 	}
 }
 
-// The most apps that a request can name still fit if they're ordinary.
+// A request with the maximum number of ordinary apps still fits.
 func TestChangeOfManyApps(t *testing.T) {
 	t.Parallel()
 	var apps []string

@@ -23,7 +23,7 @@ type greeting struct {
 	ID      string `json:"id"`
 	Group   string `json:"group"`
 	Applied uint64 `json:"applied"`
-	// Address is where the scheduler that answers expects to be called. Earlier releases leave it out.
+	// Address is the answering scheduler's own Raft address. Earlier releases leave it out.
 	Address string `json:"address"`
 }
 

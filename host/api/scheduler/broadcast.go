@@ -15,9 +15,9 @@ import (
 // SUBSCRIBE and UPDATE_FRAMEWORK make the master send a framework's description to every agent where it runs. In a large cluster, a few calls
 // a second could fill the master's network, and each connection that has to wait for it holds a buffer.
 const (
-	// The master sends broadcastRate bytes a second for each principal, with bursts of up to broadcastBurst.
+	// Each principal is limited to broadcastRate bytes per second, with bursts of up to broadcastBurst.
 	broadcastRate, broadcastBurst = 16 << 20, 32 << 20
-	// copyOverhead is what a message counts as besides the description. Even a short one takes a system call.
+	// copyOverhead is added to the size of each message, because even a short one takes a system call.
 	copyOverhead     = 1 << 10
 	maxBroadcastWait = 10 * time.Second
 )

@@ -61,7 +61,7 @@ func widespread(info *mesos.FrameworkInfo, agents int) *stepped {
 	return m
 }
 
-// Each agent with a task gets a copy of a framework's description, so a small call can cause much traffic.
+// Each agent with a task gets a copy of a framework's description, so a small call can cause a lot of traffic.
 func TestDescriptionsAreSentAtALimitedRate(t *testing.T) {
 	t.Parallel()
 	const agents, size, calls = 100, 30_000, 40
@@ -110,7 +110,7 @@ func repeat(t *testing.T, m *stepped, principal string, call *scheduler.Call, ti
 	return time.Since(began)
 }
 
-// refusing is a master that counts events, and handles none.
+// refusing is a master that only counts events.
 type refusing struct {
 	*stepped
 	queued *int

@@ -11,11 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// The command can make mezzo-init's work for it expensive. Each system call can take milliseconds, for example with thousands of epoll
-// entries for its output, and with splice it can keep the pages that its input arrives in. The container must pay for both, not the agent.
+// A command can make it expensive to copy its streams. With thousands of epoll entries for its output, each system call takes milliseconds.
+// With splice, it can hold on to the pages that its input arrives in. The container must pay for both, not the agent.
 
-// threadCgroups are the files through which a thread joins the container's cgroups of version 1 for CPUs and memory. With version 2, only
-// whole processes can join, and all but visitors are in the container's cgroup from the start.
+// threadCgroups are the files that a thread writes to join the container's CPU and memory cgroups (version 1). With version 2, only whole
+// processes can join, and all but visitors are in the container's cgroup from the start.
 var threadCgroups []int
 
 // openThreadCgroups opens threadCgroups. Call it before the container's mounts are made, which could put other files in their place.
@@ -44,11 +44,11 @@ func chargeContainer() {
 	}
 }
 
-// freeReads is how often a visitor reads from its streams before it joins the container's cgroup of version 2. Moving a process takes the
-// kernel milliseconds, which short commands shouldn't wait for.
+// freeReads is how many reads a visitor makes before it joins the container's cgroup (version 2). Moving a process takes the kernel
+// milliseconds, which short commands shouldn't wait for.
 const freeReads = 16
 
-// readsUntilJoin counts down from freeReads if cgroupFD is open. Otherwise it starts at zero, and never gets there again.
+// readsUntilJoin counts down from freeReads if cgroupFD is open. Otherwise it goes negative at the first read, so the process never joins.
 var readsUntilJoin atomic.Int64
 
 // chargeRead is called for each read from a stream.

@@ -62,7 +62,7 @@ func (r root) workingFolder(plan *initproto.Plan, path string) (int, error) {
 	return fd, nil
 }
 
-// checkEntered returns an error unless the command may start in a folder, which root has found at path.
+// checkEntered returns an error unless the command may start in a folder. path is where root found it.
 func (r root) checkEntered(plan *initproto.Plan, folder int, path string) error {
 	return r.checkAsUser(plan, folder, func(root, folder int) error { return workdir.CheckEntered(root, folder, path) })
 }

@@ -14,7 +14,7 @@ func TestLoopbackOnlyForThisMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 		if slices.Contains(all[0], "127.0.0.1") != (hosts == nil) {
-			t.Errorf("with the hosts %q, the certificate is for %q", hosts, all[0])
+			t.Errorf("--host %q gives a certificate for %q", hosts, all[0])
 		}
 	}
 }

@@ -13,13 +13,13 @@ import (
 // On some kernels, /proc/PID/stat can't be read while the process is replacing its program, and a task can stall that for as long as it
 // likes. /proc/PID/status never waits. So we use that to find out whose process it is, before we read anything else.
 
-// lineage says where a process belongs.
+// lineage holds a process's parent and user.
 type lineage struct {
 	parent int
 	user   int // the saved user ID, which mezzo-init never changes
 }
 
-// lineageOf returns the lineage of the process that has an ID now.
+// lineageOf returns the lineage of the process that currently has this ID.
 func lineageOf(pid int) (l lineage, err error) {
 	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/status", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -39,7 +39,7 @@ func lineageOf(pid int) (l lineage, err error) {
 	return l, nil
 }
 
-// processTree returns the IDs of the machine's processes, by those of their parents.
+// processTree maps each process ID to the IDs of its children.
 func processTree() (map[int][]int, error) {
 	all, err := procfs.AllProcs()
 	children := map[int][]int{}
@@ -51,12 +51,12 @@ func processTree() (map[int][]int, error) {
 	return children, err
 }
 
-// findChild returns the process with an ID, or nil unless it's a child of p. The result has no start time.
+// findChild returns the child of p that has this ID, or nil if there is none. The result has no start time.
 func (p *osProcess) findChild(pid int) (*osProcess, error) {
 	child, err := holdProcess(pid)
 	if err == nil {
 		var l lineage
-		// Until they have ended, no other process can have either ID.
+		// While both are running, neither ID can be reused.
 		if l, err = lineageOf(pid); err == nil && l.parent == p.pid && !child.ended() && !p.ended() {
 			return child, nil
 		}
@@ -86,7 +86,7 @@ func findEarlierGuest(c *container) (*osProcess, error) {
 	return p, err
 }
 
-// runsAsAgent reports whether a process has the agent's user.
+// runsAsAgent reports whether a process runs as the agent's user.
 func runsAsAgent(pid int) bool {
 	l, err := lineageOf(pid)
 	return err == nil && l.user == os.Geteuid()

@@ -111,7 +111,7 @@ func holdProcess(pid int) (*osProcess, error) {
 	return p, nil
 }
 
-// isGone reports whether an error means that a process has ended.
+// isGone reports whether err means that the process has exited.
 func isGone(err error) bool {
 	return errors.Is(err, os.ErrProcessDone) || errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH)
 }

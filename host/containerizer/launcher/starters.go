@@ -45,8 +45,9 @@ func (m *merged) hiddenSockets(sandbox string) (hidden []string) {
 	return hidden
 }
 
-// hides reports whether the machine has a file of this type that can be hidden from the container. A container with an image doesn't see it,
-// and root could get around the cover. The container may also need the file, for its sandbox or for what an isolator mounts.
+// hides reports whether to hide a file from the container. The file must exist and have the given type. Nothing is hidden from a container
+// with an image, which can't see it anyway, or from root, who could get around the cover. A file also stays visible if the sandbox or an
+// isolator's mount needs it.
 func (m *merged) hides(file, sandbox string, kind fs.FileMode) bool {
 	if m.owner == nil || len(m.RootFS) > 0 {
 		return false

@@ -30,8 +30,8 @@ func treeUsage(root int, children map[int][]int) containerizer.Usage {
 	var processes, threads uint32
 	var user, system float64
 	var memory uint64
-	for todo := []int{root}; len(todo) > 0; todo = append(todo[1:], children[todo[0]]...) {
-		s, err := statOf(todo[0])
+	for queue := []int{root}; len(queue) > 0; queue = append(queue[1:], children[queue[0]]...) {
+		s, err := statOf(queue[0])
 		if err != nil {
 			continue // it has ended
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 )
 
-// On some kernels, a task can keep the agent waiting for its file stat in /proc. These tests replace the file, to notice if it's used.
+// On some kernels, a task can block reads of its /proc/PID/stat. These tests replace that file, so they notice if the agent reads it.
 
-// withStat calls f on a thread that sees other text in the file stat of a process.
+// withStat calls f on a thread that sees a fake /proc/PID/stat for a process.
 func withStat(t *testing.T, pid int, text string, f func()) {
 	t.Helper()
 	done := make(chan struct{})

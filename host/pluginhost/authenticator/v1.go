@@ -31,8 +31,8 @@ const (
 	// maxCached and maxValid limit how many accepted credentials are remembered, and for how long.
 	maxCached = 1024
 	maxValid  = 5 * time.Minute
-	// maxRejection is how much of a rejection is kept, in bytes. It may quote the client, who must not be able to make the result
-	// invalid: errors don't count as wrong guesses.
+	// maxRejection is how much of a rejection is kept, in bytes. A rejection may quote the client's input. If it got too long, it would become an
+	// error, and errors don't count as wrong guesses.
 	maxRejection = 1000
 )
 

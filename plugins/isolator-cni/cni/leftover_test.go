@@ -44,8 +44,8 @@ func TestLeftoversAreNotTasks(t *testing.T) {
 	}
 }
 
-// withOwnNamespaces calls f on a thread to which a process seems to be in our namespaces. A task could keep the plugin waiting for those
-// links, so they must not be used.
+// withOwnNamespaces calls f on a thread that sees fake namespace links for a process, equal to our own. A task could keep the plugin waiting
+// for those links, so they must not be used.
 func withOwnNamespaces(pid int, f func() error) error {
 	done := make(chan error)
 	go func() {

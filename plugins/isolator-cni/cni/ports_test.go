@@ -34,7 +34,7 @@ func TestSecondLookIsShared(t *testing.T) {
 	}
 }
 
-// A task can hold up the look at its processes. That must not delay the ends of other tasks.
+// A task can stall the scan of its processes. That must not delay the ends of other tasks.
 func TestStuckLookDoesntHoldUpWatchers(t *testing.T) {
 	t.Parallel()
 	l := &listeners{scanning: make(chan struct{})}

@@ -84,7 +84,7 @@ func TestLinksInSandbox(t *testing.T) {
 	}
 }
 
-// Whoever can write to a volume could use a link there to have another volume cover the container's programs.
+// With a link in a volume, anyone who can write there could mount another volume over the container's programs.
 func TestVolumeStaysInOuterVolume(t *testing.T) {
 	t.Parallel()
 	sandbox, image, data, logs := t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()
