@@ -2,7 +2,10 @@
 // cookies, certificates and remembered passwords to a page's requests. The package imports only the standard library.
 package origin
 
-import "net/http"
+import (
+	"net/http"
+	"strings"
+)
 
 // Foreign reports whether a page of another origin has caused a request, which must then be refused. No method is harmless: a GET can load
 // a script, open a WebSocket, or show by its status that something exists.
@@ -12,7 +15,18 @@ func Foreign(w http.ResponseWriter, r *http.Request) bool {
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 	w.Header().Set("X-Frame-Options", "DENY")
 	var protection http.CrossOriginProtection
-	return protection.Check(&http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header}) != nil
+	return fromPlainHTTP(r) || protection.Check(&http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header}) != nil
+}
+
+// fromPlainHTTP reports whether a page without TLS is using a server with TLS. Anyone on the browser's network path can forge such a page
+// for the server's own host and port. Chromium opens WebSockets without Sec-Fetch-Site, and CrossOriginProtection then ignores the scheme.
+func fromPlainHTTP(r *http.Request) bool {
+	return Secure(r) && r.Header.Get("Sec-Fetch-Site") == "" && strings.HasPrefix(r.Header.Get("Origin"), "http:")
+}
+
+// Secure reports whether the browser uses HTTPS, perhaps to a proxy. A client that lies here affects only itself.
+func Secure(r *http.Request) bool {
+	return r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 }
 
 // Unknown reports whether a browser has opened an address without saying where it's from. Its user may have typed it. But the request looks

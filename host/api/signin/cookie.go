@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/origin"
 )
 
 // cookie is a kind of cookie that scripts can't read.
@@ -18,11 +20,6 @@ var (
 	attemptCookie = cookie{"mezzo-session-attempt", http.SameSiteLaxMode}
 )
 
-// secure reports whether the browser uses HTTPS, perhaps to a proxy. A client that lies here affects only itself.
-func secure(r *http.Request) bool {
-	return r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
-}
-
 // name contains the port, because all ports of a host share their cookies. With the prefix __Host-, other hosts in the domain
 // can't set the cookie.
 func (c cookie) name(r *http.Request) string {
@@ -30,7 +27,7 @@ func (c cookie) name(r *http.Request) string {
 	if _, port, err := net.SplitHostPort(r.Host); err == nil {
 		name += "-" + port
 	}
-	if secure(r) {
+	if origin.Secure(r) {
 		return "__Host-" + name
 	}
 	return name
@@ -45,7 +42,7 @@ func (c cookie) get(r *http.Request) string {
 
 func (c cookie) set(w http.ResponseWriter, r *http.Request, value string, life time.Duration) {
 	http.SetCookie(w, &http.Cookie{
-		Name: c.name(r), Value: value, Path: "/", MaxAge: int(life.Seconds()), HttpOnly: true, Secure: secure(r), SameSite: c.sameSite,
+		Name: c.name(r), Value: value, Path: "/", MaxAge: int(life.Seconds()), HttpOnly: true, Secure: origin.Secure(r), SameSite: c.sameSite,
 	})
 }
 

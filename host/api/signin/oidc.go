@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access/bearer"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
 )
 
 const (
@@ -47,7 +48,7 @@ func (a *API) callbackPathOf(p Provider) string {
 // callbackURL uses the address that the browser uses. Providers accept only the ones that are registered with them.
 func (a *API) callbackURL(r *http.Request, p Provider) string {
 	u := url.URL{Scheme: "http", Host: r.Host, Path: a.callbackPathOf(p)}
-	if secure(r) {
+	if origin.Secure(r) {
 		u.Scheme = "https"
 	}
 	return u.String()
