@@ -17,13 +17,18 @@ import (
 const oneByOne = 200
 
 func newLaunch(r *report, bin *string) *cobra.Command {
-	tasks := 500
+	tasks, user := 500, "root"
 	cmd := &cobra.Command{
 		Use: "launch", Short: "Measure task launches on one agent, over HTTP",
 		Long: `Launches /bin/true tasks on one agent through the scheduler API: all at once to measure throughput,
 and one at a time to measure latency. Latency is the time from sending ACCEPT to receiving
 TASK_RUNNING and TASK_FINISHED, and includes acknowledging TASK_STARTING. As a baseline, it also
-runs the same program in a bare fork/exec loop.`,
+runs the same program in a bare fork/exec loop.
+
+Tasks run as root by default. Other users' tasks need more mounts, which hide parts of the machine
+from them, so pass --user to measure what a tenant's launch costs. Compare only runs with the same user.`,
+		Example: `  mezzo-bench launch
+  mezzo-bench launch --user nobody`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Minute)
 			defer cancel()
@@ -32,19 +37,20 @@ runs the same program in a bare fork/exec loop.`,
 				return err
 			}
 			defer func() { err = errors.Join(err, c.stop()) }()
-			figures, err := measureLaunch(ctx, c, tasks)
+			figures, err := measureLaunch(ctx, c, tasks, user)
 			if err != nil {
 				return fmt.Errorf("%w%s", err, c.logTail())
 			}
-			return r.print(c.configuration(), figures)
+			return r.print(append(c.configuration(), "tasks run as "+user), figures)
 		},
 	}
 	cmd.Flags().IntVar(&tasks, "tasks", tasks, "how many tasks to launch at once")
+	cmd.Flags().StringVar(&user, "user", user, "run the tasks as this `USER`; try nobody to measure an ordinary task")
 	return cmd
 }
 
-func measureLaunch(ctx context.Context, c *cluster, tasks int) ([]figure, error) {
-	s, err := subscribe(ctx, c.master)
+func measureLaunch(ctx context.Context, c *cluster, tasks int, user string) ([]figure, error) {
+	s, err := subscribeAs(ctx, c.master, user)
 	if err != nil {
 		return nil, err
 	}

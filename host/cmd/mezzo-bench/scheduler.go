@@ -38,10 +38,16 @@ type stamped struct {
 	err   error
 }
 
+// subscribe adds a framework whose tasks run as root.
 func subscribe(ctx context.Context, master string) (*testScheduler, error) {
+	return subscribeAs(ctx, master, "root")
+}
+
+// subscribeAs adds a framework whose tasks run as user.
+func subscribeAs(ctx context.Context, master, user string) (*testScheduler, error) {
 	s := &testScheduler{url: "http://" + master + "/api/v1/scheduler", events: make(chan stamped, 1<<16)}
 	call := &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
-		User: proto.String("root"), Name: proto.String("bench"), FailoverTimeout: proto.Float64(60), Checkpoint: proto.Bool(true),
+		User: &user, Name: proto.String("bench"), FailoverTimeout: proto.Float64(60), Checkpoint: proto.Bool(true),
 	}}}
 	resp, err := s.post(ctx, call)
 	if err != nil {
