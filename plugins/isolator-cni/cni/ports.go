@@ -3,6 +3,7 @@
 package cni
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -261,19 +262,31 @@ func namespacesOf(pid int, own string) []string {
 
 // listeningSockets returns the ports of the TCP sockets that listen in the machine's network, by what descriptors of them link to.
 func listeningSockets() map[string]uint64 {
-	const listening = 10 // TCP_LISTEN
 	out := map[string]uint64{}
-	proc, err := procfs.NewDefaultFS()
+	addListeners(out, "/proc/net/tcp")
+	addListeners(out, "/proc/net/tcp6")
+	return out
+}
+
+// addListeners reads the beginning of a table of sockets, where the kernel puts those that listen. The rest can have millions of lines,
+// because connections cost a task little.
+func addListeners(ports map[string]uint64, path string) {
+	const addressField, stateField, inodeField, listening = 1, 3, 9, "0A"
+	table, err := os.Open(path)
 	if err != nil {
-		return out
+		return // a machine can lack IPv6
 	}
-	for _, read := range []func() (procfs.NetTCP, error){proc.NetTCP, proc.NetTCP6} {
-		sockets, _ := read() // a machine can lack IPv6
-		for _, s := range sockets {
-			if s.St == listening {
-				out[fmt.Sprintf("socket:[%d]", s.Inode)] = s.LocalPort
-			}
+	defer table.Close()
+	lines := bufio.NewScanner(table)
+	lines.Scan() // the heading
+	for lines.Scan() {
+		fields := strings.Fields(lines.Text())
+		if len(fields) <= inodeField || fields[stateField] != listening {
+			return
+		}
+		_, hex, _ := strings.Cut(fields[addressField], ":")
+		if port, err := strconv.ParseUint(hex, 16, 16); err == nil {
+			ports["socket:["+fields[inodeField]+"]"] = port
 		}
 	}
-	return out
 }

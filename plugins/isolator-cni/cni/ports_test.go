@@ -4,6 +4,10 @@ package cni
 
 import (
 	"context"
+	"maps"
+	"net"
+	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -42,5 +46,41 @@ func TestStuckLookDoesntHoldUpWatchers(t *testing.T) {
 	stop()
 	if ports := l.of(ended, "ended", time.Now()); len(ports) > 0 || !l.at.IsZero() {
 		t.Errorf("got the ports %s from a look at %v; want no look", ports, l.at)
+	}
+}
+
+// A task can have any number of connections, so they must not take the plugin's memory. Nor must they hide a newer listener.
+func TestConnectionsTakeNoMemory(t *testing.T) { //nolint:paralleltest // it measures allocations
+	const connections = 1000
+	var want []uint64
+	for _, address := range []string{"127.0.0.1:0", ":0", "127.0.0.1:0", ":0"} { // ":0" is in the table for IPv6, if there is one
+		l, err := net.Listen("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		want = append(want, uint64(l.Addr().(*net.TCPAddr).Port))
+		for range connections / 4 {
+			client, err := net.Dial("tcp", l.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			server, err := l.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer server.Close()
+		}
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	found := listeningSockets()
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / connections; each > 100 {
+		t.Errorf("each connection takes %d bytes", each)
+	}
+	if got := slices.Sorted(maps.Values(found)); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		t.Errorf("found the ports %v, want %v", got, want)
 	}
 }
