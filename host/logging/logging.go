@@ -1,7 +1,7 @@
 // Package logging writes a daemon's log: to standard error and to a file that is rotated, at a level that can be raised for a
 // while.
 //
-// It imports none of our packages.
+// Of our packages, it imports only journal.
 package logging
 
 import (
@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"gopkg.in/natefinch/lumberjack.v2"
+
+	"github.com/mezzo-cluster/mezzo/internal/journal"
 )
 
 // Config is the log block of a configuration.
@@ -58,7 +60,7 @@ func Open(stderr io.Writer, c Config) (*Log, error) {
 		}
 		return slog.New(slog.NewTextHandler(w, o))
 	}
-	l.out.stderr = withoutWaiting(stderr, newLogger)
+	l.out.stderr = journal.WithoutWaiting(stderr, newLogger)
 	l.Logger = newLogger(l.out)
 	return l, nil
 }

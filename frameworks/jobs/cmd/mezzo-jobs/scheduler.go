@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/journal"
 )
 
 const recoverHelp = `Continue after most schedulers are lost for good. Run it on one that is left, while it's stopped.
@@ -30,7 +32,7 @@ func (a *app) newScheduler() *cobra.Command {
 				return err
 			}
 			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-			return daemon.Run(ctx, config, slog.New(slog.NewTextHandler(os.Stderr, nil)))
+			return daemon.Run(ctx, config, newLogger(journal.WithoutWaiting(os.Stderr, newLogger)))
 		})
 	c.Flags().StringVar(&data, "data", "", "run without a configuration, and keep the data in this `FOLDER`")
 	recovery := command("recover CONFIG", "Continue after most schedulers are lost", "mezzo job scheduler recover /etc/mezzo/jobs.hcl",
@@ -45,6 +47,8 @@ func (a *app) newScheduler() *cobra.Command {
 		command("restore CONFIG FILE", "Fill an empty data_dir from a backup", "mezzo job scheduler restore /etc/mezzo/jobs.hcl jobs.json", restore))
 	return c
 }
+
+func newLogger(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, nil)) }
 
 func (a *app) configuration(args []string, data string) (*daemon.Config, error) {
 	if (len(args) == 0) == (data == "") {

@@ -1,6 +1,6 @@
 //go:build unix
 
-package logging
+package journal
 
 import (
 	"errors"
@@ -30,8 +30,8 @@ func (u *unsent) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// withoutWaiting returns a writer that drops lines while w is a full socket, and later says how many. If w isn't a socket, it returns w.
-func withoutWaiting(w io.Writer, newLogger func(io.Writer) *slog.Logger) io.Writer {
+// WithoutWaiting returns a writer that drops lines while w is a full socket, and later says how many. If w isn't a socket, it returns w.
+func WithoutWaiting(w io.Writer, newLogger func(io.Writer) *slog.Logger) io.Writer {
 	file, ok := w.(*os.File)
 	if !ok {
 		return w
