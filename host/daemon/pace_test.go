@@ -25,6 +25,16 @@ func TestHandshakesTakeTurns(t *testing.T) {
 	})
 }
 
+func TestUploadsTakeTurnsBySource(t *testing.T) { //nolint:paralleltest // it changes GOMAXPROCS
+	pacetest.CheckReads(t, func(l net.Listener, h http.Handler) {
+		s, err := serveHTTP(l, h, metrics.NewHTTP(), secured{}, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(s.stop)
+	})
+}
+
 func TestStalledAndFailedHandshakesHoldNoSlot(t *testing.T) {
 	t.Parallel()
 	files, log := tlsOf(t, "master1"), slog.New(slog.DiscardHandler)

@@ -173,11 +173,16 @@ func listen(ctx context.Context, address string, secure bool) (net.Listener, err
 	if err != nil {
 		return nil, fmt.Errorf("%w; is another scheduler running?", err)
 	}
-	l = strangers.Queue(l, func() int { return maxWaiting })
-	l = strangers.ReadInTurns(strangers.CloseAbandoned(l), secure)
-	l = netutil.LimitListener(l, maxConnections)
+	l = limit(l, secure)
 	context.AfterFunc(ctx, func() { l.Close() })
 	return l, nil
+}
+
+// limit makes sources take turns, and limits the number of connections.
+func limit(l net.Listener, secure bool) net.Listener {
+	l = strangers.Queue(l, func() int { return maxWaiting })
+	l = strangers.ReadInTurns(strangers.CloseAbandoned(l), secure)
+	return netutil.LimitListener(l, maxConnections)
 }
 
 func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {

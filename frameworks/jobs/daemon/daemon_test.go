@@ -203,3 +203,9 @@ func TestDNSQueriesTakeTurns(t *testing.T) {
 	t.Parallel()
 	pacetest.Check(t, func(l net.Listener, _ *tls.Config) net.Listener { return strangers.Limit(l, dnsStrangers) })
 }
+
+func TestUploadsTakeTurnsBySource(t *testing.T) { //nolint:paralleltest // it changes GOMAXPROCS
+	pacetest.CheckReads(t, func(l net.Listener, h http.Handler) {
+		go func() { _ = http.Serve(limit(l, false), h) }()
+	})
+}

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
@@ -63,4 +64,26 @@ func TestFragmentedPortsTakeLittleMemory(t *testing.T) { //nolint:paralleltest /
 		t.Errorf("%d agents", len(list))
 	}
 	runtime.KeepAlive(list)
+}
+
+// The scheduler must decode agents as they arrive, because tenants decide how long the response is. If it does, it notices an invalid
+// agent before it finds that the rest of the response is missing.
+func TestAgentsAreNotReadAllAtOnce(t *testing.T) {
+	t.Parallel()
+	invalid, _ := proto.MarshalOptions{AllowPartial: true}.Marshal(&master.Response{GetAgents: &master.Response_GetAgents{
+		Agents: []*master.Response_GetAgents_Agent{{}},
+	}})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", "1000000")
+		_, _ = w.Write(invalid)
+	}))
+	defer server.Close()
+	masters, err := leader.New(leader.Config{Masters: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer masters.Close()
+	if _, err := (&Team{Role: "*", Masters: masters}).listAgents(t.Context()); !errors.Is(err, proto.Error) {
+		t.Errorf("got %v, want an error about the first agent", err)
+	}
 }
