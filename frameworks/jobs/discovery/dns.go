@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
@@ -29,6 +30,9 @@ const (
 	// literal begins a name that contains its own address, which SRV records point to.
 	literal = "ip-"
 )
+
+// errLongDatagram is WSAEMSGSIZE, which Windows returns if a datagram doesn't fit into the buffer. Other systems just cut the datagram off.
+const errLongDatagram = syscall.Errno(10040)
 
 // DNS answers for JOB.TEAM.DOMAIN and _PORT._tcp.JOB.TEAM.DOMAIN. It refuses other domains.
 type DNS struct {
@@ -85,7 +89,11 @@ func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, erro
 // flood then stays in the kernel, which drops it. Otherwise, thousands of goroutines would be queued ahead of Raft and the API.
 func (r queryReader) ReadUDP(conn *net.UDPConn, timeout time.Duration) ([]byte, *dns.SessionUDP, error) {
 	runtime.Gosched()
-	return r.Reader.ReadUDP(conn, timeout)
+	query, session, err := r.Reader.ReadUDP(conn, timeout)
+	if errors.Is(err, errLongDatagram) {
+		return nil, nil, nil // the server skips an empty query, but an error would stop it
+	}
+	return query, session, err
 }
 
 // ServeDNS implements dns.Handler.
