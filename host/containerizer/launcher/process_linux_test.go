@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -58,24 +59,35 @@ func TestNumberOfAThread(t *testing.T) {
 // Reading a task's arguments could take forever, and it could pose as a container that the agent has to end.
 func TestTasksAreNotFoundByName(t *testing.T) {
 	t.Parallel()
-	name := "1000." + strconv.Itoa(os.Getpid())
-	var own int
-	for _, user := range []uint32{nobody, 0} {
-		cmd := exec.CommandContext(t.Context(), "sleep", name)
-		cmd.Args[0], cmd.SysProcAttr = initName, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user}}
-		if err := cmd.Start(); err != nil {
-			t.Fatal("this test must run as root:", err)
-		}
-		t.Cleanup(func() { _ = cmd.Wait() })
-		own = cmd.Process.Pid
-	}
+	name := "container-" + strconv.Itoa(os.Getpid())
+	task, own := startNamed(t, name, nobody), startNamed(t, name, 0)
 	found, err := findNamed(name)
+	var pids []int
 	for _, p := range found {
-		if p.close(); p.pid != own {
-			t.Errorf("found process %d of another user", p.pid)
-		}
+		pids = append(pids, p.pid)
+		p.close()
 	}
+	if err != nil || !slices.Equal(pids, []int{own}) {
+		t.Errorf("found %v, error %v; want the agent's process %d, and not the task %d", pids, err, own, task)
+	}
+}
+
+// startNamed starts a process that looks like a container's mezzo-init, and returns its ID.
+func startNamed(t *testing.T, name string, user uint32) int {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "yes", name)
+	cmd.Args[0], cmd.SysProcAttr = initName, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user}}
+	output, err := cmd.StdoutPipe()
 	if err != nil {
-		t.Error(err)
+		t.Fatal(err)
 	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal("this test must run as root:", err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	// Start can return before /proc shows the arguments. Once the process has printed something, it does.
+	if _, err := output.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	return cmd.Process.Pid
 }
