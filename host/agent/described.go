@@ -30,6 +30,7 @@ type described struct {
 	held         bool               // they are in Agent.used
 	grace        time.Duration      // for a shutdown; negative if not set
 	asked        *mesos.ContainerInfo
+	mapped       resource.Ranges // the machine's ports that lead to its container
 	tokenKey     []byte
 	proof        []byte // of the master that launched it
 	size         int    // the memory that its principal is charged for, without tasks
@@ -109,7 +110,7 @@ func (a *Agent) addExecutor(f *framework, key string, info *mesos.ExecutorInfo, 
 		e.grace = min(max(time.Duration(g.GetNanoseconds()), 0), maxShutdownGrace)
 	}
 	e.resources, _ = wire.FromMesos(info.GetResources()) // the master has checked them
-	e.size = executorSize(info)
+	e.size, e.mapped = executorSize(info), mappedPorts(e.asked)
 	a.charge(f, e.size)
 	f.executors[key] = e
 	if s != stageReported {

@@ -15,8 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
-	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
 // inExecutor returns the launch of a task in the custom executor e.
@@ -104,21 +102,46 @@ func TestOperatorKillsTaskOfExecutor(t *testing.T) {
 	}
 }
 
-// An executor doesn't keep the mapping of a port that others can get.
+// An executor doesn't keep the mapping of a port that others can get. So the master hears of the task's end only after the executor's.
 func TestMappedPortEndsWithItsTask(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	c := r.runExecutor(with(func(ti *mesos.TaskInfo) {
-		port, _ := resource.Parse("ports:[31000-31000]", "*")
-		ti.Resources = wire.ToMesos(port.Allocate("*"), wire.Format{RefinedReservations: true, AllocationInfo: true})
-		ti.Executor.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{
-			Name: proto.String("n"), PortMappings: []*mesos.NetworkInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}},
-		}}}
-	}))
-	before := r.a.State().Framework("f1").Executor("e").State
-	r.report(c, 0, mesos.TaskState_TASK_FINISHED, nil)
-	if after := r.a.State().Framework("f1").Executor("e").State; before != ExecutorRunning || after != ExecutorTerminating {
-		t.Errorf("the executor's state went from %d to %d", before, after)
+	remove := func(r *rig) {
+		r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+	}
+	for name, c := range map[string]struct {
+		before, after func(*rig)
+		removed       bool
+	}{
+		"ended":              {},
+		"removed, then ends": {before: remove, removed: true},
+		"ends, then removed": {after: remove, removed: true},
+	} {
+		r := newRig(t)
+		id := r.runExecutor(uses(t, "ports:[31000-31000]"), with(func(ti *mesos.TaskInfo) {
+			ti.Executor.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{
+				Name: proto.String("n"), PortMappings: []*mesos.NetworkInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}},
+			}}}
+		}))
+		if c.before != nil {
+			c.before(r)
+		}
+		r.report(id, 0, mesos.TaskState_TASK_FINISHED, nil)
+		if c.after != nil {
+			c.after(r)
+		}
+		if got := r.a.State().Framework("f1").Executor("e").State; got != ExecutorTerminating || len(updates(r.log, "t1")) > 0 {
+			t.Errorf("%s: the executor's state is %d after %v", name, got, describeAll(r.log))
+		}
+		r.exited(id, 0)
+		if s := r.lastUpdate("t1"); s.GetState() != mesos.TaskState_TASK_FINISHED {
+			t.Errorf("%s: %v", name, s)
+		}
+		if !c.removed {
+			r.ack("t1")
+		}
+		if len(r.a.frameworks) > 0 {
+			t.Errorf("%s: the task isn't forgotten: %v", name, describeAll(r.log))
+		}
 	}
 }
 

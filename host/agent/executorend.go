@@ -2,6 +2,7 @@ package agent
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -114,7 +115,7 @@ func (a *Agent) endIdle(e *executor) {
 	case e.stop == stopIdle || e.stop == stopPreempted || e.stop == stopOverdrawn:
 	case e.stream != 0:
 		a.shutDown(e)
-	case e.custom || len(e.tasks) == 0 || a.exit != nil:
+	case e.custom || len(e.tasks) == 0 || a.exit != nil || slices.ContainsFunc(e.tasks, (*task).stillMapped):
 		a.destroyExecutor(e, stopIdle)
 	default:
 		if _, set := a.timers[e.timer(TimerExecutor)]; !set {
@@ -201,6 +202,7 @@ func (a *Agent) finishExecutor(e *executor, status *mesos.TaskStatus) {
 	}
 	a.closeStream(e)
 	e.first, e.queue = nil, nil
+	a.sendWithheld(e)
 	a.eachLiveTask(e.tasks, func(t *task) { a.abandon(t, proto.CloneOf(status)) })
 	a.budget.Then(func() {
 		e.stage = stageEnded

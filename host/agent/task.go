@@ -160,6 +160,9 @@ func (a *Agent) forget(t *task) {
 	if f.tasks[t.id] != t { // it has gone together with its group
 		return
 	}
+	if t.withhold() {
+		return
+	}
 	if n := len(t.stream.waiting); n > 1 && f.terminating && a.reportsOn(f) {
 		a.sendStatus(f.id, f.principal, e.id, 0, t.stream.waiting[n-1], t.state)
 	}
