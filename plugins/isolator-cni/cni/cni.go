@@ -38,6 +38,7 @@ type Isolator struct {
 	searching turn.Lines      // by principal; see searchesAtOnce
 	deleting  turn.Lines      // by container ID, so that only one DEL runs for it at a time
 	stale     sync.Map        // *staleMappings by container ID
+	owners    sync.Map        // the principals of containers on the machine's network, by container ID; a restart loses them
 	checked   resource.Ranges // ports that are checked, if Config.Ports is set
 	listeners listeners
 	families  families
@@ -90,8 +91,9 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 // Prepare connects a container to the networks that its task asks for. After an error, Cleanup or the next Prepare disconnects it
 // again.
 func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
-	i.freePorts(ctx, s)
+	i.freePorts(ctx, s.Principal, s.Resources)
 	if len(s.Networks) == 0 {
+		i.owners.Store(s.Container.ID, s.Principal)
 		return isolator.Plan{}, i.addTenant(s)
 	}
 	r, err := i.load(s.Container)
@@ -227,6 +229,7 @@ func (i *Isolator) remove(ctx context.Context, c isolator.Container, r *record) 
 	i.holders.remove(c.ID)
 	i.families.remove(c.ID)
 	i.stale.Delete(c.ID)
+	i.owners.Delete(c.ID)
 	_ = os.Remove(filepath.Dir(i.folder(c))) // unless there are other containers
 	return nil
 }

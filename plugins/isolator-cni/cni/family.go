@@ -19,8 +19,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Update changes the ports that a container may listen on, if they are checked.
-func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
+// Update removes stale mappings of a container's new ports, and changes the ports that it may listen on, if they are checked.
+func (i *Isolator) Update(ctx context.Context, r isolator.UpdateRequest) error {
+	// A container with its own network can't use new ports. It must not wait here either: that would delay its Cleanup, and so noteStale.
+	if connected, _ := i.load(r.Container); connected == nil {
+		owner, _ := i.owners.Load(r.Container.ID)
+		principal, _ := owner.(string)
+		i.freePorts(ctx, principal, r.Resources)
+	}
 	t, err := i.loadTenant(r.Container)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

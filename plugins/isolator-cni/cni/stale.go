@@ -37,10 +37,10 @@ func (i *Isolator) noteStale(c isolator.Container, r *record) {
 	}
 }
 
-// freePorts removes stale mappings of a new container's ports. The work runs as the new container's principal, so it
+// freePorts removes stale mappings of the ports that a container is about to get. The work runs as that container's principal, so it
 // doesn't wait for the previous owner's other containers.
-func (i *Isolator) freePorts(ctx context.Context, s isolator.Spec) {
-	ports := union(portsIn(s.Resources))
+func (i *Isolator) freePorts(ctx context.Context, principal string, r resource.Resources) {
+	ports := union(portsIn(r))
 	if len(ports) == 0 {
 		return
 	}
@@ -49,8 +49,8 @@ func (i *Isolator) freePorts(ctx context.Context, s isolator.Spec) {
 		if !old.ports.Overlaps(ports) {
 			continue
 		}
-		err := i.runner.inSlot(ctx, queue{principal: s.Principal}, func() error {
-			return i.deleting.Do(ctx, old.container.ID, 1, func() error { return i.unmap(ctx, old, s.Principal) })
+		err := i.runner.inSlot(ctx, queue{principal: principal}, func() error {
+			return i.deleting.Do(ctx, old.container.ID, 1, func() error { return i.unmap(ctx, old, principal) })
 		})
 		if err != nil && ctx.Err() == nil {
 			i.log.Warn("could not remove the port mappings of an ended container", "container", old.container.ID, "error", err)

@@ -4,6 +4,7 @@ package cni
 
 import (
 	"context"
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -15,38 +16,55 @@ import (
 // A container whose clean-up is stuck behind its principal's other containers loses its mappings when a port has a new owner.
 func TestStaleMappingsAreRemovedFirst(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
-	f.bridge("blue", 0, map[string]any{"type": "portmap", "capabilities": map[string]bool{portsCapability: true}}, map[string]any{"type": "firewall"})
-	old, next := f.spec("stale-old", "blue"), f.spec("stale-next")
-	old.Principal, next.Principal = "mallory", "shop"
-	old.Networks[0].Ports = []isolator.PortMapping{{HostPort: 31777, ContainerPort: 80, Protocol: "tcp"}}
-	mappedAfterLaunch := func(ports string) bool {
-		var err error
-		if next.Resources, err = resource.Parse("ports:"+ports, "*"); err != nil {
+	testStaleMappings(t, "new", 31777, func(f *fixture, next isolator.Spec) { f.prepare(next) })
+}
+
+// An executor that is already running can get the port with a later task.
+func TestStaleMappingsAreRemovedForUpdates(t *testing.T) {
+	t.Parallel()
+	testStaleMappings(t, "grown", 31787, func(f *fixture, next isolator.Spec) {
+		if err := f.i.Update(t.Context(), isolator.UpdateRequest{Container: next.Container, Resources: next.Resources}); err != nil {
 			t.Fatal(err)
 		}
-		f.prepare(next)
+	})
+}
+
+// testStaleMappings calls give whenever the next owner gets ports.
+func testStaleMappings(t *testing.T, name string, port uint32, give func(*fixture, isolator.Spec)) {
+	t.Helper()
+	f := newFixture(t)
+	f.bridge("blue", 0, map[string]any{"type": "portmap", "capabilities": map[string]bool{portsCapability: true}}, map[string]any{"type": "firewall"})
+	old, next := f.spec(name+"-stale-old", "blue"), f.spec(name+"-stale-next")
+	old.Principal, next.Principal = "mallory", "shop"
+	old.Networks[0].Ports = []isolator.PortMapping{{HostPort: port, ContainerPort: 80, Protocol: "tcp"}}
+	mappedAfterGiving := func(first, last uint32) bool {
+		var err error
+		if next.Resources, err = resource.Parse(fmt.Sprintf("ports:[%d-%d]", first, last), "*"); err != nil {
+			t.Fatal(err)
+		}
+		give(f, next)
 		rules, err := exec.Command("iptables-save").Output()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.Contains(string(rules), "--dport 31777")
+		return strings.Contains(string(rules), fmt.Sprint("--dport ", port))
 	}
 	f.prepare(old)
-	if !mappedAfterLaunch("[31777-31777]") {
+	f.prepare(next)
+	if !mappedAfterGiving(port, port) {
 		t.Error("a running container has lost its mapping")
 	}
 	stuck := queue{principal: "mallory", disconnecting: true}
 	f.i.runner.slots.Store(stuck, make(chan struct{}))
 	ended, stop := context.WithCancel(t.Context())
 	stop()
-	if f.i.Cleanup(ended, isolator.CleanupRequest{Container: old.Container}) == nil || !mappedAfterLaunch("[31778-31779]") {
+	if f.i.Cleanup(ended, isolator.CleanupRequest{Container: old.Container}) == nil || !mappedAfterGiving(port+1, port+2) {
 		t.Error("the mapping is gone too early")
 	}
-	if mappedAfterLaunch("[31770-31779]") {
+	if mappedAfterGiving(port-7, port+2) {
 		t.Error("the mapping takes the next owner's traffic")
 	}
 	f.i.runner.slots.Delete(stuck)
 	f.cleanup(old)
-	f.wantNothingLeft("stale-old")
+	f.wantNothingLeft(old.Container.ID)
 }
