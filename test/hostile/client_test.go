@@ -36,25 +36,31 @@ func readFromAgent(t *testing.T, c *cluster.Cluster, path string, times int) {
 	t.Helper()
 	var all sync.WaitGroup
 	for range times {
-		all.Go(func() {
-			req, err := http.NewRequest(http.MethodGet, "http://"+c.Agents[0].Address+path, nil)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			req.SetBasicAuth(mallory.Principal, mallory.Secret)
-			resp, err := http.DefaultClient.Do(req)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			defer resp.Body.Close()
-			if _, _ = io.Copy(io.Discard, resp.Body); resp.StatusCode == http.StatusNotFound {
-				t.Errorf("%s doesn't exist", path)
-			}
-		})
+		all.Go(func() { readAll(t, "http://"+c.Agents[0].Address+path, "gzip") })
 	}
 	all.Wait()
+}
+
+// readAll sends a request as mallory, and discards the response. It doesn't decompress it, because that would stall the bystander, which
+// runs in the same process.
+func readAll(t *testing.T, address, encoding string) {
+	t.Helper()
+	req, err := http.NewRequest(http.MethodGet, address, nil)
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	req.SetBasicAuth(mallory.Principal, mallory.Secret)
+	req.Header.Set("Accept-Encoding", encoding)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	defer resp.Body.Close()
+	if _, _ = io.Copy(io.Discard, resp.Body); resp.StatusCode == http.StatusNotFound {
+		t.Errorf("%s doesn't exist", address)
+	}
 }
 
 // Clients that open many connections without completing a request don't keep others out, even if the master can open

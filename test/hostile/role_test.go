@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -67,5 +68,31 @@ func TestRoleGivenToAnotherTeam(t *testing.T) {
 	}
 	if r := cluster.Ask(t, http.MethodPost, c.Address, "/api/v1", cluster.Protobuf.Media, destroy, mallory.Header()...); r.Status != http.StatusForbidden {
 		t.Errorf("the former team's DESTROY_VOLUMES gets %d %s", r.Status, r.Body)
+	}
+}
+
+// Each ancestor of a role is listed too, so deep roles make the longest list of roles that a tenant can have.
+func TestReadsOfDeepRoles(t *testing.T) {
+	c := start(t, cluster.Site{})
+	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
+	f.StepAside()
+	for n := 0; ; n++ {
+		roles := list(100, fmt.Sprintf(`"mallory/%d-%%d`, n)+strings.Repeat("<", 200)+strings.Repeat("/a", 14)+`"`)
+		answer := post(f, "", subscribe(`"failover_timeout":3e7,"roles":[`+roles+`]`, `"suppressed_roles":[`+roles+`]`))
+		if strings.Contains(answer, "of the master's memory") {
+			break
+		}
+		if !strings.Contains(answer, "SUBSCRIBED") {
+			t.Fatal(answer)
+		}
+	}
+	for _, encoding := range []string{"gzip", "identity"} {
+		b.endures(func() {
+			var all sync.WaitGroup
+			for n := range 16 {
+				all.Go(func() { readAll(t, fmt.Sprintf("http://%s/roles?n=%d", c.Address, n), encoding) })
+			}
+			all.Wait()
+		})
 	}
 }

@@ -3,7 +3,6 @@ package masterapi
 import (
 	"context"
 	"iter"
-	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/view"
@@ -52,8 +51,7 @@ func listOperations(ctx context.Context, v *view.Viewer) endpoint.Part {
 }
 
 func listRoles(ctx context.Context, v *view.Viewer) endpoint.Part {
-	roles := func(yield func(*view.Role) bool) { slices.Values(v.Roles(ctx))(yield) }
 	return endpoint.Part{Name: "get_roles", Lists: []endpoint.List{
-		{Name: "roles", Each: endpoint.Messages(roles, func(r *view.Role) *mesos.Role { return r.Message() })},
+		{Name: "roles", Each: endpoint.Messages(v.Roles(ctx), (*view.Role).Message)},
 	}}
 }

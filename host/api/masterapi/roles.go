@@ -13,7 +13,7 @@ import (
 func writeRoles(ctx context.Context, doc *document.Writer, v *view.Viewer, params url.Values) {
 	doc.Begin("")
 	doc.BeginList("roles")
-	for _, r := range v.Roles(ctx) {
+	for r := range v.Roles(ctx) {
 		doc.Begin("")
 		doc.Str("name", r.Name)
 		doc.Num("weight", r.Weight)

@@ -2,6 +2,8 @@ package view
 
 import (
 	"context"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -24,27 +26,37 @@ type Role struct {
 	Shortfall string
 }
 
-// Roles returns the roles that the caller may see, sorted by name. These are the roles with frameworks, resources, a
+// Roles yields the roles that the caller may see, sorted by name. These are the roles with frameworks, resources, a
 // quota or a weight, their ancestors, and the default role.
-func (v *Viewer) Roles(ctx context.Context) []*Role {
-	settings, usage, frameworks := v.State.Roles(), v.State.RoleUsage(), map[string][]string{}
-	for f := range v.Frameworks(ctx, v.State.Frameworks()) {
-		for _, name := range f.Roles {
-			frameworks[name] = append(frameworks[name], f.ID)
+func (v *Viewer) Roles(ctx context.Context) iter.Seq[*Role] {
+	return func(yield func(*Role) bool) {
+		settings, usage, frameworks := v.State.Roles(), v.State.RoleUsage(), map[string][]string{}
+		for f := range v.Frameworks(ctx, v.State.Frameworks()) {
+			for _, name := range f.Roles {
+				frameworks[name] = append(frameworks[name], f.ID)
+			}
+		}
+		names := withAncestors(maps.Keys(frameworks), maps.Keys(usage.Roles), maps.Keys(settings.Quotas), maps.Keys(settings.Weights))
+		for name := range access.Select(ctx, v.roles, slices.Values(names), roleObject) {
+			why, _ := usage.Shortfall(name)
+			if !yield(&Role{Name: name, Weight: settings.Weight(name), Frameworks: frameworks[name], Role: usage.Roles[name], Shortfall: why}) {
+				return
+			}
 		}
 	}
+}
+
+// withAncestors returns the given roles, their ancestors and the default role, sorted.
+func withAncestors(lists ...iter.Seq[string]) []string {
 	names := map[string]bool{resource.DefaultRole: true}
-	for _, role := range slices.Concat(sorted(frameworks), sorted(usage.Roles), sorted(settings.Quotas), sorted(settings.Weights)) {
-		for name := range quota.Lineage(role) {
-			names[name] = true
+	for _, roles := range lists {
+		for role := range roles {
+			for name := range quota.Lineage(role) {
+				names[name] = true
+			}
 		}
 	}
-	var out []*Role
-	for name := range access.Select(ctx, v.roles, slices.Values(sorted(names)), roleObject) {
-		why, _ := usage.Shortfall(name)
-		out = append(out, &Role{Name: name, Weight: settings.Weight(name), Frameworks: frameworks[name], Role: usage.Roles[name], Shortfall: why})
-	}
-	return out
+	return sorted(names)
 }
 
 func roleObject(name string) access.Object { return &access.Role{Name: name} }
