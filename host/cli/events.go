@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/safejson"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
@@ -39,7 +40,9 @@ between are missing. With -o json, each line is an event of Mesos's operator API
 			if p.framework, err = frameworkID(cmd.Context(), c, framework); err != nil {
 				return err
 			}
-			err = c.Events(cmd.Context(), at, p.print, func(err error) { fmt.Fprintf(cmd.ErrOrStderr(), "mezzo: %v; reconnecting\n", err) })
+			err = c.Events(cmd.Context(), client.Stream{Agent: at, Whole: p.json}, p.print, func(err error) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "mezzo: %v; reconnecting\n", err)
+			})
 			if errors.Is(err, context.Canceled) {
 				return nil // Ctrl-C ends the output
 			}

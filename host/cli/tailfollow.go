@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -43,7 +44,7 @@ func (f *follower) run(ctx context.Context, tasks []*mesos.Task) error {
 	}
 	ctx, f.stop = context.WithCancelCause(ctx)
 	defer f.stop(nil)
-	err := f.client.Events(ctx, nil, func(e *master.Event) error { return f.handle(ctx, e) }, func(err error) {
+	err := f.client.Events(ctx, client.Stream{}, func(e *master.Event) error { return f.handle(ctx, e) }, func(err error) {
 		f.warn("waiting for the master: %v", err)
 	})
 	if !errors.Is(err, errAllEnded) {

@@ -18,14 +18,22 @@ import (
 // maxSilence is how long a stream may be silent before it counts as dead: five heartbeats.
 const maxSilence = 75 * time.Second
 
-// Events calls handle for each event of the leading master, or of an agent if at isn't nil, until ctx ends or handle returns
-// an error. It leaves out heartbeats. When the stream breaks, it calls away once, and subscribes again as soon as it can. Each
-// subscription begins with SUBSCRIBED, which has the whole state; the events in between are lost.
-func (c *Client) Events(ctx context.Context, at *Agent, handle func(*master.Event) error, away func(error)) error {
+// Stream says which events to read.
+type Stream struct {
+	// Agent is the agent that sends them, or nil for the leading master.
+	Agent *Agent
+	// Whole keeps executors and the details of tasks in the first event. Otherwise, its tasks are like those of Client.Tasks.
+	Whole bool
+}
+
+// Events calls handle for each event of a stream, until ctx ends or handle returns an error. It leaves out heartbeats. When the
+// stream breaks, it calls away once, and subscribes again as soon as it can. Each subscription begins with SUBSCRIBED, which has the
+// current state; the events in between are lost.
+func (c *Client) Events(ctx context.Context, of Stream, handle func(*master.Event) error, away func(error)) error {
 	pause := backoff.Backoff{First: 100 * time.Millisecond, Last: 2 * time.Second}
 	for first := true; ; first = false {
 		subscribed := false
-		err := c.events(ctx, at, func(e *master.Event) error {
+		err := c.events(ctx, of, func(e *master.Event) error {
 			subscribed = true
 			return handle(e)
 		})
@@ -44,10 +52,10 @@ func (c *Client) Events(ctx context.Context, at *Agent, handle func(*master.Even
 }
 
 // events reads one subscription. It always returns an error.
-func (c *Client) events(ctx context.Context, at *Agent, handle func(*master.Event) error) error {
+func (c *Client) events(ctx context.Context, of Stream, handle func(*master.Event) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	resp, err := c.subscribeEvents(ctx, at)
+	resp, err := c.subscribeEvents(ctx, of.Agent)
 	if err != nil {
 		return err
 	}
@@ -55,6 +63,10 @@ func (c *Client) events(ctx context.Context, at *Agent, handle func(*master.Even
 	if resp.StatusCode/100 != 2 {
 		_, err := leader.Read(resp)
 		return err
+	}
+	decode := snapshotDetails.decode
+	if of.Whole {
+		decode = proto.Unmarshal
 	}
 	for records := recordio.NewReader(resp.Body, leader.MaxAnswer); ; {
 		silent := time.AfterFunc(maxSilence, cancel)
@@ -64,7 +76,7 @@ func (c *Client) events(ctx context.Context, at *Agent, handle func(*master.Even
 			return leader.Away(errors.New("the event stream ended"))
 		}
 		e := &master.Event{}
-		if err := proto.Unmarshal(record, e); err != nil {
+		if err := decode(record, e); err != nil {
 			return fmt.Errorf("decode event: %w", err)
 		}
 		if e.GetType() == master.Event_HEARTBEAT {

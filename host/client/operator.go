@@ -37,10 +37,14 @@ func (t Tasks) All() []*mesos.Task {
 	return append(all, t.Completed...)
 }
 
-// Tasks returns all tasks that the user may see.
+// Tasks returns all tasks that the user may see, without details such as labels, containers and networks. FindTask returns a whole task.
 func (c *Client) Tasks(ctx context.Context) (Tasks, error) {
-	t, err := c.GetTasks(ctx)
-	return Tasks{Active: t.GetTasks(), Unreachable: t.GetUnreachableTasks(), Completed: t.GetCompletedTasks()}, err
+	data, err := c.encodedTasks(ctx)
+	if err != nil {
+		return Tasks{}, err
+	}
+	tasks, err := decodeTasks(data)
+	return tasks, decodingTasks(err)
 }
 
 // Teardown ends a framework and all its tasks.

@@ -20,9 +20,7 @@ import (
 
 // Protobuf sets up its codecs by reflection when they're first used, which would take a sixth of the time of `mezzo exec`. So that
 // command sends JSON, whose encoders are generated, and picks the few fields that it needs out of the responses.
-//
-// Other commands that look for one task skim the list, too. An administrator gets the tasks of all tenants, and a tenant can fill its tasks
-// with empty labels, which take over 20 times their size once they're decoded.
+// Other commands that look for one task skim the list, too, and decode only that task.
 
 // postQuickly is like leader.Post, but sends JSON if it can. JSON has only UTF-8, and the arguments of a command can have any bytes.
 func postQuickly(path string, call proto.Message) (leader.Request, error) {
@@ -84,30 +82,47 @@ func (s *skimmer) find(message []byte, number protowire.Number) (last field) {
 // id returns the value of any kind of ID.
 func (s *skimmer) id(message []byte) *string { return new(string(s.find(message, 1).bytes)) }
 
-// skimTasks returns all tasks that the user may see, with only what it takes to find one and its container. The skimmer can add the rest.
-func (c *Client) skimTasks(ctx context.Context) ([]*mesos.Task, *skimmer, error) {
+// encodedTasks returns the GetTasks in the response to GET_TASKS.
+func (c *Client) encodedTasks(ctx context.Context) ([]byte, error) {
+	const getTasks = 13
 	req, err := postQuickly("/api/v1", &master.Call{Type: master.Call_GET_TASKS.Enum()})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	data, err := c.ask(ctx, nil, req)
+	response, err := c.ask(ctx, nil, req)
+	if err != nil {
+		return nil, err
+	}
+	var s skimmer
+	list := s.find(response, getTasks).bytes
+	return list, decodingTasks(s.err)
+}
+
+// decodingTasks adds context to an error, unless it's nil.
+func decodingTasks(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("decode response to GET_TASKS: %w", err)
+}
+
+// skimTasks returns all tasks that the user may see, with only what it takes to find one and its container. The skimmer can add the rest.
+func (c *Client) skimTasks(ctx context.Context) ([]*mesos.Task, *skimmer, error) {
+	list, err := c.encodedTasks(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	s := &skimmer{}
-	tasks := s.tasks(data)
-	if s.err != nil {
-		return nil, nil, fmt.Errorf("decode response to GET_TASKS: %w", s.err)
-	}
-	return tasks, s, nil
+	tasks := s.tasks(list)
+	return tasks, s, decodingTasks(s.err)
 }
 
-// tasks returns the tasks in the same order as Tasks.All.
-func (s *skimmer) tasks(response []byte) []*mesos.Task {
-	const getTasks, active, completed, unreachable = 13, 2, 3, 5
+// tasks returns the tasks of a GetTasks in the same order as Tasks.All.
+func (s *skimmer) tasks(list []byte) []*mesos.Task {
+	const active, completed, unreachable = 2, 3, 5
 	lists := map[protowire.Number][]*mesos.Task{}
 	s.encoded = map[*mesos.Task][]byte{}
-	for f := range s.fields(s.find(response, getTasks).bytes) {
+	for f := range s.fields(list) {
 		if f.number == active || f.number == completed || f.number == unreachable {
 			t := s.task(f.bytes)
 			lists[f.number], s.encoded[t] = append(lists[f.number], t), f.bytes
@@ -119,10 +134,7 @@ func (s *skimmer) tasks(response []byte) []*mesos.Task {
 // whole returns all fields of a task that was skimmed.
 func (s *skimmer) whole(skimmed *mesos.Task) (*mesos.Task, error) {
 	t := &mesos.Task{}
-	if err := proto.Unmarshal(s.encoded[skimmed], t); err != nil {
-		return nil, fmt.Errorf("decode response to GET_TASKS: %w", err)
-	}
-	return t, nil
+	return t, decodingTasks(proto.Unmarshal(s.encoded[skimmed], t))
 }
 
 func (s *skimmer) task(message []byte) *mesos.Task {

@@ -2,15 +2,12 @@ package client
 
 import (
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -29,9 +26,7 @@ func TestSkimTasks(t *testing.T) {
 	whole.User = new("user")
 	whole.Statuses = []*mesos.TaskStatus{in(&mesos.ContainerID{Value: new("earlier")}), want.GetStatuses()[0], {Timestamp: new(1.5)}}
 	list := []*mesos.Task{whole}
-	data, err := proto.MarshalOptions{AllowPartial: true}.Marshal(&master.Response{
-		Type: master.Response_GET_TASKS.Enum(), GetTasks: &master.Response_GetTasks{Tasks: list, CompletedTasks: list, UnreachableTasks: list},
-	})
+	data, err := proto.MarshalOptions{AllowPartial: true}.Marshal(&master.Response_GetTasks{Tasks: list, CompletedTasks: list, UnreachableTasks: list})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,10 +57,7 @@ func TestFindingDecodesOnlyTheMatch(t *testing.T) {
 		})
 	}
 	data, _ := proto.Marshal(&master.Response{GetTasks: &master.Response_GetTasks{Tasks: tasks}})
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(data) }))
-	defer s.Close()
-	masters, _ := leader.New(leader.Config{Masters: []string{s.URL}})
-	c := &Client{Client: masters}
+	c := answeredWith(t, data)
 	for name, find := range map[string]func() (*mesos.Task, error){
 		"by name":      func() (*mesos.Task, error) { return c.FindTask(t.Context(), "7", "") },
 		"after a kill": func() (*mesos.Task, error) { return c.task(t.Context(), tasks[7]) },

@@ -181,12 +181,8 @@ func Post(path string, m proto.Message) (Request, error) {
 	if err != nil {
 		return Request{}, fmt.Errorf("encode call: %w", err)
 	}
-	return post(path, body), nil
-}
-
-func post(path string, body []byte) Request {
 	header := http.Header{"Content-Type": {Protobuf}, "Accept": {Protobuf}}
-	return Request{Method: http.MethodPost, Path: path, Header: header, Body: body}
+	return Request{Method: http.MethodPost, Path: path, Header: header, Body: body}, nil
 }
 
 // Parse parses the address of a daemon, host:port or a URL. The scheme defaults to the one for the masters.

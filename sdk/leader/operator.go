@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -18,18 +18,6 @@ func (c *Client) Operator(ctx context.Context, call *master.Call) (*master.Respo
 		return nil, err
 	}
 	req.Once = !idempotent(call.GetType())
-	return c.operator(ctx, call.GetType(), req)
-}
-
-// GetTasks makes the call GET_TASKS. Many commands start with it, so it's sent without waiting for protobuf to set up its codecs.
-func (c *Client) GetTasks(ctx context.Context) (*master.Response_GetTasks, error) {
-	const typeField, kind = 1, master.Call_GET_TASKS
-	body := protowire.AppendVarint(protowire.AppendTag(nil, typeField, protowire.VarintType), uint64(kind))
-	r, err := c.operator(ctx, kind, post("/api/v1", body))
-	return r.GetGetTasks(), err
-}
-
-func (c *Client) operator(ctx context.Context, kind master.Call_Type, req Request) (*master.Response, error) {
 	resp, err := c.Do(ctx, req)
 	if err != nil {
 		return nil, err
@@ -38,9 +26,9 @@ func (c *Client) operator(ctx context.Context, kind master.Call_Type, req Reques
 	if err != nil {
 		return nil, err
 	}
-	answer, err := decodeResponse(data)
-	if err != nil {
-		return nil, fmt.Errorf("decode response to %s: %w", kind, err)
+	answer := &master.Response{}
+	if err := proto.Unmarshal(data, answer); err != nil {
+		return nil, fmt.Errorf("decode response to %s: %w", call.GetType(), err)
 	}
 	return answer, nil
 }

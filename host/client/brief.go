@@ -1,0 +1,93 @@
+package client
+
+import (
+	"cmp"
+	"runtime"
+	"sync"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
+)
+
+// An administrator gets the tasks of all tenants, and a tenant can fill its tasks with empty labels, which take over 20 times their size
+// once they're decoded. So commands that list tasks cut out what they don't show, before they decode the rest.
+
+// cut says what to remove from a message, by field number. A nil value removes the whole field.
+type cut map[protowire.Number]cut
+
+var (
+	// statusDetails are a TaskStatus's labels, network_infos and limitation.
+	statusDetails = cut{12: nil, 13: {1: nil}, 16: nil}
+	// taskDetails are the details of a Task's statuses, and its labels, discovery, container and health_check.
+	taskDetails = cut{8: statusDetails, 11: nil, 12: nil, 13: nil, 15: nil}
+	// listDetails are the details of the active, completed and unreachable tasks in a GetTasks.
+	listDetails = cut{2: taskDetails, 3: taskDetails, 5: taskDetails}
+	// snapshotDetails are the details of the tasks in the Event SUBSCRIBED, and its executors.
+	snapshotDetails = cut{2: {1: {1: listDetails, 2: nil}}}
+)
+
+// decode decodes a message without the fields in c.
+func (c cut) decode(data []byte, into proto.Message) error {
+	rest, err := c.apply(nil, data)
+	if err != nil {
+		return err
+	}
+	return proto.Unmarshal(rest, into)
+}
+
+// apply appends what is left of an encoded message to out.
+func (c cut) apply(out, message []byte) (_ []byte, err error) {
+	for len(message) > 0 {
+		number, kind, size := protowire.ConsumeField(message)
+		if size < 0 {
+			return nil, protowire.ParseError(size)
+		}
+		switch inner, found := c[number]; {
+		case !found || kind != protowire.BytesType:
+			out = append(out, message[:size]...)
+		case inner != nil:
+			_, _, tag := protowire.ConsumeTag(message)
+			content, _ := protowire.ConsumeBytes(message[tag:])
+			if content, err = inner.apply(make([]byte, 0, min(len(content), 1<<10)), content); err != nil {
+				return nil, err
+			}
+			out = protowire.AppendBytes(append(out, message[:tag]...), content)
+		}
+		message = message[size:]
+	}
+	return out, nil
+}
+
+// decodeTasks decodes a GetTasks without the details. It uses all CPUs, because most commands wait for it.
+func decodeTasks(data []byte) (all Tasks, err error) {
+	pieces := splitFields(data, max(64<<10, len(data)/runtime.GOMAXPROCS(0)))
+	parts := make([]master.Response_GetTasks, len(pieces))
+	errs := make([]error, len(pieces))
+	var decoding sync.WaitGroup
+	for i, piece := range pieces {
+		decoding.Go(func() { errs[i] = listDetails.decode(piece, &parts[i]) })
+	}
+	decoding.Wait()
+	for i := range parts {
+		all.Active = append(all.Active, parts[i].GetTasks()...)
+		all.Unreachable = append(all.Unreachable, parts[i].GetUnreachableTasks()...)
+		all.Completed = append(all.Completed, parts[i].GetCompletedTasks()...)
+	}
+	return all, cmp.Or(errs...)
+}
+
+// splitFields cuts a message between its fields, into pieces of at least size bytes. The last piece has the rest, even if that is
+// malformed.
+func splitFields(data []byte, size int) (pieces [][]byte) {
+	for end := 0; ; {
+		_, _, n := protowire.ConsumeField(data[end:])
+		if end += n; n < 0 || end == len(data) {
+			return append(pieces, data)
+		}
+		if end >= size {
+			pieces, data, end = append(pieces, data[:end]), data[end:], 0
+		}
+	}
+}
