@@ -100,6 +100,10 @@ func (e *epoch) timerFired(id master.TimerID) {
 		e.departures.post(master.TimerFired{ID: id})
 		return
 	}
+	if id.Kind == master.TimerWork {
+		// Each step of a call that goes to all agents wakes hundreds of goroutines. Other requests would wait behind those of all steps.
+		awaitCalm()
+	}
 	e.loop.Post(master.TimerFired{ID: id})
 }
 

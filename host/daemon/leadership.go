@@ -115,6 +115,8 @@ type leaderListener struct {
 // Accept implements net.Listener. It isn't safe for concurrent use.
 func (l *leaderListener) Accept() (net.Conn, error) {
 	for {
+		// When all agents come at once, most have to stay in the listener's queue. Otherwise Raft's heartbeats would wait behind
+		// thousands of handshakes, and the new leader would be deposed.
 		awaitCalm()
 		conn, err := l.Listener.Accept()
 		if err != nil || l.awaitElection() {
@@ -140,8 +142,7 @@ func (l *leaderListener) awaitElection() bool {
 	return true
 }
 
-// awaitCalm waits a moment if many goroutines are waiting for a CPU. When all agents come at once, most have to stay in the
-// listener's queue. Otherwise Raft's heartbeats would wait behind thousands of handshakes, and the new leader would be deposed.
+// awaitCalm waits a moment if many goroutines are waiting for a CPU.
 func awaitCalm() {
 	const crowd, mostPauses = 64, 10
 	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}

@@ -18,11 +18,14 @@ import (
 var exact = flag.Bool("exact", false, "fail if a measurement misses its target, even on a slow machine")
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 2 && os.Args[1] == "intrude" { // this process is a task
+	switch {
+	case len(os.Args) > 2 && os.Args[1] == "intrude": // this process is a task
 		intrude(os.Args[2], os.Args[3:])
-		return
+	case len(os.Args) == 4 && os.Args[1] == "simulate":
+		simulate(os.Args[2], os.Args[3])
+	default:
+		cluster.Main(m)
 	}
-	cluster.Main(m)
 }
 
 // Two tenants who don't trust each other. Each has its own role.
