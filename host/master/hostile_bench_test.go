@@ -44,6 +44,9 @@ func BenchmarkHostile(b *testing.B) {
 			}
 			return d.event(acceptingOps([]string{d.offered(d.agents[0], small)}, ops...))
 		},
+		"group with labels": func(d *discard) Event {
+			return d.event(acceptingOps([]string{d.offered(d.agents[0], small)}, groupWithLabels(d.agents[0])))
+		},
 		"suppressed roles": func(*discard) Event { return Subscribe{Info: proto.CloneOf(many), Suppressed: roles[:MaxRoles]} },
 		"too many roles": func(*discard) Event {
 			info := proto.CloneOf(many)

@@ -8,6 +8,7 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
@@ -22,6 +23,16 @@ func withLabels(resources, labels int) (all []*mesos.Resource) {
 		all = append(all, r)
 	}
 	return all
+}
+
+// groupWithLabels returns the largest task group, in which no two resources have the same labels.
+func groupWithLabels(agent string) *mesos.Offer_Operation {
+	var tasks []*mesos.TaskInfo
+	for resources := range slices.Chunk(withLabels(9*maxGroup, 16), 9) {
+		task := command(fmt.Sprint(len(tasks)), agent, "mem:1")
+		task.Resources, tasks = resources, append(tasks, task)
+	}
+	return grouping("e", tasks...)
 }
 
 // callsWith returns calls that repeat some resources, one for each place that can have them.
@@ -59,6 +70,18 @@ func TestLabelsEndTheStep(t *testing.T) {
 				t.Errorf("%d %s with %d resources took %d steps", times, name, resources, steps)
 			}
 		}
+	}
+}
+
+// A group is checked in one step. Comparing long lists of labels allocates, so the allocations show how often its resources are compared.
+// This test isn't parallel, because it counts them.
+func TestGroupsAreAddedByHalves(t *testing.T) {
+	needs := make([]resource.Resources, 256)
+	for i, r := range withLabels(len(needs), 17) {
+		needs[len(needs)-1-i], _ = wire.FromMesos([]*mesos.Resource{r})
+	}
+	if n := testing.AllocsPerRun(1, func() { _, _ = allTogether(needs) }); n > 32*float64(len(needs)) {
+		t.Errorf("adding %d resources takes %v allocations", len(needs), n)
 	}
 }
 

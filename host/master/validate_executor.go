@@ -72,6 +72,22 @@ func together(a, b resource.Resources) (resource.Resources, error) {
 	return sum, nil
 }
 
+// allTogether is together for one or more tasks. It adds them by halves, because adding one after the other takes quadratic time.
+func allTogether(needs []resource.Resources) (resource.Resources, error) {
+	if len(needs) == 1 {
+		return needs[0], nil
+	}
+	first, err := allTogether(needs[:len(needs)/2])
+	if err != nil {
+		return first, err
+	}
+	second, err := allTogether(needs[len(needs)/2:])
+	if err != nil {
+		return second, err
+	}
+	return together(first, second)
+}
+
 func (x *acceptance) checkExecutorParts(e *mesos.ExecutorInfo) error {
 	if !x.agent.runsExecutors {
 		return mesosErrorf("Agent %s is too old to run custom executors and task groups: upgrade it", x.agent.ID)
@@ -144,19 +160,19 @@ func (x *acceptance) checkGroup(op *mesos.Offer_Operation) (*launching, error) {
 	if err := cmp.Or(checkGroupSize(tasks), x.checkGroupExecutor(e)); err != nil {
 		return nil, err
 	}
-	var total resource.Resources
 	needs := make([]resource.Resources, len(tasks))
 	for i, t := range tasks {
 		err := x.checkGrouped(t, e, tasks[:i])
 		if err == nil {
 			needs[i], err = x.needOf(t)
 		}
-		if err == nil {
-			total, err = together(total, needs[i])
-		}
 		if err != nil {
 			return nil, mesosErrorf("Task '%s' is invalid: %w", t.GetTaskId().GetValue(), err)
 		}
+	}
+	total, err := allTogether(needs)
+	if err != nil {
+		return nil, err
 	}
 	next, total, err := x.checkExecutor(e, total)
 	if err != nil {

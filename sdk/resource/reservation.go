@@ -15,7 +15,10 @@ type Label struct {
 }
 
 func compareLabel(a, b Label) int {
-	return cmp.Or(cmp.Compare(a.Key, b.Key), compareBool(a.HasValue, b.HasValue), cmp.Compare(a.Value, b.Value))
+	if c := strings.Compare(a.Key, b.Key); c != 0 {
+		return c
+	}
+	return cmp.Or(compareBool(a.HasValue, b.HasValue), strings.Compare(a.Value, b.Value))
 }
 
 // compareLabels compares two lists of labels. The order within a list doesn't matter.
@@ -23,7 +26,8 @@ func compareLabels(a, b []Label) int {
 	if len(a) != len(b) || slices.Equal(a, b) { // sorting takes long
 		return cmp.Compare(len(a), len(b))
 	}
-	a, b = slices.Clone(a), slices.Clone(b)
+	const usual = 16 // copies of this length stay on the stack
+	a, b = append(make([]Label, 0, usual), a...), append(make([]Label, 0, usual), b...)
 	slices.SortFunc(a, compareLabel)
 	slices.SortFunc(b, compareLabel)
 	return slices.CompareFunc(a, b, compareLabel)
