@@ -23,7 +23,7 @@ func TestUnitsDelegateCgroups(t *testing.T) {
 // journald counts the lines of a whole unit, so one tenant could hit the rate limit and make it drop everybody's audit lines.
 func TestUnitsKeepAllLines(t *testing.T) {
 	t.Parallel()
-	for _, daemon := range []string{"master", "agent"} {
+	for _, daemon := range []string{"master", "agent", "jobs"} {
 		unit, err := os.ReadFile("../../configs/systemd/mezzo-" + daemon + ".service")
 		if err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"net"
 	"os"
 	"runtime/debug"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/balancer"
+	"github.com/mezzo-cluster/mezzo/internal/journal"
 )
 
 func (a *app) newProxy() *cobra.Command {
@@ -21,6 +23,7 @@ func (a *app) newProxy() *cobra.Command {
 				return fmt.Errorf("%w; pass another address with --listen", err)
 			}
 			defer l.Close()
+			log.SetOutput(journal.WithoutWaiting(os.Stderr, newLogger)) // while the proxy waits for its log, it keeps old endpoints
 			handler, err := balancer.New(ctx, a.client, args[0], port)
 			if err != nil {
 				return err
