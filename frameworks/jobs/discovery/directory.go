@@ -3,12 +3,12 @@
 package discovery
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -110,8 +110,9 @@ func newService(j *job.Job, instances []*job.Instance) *Service {
 	for _, i := range instances {
 		if i.Serving() || blind && i.Phase == job.Running && i.Unmet == job.Reachable && !i.Standby {
 			e := Endpoint{i.ID, i.Version, i.Address, i.Ports}
-			if len(i.Ports) == 0 && len(j.TaskOf(i).Networks) > 0 {
-				e.Address = cmp.Or(i.IP, i.Address)
+			// An executor can report anything as its IP address. DNS would take other texts for host names, and remember each one.
+			if _, err := netip.ParseAddr(i.IP); err == nil && len(i.Ports) == 0 && len(j.TaskOf(i).Networks) > 0 {
+				e.Address = i.IP
 			}
 			s.Endpoints = append(s.Endpoints, e)
 			fmt.Fprintln(hash, e.Instance, e.Address)
