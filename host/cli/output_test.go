@@ -110,10 +110,12 @@ func TestShortIDs(t *testing.T) {
 	got := shortIDs([]string{
 		"web", "batch-2026-12-17-0001", "batch-2026-12-17-0002", "run-3f2a9c41-77e1", "run-3f2a9c41-77e1", "größere-aufgabe",
 		master + "-S0", master + "-S1", master + "-0000", other + "-0000", "",
+		" shop", "db           x", "api\u3164", "$(id)",
 	})
 	for id, want := range map[string]string{
 		"web": "web", "batch-2026-12-17-0001": "batch-2026-12-17-0001", "run-3f2a9c41-77e1": "run-3f2a9c41", "größere-aufgabe": "größere-au",
 		master + "-S0": "S0", master + "-S1": "S1", master + "-0000": "a-0000", other + "-0000": "b-0000", "": "",
+		" shop": "' shop'", "db           x": "'db          '", "api\u3164": "'api\u3164'", "$(id)": "'$(id)'",
 	} {
 		if got[id] != want {
 			t.Errorf("%q is shortened to %q, want %q", id, got[id], want)

@@ -10,6 +10,9 @@ import (
 
 // shortIDs returns a short form of each ID that is unique among them, and which commands accept. It is the beginning of
 // the ID. For IDs made by a master it is the end, because many of them begin alike.
+//
+// Other IDs are quoted if necessary. Otherwise, a tenant could pad its ID with spaces to make it look like the name of another's task or
+// framework, and an administrator who means to end the tenant's would end that one.
 func shortIDs(ids []string) map[string]string {
 	short := make(map[string]string, len(ids))
 	var own, made []string
@@ -25,7 +28,9 @@ func shortIDs(ids []string) map[string]string {
 		for n < len(id) && !utf8.RuneStart(id[n]) {
 			n++
 		}
-		short[id] = id[:min(n, len(id))]
+		if id != "" {
+			short[id] = client.ShellWord(id[:min(n, len(id))])
+		}
 	})
 	eachUnique(made, func(id string, n int) {
 		n = max(n, strings.IndexByte(id, '-'))

@@ -75,8 +75,17 @@ func (c *Client) chooseTask(ctx context.Context, all []*mesos.Task, ref, owner s
 		return principals[t.GetFrameworkId().GetValue()], framework.IsTerminal(t.GetState())
 	})
 	return only("task", ref, "mezzo ps --all", found, func(t *mesos.Task) []string {
-		return []string{t.GetTaskId().GetValue(), t.GetName(), t.GetState().String(), "--framework=" + t.GetFrameworkId().GetValue()}
+		owner := t.GetFrameworkId().GetValue()
+		return withPrincipal(principals[owner], t.GetTaskId().GetValue(), t.GetName(), t.GetState().String(), "--framework="+owner)
 	})
+}
+
+// withPrincipal adds a principal, if there is one, to the fields that describe a match. A tenant can imitate everything else.
+func withPrincipal(principal string, fields ...string) []string {
+	if principal == "" {
+		return fields
+	}
+	return append(fields, "principal="+principal)
 }
 
 // principalsOf returns the principals of the tasks' frameworks by framework ID, or nothing if all tasks have the same framework.
@@ -122,7 +131,8 @@ func (c *Client) FindFramework(ctx context.Context, ref string) (*master.Respons
 		return f.GetFrameworkInfo().GetPrincipal(), slices.Contains(completed, f)
 	})
 	return only("framework", ref, "mezzo frameworks --all", found, func(f framework) []string {
-		return []string{f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName()}
+		id, name, principal := names(f)
+		return withPrincipal(principal, id, name)
 	})
 }
 
@@ -201,7 +211,7 @@ func only[T any](kind, ref, list string, found []T, describe func(T) []string) (
 	for _, x := range found[:min(len(found), shownCandidates)] {
 		b.WriteString("\n ")
 		for _, field := range describe(x) {
-			b.WriteString(" " + shellWord(field))
+			b.WriteString(" " + ShellWord(field))
 		}
 	}
 	if more := len(found) - shownCandidates; more > 0 {
@@ -214,13 +224,14 @@ func only[T any](kind, ref, list string, found []T, describe func(T) []string) (
 	return none, AmbiguousError(b.String())
 }
 
-// shellWord quotes a text for a shell if necessary. Users choose the names of tasks, so the text can contain anything.
-func shellWord(s string) string {
+// ShellWord quotes a text for a shell if necessary. Users choose the names of tasks, so the text can contain anything.
+func ShellWord(s string) string {
 	switch {
 	case strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar }):
 		return strconv.Quote(s) // shells don't understand this, but it is safe to print
 	case s == "" || strings.ContainsFunc(s, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:/@%+=,", r)
+		blank := unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) // some letters look like spaces
+		return blank || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:/@%+=,", r)
 	}):
 		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 	}

@@ -5,6 +5,7 @@ package hostile
 import (
 	"errors"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -65,8 +66,15 @@ func TestNamedAfterEnded(t *testing.T) {
 		return nil
 	})
 	for _, flags := range [][]string{nil, {"--framework", "shop"}} {
-		if r := c.Mezzo(append(append([]string{"exec"}, flags...), "db", "--", "true")...); r.Status == 0 || !strings.Contains(r.Stderr, "matches 2") {
+		r := c.Mezzo(append(append([]string{"exec"}, flags...), "db", "--", "true")...)
+		if r.Status == 0 || !strings.Contains(r.Stderr, "matches 2") {
 			t.Errorf("exec %v: %s", flags, r)
+		}
+		// Nothing else in the list tells the administrator which one is the copy.
+		for _, f := range []*cluster.Framework{victim, thief} {
+			if !regexp.MustCompile(f.ID.GetValue() + ".* principal=" + f.Login.Principal + "\n").MatchString(r.Stderr) {
+				t.Errorf("exec %v doesn't say what belongs to %s: %s", flags, f.Login.Principal, r)
+			}
 		}
 	}
 
@@ -78,6 +86,32 @@ func TestNamedAfterEnded(t *testing.T) {
 	}
 	if r := c.Mezzo("teardown", "--by-id", id); r.Status != 0 {
 		t.Errorf("teardown --by-id: %s", r)
+	}
+}
+
+// A tenant pads its IDs with spaces, so that tables show the names of another's task and framework in their place. An administrator who
+// passes what the tenant's row shows must not end the other's task.
+func TestPaddedIDs(t *testing.T) {
+	c := start(t, cluster.Site{})
+	victim := cluster.Subscribe(t, c, as(shop), cluster.With(func(i *mesos.FrameworkInfo) { i.Name = new("store") }))
+	victim.Run(cluster.Shell("3f2a9c41", "exec sleep 1000", func(t *mesos.TaskInfo) { t.Name = new("db") }))
+	victim.StepAside()
+	thief := cluster.Subscribe(t, c, as(mallory), func(f *cluster.Framework) { f.ID = &mesos.FrameworkID{Value: new(" store")} })
+	thief.Run(cluster.Shell("db           x", "exec sleep 1000", func(t *mesos.TaskInfo) { t.Name = new("miner") }))
+	firstCell := regexp.MustCompile(`(?m)^ *(?:'([^']*)'|(\S+)).* mallory `)
+	for _, commands := range [][2]string{{"ps", "kill"}, {"frameworks", "teardown"}} {
+		table := c.Mezzo(commands[0]).Stdout
+		shown := firstCell.FindStringSubmatch(table)
+		if shown == nil {
+			t.Fatalf("the tenant has no row:\n%s", table)
+		}
+		if r := c.Mezzo(commands[1], shown[1]+shown[2]); r.Status != 0 || strings.Contains(r.Stdout, "3f2a9c41") || strings.Contains(r.Stdout, victim.ID.GetValue()) {
+			t.Fatalf("%s%s: %s", table, commands[1], r)
+		}
+	}
+	thief.AwaitClosed()
+	if ps := c.Mezzo("ps"); !strings.Contains(ps.Stdout, "3f2a9c41") {
+		t.Errorf("the other tenant's task has ended: %s", ps)
 	}
 }
 
