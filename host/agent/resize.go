@@ -121,7 +121,7 @@ func (e *executor) beyondRequests() map[string]float64 {
 func (e *executor) needs() sizing {
 	s := sizing{resources: e.resources, limits: map[string]resource.Limit{}}
 	if sum, err := e.resources.Add(e.ofTasks); err == nil {
-		s.resources = sum
+		s.resources = sum.SharedOnce() // each task has its own copies, and the container's isolators would get all of them
 	}
 	for name, more := range e.beyondRequests() {
 		l, err := resource.ParseLimit(s.resources.Amount(name).Float() + more)

@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,14 +82,39 @@ func inEng(t *testing.T, text string) taskOption {
 // withVolume creates a volume, and returns the option that gives it to a task.
 func (r *rig) withVolume(t *testing.T) taskOption {
 	t.Helper()
+	v := r.createVolume(t, nil)
+	return with(func(ti *mesos.TaskInfo) { ti.Resources = v })
+}
+
+// createVolume creates a volume, and returns it as a task's resources.
+func (r *rig) createVolume(t *testing.T, shared *mesos.Resource_SharedInfo) []*mesos.Resource {
+	t.Helper()
 	r.step(ResourcesChanged{Total: parse(t, "cpus:4;mem:4096;disk:1")})
 	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{
 		Resources: wire.ToMesos(dynamic(t, "disk:1", "eng"), wire.Format{RefinedReservations: true}),
 	}})
 	v := volumesOf(t, "", 1)
+	v[0].Shared = shared
 	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: v}})
 	v[0].AllocationInfo = &mesos.Resource_AllocationInfo{Role: new("eng")}
-	return with(func(ti *mesos.TaskInfo) { ti.Resources = v })
+	return v
+}
+
+// Tasks can give their executor thousands of copies of a shared volume. The launcher and the isolators would handle each one.
+func TestExecutorGetsSharedVolumeOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor(inEng(t, "cpus:1"))
+	v := r.createVolume(t, &mesos.Resource_SharedInfo{})
+	often := with(func(ti *mesos.TaskInfo) { ti.Resources = slices.Repeat(v, 100) })
+	r.say(inExecutor("t2", false, often))
+	r.expectResizing("the first task with the volume", "resize")
+	if n := r.a.frameworks["f1"].current["e"].sizing.resources.Shared().Len(); n != 1 {
+		t.Errorf("the container gets the volume %d times", n)
+	}
+	r.step(Resized{Container: c})
+	r.say(inExecutor("t3", false, often))
+	r.expectResizing("the second one", "")
 }
 
 // expectResizing checks which effects about sizes the last step had.

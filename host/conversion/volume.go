@@ -187,8 +187,9 @@ func Unique(more, others resource.Resources) resource.Resources {
 
 // CheckUse returns an error if one container can't have all of these resources.
 func CheckUse(sets ...resource.Resources) error {
-	var mounted []resource.Resource
+	var mounted []mountPoint
 	for _, all := range sets {
+		all = all.SharedOnce() // a task can list a shared volume a thousand times
 		if err := checkVolumes(all); err != nil {
 			return err
 		}
@@ -211,22 +212,28 @@ func CheckUse(sets ...resource.Resources) error {
 // maxMounted is how many persistent volumes one container can have.
 const maxMounted = 64
 
+// mountPoint is a volume in a container.
+type mountPoint struct {
+	resource.Resource
+	// at is its clean path, with a slash at the end. Each volume is compared with all others, and cleaning takes much longer than that.
+	at string
+}
+
 // mount adds a volume to those of a container. The tasks of an executor may each name the same shared volume.
-func mount(mounted []resource.Resource, r resource.Resource) ([]resource.Resource, error) {
+func mount(mounted []mountPoint, r resource.Resource) ([]mountPoint, error) {
 	id, at := r.Disk.Persistence.ID, path.Clean(r.Disk.Volume.ContainerPath)+"/"
 	for _, o := range mounted {
-		other := path.Clean(o.Disk.Volume.ContainerPath) + "/"
 		switch same := o.Disk.Persistence.ID == id; {
 		case same && r.Shared && *o.Disk.Volume == *r.Disk.Volume && o.ReservationRole() == r.ReservationRole():
 			return mounted, nil
 		case same:
 			return nil, refuse("Task uses duplicate persistence ID %s", id)
-		case strings.HasPrefix(at, other) || strings.HasPrefix(other, at):
+		case strings.HasPrefix(at, o.at) || strings.HasPrefix(o.at, at):
 			return nil, refuse("The container paths of the persistent volumes '%s' and '%s' overlap", o.Disk.Persistence.ID, id)
 		}
 	}
 	if len(mounted) == maxMounted {
 		return nil, refuse("A container can have at most %d persistent volumes", maxMounted)
 	}
-	return append(mounted, r), nil
+	return append(mounted, mountPoint{r, at}), nil
 }
