@@ -38,3 +38,6 @@ func Unknown(r *http.Request) bool {
 
 // Refusal is the text for a foreign request.
 const Refusal = "Pages on other sites may not use this endpoint; if you followed a link, enter its address yourself"
+
+// SessionCookie is part of the names of the web UI's cookies. Browsers send those to all ports of the master's host.
+const SessionCookie = "mezzo-session"

@@ -12,6 +12,7 @@ import (
 	"net/http/httputil"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -56,12 +58,31 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	b.use(s)
 	go b.follow(ctx, c, name, s.Tag)
 	proxy := &httputil.ReverseProxy{
-		Transport: b, Rewrite: (*httputil.ProxyRequest).SetXForwarded, ErrorHandler: badGateway(slog.Default()), ErrorLog: debugLog(),
+		Transport: b, Rewrite: rewrite, ErrorHandler: badGateway(slog.Default()), ErrorLog: debugLog(),
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		askForBody(w, r)
 		proxy.ServeHTTP(w, r)
 	}), nil
+}
+
+// rewrite says who the client is, and removes the web UI's cookies. If a browser reaches a master under the same host name, such as localhost,
+// the instance could otherwise sign in as the browser's user.
+func rewrite(p *httputil.ProxyRequest) {
+	p.SetXForwarded()
+	cookies := strings.Join(p.Out.Header.Values("Cookie"), "; ")
+	if !strings.Contains(cookies, origin.SessionCookie) {
+		return
+	}
+	var kept strings.Builder
+	for cookie := range strings.SplitSeq(cookies, ";") {
+		if name, _, _ := strings.Cut(cookie, "="); !strings.Contains(name, origin.SessionCookie) {
+			kept.WriteString(cookie + ";")
+		}
+	}
+	if p.Out.Header.Del("Cookie"); kept.Len() > 0 {
+		p.Out.Header.Set("Cookie", strings.Trim(kept.String(), "; "))
+	}
 }
 
 // askForBody answers Expect: 100-continue; the server refuses other expectations. Otherwise, the server would answer when the transport

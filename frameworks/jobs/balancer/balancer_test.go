@@ -118,3 +118,24 @@ func TestClientsCantFloodTheLog(t *testing.T) {
 		}
 	})
 }
+
+func TestInstancesDontGetSessionsOfTheWebUI(t *testing.T) {
+	t.Parallel()
+	instance := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header()["Got"] = r.Header["Cookie"]
+	}))
+	defer instance.Close()
+	proxy := proxyTo(t, instance.Listener)
+	for _, c := range []struct{ sent, want []string }{
+		{[]string{"mezzo-session-5050=secret"}, nil},
+		{[]string{`__Host-mezzo-session=secret; cart={"a": 1}; mezzo-session-attempt-5050=state=s; b=2`}, []string{`cart={"a": 1}; b=2`}},
+		{[]string{"a=mezzo-session", "mezzo-session-5050=secret"}, []string{"a=mezzo-session"}},
+		{[]string{"a=1;b=2", "c"}, []string{"a=1;b=2", "c"}},
+	} {
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
+		r.Header["Cookie"] = c.sent
+		if proxy.ServeHTTP(w, r); w.Code != http.StatusOK || !slices.Equal(w.Header()["Got"], c.want) {
+			t.Errorf("of %q, the instance got %q, want %q; status %d", c.sent, w.Header()["Got"], c.want, w.Code)
+		}
+	}
+}

@@ -15,9 +15,9 @@ type cookie struct {
 }
 
 var (
-	sessionCookie = cookie{"mezzo-session", http.SameSiteStrictMode}
+	sessionCookie = cookie{origin.SessionCookie, http.SameSiteStrictMode}
 	// attemptCookie has to come along when a provider sends the browser back.
-	attemptCookie = cookie{"mezzo-session-attempt", http.SameSiteLaxMode}
+	attemptCookie = cookie{origin.SessionCookie + "-attempt", http.SameSiteLaxMode}
 )
 
 // name contains the port, because all ports of a host share their cookies. With the prefix __Host-, other hosts in the domain
