@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"log/slog"
 	"net"
 	"os"
 	"runtime/debug"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/balancer"
 	"github.com/mezzo-cluster/mezzo/internal/journal"
+	"github.com/mezzo-cluster/mezzo/internal/keptport"
 )
 
 func (a *app) newProxy() *cobra.Command {
@@ -24,6 +26,10 @@ func (a *app) newProxy() *cobra.Command {
 			}
 			defer l.Close()
 			log.SetOutput(journal.WithoutWaiting(os.Stderr, newLogger)) // while the proxy waits for its log, it keeps old endpoints
+			keptport.Localhost(l.Addr(), slog.Default(), func(kept *os.File) error {
+				context.AfterFunc(ctx, func() { kept.Close() })
+				return nil
+			})
 			handler, err := balancer.New(ctx, a.client, args[0], port)
 			if err != nil {
 				return err
