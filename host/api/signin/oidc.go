@@ -77,7 +77,13 @@ func (a *API) provider(number string) (Provider, error) {
 }
 
 // start keeps the attempt in a cookie, so strangers use no memory.
+//
+// Only the web UI may send a browser here, because a provider needn't ask its user anything. Another site could otherwise swap the user's
+// session for one of its own principal, or begin so many that all others end.
 func (a *API) start(w http.ResponseWriter, r *http.Request) (string, error) {
+	if origin.Foreign(w, r) || origin.Unknown(r) {
+		return "", errors.New("a sign-in must begin on this page")
+	}
 	query := r.URL.Query()
 	p, err := a.provider(query.Get("provider"))
 	if err != nil {

@@ -81,3 +81,15 @@ func TestCookiesWithManyValues(t *testing.T) {
 		t.Error("the cookie is accepted")
 	}
 }
+
+func TestOtherSitesCantBeginASignIn(t *testing.T) {
+	t.Parallel()
+	a := withProvider(t, func(string) {})
+	for site, allowed := range map[string]bool{"same-origin": true, "": true, "same-site": false, "cross-site": false, "none": false} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, startURL(0), nil)
+		r.Header.Set("Sec-Fetch-Site", site)
+		if _, err := a.start(w, r); (err == nil) != allowed || (w.Header().Get("Set-Cookie") != "") != allowed {
+			t.Errorf("from %q: error %v, header %v", site, err, w.Header())
+		}
+	}
+}
