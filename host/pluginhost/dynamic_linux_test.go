@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/internal/testbinary"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/process"
 )
@@ -140,5 +142,25 @@ func TestSharedFolderOfAnotherUser(t *testing.T) {
 	}
 	if _, err := os.Stat(precious); err != nil {
 		t.Errorf("the host has emptied the folder that the link points to: %v", err)
+	}
+}
+
+// The owner could put a link in the place of a new folder, and so have the host change the mode of any of its user's files.
+func TestNoModeChangesInTheFolderOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	shared := testbinary.ShortDir(t)
+	changes, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
+	if err = errors.Join(err, os.Chown(shared, 4243, 4243)); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(changes) //nolint:errcheck // it's only read
+	if _, err := unix.InotifyAddWatch(changes, shared, unix.IN_ATTRIB); err != nil {
+		t.Fatal(err)
+	}
+	h := New(Options{RuntimeDir: filepath.Join(shared, "run"), UsersDir: shared})
+	err = h.Start(t.Context(), nil, Degraded)
+	h.Stop()
+	if n, _ := unix.Read(changes, make([]byte, 4096)); err == nil || n > 0 {
+		t.Errorf("Start returned %v, after %d bytes of events about changed modes", err, n)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,9 +18,14 @@ const lockName = ""
 // process ends.
 func claimDir(dir string) (release func(), err error) {
 	for try := 0; ; try++ {
-		if err := makePassable(dir); errors.Is(err, os.ErrNotExist) && try < 10 {
+		err := makePassable(filepath.Dir(dir))
+		if err == nil {
+			// Don't change its mode yet: the parent may belong to another user, who could replace the new folder with a link.
+			err = os.Mkdir(dir, 0o700)
+		}
+		if errors.Is(err, os.ErrNotExist) && try < 10 {
 			continue // another daemon has just removed the parent, because it was empty
-		} else if err != nil {
+		} else if err != nil && !errors.Is(err, os.ErrExist) {
 			return nil, err
 		}
 		f, err := os.Open(dir)
