@@ -19,7 +19,7 @@ checksums.
 
 Ctrl-C ends all tasks and then the cluster. If the process is killed instead, tasks keep running, and the next start with
 the same data recovers them.`,
-		Example: "  mezzo local configs/local.hcl\n  mezzo local --data /tmp/mezzo configs/local.hcl\n  mezzo local --masters 3 configs/local.hcl",
+		Example: "  mezzo local configs/local.hcl\n  mezzo local --data ~/mezzo-data configs/local.hcl\n  mezzo local --masters 3 configs/local.hcl",
 	}
 	cmd.Flags().StringVar(&data, "data", "", "`FOLDER` for all data, instead of the file's data_dir and work_dir")
 	masters := addLocalMasters(cmd)
