@@ -117,11 +117,7 @@ func TestMappedPortEndsWithItsTask(t *testing.T) {
 		"ends, then removed": {after: remove, removed: true},
 	} {
 		r := newRig(t)
-		id := r.runExecutor(uses(t, "ports:[31000-31000]"), with(func(ti *mesos.TaskInfo) {
-			ti.Executor.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{
-				Name: proto.String("n"), PortMappings: []*mesos.NetworkInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}},
-			}}}
-		}))
+		id := r.runExecutor(uses(t, "ports:[31000-31000]"), with(mappingPort))
 		if c.before != nil {
 			c.before(r)
 		}

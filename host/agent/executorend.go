@@ -2,7 +2,6 @@ package agent
 
 import (
 	"log/slog"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -115,7 +114,7 @@ func (a *Agent) endIdle(e *executor) {
 	case e.stop == stopIdle || e.stop == stopPreempted || e.stop == stopOverdrawn:
 	case e.stream != 0:
 		a.shutDown(e)
-	case e.custom || len(e.tasks) == 0 || a.exit != nil || slices.ContainsFunc(e.tasks, (*task).stillMapped):
+	case e.custom || len(e.tasks) == 0 || a.exit != nil || len(e.withheldTasks()) > 0:
 		a.destroyExecutor(e, stopIdle)
 	default:
 		if _, set := a.timers[e.timer(TimerExecutor)]; !set {

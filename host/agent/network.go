@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/network"
-	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -76,38 +75,6 @@ func mappedPorts(c *mesos.ContainerInfo) resource.Ranges {
 	}
 	all, _ := resource.NewRanges(slices.Collect(maps.Keys(ports))...) // they don't overlap
 	return all
-}
-
-// stillMapped reports whether a task has ended, but one of its ports still leads to its executor. The master must not hear of the end yet:
-// it would offer the port, and the executor would get the next owner's traffic. The executor is being shut down; see lacksGPUsOrPorts.
-func (t *task) stillMapped() bool {
-	e := t.executor
-	if !terminal(t.state) || e.described == nil || len(e.mapped) == 0 || e.container == nil ||
-		e.container.phase == phaseAuthorizing || e.container.phase == phaseOver {
-		return false
-	}
-	for r := range t.facts.resources.All() {
-		if r.Name == "ports" && r.Ranges.Overlaps(e.mapped) {
-			return true
-		}
-	}
-	return false
-}
-
-// withhold reports whether a task's updates have to wait for the end of its executor. If so, sendWithheld sends them later.
-func (t *task) withhold() bool {
-	t.stream.withheld = t.stream.first() != nil && t.stillMapped()
-	return t.stream.withheld
-}
-
-// sendWithheld sends the updates that have waited for the end of an executor.
-func (a *Agent) sendWithheld(e *executor) {
-	withheld := slices.DeleteFunc(slices.Clone(e.tasks), func(t *task) bool { return !t.stream.withheld })
-	work.Each(a.budget, withheld, func(t *task) {
-		if a.sendNew(t); e.framework.terminating {
-			a.forget(t)
-		}
-	})
 }
 
 // checkPort returns an error unless the task has the agent's port. Otherwise a task could take over any port of the machine, such

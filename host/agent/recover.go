@@ -129,6 +129,11 @@ func (a *Agent) recover(rec Recovered) {
 			dropped = append(dropped, c)
 		}
 	}
+	for _, t := range tasks {
+		if terminal(t.state) {
+			a.withhold(t)
+		}
+	}
 	a.onStart = append(a.onStart, func() {
 		a.dropAll(dropped, rec.Contents)
 		found := a.sortFound(rec.Containers)

@@ -113,15 +113,16 @@ func (r *registration) send() {
 }
 
 func (t *task) linkMessage() *linkv1.Task {
+	state, statuses := t.reportable()
 	m := &linkv1.Task{
 		FrameworkId: t.framework().id,
 		TaskInfo:    t.info,
 		ExecutorId:  t.executor.id,
-		LatestState: int32(t.state),
-		Statuses:    t.stream.statuses[max(0, len(t.stream.statuses)-keptUpdates):],
+		LatestState: int32(state),
+		Statuses:    statuses[max(0, len(statuses)-keptUpdates):],
 		Proof:       t.proof,
 	}
-	if u := t.stream.first(); u != nil {
+	if u := t.stream.first(); u != nil && !t.withheld {
 		m.StatusUpdateState, m.StatusUpdateUuid = int32(u.state), u.uuid
 	}
 	return m

@@ -4,19 +4,13 @@ import (
 	"slices"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // A tenant's own server can delay a launch for hours. By then, others have the ports and GPUs of the tasks that were killed meanwhile.
 func TestStartingExecutorLosesItsFirstTask(t *testing.T) {
 	t.Parallel()
-	mapped := with(func(ti *mesos.TaskInfo) {
-		ti.Executor.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{
-			Name: proto.String("n"), PortMappings: []*mesos.NetworkInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}},
-		}}}
-	})
+	mapped := with(mappingPort)
 	for name, c := range map[string]struct {
 		first              []taskOption
 		authorizing, stays bool

@@ -34,7 +34,6 @@ type stream struct {
 	charged   int      // see chargeUpdates
 	backoff   time.Duration
 	paced     bool            // countRepeat has counted the next repeat, which is waiting for its batch
-	withheld  bool            // see withhold
 	sentState mesos.TaskState // of the last update that was sent
 	sentUUID  []byte
 }
@@ -240,7 +239,7 @@ func (a *Agent) resend(t *task) {
 
 func (a *Agent) sendUpdate(t *task) {
 	u := t.stream.first()
-	if u == nil || t.withhold() || !a.reportsOn(t.framework()) {
+	if u == nil || t.withheld || !a.reportsOn(t.framework()) {
 		return
 	}
 	a.sendStatus(t.framework().id, t.framework().principal, t.executor.id, 0, *u, t.state)

@@ -25,6 +25,7 @@ type task struct {
 	facts    facts
 	state    mesos.TaskState
 	held     bool  // its resources are in Agent.used
+	withheld bool  // see withhold
 	kill     *kill // nil if it isn't being killed
 	stream   stream
 	checking *checking // nil unless it has checks and they're running
@@ -140,6 +141,7 @@ func (a *Agent) terminate(t *task, status *mesos.TaskStatus) {
 	a.cancelTimer(t.timer(TimerCompletion))
 	a.stopChecks(t)
 	a.releaseTask(t)
+	a.withhold(t)
 	a.update(t, status)
 	if c := t.container(); c != nil {
 		a.emit(Destroy{Container: c.id}) // its end is recorded, so nobody needs the container anymore
@@ -160,7 +162,7 @@ func (a *Agent) forget(t *task) {
 	if f.tasks[t.id] != t { // it has gone together with its group
 		return
 	}
-	if t.withhold() {
+	if t.withheld {
 		return
 	}
 	if n := len(t.stream.waiting); n > 1 && f.terminating && a.reportsOn(f) {

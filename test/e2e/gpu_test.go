@@ -149,6 +149,19 @@ func TestGPUsInTaskGroups(t *testing.T) {
 	mustOffer(f, 2)
 }
 
+// An executor can't give back the GPU of a task that has ended. The GPU's next task must not fail because of that.
+func TestGPUOfEndedTask(t *testing.T) {
+	t.Parallel()
+	s, _ := withGPUs(t, twoGPUs[0])
+	s.Allocator, s.Agent = quickOffers, `executor_shutdown_grace_period = "2s"`
+	c := cluster.Start(t, s)
+	f := gpuUser(t, c)
+	f.LaunchIn(cluster.CustomExecutor("stays", filepath.Join(cluster.Suite.Bin, "executor")+" & exec sleep 100000"), cluster.Shell("first", "true", gpus(1)))
+	f.End("first", "RUNNING FINISHED")
+	mustOffer(f, 1)
+	mustSee(f, c.Agents[0], "next", "GPU-aaaa")
+}
+
 // checkGPUUsage looks at what the agent says about two containers with a GPU each.
 func checkGPUUsage(t *testing.T, a *cluster.Agent) {
 	t.Helper()
