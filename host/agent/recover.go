@@ -130,8 +130,8 @@ func (a *Agent) recover(rec Recovered) {
 		}
 	}
 	for _, t := range tasks {
-		if terminal(t.state) {
-			a.withhold(t)
+		if terminal(t.state) && t.mustWithhold() {
+			a.hold(t.facts.resources, &t.withheld)
 		}
 	}
 	a.onStart = append(a.onStart, func() {

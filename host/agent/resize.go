@@ -72,10 +72,12 @@ func (a *Agent) holdGroup(g *group) {
 	}
 }
 
-// releaseTask undoes holdTask.
+// releaseTask undoes holdTask. If the task's end is withheld, sendWithheld does the rest.
 func (a *Agent) releaseTask(t *task) {
 	if t.held {
 		t.executor.count(t, resource.Resources.Sub)
+		t.withheld = t.mustWithhold()
+		t.held = !t.withheld
 	}
 	a.release(t.facts.resources, &t.held)
 }

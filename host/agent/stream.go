@@ -282,6 +282,9 @@ func (a *Agent) acknowledge(m *linkv1.Acknowledge) {
 		return
 	}
 	last, done := terminal(u.state), *u
+	if last && t.withheld { // an earlier agent has sent it, but this one registers the task as alive, so it has to send it again
+		return
+	}
 	*u = update{} // the array may stay for long
 	a.cancelTimer(t.timer(TimerUpdate))
 	t.stream.waiting = t.stream.waiting[1:]

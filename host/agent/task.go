@@ -24,8 +24,8 @@ type task struct {
 	proof    []byte   // of the master that launched it
 	facts    facts
 	state    mesos.TaskState
-	held     bool  // its resources are in Agent.used
-	withheld bool  // see withhold
+	held     bool  // it hasn't ended, and its resources are in Agent.used
+	withheld bool  // it has ended, but its updates wait and its resources stay in Agent.used; see mustWithhold
 	kill     *kill // nil if it isn't being killed
 	stream   stream
 	checking *checking // nil unless it has checks and they're running
@@ -141,7 +141,6 @@ func (a *Agent) terminate(t *task, status *mesos.TaskStatus) {
 	a.cancelTimer(t.timer(TimerCompletion))
 	a.stopChecks(t)
 	a.releaseTask(t)
-	a.withhold(t)
 	a.update(t, status)
 	if c := t.container(); c != nil {
 		a.emit(Destroy{Container: c.id}) // its end is recorded, so nobody needs the container anymore
@@ -159,10 +158,7 @@ func (a *Agent) terminate(t *task, status *mesos.TaskStatus) {
 // know that the task has ended, even if earlier updates were never acknowledged.
 func (a *Agent) forget(t *task) {
 	e, f := t.executor, t.framework()
-	if f.tasks[t.id] != t { // it has gone together with its group
-		return
-	}
-	if t.withheld {
+	if f.tasks[t.id] != t || t.withheld { // it has gone together with its group, or sendWithheld forgets it
 		return
 	}
 	if n := len(t.stream.waiting); n > 1 && f.terminating && a.reportsOn(f) {

@@ -5,31 +5,26 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // An executor can't give back the GPUs and mapped ports that it got from a task. When that task ends, the agent shuts the executor down; see
 // lacksGPUsOrPorts. Until the executor is gone, the master must not hear of the task's end. It would offer the resources, and the executor
 // would get the traffic of the port's next owner, or make the GPU's next task fail.
 
-// withhold makes the updates of an ended task wait if its executor still has the task's GPUs or ports. Those also still count as used,
-// because a master can lose track of the task: registrations leave out frameworks that are shutting down.
-func (a *Agent) withhold(t *task) {
+// mustWithhold reports whether the executor of an ended task still has the task's GPUs or ports. If so, the task's updates wait, and
+// its resources still count as used, because a master can lose track of the task: registrations leave out frameworks that are shutting down.
+func (t *task) mustWithhold() bool {
 	e := t.executor
 	if e.described == nil || e.container == nil || e.container.phase == phaseAuthorizing || e.container.phase == phaseOver {
-		return
+		return false
 	}
-	needed, had := e.resources.Amount("gpus")+e.ofTasks.Amount("gpus"), t.gpusAndPorts()
-	for r := range had.All() {
+	needed := e.resources.Amount("gpus") + e.ofTasks.Amount("gpus")
+	for r := range t.facts.resources.All() {
 		if r.Name == "gpus" && needed < e.gpus || r.Name == "ports" && r.Ranges.Overlaps(e.mapped) {
-			a.hold(had, &t.withheld)
-			return
+			return true
 		}
 	}
-}
-
-func (t *task) gpusAndPorts() resource.Resources {
-	return t.facts.resources.Filter(func(r resource.Resource) bool { return r.Name == "gpus" || r.Name == "ports" })
+	return false
 }
 
 // withheldTasks returns the tasks whose updates wait for the end of the executor.
@@ -40,8 +35,8 @@ func (e *executor) withheldTasks() []*task {
 // sendWithheld sends the updates that have waited for the end of an executor.
 func (a *Agent) sendWithheld(e *executor) {
 	work.Each(a.budget, e.withheldTasks(), func(t *task) {
-		a.release(t.gpusAndPorts(), &t.withheld)
-		if a.sendNew(t); e.framework.terminating || t.stream.first() == nil { // an earlier agent may have sent its end
+		a.release(t.facts.resources, &t.withheld)
+		if a.sendNew(t); e.framework.terminating {
 			a.forget(t)
 		}
 	})

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -82,5 +83,43 @@ func TestGroupWithGPUEndsAtOnce(t *testing.T) {
 	}
 	if r.exited(s.Parent, 0); r.lastUpdate("t1").GetState() != mesos.TaskState_TASK_FINISHED {
 		t.Error(describeAll(r.log))
+	}
+}
+
+// An agent can send a task's end and die before it records the executor's. The next one registers the task as running, so it has to send the
+// end again, even if that gets acknowledged in between.
+func TestWithheldEndIsSentAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.runExecutor(uses(t, "ports:[31000-31000]"), with(mappingPort))
+	r.report(id, 0, mesos.TaskState_TASK_FINISHED, nil)
+	records := maps.Clone(r.values)
+	r.exited(id, 0)
+	ack := &linkv1.Acknowledge{FrameworkId: "f1", TaskId: "t1", Uuid: r.lastUpdate("t1").GetUuid()}
+	r.values = records
+	r.start(containerizer.Recovered{ID: id, State: containerizer.Ended})
+	r.register()
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Acknowledge{Acknowledge: ack}})
+	r.step(MasterGone{Conn: testConn})
+	r.register()
+	if r.container(containerizer.Cleaned{ID: id}); !r.tellsOfEnd() {
+		t.Fatal(describeAll(r.log))
+	}
+	if r.ack("t1"); len(r.a.frameworks) > 0 {
+		t.Errorf("the task isn't forgotten: %v", describeAll(r.log))
+	}
+}
+
+func TestLeavingAgentSendsWithheldEnd(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.runExecutor(uses(t, "ports:[31000-31000]"), with(mappingPort))
+	r.report(id, 0, mesos.TaskState_TASK_FINISHED, nil)
+	r.step(Shutdown{Reason: "test"})
+	r.exited(id, 0)
+	r.step(Synced{ID: 2})
+	got := describeAll(r.log)
+	if i := slices.Index(got, "update t1 TASK_FINISHED"); i < 0 || slices.Index(got, "unregister") < i {
+		t.Error(got)
 	}
 }
