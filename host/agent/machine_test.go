@@ -29,7 +29,13 @@ func TestMachine(t *testing.T) {
 
 func history(rt *rapid.T) {
 	w := newWorld(rt, rapid.Uint64().Draw(rt, "seed"))
-	rt.Repeat(map[string]func(*rapid.T){
+	rt.Repeat(w.actions())
+	w.settle()
+	w.checkSettled()
+}
+
+func (w *world) actions() map[string]func(*rapid.T) {
+	return map[string]func(*rapid.T){
 		"run":     w.run,
 		"kill":    w.kill,
 		"advance": w.advanceAny,
@@ -54,9 +60,7 @@ func history(rt *rapid.T) {
 				w.crashAfter = rapid.IntRange(0, 5).Draw(rt, "effects")
 			}
 		},
-	})
-	w.settle()
-	w.checkSettled()
+	}
 }
 
 // TestCrashAtEveryEffect repeats one history, and kills the agent one effect later each time.
@@ -197,6 +201,7 @@ func (w *world) settle() {
 	w.crashAfter = -1
 	for range 200 {
 		w.progress()
+		w.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Ping{Ping: &linkv1.Ping{}}}) // or a new registration would make up for lost updates
 		w.pass(time.Second)
 	}
 }
@@ -217,6 +222,28 @@ func (w *world) progress() {
 	}
 }
 
+// checkResources checks that everything that no task holds is free.
+func (w *world) checkResources() {
+	if w.a == nil {
+		return
+	}
+	want := w.cfg.Resources
+	for _, f := range w.a.sortedFrameworks() {
+		for _, t := range f.sortedTasks() {
+			if terminal(t.state) && !t.withheld {
+				continue
+			}
+			var err error
+			if want, err = want.Sub(t.facts.resources.Unallocate()); err != nil {
+				w.t.Fatalf("tasks hold more resources than the agent has: %v", err)
+			}
+		}
+	}
+	if w.a.recount(); !w.a.free.Equal(want) {
+		w.t.Fatalf("free %v, want %v", w.a.free, want)
+	}
+}
+
 func (w *world) checkSettled() {
 	for _, id := range w.order {
 		t := w.tasks[id]
@@ -226,7 +253,7 @@ func (w *world) checkSettled() {
 		if !t.lost && !slices.Equal(t.got, t.made) {
 			w.t.Fatalf("task %s: got updates %v, want %v", id, t.got, t.made)
 		}
-		if t.lost && len(t.got) > 0 && terminal(t.got[len(t.got)-1]) {
+		if t.lost && !w.removed && len(t.got) > 0 && terminal(t.got[len(t.got)-1]) {
 			w.t.Fatalf("task %s has ended twice", id)
 		}
 	}

@@ -38,6 +38,7 @@ type world struct {
 	sent      []*linkv1.ToMaster // on their way to the master
 	tasks     map[string]*simTask
 	order     []string // the tasks' ids in the order of their launch
+	removed   bool     // the framework was torn down
 
 	crashAfter int // kill the agent after this many effects, unless negative
 	crashes    int
@@ -53,6 +54,7 @@ type simContainer struct {
 	status   int
 	signaled []syscall.Signal
 	doomed   bool
+	spec     containerizer.Spec
 	// dismissed is set once the agent has recorded the end.
 	dismissed bool
 }
@@ -72,7 +74,10 @@ type simTask struct {
 	heard     time.Time         // the first KILL that the agent surely knows of
 	firm      time.Time         // SIGKILL must come by then; zero if the agent may not know of the kill
 	made      []mesos.TaskState // the updates that were recorded
-	timeout   bool              // it has a max_completion_time
+	timeout   bool              // it has a max_completion_time, or can get SIGKILL for another reason than a KILL
+	executor  string            // empty for a command task
+	lends     bool              // its executor gets a GPU or a mapped port from it
+	borrower  *simContainer     // the container that has got it
 }
 
 func newWorld(t failer, seed uint64) *world {
@@ -134,6 +139,9 @@ func (w *world) step(ev Event) {
 		}
 		w.do(e)
 	}
+	if a.busy {
+		w.step(TimerFired{ID: TimerID{Kind: TimerWork}})
+	}
 	w.checkResources()
 }
 
@@ -151,12 +159,15 @@ func (w *world) do(effect Effect) {
 	case SendMaster:
 		if w.connected && e.Conn == w.conn {
 			w.checkRecorded(e.Msg)
+			w.checkWithheld(e.Msg)
 			w.sent = append(w.sent, e.Msg)
 		}
 	case Reconnect:
 		w.connected, w.admitted, w.sent = false, false, nil
 	case Launch:
 		w.launch(e.Spec)
+	case Resize:
+		w.pending = append(w.pending, Resized{Container: e.Container})
 	case Kill:
 		w.signal(w.containers[e.Container], e.Signal)
 	case Destroy:
@@ -200,6 +211,10 @@ func (w *world) write(op record.Op) {
 }
 
 func (w *world) launch(s containerizer.Spec) {
+	if s.Task == "" {
+		w.launchExecutor(s)
+		return
+	}
 	if _, written := w.values[record.TaskKey(s.Framework, s.Task)]; !written {
 		w.t.Fatalf("task %s is launched before it's recorded", s.Task)
 	}
@@ -210,7 +225,7 @@ func (w *world) launch(s containerizer.Spec) {
 		w.t.Fatalf("task %s has two containers", s.Task)
 	}
 	w.tasks[s.Task].container = s.ID
-	w.containers[s.ID] = &simContainer{id: s.ID}
+	w.containers[s.ID] = &simContainer{id: s.ID, spec: s}
 }
 
 // signal sends a signal to a container, and checks that SIGKILL doesn't come too early.
@@ -232,7 +247,7 @@ func (w *world) signal(c *simContainer, sig syscall.Signal) {
 // checkRecorded checks that an update is recorded before it's sent.
 func (w *world) checkRecorded(m *linkv1.ToMaster) {
 	u := m.GetUpdate()
-	if u == nil {
+	if u == nil || w.removed { // the step that sends the last update also deletes it
 		return
 	}
 	s := statusIn(SendMaster{Msg: m})
@@ -256,28 +271,6 @@ func (w *world) checkForce() {
 		if !slices.Contains(c.signaled, syscall.SIGKILL) {
 			w.t.Fatalf("task %s should have got SIGKILL at %s; now it's %s", id, t.firm, w.now.Wall)
 		}
-	}
-}
-
-// checkResources checks that everything that no task holds is free.
-func (w *world) checkResources() {
-	if w.a == nil {
-		return
-	}
-	want := w.cfg.Resources
-	for _, f := range w.a.sortedFrameworks() {
-		for _, t := range f.sortedTasks() {
-			if terminal(t.state) {
-				continue
-			}
-			var err error
-			if want, err = want.Sub(t.facts.resources.Unallocate()); err != nil {
-				w.t.Fatalf("tasks hold more resources than the agent has: %v", err)
-			}
-		}
-	}
-	if w.a.recount(); !w.a.free.Equal(want) {
-		w.t.Fatalf("free %v, want %v", w.a.free, want)
 	}
 }
 
@@ -313,7 +306,7 @@ func (w *world) registered(m *linkv1.Register) {
 			w.t.Fatalf("%v", err)
 		}
 		here[ti.GetTaskId().GetValue()] = true
-		if w.tasks[ti.GetTaskId().GetValue()].lost {
+		if w.tasks[ti.GetTaskId().GetValue()].lost && !w.removed {
 			w.t.Fatalf("task %s is back after it was lost", ti.GetTaskId().GetValue())
 		}
 	}
@@ -324,6 +317,9 @@ func (w *world) registered(m *linkv1.Register) {
 	}
 	w.admitted = true
 	w.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Registered{Registered: &linkv1.Registered{AgentId: testAgent, Reregistered: w.id != ""}}})
+	if w.removed {
+		w.remove()
+	}
 }
 
 func (w *world) over(t *simTask) bool {
@@ -339,6 +335,9 @@ func (w *world) updated(u *linkv1.StatusUpdate) {
 	w.updates++
 	t := w.tasks[s.GetTaskId().GetValue()]
 	switch {
+	case w.removed:
+		t.lost = t.lost || terminal(mesos.TaskState(u.GetLatestState()))
+		return
 	case t.lost:
 		w.t.Fatalf("task %s: update after it was lost: %v", t.id, s)
 	case t.last == string(u.Uuid):
@@ -351,7 +350,9 @@ func (w *world) updated(u *linkv1.StatusUpdate) {
 		w.t.Fatalf("task %s: %v after %v", t.id, s.GetState(), t.got)
 	}
 	t.got, t.last, t.acked = append(t.got, s.GetState()), string(u.Uuid), false
-	w.checkEnd(t, s)
+	if t.executor == "" {
+		w.checkEnd(t, s)
+	}
 }
 
 func rank(s mesos.TaskState) int {
@@ -426,7 +427,7 @@ func (w *world) advance(c *simContainer, status int) {
 		c.cleaned = true
 		w.step(ContainerEvent{Event: containerizer.Cleaned{ID: c.id}})
 		w.forget(c)
-	case c.ended:
+	case c.ended, w.advanceExecutor(c, status):
 	case c.state == containerizer.Unstarted && c.doomed:
 		c.ended = true
 		w.step(ContainerEvent{Event: containerizer.Failed{ID: c.id, Reason: containerizer.Destroyed, Message: "destroyed"}})
