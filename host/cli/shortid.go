@@ -11,8 +11,8 @@ import (
 // shortIDs returns a short form of each ID that is unique among them, and which commands accept. It is the beginning of
 // the ID. For IDs made by a master it is the end, because many of them begin alike.
 //
-// Other IDs are quoted if necessary. Otherwise, a tenant could pad its ID with spaces to make it look like the name of another's task or
-// framework, and an administrator who means to end the tenant's would end that one.
+// Other IDs are quoted if necessary. Otherwise, a tenant could pad its ID with spaces so that it looks like the name of another tenant's
+// task or framework, and an administrator would end the wrong one.
 func shortIDs(ids []string) map[string]string {
 	short := make(map[string]string, len(ids))
 	var own, made []string

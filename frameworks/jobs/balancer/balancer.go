@@ -66,8 +66,8 @@ func New(ctx context.Context, c *api.Client, name, port string) (http.Handler, e
 	}), nil
 }
 
-// rewrite says who the client is, and removes the web UI's cookies. If a browser reaches a master under the same host name, such as localhost,
-// the instance could otherwise sign in as the browser's user.
+// rewrite sets the X-Forwarded headers and removes the web UI's cookies. If a browser reaches a master under the same host name, such as
+// localhost, the instance could otherwise sign in as the browser's user.
 func rewrite(p *httputil.ProxyRequest) {
 	p.SetXForwarded()
 	cookies := strings.Join(p.Out.Header.Values("Cookie"), "; ")

@@ -110,7 +110,7 @@ func newService(j *job.Job, instances []*job.Instance) *Service {
 	for _, i := range instances {
 		if i.Serving() || blind && i.Phase == job.Running && i.Unmet == job.Reachable && !i.Standby {
 			e := Endpoint{i.ID, i.Version, i.Address, i.Ports}
-			// An executor can report anything as its IP address. DNS would take other texts for host names, and remember each one.
+			// An executor can report anything as its IP address. The DNS server would cache anything else as a host name.
 			if _, err := netip.ParseAddr(i.IP); err == nil && len(i.Ports) == 0 && len(j.TaskOf(i).Networks) > 0 {
 				e.Address = i.IP
 			}
