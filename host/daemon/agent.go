@@ -121,6 +121,9 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 	if a.boot, err = runstore.BootID(); err != nil {
 		return nil, err
 	}
+	if err = pluginhost.MakeShared(a.runtimeDir()); err != nil { // now, because the run store copies records from there to work_dir
+		return nil, fmt.Errorf("check runtime_dir: %w", err)
+	}
 	var found runstore.Recovered
 	a.runs, found, err = runstore.Open(filepath.Join(a.conf.WorkDir, "run"), runstore.Options{
 		Instance: a.durable.Instance(), Boot: a.boot, Strict: a.conf.Strict, Log: a.Log, Spare: a.spareFolder(),

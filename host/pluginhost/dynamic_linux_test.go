@@ -164,3 +164,32 @@ func TestNoModeChangesInTheFolderOfAnotherUser(t *testing.T) {
 		t.Errorf("Start returned %v, after %d bytes of events about changed modes", err, n)
 	}
 }
+
+// A new tmpfs has this mode, and so does /dev/shm. Another user could create the host's folder first.
+func TestSharedFolderThatAllCanWriteTo(t *testing.T) {
+	t.Parallel()
+	shared := testbinary.ShortDir(t)
+	if err := os.Chmod(shared, 0o777|os.ModeSticky); err != nil {
+		t.Fatal(err)
+	}
+	h := New(Options{RuntimeDir: filepath.Join(shared, "run"), UsersDir: shared})
+	err := h.Start(t.Context(), nil, Degraded)
+	h.Stop()
+	if err == nil || !strings.Contains(err.Error(), "all users can write") {
+		t.Errorf("Start returned %v", err)
+	}
+}
+
+// After a script has cleaned up /tmp, another user can create the folder again.
+func TestNoRestartInTheFolderOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	shared := filepath.Dir(f.options.RuntimeDir)
+	f.Host.options.UsersDir = shared
+	p := f.start(spec(t, "authorizer", "good"))
+	if err := errors.Join(os.RemoveAll(f.options.RuntimeDir), os.Chown(shared, 4243, 4243)); err != nil {
+		t.Fatal(err)
+	}
+	kill(t, p.Status().PID, syscall.SIGKILL)
+	eventually(t, "the restart is refused", func() bool { return strings.Contains(p.Status().Error, "belongs to user 4243") })
+}

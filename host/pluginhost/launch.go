@@ -67,6 +67,11 @@ func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err e
 			"or sha256sum %s to get it", s.Binary, s.Binary))
 	}
 	l.sha256 = binary.SHA256
+	if o.UsersDir != "" { // if something has removed it from /tmp, anybody can create it again
+		if err := MakeShared(o.UsersDir); err != nil {
+			return nil, fmt.Errorf("check the runtime folder: %w", err)
+		}
+	}
 	if l.user, err = o.users.claim(o, s); err != nil {
 		return nil, s.at("user", err)
 	}

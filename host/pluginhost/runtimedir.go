@@ -26,7 +26,7 @@ func (h *Host) claimRuntimeDir() error {
 	h.mu.Unlock()
 	// Check after the claim. Until then, another daemon can remove the shared folder, and anybody can create it again.
 	if shared := h.options.UsersDir; shared != "" {
-		if err := checkOwner(shared); err != nil {
+		if err := checkShared(shared); err != nil {
 			return fmt.Errorf("claim the plugins' runtime folder: %w", err)
 		}
 	}
@@ -51,6 +51,18 @@ func (h *Host) releaseRuntimeDir() {
 	if release != nil {
 		release()
 	}
+}
+
+// MakeShared creates a folder for Options.UsersDir if it's missing. It returns an error if other users could put something there.
+func MakeShared(dir string) error {
+	err := makePassable(dir)
+	if err == nil {
+		err = checkShared(dir)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // another daemon has just removed it, because it was empty
+	}
+	return err
 }
 
 // makePassable creates a folder and its missing parents. Plugins that run as other users must be able to pass through them,

@@ -37,5 +37,5 @@ func claimDir(dir string) (release func(), err error) {
 	}, nil
 }
 
-// checkOwner does nothing: on Windows, the agent's folders are in its work_dir.
-func checkOwner(string) error { return nil }
+// checkShared does nothing: on Windows, the agent's folders are in its work_dir.
+func checkShared(string) error { return nil }

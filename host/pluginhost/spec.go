@@ -75,7 +75,7 @@ type Options struct {
 	// path must be short, since a socket's path can have only 107 bytes.
 	RuntimeDir string
 	// UsersDir is where hosts claim dynamic users. All hosts on a machine should use the same one. The default is RuntimeDir.
-	// If it's set, it must belong to root or the host's user. Daemons have their RuntimeDir in it.
+	// If it's set, it must belong to root or the host's user, and not be writable by all. Daemons have their RuntimeDir in it.
 	UsersDir string
 	// DataDir has a folder for each plugin's own data.
 	DataDir string
