@@ -39,6 +39,7 @@ type runner struct {
 	timeout  time.Duration
 	slots    sync.Map // see slotsOf
 	firewall firewall
+	first    firstRuns
 }
 
 // queue is a principal's containers that wait to be connected, or those that wait to be disconnected.

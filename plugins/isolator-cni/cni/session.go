@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/containernetworking/cni/pkg/version"
@@ -46,7 +47,11 @@ func (s *session) ExecPlugin(ctx context.Context, path string, stdin []byte, env
 			}
 		}
 	}
-	return s.run(ctx, s.principal, path, stdin, env)
+	run := func() ([]byte, error) { return s.run(ctx, s.principal, path, stdin, env) }
+	if filepath.Base(path) == "firewall" && slices.Contains(env, "CNI_COMMAND=ADD") {
+		return s.first.do(ctx, versionsIn(result), run)
+	}
+	return run()
 }
 
 func (s *session) keep(result json.RawMessage) error {
