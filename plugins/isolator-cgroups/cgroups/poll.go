@@ -56,10 +56,10 @@ func (p *eventPoll) watch(name string) (<-chan struct{}, func(), error) {
 	p.watched[fd] = w
 	p.mu.Unlock()
 	if err := p.control(unix.EPOLL_CTL_ADD, fd); err != nil {
-		p.forget(fd)
+		p.forget(fd, w)
 		return nil, nil, fmt.Errorf("watch %s: %w", name, err)
 	}
-	return w.signals, func() { p.forget(fd) }, nil
+	return w.signals, func() { p.forget(fd, w) }, nil
 }
 
 func (p *eventPoll) control(operation int, fd int32) error {
@@ -74,11 +74,13 @@ func (p *eventPoll) control(operation int, fd int32) error {
 	return errors.Join(err, result)
 }
 
-// forget stops watching a file. It may be called twice.
-func (p *eventPoll) forget(fd int32) {
+// forget stops watching a file. It may be called twice, even if another file has the descriptor by then.
+func (p *eventPoll) forget(fd int32, w *watched) {
 	p.mu.Lock()
-	w, ok := p.watched[fd]
-	delete(p.watched, fd)
+	ok := p.watched[fd] == w
+	if ok {
+		delete(p.watched, fd)
+	}
 	p.mu.Unlock()
 	if !ok {
 		return
@@ -106,7 +108,7 @@ func (p *eventPoll) collect(epoll int) {
 				continue
 			}
 			if !w.drain() { // the cgroup was removed
-				p.forget(e.Fd)
+				p.forget(e.Fd, w)
 			}
 			select {
 			case w.signals <- struct{}{}:
