@@ -101,10 +101,32 @@ func (i *Isolator) startProject(ctx context.Context, h *handle) error {
 			return err
 		}
 	}
-	for _, f := range h.Folders {
-		if err := i.join(ctx, h.tenant(), f, h.Project); err != nil {
+	for n, f := range h.Folders {
+		added, err := i.join(ctx, h.tenant(), f, h.Project)
+		if err != nil {
 			return sdk.Errorf(sdk.FailedPrecondition, "put %s into project %d: %w", f, h.Project, err)
 		}
+		if n == 0 && added > emptySandbox && !i.kills(h.Project) {
+			if err := checkDownloads(folder, h.Project); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// emptySandbox is the most that a sandbox without downloads takes. Such a container may start even if its parent's project is full.
+const emptySandbox = 64 << 10
+
+// checkDownloads returns an error if a project has more than its quota. Files that root moves into a project ignore the quota. If the
+// container started, it would keep them for as long as it runs.
+func checkDownloads(folder *os.File, project uint32) error {
+	q, err := quotaOf(folder, project)
+	if err != nil {
+		return sdk.Errorf(sdk.FailedPrecondition, "%w", err)
+	}
+	if limit := q.HardBlocks * blockSize; limit > 0 && q.bytes() > limit {
+		return sdk.Errorf(sdk.ResourceExhausted, "with the downloaded files, disk usage (%s) exceeds quota (%s): request more disk", bytesText(q.bytes()), bytesText(limit))
 	}
 	return nil
 }
@@ -186,9 +208,10 @@ func (a *attributes) call(f *os.File, request uintptr) error {
 	return nil
 }
 
-// join puts a folder with everything in it into a project. New files inherit it. Links lead to nothing outside of the folder.
-func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32) error {
-	return i.joins.Do(ctx, tenant, walksPerTenant, func() error {
+// join puts a folder with everything in it into a project, and returns its size. New files inherit the project. Links lead to nothing
+// outside of the folder.
+func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32) (bytes uint64, err error) {
+	err = i.joins.Do(ctx, tenant, walksPerTenant, func() error {
 		all, err := newWalk(path)
 		if err != nil {
 			return err
@@ -201,8 +224,10 @@ func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32
 				done, err = all.step()
 			}
 		}
+		bytes = all.bytes
 		return err
 	})
+	return bytes, err
 }
 
 // joinFile puts one file into a project, or the folder itself if the name is "". It skips a file that a task has deleted in the

@@ -164,6 +164,32 @@ func TestProjectInodes(t *testing.T) {
 	}
 }
 
+// Downloads are in the sandbox before it has a quota. With deny, nothing would end a container that has too much.
+func TestProjectDownloads(t *testing.T) {
+	at := mountXFS(t, "loop,prjquota")
+	i := newIsolator(t, Config{Method: methodXFS, OverQuota: denyWrites, FirstID: 7, LastID: 20})
+	for _, c := range []struct {
+		id, parent string
+		disk       int
+		downloaded int
+		starts     bool
+	}{
+		{"unlimited", "", 0, 3 << 20, true},
+		{"large", "", 2, 3 << 20, false},
+		{"parent", "", 3, 1 << 20, true},
+		{"first", "parent", 0, 1 << 20, true},
+		{"second", "parent", 0, 2 << 20, false},
+		{"empty", "parent", 0, 0, true},
+	} {
+		s := specOf(t, filepath.Join(at, c.id), c.disk)
+		s.Container.ID, s.Container.Parent = c.id, c.parent
+		makeFile(t, c.downloaded, s.Sandbox, "download")
+		if _, err := i.Prepare(t.Context(), s); (err == nil) != c.starts {
+			t.Errorf("%s: got error %v", c.id, err)
+		}
+	}
+}
+
 func TestNoProjectQuotas(t *testing.T) {
 	at := mountXFS(t, "loop")
 	i := newIsolator(t, Config{Method: methodXFS, OverQuota: killTask, FirstID: 7, LastID: 8})
@@ -216,7 +242,7 @@ func TestJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, before := &sampling{Context: t.Context()}, heap()
-	if err := i.join(ctx, "tenant", box, 7); err != nil || ctx.most == 0 || ctx.most-before > 100<<10 {
+	if _, err := i.join(ctx, "tenant", box, 7); err != nil || ctx.most == 0 || ctx.most-before > 100<<10 {
 		t.Errorf("join held %d bytes: %v", ctx.most-before, err)
 	}
 	for name, project := range want {

@@ -79,7 +79,10 @@ func (i *Isolator) limitVolume(ctx context.Context, c *container, v *volume) err
 	if v.Project, err = i.takeProject(folder); err != nil || v.Project == 0 {
 		return err
 	}
-	if err := errors.Join(i.setQuota(folder, v.Project, 0), i.join(ctx, c.tenant(), v.Folder, v.Project)); err != nil {
+	if err := i.setQuota(folder, v.Project, 0); err != nil {
+		return err
+	}
+	if _, err := i.join(ctx, c.tenant(), v.Folder, v.Project); err != nil {
 		return err
 	}
 	binary.BigEndian.PutUint32(id[:], v.Project)
