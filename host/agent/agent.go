@@ -50,7 +50,7 @@ type Agent struct {
 	reserved   resource.Resources   // what is dynamically reserved, even if it has failed
 	revocable  resource.Resources   // what it lends; never saved
 	total      resource.Resources   // what the machine has, with its dynamic reservations, and what it lends
-	used       resource.Resources   // what tasks hold, allocated to their roles; it may be more than total
+	used       resource.Resources   // what tasks hold, without roles; it may be more than total
 	free       resource.Resources   // what is left of total, without roles
 	released   []resource.Resources // what is still to be subtracted from used
 	stale      bool                 // used or free are out of date; see recount

@@ -207,7 +207,7 @@ func (b *operating) convert(o *operation, info *mesos.Offer_Operation, number ui
 	free, err := c.Apply(b.free)
 	known, err2 := c.Apply(b.known)
 	reserved, err3 := b.reserved.Minus(conversion.Kept(c.From)).Add(conversion.Kept(c.To))
-	if err != nil || err2 != nil || err3 != nil || !c.From.Shared().Intersect(b.a.used.Unallocate()).IsEmpty() {
+	if err != nil || err2 != nil || err3 != nil || !c.From.Shared().Intersect(b.a.used).IsEmpty() {
 		b.disagrees = true
 		return mesos.OperationState_OPERATION_DROPPED, fmt.Sprintf("The agent does not have %s free", c.From)
 	}

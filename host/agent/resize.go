@@ -60,11 +60,8 @@ func (a *Agent) holdTask(t *task) {
 
 // holdGroup counts the resources of a group's tasks as used. They must be free. Agent.used can be large, so it's updated only once.
 func (a *Agent) holdGroup(g *group) {
-	all, held := make([]resource.Resources, len(g.tasks)), false
-	for i, t := range g.tasks {
-		all[i] = t.facts.resources
-	}
-	a.hold(addUp(all), &held)
+	held := false
+	a.hold(resource.Sum(g.tasks, func(t **task) resource.Resources { return (*t).facts.resources }), &held)
 	for _, t := range g.tasks {
 		if t.held = held; held {
 			g.executor.count(t, resource.Resources.Add)

@@ -62,8 +62,9 @@ func TestEndOfAnExecutorAmongManyRoles(t *testing.T) { //nolint:paralleltest // 
 		runtime.ReadMemStats(&before)
 		r.exited(c, 0)
 		runtime.ReadMemStats(&after)
-		if n := r.a.State().Used.Len(); n != 2*roles {
-			t.Fatalf("%d resources are in use for %d roles", n, roles)
+		// Every launch goes through what is in use, so that must not grow with the roles either.
+		if used := r.a.State().Used; !used.Equal(parse(t, fmt.Sprintf("cpus:%.3f;mem:%d", float64(roles)/1000, roles))) {
+			t.Fatalf("%.100s is in use for %d roles", used, roles)
 		}
 		return int(after.TotalAlloc-before.TotalAlloc) / tasks
 	}

@@ -17,10 +17,11 @@ func (a *Agent) fits(r resource.Resources) bool {
 	return a.free.Covers(r.Unallocate())
 }
 
-// hold counts resources as used, whether the agent has them or not. It notes that in held.
+// hold counts resources as used, whether the agent has them or not. It notes that in held. It drops their role: a tenant can use each
+// of its reservations in a thousand roles, and every launch would have to go through all of those.
 func (a *Agent) hold(r resource.Resources, held *bool) {
 	a.subtractReleased()
-	if used, err := a.used.Add(r); err == nil {
+	if used, err := a.used.Add(r.Unallocate()); err == nil {
 		a.used, a.stale, *held = used, true, true
 	}
 }
@@ -33,7 +34,7 @@ func (a *Agent) release(r resource.Resources, held *bool) {
 	a.released, a.stale, *held = append(a.released, r), true, false
 }
 
-// recount brings used and free up to date. With many roles or ranges, that takes milliseconds, and one event can end thousands of tasks.
+// recount brings used and free up to date. With many reservations or ranges, that takes milliseconds, and one event can end thousands of tasks.
 // So it happens only before they are read, and when the state is published.
 func (a *Agent) recount() {
 	if a.stale {
@@ -41,30 +42,10 @@ func (a *Agent) recount() {
 	}
 }
 
+// subtractReleased ignores what isn't in used: recovered tasks may have had the same port.
 func (a *Agent) subtractReleased() {
-	all := a.released
-	if a.released = nil; len(all) == 0 {
-		return
-	}
-	if used, err := a.used.Sub(addUp(all)); err == nil {
-		a.used = used
-		return
-	}
-	for _, r := range all { // recovered tasks may have had the same port
-		if used, err := a.used.Sub(r); err == nil {
-			a.used = used
-		}
-	}
-}
-
-// addUp adds up resources that fit into the agent, so their sum can't overflow.
-func addUp(all []resource.Resources) (sum resource.Resources) {
-	for _, r := range all {
-		if more, err := sum.Add(r); err == nil {
-			sum = more
-		}
-	}
-	return sum
+	a.used = a.used.Minus(resource.Sum(a.released, (*resource.Resources).Unallocate))
+	a.released = nil
 }
 
 // countTotal finds out what the agent has, and what of it is free.
@@ -80,7 +61,7 @@ func (a *Agent) countTotal() {
 // countFree finds out what is free. If tasks use more of something than the agent has, nothing of it is.
 func (a *Agent) countFree() {
 	a.subtractReleased()
-	a.free, a.stale = a.total.Unallocate().Minus(a.used.NonShared().Unallocate()), false
+	a.free, a.stale = a.total.Unallocate().Minus(a.used.NonShared()), false
 }
 
 // resourcesChanged changes what the machine has. Tasks continue, even if they use more than the agent has now.

@@ -28,7 +28,7 @@ type State struct {
 	// TaskUser is the OS user that all tasks run as, whatever user they ask for. It's empty if tasks run as the user
 	// they ask for.
 	TaskUser string
-	// Total is what the agent has now. Used is what its tasks hold, allocated to their roles. It's more than Total if some
+	// Total is what the agent has now. Used is what its tasks hold, without their roles. It's more than Total if some
 	// of the resources have failed.
 	Total, Used resource.Resources
 	// Providers are the subscribed resource providers, by ID. ProviderBacklog is how many of their events wait.

@@ -37,7 +37,7 @@ func TestStateFollowsATask(t *testing.T) {
 	if len(before.Tasks) != 1 || before.State != ExecutorRunning || before.Pid != 42 || before.Tasks[0].State != mesos.TaskState_TASK_RUNNING {
 		t.Errorf("executor %+v", before)
 	}
-	if used := r.a.State().Used.String(); used != "cpus(allocated: *):0.1; mem(allocated: *):32" {
+	if used := r.a.State().Used.String(); used != "cpus:0.1; mem:32" {
 		t.Errorf("used %s", used)
 	}
 	r.ack("t1")

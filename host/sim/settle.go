@@ -149,7 +149,7 @@ func (m *machine) unsettled(l *leader) string {
 	if total := a.Total.Minus(resource.Sum(a.Uses, func(u *master.Use) resource.Resources { return u.Ending.Unallocate() })); !total.Equal(rest) {
 		return fmt.Sprintf("%s has %s for tasks that belong to frameworks, but %s counts %s", p.name, rest, l.name, total)
 	}
-	if !s.Used.Equal(held) {
+	if !s.Used.Equal(held.Unallocate()) {
 		return fmt.Sprintf("%s counts %s as used, but containers use %s", p.name, s.Used, held)
 	}
 	return ""
