@@ -21,16 +21,32 @@ func compareLabel(a, b Label) int {
 	return cmp.Or(compareBool(a.HasValue, b.HasValue), strings.Compare(a.Value, b.Value))
 }
 
+// fewLabels is how many labels a list can have and still be sorted quickly.
+const fewLabels = 16
+
 // compareLabels compares two lists of labels. The order within a list doesn't matter.
 func compareLabels(a, b []Label) int {
 	if len(a) != len(b) || slices.Equal(a, b) { // sorting takes long
 		return cmp.Compare(len(a), len(b))
 	}
-	const usual = 16 // copies of this length stay on the stack
-	a, b = append(make([]Label, 0, usual), a...), append(make([]Label, 0, usual), b...)
-	slices.SortFunc(a, compareLabel)
-	slices.SortFunc(b, compareLabel)
+	if !slices.IsSortedFunc(a, compareLabel) || !slices.IsSortedFunc(b, compareLabel) {
+		a, b = append(make([]Label, 0, fewLabels), a...), append(make([]Label, 0, fewLabels), b...) // short copies stay on the stack
+		slices.SortFunc(a, compareLabel)
+		slices.SortFunc(b, compareLabel)
+	}
 	return slices.CompareFunc(a, b, compareLabel)
+}
+
+// sortLongLabels returns reservations whose long lists of labels are sorted. Otherwise, every comparison would sort them.
+func sortLongLabels(stack []Reservation) []Reservation {
+	for i, r := range stack {
+		if len(r.Labels) > fewLabels && !slices.IsSortedFunc(r.Labels, compareLabel) {
+			stack = slices.Clone(stack)
+			stack[i].Labels = slices.Clone(r.Labels)
+			slices.SortFunc(stack[i].Labels, compareLabel)
+		}
+	}
+	return stack
 }
 
 func appendLabels(b []byte, labels []Label) []byte {
@@ -75,7 +91,7 @@ type Reservation struct {
 	Role         string
 	Principal    string // who made it; only valid if HasPrincipal is set
 	HasPrincipal bool
-	Labels       []Label
+	Labels       []Label // New sorts them if there are more than 16
 }
 
 func compareReservation(a, b Reservation) int {

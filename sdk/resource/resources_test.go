@@ -3,6 +3,7 @@ package resource
 import (
 	"errors"
 	"math"
+	"slices"
 	"testing"
 )
 
@@ -231,6 +232,30 @@ func TestContainsDoesNotAllocate(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(100, func() { _ = b.AllocatableTo("eng") }); n != 0 {
 		t.Errorf("AllocatableTo allocates %v times when it keeps everything, want 0", n)
+	}
+}
+
+// Resources are compared all the time, so that must not copy and sort long lists of labels.
+func TestManyLabelsAreSortedOnce(t *testing.T) { //nolint:paralleltest // it counts allocations
+	reserved := func(labels []Label) Resources {
+		return collected(t, Resource{Name: "cpus", Scalar: 1, Reservations: []Reservation{{Type: Dynamic, Role: "a", Labels: labels}}})
+	}
+	var labels []Label
+	for i := range 100 {
+		labels = append(labels, Label{Key: string(rune('A' + i))})
+	}
+	backward := slices.Clone(labels)
+	slices.Reverse(backward)
+	one, same, other := reserved(labels), reserved(backward), reserved(append([]Label{{Key: "zz"}}, labels[1:]...))
+	if n := testing.AllocsPerRun(1, func() {
+		if !one.Equal(same) || one.Equal(other) {
+			t.Error("the comparison is wrong")
+		}
+	}); n > 0 {
+		t.Errorf("comparing takes %v allocations", n)
+	}
+	if backward[0] != labels[99] {
+		t.Error("the caller's labels have changed")
 	}
 }
 
