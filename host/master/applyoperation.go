@@ -27,7 +27,7 @@ func (ev ApplyOperation) handle(m *Master) {
 		m.reply(ev.Reply, ReplyConflict, "The agent isn't connected")
 		return
 	}
-	m.weigh(a, conversion.OperationParts(ev.Operation))
+	m.weighOperation(a, ev.Operation)
 	c, err := ev.Check(a)
 	if err != nil {
 		m.reply(ev.Reply, ReplyInvalid, err.Error())

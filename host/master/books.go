@@ -50,11 +50,12 @@ func (a *Agent) convert(framework string, c conversion.Conversion) {
 	if framework != "" {
 		u := a.editUse(framework)
 		u.Offered = replace(u.Offered, c)
+		a.Free = sumOf(a.Free.Minus(plain.From.Shared()), plain.To.Shared())
 		a.tidy(framework) // CREATE_DISK may have taken all of it
 	} else {
 		a.Free = replace(a.Free, plain)
 	}
-	if a.overcommitted || !c.From.Shared().Equal(c.To.Shared()) {
+	if a.overcommitted {
 		a.updateFree()
 	}
 }

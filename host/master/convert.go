@@ -61,7 +61,7 @@ func (x *acceptance) checkConversion(op *mesos.Offer_Operation) (c conversion.Co
 	if err := x.m.checkOperationID(x.f, op); err != nil {
 		return c, err
 	}
-	x.m.weigh(x.agent, conversion.OperationParts(op))
+	x.m.weighOperation(x.agent, op)
 	if c, err = conversion.Of(op); err != nil {
 		return c, err
 	}
@@ -97,7 +97,7 @@ func (x *acceptance) convert(op *mesos.Offer_Operation, c conversion.Conversion)
 		if copies := x.left.Minus(shared).Minus(others); !copies.IsEmpty() {
 			x.giveBack(copies)
 		}
-		if overlap(shared.Unallocate(), addOrKeep(x.agent.Used().Shared(), x.agent.Offered().Shared()).Minus(shared)) {
+		if overlap(shared.Unallocate(), addOrKeep(x.agent.held(shared)).Minus(shared)) {
 			return mesosErrorf("The shared volume has been offered again in the meantime")
 		}
 	}
@@ -222,7 +222,7 @@ func (m *Master) checkRoomFor(a *Agent, principal string, c conversion.Conversio
 	}
 	// An agent can claim to have a port both with and without a reservation. The books can't count one twice.
 	named := c.To.Filter(func(r resource.Resource) bool { return r.Kind != resource.KindScalar }).Minus(c.From)
-	if !named.IsEmpty() && (overlap(named, rest) || overlap(named, a.Used()) || overlap(named, a.Offered())) {
+	if used, offered := a.held(named); !named.IsEmpty() && (overlap(named, rest) || overlap(named, used) || overlap(named, offered)) {
 		return mesosErrorf("Agent %s already has a part of %s", a.ID, named)
 	}
 	total, err := c.Apply(a.reported)

@@ -199,10 +199,24 @@ func (m *Master) weighParts(parts int) {
 	}
 }
 
+// largeUse is the size of resources in use that take long to go through, in bytes.
+const largeUse = 16 << 10
+
+// weighOperation is weigh for an operation, which may also go through all that is used or offered on its agent.
+func (m *Master) weighOperation(a *Agent, op *mesos.Offer_Operation) {
+	m.weigh(a, conversion.OperationParts(op))
+	size := 0
+	for i := range a.Uses {
+		if size += a.Uses[i].Used.Size() + a.Uses[i].Offered.Size(); size > largeUse {
+			m.budget.End()
+			return
+		}
+	}
+}
+
 // weighUse ends the step if what a framework uses on an agent has many roles or ranges. Each task that is added or removed copies all of it.
 func (m *Master) weighUse(a *Agent, framework string) {
-	const large = 16 << 10
-	if i, found := slices.BinarySearchFunc(a.Uses, framework, compareUse); found && a.Uses[i].Used.Size() > large {
+	if i, found := slices.BinarySearchFunc(a.Uses, framework, compareUse); found && a.Uses[i].Used.Size() > largeUse {
 		m.budget.End()
 	}
 }

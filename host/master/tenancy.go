@@ -218,5 +218,31 @@ func (x *acceptance) checkRolesInUse(parts []resource.Resources) error {
 	if size > maxTotal {
 		return mesosErrorf("The framework's tasks on this agent have too many different roles and resources: use fewer roles, or other agents")
 	}
+	return x.checkReservedInUse(parts)
+}
+
+// checkReservedInUse returns an error if a launch would make the principal's tasks on the agent use too many reservations and volumes. Each
+// framework and role repeats them, and the master goes through all of that whenever the agent's resources change.
+func (x *acceptance) checkReservedInUse(parts []resource.Resources) error {
+	sizeOf := func(r resource.Resources) int { return r.Reserved().SharedOnce().Size() }
+	size := 0
+	for _, r := range parts {
+		size += sizeOf(r)
+	}
+	if size == 0 || x.f.Principal == "" {
+		return nil
+	}
+	for i := range x.agent.Uses {
+		if u := &x.agent.Uses[i]; u.principal == x.f.Principal {
+			size += sizeOf(u.Used)
+		}
+	}
+	if size > largeUse {
+		x.m.budget.End()
+	}
+	if size > maxTotal {
+		return mesosErrorf("The tasks of principal '%s' on this agent use too many reservations and volumes: use fewer roles and frameworks, or other agents",
+			x.f.Principal)
+	}
 	return nil
 }

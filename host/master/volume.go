@@ -12,6 +12,27 @@ import (
 // overlap reports whether some of r, which isn't allocated, is among others, which may be.
 func overlap(r, others resource.Resources) bool { return !r.Intersect(others.Unallocate()).IsEmpty() }
 
+// held returns what tasks and offers have of the resources with the same names and volume IDs as some in r. Adding up all the
+// rest could take very long, because each role and each offer repeats it.
+func (a *Agent) held(r resource.Resources) (used, offered resource.Resources) {
+	if r.IsEmpty() {
+		return r, r
+	}
+	key := func(x resource.Resource) [2]string {
+		if x.IsPersistentVolume() {
+			return [2]string{x.Name, x.Disk.Persistence.ID}
+		}
+		return [2]string{x.Name}
+	}
+	wanted := map[[2]string]bool{}
+	for x := range r.All() {
+		wanted[key(x)] = true
+	}
+	like := func(x resource.Resource) bool { return wanted[key(x)] }
+	return resource.Sum(a.Uses, func(u *Use) resource.Resources { return u.Used.Filter(like) }),
+		resource.Sum(a.Uses, func(u *Use) resource.Resources { return u.Offered.Filter(like) })
+}
+
 // checkCreator checks that nobody creates a volume in somebody else's name. The principal is empty if it isn't known.
 func checkCreator(principal string, volumes resource.Resources) error {
 	for r := range volumes.All() {
@@ -35,7 +56,8 @@ func (a *Agent) checkVolumes(c conversion.Conversion) error {
 		return mesosErrorf("Persistent volumes not found")
 	case !slices.Equal(creators(old), creators(a.reported.Intersect(old))): // policies have decided about those in the call
 		return mesosErrorf("Persistent volumes not found")
-	case !a.Total.Contains(old) || overlap(old, a.Used()):
+	}
+	if used, _ := a.held(old); !a.Total.Contains(old) || overlap(old, used) {
 		return mesosErrorf("Persistent volumes in use")
 	}
 	return conversion.CheckUnique(a.reported.Minus(old), made)

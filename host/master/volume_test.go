@@ -1,6 +1,9 @@
 package master
 
 import (
+	"encoding/json"
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -8,6 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
@@ -56,5 +61,95 @@ func TestOperationTakesWholeOffer(t *testing.T) {
 	a.convert("f", conversion.Conversion{From: disk.Allocate("eng/web")})
 	if len(a.Uses) > 0 {
 		t.Errorf("the agent still has %v", a.Uses)
+	}
+}
+
+// sharedVolume returns a shared volume of 1 MB in the role eng.
+func sharedVolume(t *testing.T, id string) resource.Resources {
+	t.Helper()
+	v := slices.Collect(reservedFor("disk:1", "", "eng").All())[0]
+	v.Shared, v.Disk = true, &resource.Disk{Persistence: &resource.Persistence{ID: id}, Volume: &resource.Volume{ContainerPath: id}}
+	all, err := resource.New(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// Any number of tasks and offers can have a shared volume. An operation on another one must not add all of those up.
+func TestOperationAmongManySharedVolumes(t *testing.T) { //nolint:paralleltest // it counts allocations
+	space, old, added := reservedFor("disk:1", "", "eng"), sharedVolume(t, "old"), sharedVolume(t, "new")
+	allocations := func(frameworks int) float64 {
+		total := sumOf(space, old)
+		a := &Agent{Total: total, Free: total, reported: total, AgentDescription: &AgentDescription{
+			Capabilities: []mesos.AgentInfo_Capability_Type{mesos.AgentInfo_Capability_RESIZE_VOLUME},
+		}}
+		for i := range frameworks {
+			a.adopt(fmt.Sprint(i), old.Allocate(fmt.Sprint("eng/", i)))
+		}
+		if a.checkVolumes(conversion.Conversion{From: old, To: space}) == nil {
+			t.Error("a volume that is in use can be destroyed")
+		}
+		a.offer("f", space.Allocate("eng"))
+		convert := func(from, to, free resource.Resources) {
+			err := a.checkVolumes(conversion.Conversion{From: from, To: to})
+			if a.convert("f", conversion.Conversion{From: from.Allocate("eng"), To: to.Allocate("eng")}); err != nil || !a.Free.Equal(free) {
+				t.Fatalf("after %s became %s, %s is free: %v", from, to, a.Free, err)
+			}
+		}
+		return testing.AllocsPerRun(1, func() {
+			convert(space, added, sumOf(old, added))
+			convert(added, space, old)
+		})
+	}
+	if few, many := allocations(1), allocations(200); many > 2*few {
+		t.Errorf("the operations took %v allocations among 200 frameworks, and %v with one", many, few)
+	}
+}
+
+// Each framework and role repeats the reservations that it uses. A principal can't make that grow without a limit, and once it's large, each
+// operation on the agent gets its own step.
+func TestReservationInManyFrameworks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	const size = 50 << 10
+	reserved := func(cpus string) (resource.Resources, string) {
+		all, _ := reservedFor(cpus, "").PushReservation(resource.Reservation{
+			Type: resource.Dynamic, Role: "eng", Labels: []resource.Label{{Key: strings.Repeat("x", size)}},
+		})
+		text, _ := json.Marshal(all)
+		return all, string(text)
+	}
+	_, total := reserved("cpus:100")
+	r.changes(conn, total)
+	one, offered := reserved("cpus:1")
+	launches := func(principal string) bool {
+		stream, id := r.subscribe(tenant(principal))
+		task := command("t", agent, "cpus:1")
+		task.Resources = wire.ToMesos(one, refined)
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "eng/web", agent, offered)}, task))
+		return r.m.State().Task(id, "t") != nil
+	}
+	for i := range maxTotal/size + 1 {
+		if got, want := launches("mallory"), i < maxTotal/size; got != want {
+			t.Fatalf("framework %d: launched is %t", i, got)
+		}
+	}
+	if !launches("shop") {
+		t.Error("another principal can't launch")
+	}
+
+	const calls = 20
+	stream, id := r.subscribe(tenant("mallory"))
+	ops := slices.Repeat([]*mesos.Offer_Operation{unreserving("", reservedFor("cpus:1", "", "eng"))}, calls)
+	accept := acceptingOps([]string{r.mustOffer(id, "eng/web", agent, offered)}, ops...)
+	r.m.Step(r.now, Call{Framework: id, Stream: stream, Call: accept})
+	steps := 1
+	for ; r.m.Unfinished(); steps++ {
+		r.m.Step(r.now, TimerFired{ID: TimerID{Kind: TimerWork}})
+	}
+	if steps < calls {
+		t.Errorf("%d operations took %d steps", calls, steps)
 	}
 }
