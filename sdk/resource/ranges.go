@@ -104,15 +104,20 @@ func (r Ranges) Overlaps(o Ranges) bool {
 // union returns the integers that are in r or o.
 func (r Ranges) union(o Ranges) Ranges {
 	all := make([]Range, 0, len(r)+len(o))
-	all = append(append(all, r...), o...)
-	slices.SortFunc(all, func(a, b Range) int { return cmp.Compare(a.Begin, b.Begin) })
+	for _, x := range o { // both are sorted, and sorting thousands of ranges again would take a millisecond
+		n := 0
+		for n < len(r) && r[n].Begin < x.Begin {
+			n++
+		}
+		all, r = append(append(all, r[:n]...), x), r[n:]
+	}
+	all = append(all, r...)
 	return trimmed(coalesce(all), len(all)/2) // a little spare capacity isn't worth a copy
 }
 
 // minus returns the integers of r that aren't in o.
 func (r Ranges) minus(o Ranges) Ranges {
-	var out Ranges
-	j := 0
+	out, j := make(Ranges, 0, len(r)+len(o)), 0 // each range of o can split one of r
 	for _, x := range r {
 		begin, rest := x.Begin, true
 		for j < len(o) && o[j].End < begin {
@@ -132,7 +137,10 @@ func (r Ranges) minus(o Ranges) Ranges {
 			out = append(out, Range{begin, x.End})
 		}
 	}
-	return out
+	if len(out) == 0 {
+		return nil
+	}
+	return trimmed(out, cap(out)/2)
 }
 
 // String returns text like [1-5,8-8].

@@ -235,6 +235,22 @@ func TestContainsDoesNotAllocate(t *testing.T) {
 	}
 }
 
+// The end of each task takes its ports out of all that are in use, which can be thousands of ranges.
+func TestManyRangesAreCopiedOnce(t *testing.T) { //nolint:paralleltest // it counts allocations
+	var all Ranges
+	for i := range uint64(10_000) {
+		all = append(all, Range{2 * i, 2 * i})
+	}
+	some := Ranges{all[7], all[5000]}
+	if n := testing.AllocsPerRun(1, func() {
+		if !slices.Equal(all.minus(some).union(some), all) {
+			t.Error("the result is wrong")
+		}
+	}); n > 2 {
+		t.Errorf("subtracting and adding take %v allocations", n)
+	}
+}
+
 // Resources are compared all the time, so that must not copy and sort long lists of labels.
 func TestManyLabelsAreSortedOnce(t *testing.T) { //nolint:paralleltest // it counts allocations
 	reserved := func(labels []Label) Resources {
