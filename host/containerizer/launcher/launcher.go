@@ -53,6 +53,7 @@ type Launcher struct {
 	looking   turns
 	searching turns
 	visiting  turns
+	tailing   turns
 	placing   turn.Lines // by container; see inSandbox
 	group     sync.WaitGroup
 	ctx       context.Context //nolint:containedctx // the life of the launcher, ended by Close

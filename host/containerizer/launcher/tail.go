@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	goruntime "runtime"
 	"sync"
 	"time"
 
@@ -19,12 +20,16 @@ const (
 	lastLook  = 50 * time.Millisecond
 )
 
+// tailTurn is how long a principal's other tails wait for the one that reads. A read that takes longer is waiting for a file system.
+const tailTurn = time.Second
+
 // tail follows a file in the sandbox, also across rotations.
 type tail struct {
-	c    *container
-	path string
-	ctx  context.Context //nolint:containedctx // ended by Close
-	stop context.CancelFunc
+	c     *container
+	path  string
+	turns *turns
+	ctx   context.Context //nolint:containedctx // ended by Close
+	stop  context.CancelFunc
 
 	mu   sync.Mutex
 	file *os.File // nil as long as there has been none
@@ -35,7 +40,7 @@ func (l *Launcher) openTail(c *container, name string, replay bool) (*tail, erro
 	if sandbox == "" {
 		return nil, errOlder
 	}
-	t := &tail{c: c, path: filepath.Join(sandbox, name)}
+	t := &tail{c: c, path: filepath.Join(sandbox, name), turns: &l.tailing}
 	var err error
 	if t.file, err = logship.Open(t.path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("open the container's output: %w", err)
@@ -56,7 +61,7 @@ func (t *tail) Read(b []byte) (int, error) {
 	defer t.mu.Unlock()
 	for pause := firstLook; t.ctx.Err() == nil; pause = min(pause+pause/2, lastLook) {
 		over, typed := t.c.reached(ended), t.c.nextInput()
-		if n, err := t.read(b); over || !errors.Is(err, io.EOF) {
+		if n, err := t.readInTurn(b); over || !errors.Is(err, io.EOF) {
 			return n, err
 		}
 		select {
@@ -68,6 +73,18 @@ func (t *tail) Read(b []byte) (int, error) {
 		}
 	}
 	return 0, os.ErrClosed
+}
+
+// readInTurn lets a principal's tails read one at a time, after the agent's other work. A task can make each read open a hundred
+// rotated files, and its principal can have hundreds of tails.
+func (t *tail) readInTurn(b []byte) (int, error) {
+	done, err := t.turns.takeBriefly(t.ctx, t.c, 1, tailTurn)
+	if err != nil {
+		return 0, os.ErrClosed
+	}
+	defer done()
+	goruntime.Gosched()
+	return t.read(b)
 }
 
 // read returns io.EOF if there is nothing new.
