@@ -177,10 +177,19 @@ func (r Resources) Sub(o Resources) (Resources, error) {
 	if j < len(o.items) {
 		return Resources{}, fmt.Errorf("%s does not contain %s: %w", r, o, ErrNotContained)
 	}
-	if len(out) == 0 {
-		return Resources{}, nil
+	return remainder(out), nil
+}
+
+// remainder returns a collection of what a subtraction has left. If that's little, it doesn't keep the memory for all that was there before.
+func remainder(items []item) Resources {
+	const spare = 8
+	switch {
+	case len(items) == 0:
+		return Resources{}
+	case cap(items) > 2*len(items)+spare:
+		return Resources{items: slices.Clone(items)}
 	}
-	return Resources{items: out}, nil
+	return Resources{items: items}
 }
 
 // Minus returns r without o, ignoring anything in o that r doesn't have.
@@ -207,7 +216,7 @@ func (r Resources) Minus(o Resources) Resources {
 		}
 		out = append(out, rest)
 	}
-	return Resources{items: out}
+	return remainder(out)
 }
 
 // Contains reports whether r holds all of o. It doesn't allocate.

@@ -119,6 +119,8 @@ func (a *agent) release(c *client, r resource.Resources) error {
 	}
 	// Minus instead of Sub: ports that two frameworks were given by mistake appear only once in the sum.
 	a.used, a.fresh = a.used.Minus(r), false
+	// Offers can be large, and one tiny task would keep them in memory.
+	a.uses[i].offers = slices.DeleteFunc(a.uses[i].offers, func(o resource.Resources) bool { return !rest.Contains(o) })
 	if a.uses[i].resources = rest; rest.IsEmpty() {
 		a.uses = slices.Delete(a.uses, i, i+1)
 		c.uses--

@@ -25,6 +25,8 @@ const (
 	fitBytes = 2 << 10
 	// cutEffort is the extra work to reduce the resources to a quota.
 	cutEffort = 4 * fitEffort
+	// sharedEffort is the work to count a shared volume of an offer in one node of the tree, and to take it out again.
+	sharedEffort = 2 * fitEffort
 	// skipEffort is the work to skip a client. The first freeSkips of a principal on an agent don't count.
 	skipEffort = 10
 	freeSkips  = 256
@@ -49,6 +51,11 @@ func (v *verdict) extraEffort(c *client, ag *agent) (work int) {
 	}
 	if v.readRanges {
 		work += c.effort * (ag.availableBytes() / fitBytes)
+	}
+	if shared := v.resources.Shared().Len(); shared > 0 {
+		for n := c.node; n.parent != nil; n = n.parent {
+			work += shared * sharedEffort
+		}
 	}
 	return work
 }

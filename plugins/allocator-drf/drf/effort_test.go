@@ -205,3 +205,20 @@ func TestFrameworksShareTheWorkForTheirQuota(t *testing.T) {
 		t.Errorf("got %d steps, want %d", spent, want)
 	}
 }
+
+// Each shared volume of an offer is counted at each level of its role.
+func TestOffersWithManySharedVolumesTakeEffort(t *testing.T) {
+	t.Parallel()
+	const agents = 40
+	w, volumes := newWorld(t), sharedVolumes(t, 250)
+	for i := range agents {
+		w.agent(fmt.Sprint(i), "cpus:1", func(a *allocator.Agent) { a.Total = sum(t, a.Total, volumes) })
+	}
+	f := scheduler("f", "eng"+strings.Repeat("/a", 15))
+	f.Principal, f.Capabilities.SharedResources = "mallory", true
+	w.update(allocator.FrameworkAdded{Framework: f})
+	first := len(w.allocate())
+	if later := len(w.tick()); first == agents || first+later != agents {
+		t.Errorf("got %d offers at once and %d in the next interval, want %d in two parts", first, later, agents)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // The master limits what a principal has at present. So nothing that it once had may stay in memory.
@@ -44,6 +45,47 @@ func TestMemoryIsReleased(t *testing.T) { //nolint:paralleltest // it measures t
 		}
 		runtime.KeepAlive(w)
 	}
+}
+
+// An offer repeats all shared volumes. Once it has been returned, they must not stay in memory for each role that had it.
+func TestReturnedVolumesAreReleased(t *testing.T) { //nolint:paralleltest // it measures the heap
+	volumes, one := sharedVolumes(t, 250), sharedVolumes(t, 1)
+	for name, task := range map[string]resource.Resources{"no task": {}, "a task": parse(t, "cpus:1"), "a task with a volume": one} {
+		w := newWorld(t)
+		w.agent("x", "cpus:100", func(a *allocator.Agent) { a.Total = sum(t, a.Total, volumes) })
+		const roles = 40
+		before := heapSize()
+		for i := range roles {
+			f := scheduler(fmt.Sprint(i), fmt.Sprintf("eng/%d/a/b", i))
+			f.Capabilities.SharedResources = true
+			w.update(allocator.FrameworkAdded{Framework: f})
+			p := w.one()
+			w.recover(p, p.Resources.Minus(task), nil)
+			f.Active = false
+			w.update(allocator.FrameworkChanged{Framework: f})
+		}
+		if each := (heapSize() - before) / roles; each > 10<<10 {
+			t.Errorf("%s: %d bytes are left for each role", name, each)
+		}
+		runtime.KeepAlive(w)
+	}
+}
+
+// sharedVolumes returns n shared volumes of the role eng.
+func sharedVolumes(t *testing.T, n int) resource.Resources {
+	t.Helper()
+	var all []resource.Resource
+	for i := range n {
+		all = append(all, resource.Resource{
+			Name: "disk", Scalar: 1, Shared: true, Reservations: []resource.Reservation{{Type: resource.Dynamic, Role: "eng"}},
+			Disk: &resource.Disk{Persistence: &resource.Persistence{ID: fmt.Sprint(i)}, Volume: &resource.Volume{ContainerPath: "v"}},
+		})
+	}
+	volumes, err := resource.New(all...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return volumes
 }
 
 func heapSize() int {

@@ -22,7 +22,7 @@ const (
 // remember notes an offer that the client has been granted.
 func (a *agent) remember(c *client, offer resource.Resources) {
 	u := &a.uses[a.useOf(c)]
-	u.offers = append(u.offers[max(0, len(u.offers)+1-maxRemembered):], offer)
+	u.offers = append(slices.Delete(u.offers, 0, max(0, len(u.offers)+1-maxRemembered)), offer)
 }
 
 // untouched reports whether what a client returns is a whole offer, and forgets that offer.

@@ -40,6 +40,7 @@ type node struct {
 	quota  *quota         // the nearest one that applies
 	alloc  vector         // what's allocated here and below
 	shared map[string]int // number of uses of each shared volume (see sharedUse.key), or nil
+	peak   int            // the most entries that shared has had since it was made
 	count  uint64         // number of allocations so far; breaks ties between equal shares
 	share  float64
 	lot    float64 // replaces the share in a random order
@@ -135,6 +136,10 @@ func (t *tree) charge(leaf *node, delta vector, shared []sharedUse, sign int64) 
 		n.alloc.addAll(delta, sign)
 		for _, s := range shared {
 			n.use(s, sign)
+		}
+		// A map never shrinks, and an offer with hundreds of volumes can go around thousands of roles.
+		if n.peak = max(n.peak, len(n.shared)); isSparse(len(n.shared), n.peak) {
+			n.shared, n.peak = maps.Collect(maps.All(n.shared)), len(n.shared)
 		}
 		if sign > 0 {
 			n.count++
