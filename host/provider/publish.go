@@ -77,7 +77,7 @@ func (s *Subscription) announceNext() {
 	}
 	p := s.next
 	s.current, s.next = p, nil
-	s.announce(p, conversion.OfProvider(s.m.Agent.State().Used, s.id()))
+	s.announce(p, conversion.OfProvider(s.m.Agent.State().Used, s.id()).SharedOnce()) // tasks can have many thousands of copies
 	go func() {
 		select {
 		case <-p.done:

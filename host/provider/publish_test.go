@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,11 +15,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// idle is an agent without tasks.
-type idle struct{}
+// idle is an agent whose tasks never change.
+type idle struct{ used resource.Resources }
 
-func (idle) State() *agent.State { return &agent.State{} }
-func (idle) Post(agent.Event)    {}
+func (a idle) State() *agent.State { return &agent.State{Used: a.used} }
+func (idle) Post(agent.Event)      {}
 
 // outside is another program's subscription.
 type outside struct {
@@ -108,6 +109,26 @@ func TestUnansweredPublicationDelaysOthersOnlyForAWhile(t *testing.T) {
 		sent, waiting := p.launch(t.Context()), p.launch(t.Context())
 		if p.Close(); !errors.Is(<-sent, errAway) || !errors.Is(<-waiting, errAway) {
 			t.Error("launches don't fail when the provider leaves")
+		}
+	})
+}
+
+func TestPublicationListsASharedVolumeOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newOutside(t)
+		used, err := resource.New(slices.Repeat([]resource.Resource{{
+			Name: "disk", Scalar: 1, Provider: p.id(), Shared: true, Reservations: []resource.Reservation{{Type: resource.Dynamic, Role: "eng"}},
+			Disk: &resource.Disk{Persistence: &resource.Persistence{ID: "v"}, Volume: &resource.Volume{ContainerPath: "v"}},
+		}}, 1000)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.m.Agent = idle{used}
+		p.launch(t.Context())
+		e := p.only()
+		if p.confirm(e); len(e.GetPublishResources().GetResources()) != 1 {
+			t.Errorf("the event has %d resources, want 1", len(e.GetPublishResources().GetResources()))
 		}
 	})
 }
