@@ -90,6 +90,8 @@ type Use struct {
 	principal string // of the framework
 }
 
+func (u *Use) size() int { return u.Used.Size() + u.Offered.Size() }
+
 // Info decodes the AgentInfo.
 func (a *AgentDescription) Info() *mesos.AgentInfo {
 	info := &mesos.AgentInfo{}

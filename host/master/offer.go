@@ -39,15 +39,18 @@ const (
 	// The limit is max_principal_memory divided by extraOffersShare, or extraOffersPerAgent for each agent if that is more.
 	extraOffersShare    = 4
 	extraOffersPerAgent = 8 << 10
+	// extraOffersOnAgent is how much of that can be on the same agent. Many steps and readers go through all that is offered there.
+	extraOffersOnAgent = 2 << 20
 )
 
 func (t *tables) initOffers(m *Master) {
 	t.offers = newTable(m, func(o *Offer) string { return o.ID })
 	t.offersOn = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Agent} })
 	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Framework} })
-	t.offersHeld, t.extraOfferBytes = map[occupant]int{}, map[string]int{}
+	t.offersHeld, t.extraOfferBytesOn, t.extraOfferBytes = map[occupant]int{}, map[occupant]int{}, map[string]int{}
 	t.offers.count = func(o *Offer, n int) {
 		addTo(t.offersHeld, o.holder(), n)
+		addTo(t.extraOfferBytesOn, o.holder(), n*o.extra)
 		addTo(t.extraOfferBytes, o.principal, n*o.extra)
 	}
 }
@@ -61,5 +64,6 @@ func (m *Master) sizeOffer(o *Offer) {
 		return
 	}
 	o.extra = offerOverhead + decodedSize(o.Resources)
-	o.tooMany = m.extraOfferBytes[o.principal]+o.extra > max(m.cfg.MaxPrincipalBytes/extraOffersShare, extraOffersPerAgent*m.agents.len())
+	o.tooMany = m.extraOfferBytesOn[o.holder()]+o.extra > extraOffersOnAgent ||
+		m.extraOfferBytes[o.principal]+o.extra > max(m.cfg.MaxPrincipalBytes/extraOffersShare, extraOffersPerAgent*m.agents.len())
 }

@@ -1,8 +1,14 @@
 package master
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 	"time"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 func TestOffersDoNotPileUp(t *testing.T) {
@@ -44,7 +50,71 @@ func TestFirstOfferOfAnAgentIsFree(t *testing.T) {
 		t.Errorf("the first offer counts as %d bytes", n)
 	}
 	r.call(id, stream, accepting([]string{first, r.mustOffer(id, "*", agent, "mem:1")}))
-	if len(r.m.extraOfferBytes)+len(r.m.offersHeld) != 0 {
+	if len(r.m.extraOfferBytes)+len(r.m.extraOfferBytesOn)+len(r.m.offersHeld) != 0 {
 		t.Errorf("without offers, the master still counts %v and %v", r.m.extraOfferBytes, r.m.offersHeld)
 	}
+}
+
+// Each offer repeats the shared volumes, and the master often goes through all that is offered on an agent.
+func TestLargeOffersDoNotPileUpOnOneAgent(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.OfferTimeout = 0 })
+	conn, agent := r.agent("h1")
+	_, id := r.subscribe(tenant("mallory"))
+	r.changes(conn, bulky("cpus:100"))
+	most := 0
+	for range 50 {
+		r.mustOffer(id, "eng/web", agent, bulky("cpus:1"))
+		r.advance(time.Millisecond)
+		most = max(most, r.m.offers.len())
+	}
+	if want := 1 + extraOffersOnAgent/(3*bulkySize); most != want {
+		t.Errorf("the principal held up to %d offers of the agent, want %d", most, want)
+	}
+}
+
+// Taking back an offer copies the framework's other offers of the agent. If the agent is overcommitted, it goes through everybody's.
+func TestOffersAmongLargeOnesAreTakenBackOneByOne(t *testing.T) {
+	t.Parallel()
+	const offers = 10
+	for _, how := range []string{"decline", "decline on an overcommitted agent", "keep on an overcommitted agent"} {
+		r := newRig(t)
+		conn, agent := r.agent("h1")
+		stream, id := r.subscribe(tenant("mallory"))
+		total, holder := "["+strings.Trim(bulky("cpus:1"), "[]")+`,{"name":"mem","type":"SCALAR","scalar":{"value":100}}]`, id
+		if how != "decline" {
+			r.call(id, stream, accepting([]string{r.mustOffer(id, "eng/web", agent, "cpus:1")}, command("t", agent, "cpus:1")))
+			_, holder = r.subscribe(tenant("mallory"))
+		}
+		r.changes(conn, total)
+		r.mustOffer(holder, "eng/web", agent, bulky("cpus:1"))
+		decline := &scheduler.Call_Decline{}
+		for range offers {
+			decline.OfferIds = append(decline.OfferIds, &mesos.OfferID{Value: new(r.mustOffer(id, "eng/web", agent, "mem:1"))})
+		}
+		r.paced = true
+		if strings.HasPrefix(how, "keep") {
+			r.changes(conn, total)
+		} else {
+			r.call(id, stream, &scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: decline})
+		}
+		steps := 1
+		for r.more() {
+			steps++
+		}
+		if steps < offers {
+			t.Errorf("%s: %d offers took %d steps", how, offers, steps)
+		}
+	}
+}
+
+const bulkySize = 50 << 10
+
+// bulky returns resources with a reservation of about bulkySize bytes, in JSON.
+func bulky(amounts string) string {
+	all, _ := reservedFor(amounts, "").PushReservation(resource.Reservation{
+		Type: resource.Dynamic, Role: "eng", Labels: []resource.Label{{Key: strings.Repeat("x", bulkySize)}},
+	})
+	text, _ := json.Marshal(all)
+	return string(text)
 }

@@ -200,7 +200,9 @@ func (m *Master) returnHeld(framework string, ids []*mesos.OfferID, filter *allo
 func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 	m.dropOffer(o)
 	if !o.Resources.IsEmpty() {
-		m.editAgent(o.Agent).unoffer(o.Framework, o.Resources)
+		a := m.editAgent(o.Agent)
+		m.weighUse(a, o.Framework)
+		a.unoffer(o.Framework, o.Resources)
 		m.updateAllocator(allocator.Recovered{
 			Framework: o.Framework, Agent: o.Agent, Resources: o.Resources, Filter: filter, Offered: m.offeredFor(o.since),
 		})

@@ -205,18 +205,26 @@ const largeUse = 16 << 10
 // weighOperation is weigh for an operation, which may also go through all that is used or offered on its agent.
 func (m *Master) weighOperation(a *Agent, op *mesos.Offer_Operation) {
 	m.weigh(a, conversion.OperationParts(op))
+	m.weighUses(a)
+}
+
+// weighUses ends the step if it takes long to go through all that is used or offered on an agent.
+func (m *Master) weighUses(a *Agent) {
 	size := 0
 	for i := range a.Uses {
-		if size += a.Uses[i].Used.Size() + a.Uses[i].Offered.Size(); size > largeUse {
+		if size += a.Uses[i].size(); size > largeUse {
 			m.budget.End()
 			return
 		}
 	}
 }
 
-// weighUse ends the step if what a framework uses on an agent has many roles or ranges. Each task that is added or removed copies all of it.
+// weighUse ends the step if what a framework uses and is offered on an agent has many roles, volumes or ranges. Each task or offer that is
+// added or removed copies all of it. On an overcommitted agent, each removal goes through the other frameworks' resources, too.
 func (m *Master) weighUse(a *Agent, framework string) {
-	if i, found := slices.BinarySearchFunc(a.Uses, framework, compareUse); found && a.Uses[i].Used.Size() > largeUse {
+	if a.overcommitted {
+		m.weighUses(a)
+	} else if i, found := slices.BinarySearchFunc(a.Uses, framework, compareUse); found && a.Uses[i].size() > largeUse {
 		m.budget.End()
 	}
 }

@@ -65,8 +65,9 @@ type tables struct {
 	offersOn *index[Offer] // by agent
 	offersOf *index[Offer] // by framework
 
-	offersHeld      map[occupant]int // the number of offers, by Offer.holder
-	extraOfferBytes map[string]int   // the sum of Offer.extra, by principal
+	offersHeld        map[occupant]int // the number of offers, by Offer.holder
+	extraOfferBytes   map[string]int   // the sum of Offer.extra, by principal
+	extraOfferBytesOn map[occupant]int // the same, by Offer.holder
 }
 
 func (t *tables) init(m *Master) {

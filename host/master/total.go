@@ -78,7 +78,11 @@ func (m *Master) resourcesChanged(a *Agent, ev AgentMessage) {
 	m.excludeOrphans(a)
 	m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
 	m.offersOn.each(a.ID, func(o *Offer) {
-		if a := m.agents.get(o.Agent); estimated && !o.Resources.Revocable().IsEmpty() || a.overcommitted && !a.hasRoomFor(o) {
+		a := m.agents.get(o.Agent)
+		if a.overcommitted {
+			m.weighUses(a)
+		}
+		if estimated && !o.Resources.Revocable().IsEmpty() || a.overcommitted && !a.hasRoomFor(o) {
 			m.returnOffer(o, true, nil)
 		}
 	})

@@ -1,7 +1,6 @@
 package master
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -113,17 +112,9 @@ func TestReservationInManyFrameworks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	conn, agent := r.agent("h1")
-	const size = 50 << 10
-	reserved := func(cpus string) (resource.Resources, string) {
-		all, _ := reservedFor(cpus, "").PushReservation(resource.Reservation{
-			Type: resource.Dynamic, Role: "eng", Labels: []resource.Label{{Key: strings.Repeat("x", size)}},
-		})
-		text, _ := json.Marshal(all)
-		return all, string(text)
-	}
-	_, total := reserved("cpus:100")
-	r.changes(conn, total)
-	one, offered := reserved("cpus:1")
+	r.changes(conn, bulky("cpus:100"))
+	offered := bulky("cpus:1")
+	one, _ := resource.Parse(offered, "*")
 	launches := func(principal string) bool {
 		stream, id := r.subscribe(tenant(principal))
 		task := command("t", agent, "cpus:1")
@@ -131,8 +122,8 @@ func TestReservationInManyFrameworks(t *testing.T) {
 		r.call(id, stream, accepting([]string{r.mustOffer(id, "eng/web", agent, offered)}, task))
 		return r.m.State().Task(id, "t") != nil
 	}
-	for i := range maxTotal/size + 1 {
-		if got, want := launches("mallory"), i < maxTotal/size; got != want {
+	for i := range maxTotal/bulkySize + 1 {
+		if got, want := launches("mallory"), i < maxTotal/bulkySize; got != want {
 			t.Fatalf("framework %d: launched is %t", i, got)
 		}
 	}
