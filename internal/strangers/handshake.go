@@ -7,10 +7,10 @@ import (
 )
 
 // Handshakes returns the budget for a port where each connection begins with mutual TLS. A megabyte is enough for about 30 handshakes in
-// progress. A list of short items, such as protocols or host names, uses about ten times its length in memory once it's parsed. TLS also
-// reserves room for a whole record as soon as it has the first five bytes. A server that asks for certificates also needs FewURIs.
+// progress. A list of short items, such as protocols or host names, uses about ten times its length in memory once it's parsed.
+// A server that asks for certificates also needs FewURIs.
 func Handshakes(total int) Budget {
-	return Budget{Each: 8 << 10, PerByte: 2, Total: total, Begun: 6 << 10, Parsed: 10, Reserved: 22 << 10, Longest: 40 << 10, Paced: true}
+	return Budget{Each: 8 << 10, PerByte: 2, Total: total, Begun: 6 << 10, Parsed: 10, Reserved: 22 << 10, TLS: true, Longest: 40 << 10, Paced: true}
 }
 
 // FastCurves is for tls.Config.CurvePreferences, on ports that only our own programs use. Otherwise, a stranger could choose P-384 or P-521,

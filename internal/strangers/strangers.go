@@ -26,6 +26,8 @@ type Budget struct {
 	// Once a connection has sent something, it costs an extra Begun, plus an extra Parsed for each byte, but at least Reserved in all. These
 	// extras don't count against the host, which may just have long certificates.
 	Begun, Parsed, Reserved int
+	// TLS adds the rest of an unfinished record to these extras. TLS reserves room for a whole record as soon as it has the first five bytes.
+	TLS bool
 	// Longest limits how many bytes a client can send before it's trusted. 0 means no limit.
 	Longest int
 	// New connections wait while there are Crowd others that are recent or making progress; 0 means they never wait. Otherwise, slow clients
@@ -155,6 +157,8 @@ type conn struct {
 	read  int // bytes
 	extra int // what it takes besides used; see Budget.Begun
 	held  int // see Hold
+	// records is used only with Budget.TLS.
+	records turn.Records
 	// lingers is set if Close has left the socket open.
 	lingers bool
 	// Both are called when the connection is closed, unless they are nil; see ConnContext and awaitTurn.
@@ -193,7 +197,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	l.mu.Lock()
 	counts := c.place != nil
 	if counts {
-		c.count(n)
+		c.count(b[:n])
 	}
 	tooLong := l.budget.Longest > 0 && c.read > l.budget.Longest
 	l.mu.Unlock()
@@ -226,14 +230,16 @@ func (c *conn) CloseWrite() error {
 }
 
 // count charges for bytes that were read. It must be called with the lock.
-func (c *conn) count(n int) {
-	if n == 0 {
+func (c *conn) count(data []byte) {
+	if len(data) == 0 {
 		return
 	}
 	l := c.of
-	l.charge(c, n*l.budget.PerByte)
-	c.read += n
-	extra := max(l.budget.Reserved, l.budget.Begun+c.read*l.budget.Parsed)
+	l.charge(c, len(data)*l.budget.PerByte)
+	if c.read += len(data); l.budget.TLS {
+		c.records.Count(data)
+	}
+	extra := max(l.budget.Reserved, l.budget.Begun+c.read*l.budget.Parsed+c.records.Missing())
 	c.extra, l.used = extra, l.used+extra-c.extra
 }
 

@@ -173,3 +173,24 @@ func TestAnnouncedRecordsCount(t *testing.T) {
 		t.Errorf("%d connections are open", open)
 	}
 }
+
+// The server still has the parsed hello when it reserves room for the next record.
+func TestRecordAfterHelloCounts(t *testing.T) {
+	t.Parallel()
+	const hello, record = 2 << 10, 16 << 10
+	p := &pipes{}
+	l := Limit(p, Handshakes(1<<20))
+	client, server := net.Pipe()
+	p.next = from{server, "10.0.0.1"}
+	c, _ := l.Accept()
+	defer c.Close()
+	send := func(data []byte) (used int) {
+		go func() { _, _ = client.Write(data) }()
+		_, _ = io.ReadFull(c, make([]byte, len(data)))
+		return l.used
+	}
+	before := send(append([]byte{22, 3, 1, hello >> 8, 0}, make([]byte, hello)...))
+	if more := send([]byte{23, 3, 3, record >> 8, 0}) - before; more < record {
+		t.Errorf("the header counts as %d bytes, want at least %d", more, record)
+	}
+}

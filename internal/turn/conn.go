@@ -57,7 +57,7 @@ type conn struct {
 	tls                           bool
 	reading, writing, stopWaiting func()
 	read, written                 int // since the connection last let others run
-	records                       records
+	records                       Records
 }
 
 // Close implements net.Conn. A closed connection must not wait for a turn, because no budget counts its memory anymore.
@@ -75,7 +75,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.read = min(c.read+n+readCost, readSlice)
 	if c.tls {
-		c.read += recordCost * c.records.count(b[:n])
+		c.read += recordCost * c.records.Count(b[:n])
 	}
 	for ; c.read >= readSlice && err == nil; c.read -= readSlice {
 		c.reading()
@@ -83,14 +83,14 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// records finds the records in a TLS stream.
-type records struct {
+// Records finds the records in a TLS stream.
+type Records struct {
 	header []byte // the start of an incomplete header
 	left   int    // bytes of the current record
 }
 
-// count consumes the next part of the stream, and returns how many headers end in it.
-func (r *records) count(data []byte) (n int) {
+// Count consumes the next part of the stream, and returns how many headers end in it.
+func (r *Records) Count(data []byte) (n int) {
 	const headerSize = 5 // the type, the version and the length
 	for len(data) > r.left {
 		r.header, data, r.left = append(r.header, data[r.left]), data[r.left+1:], 0
@@ -101,6 +101,9 @@ func (r *records) count(data []byte) (n int) {
 	r.left -= len(data)
 	return n
 }
+
+// Missing returns how many bytes of the current record have yet to arrive.
+func (r *Records) Missing() int { return r.left }
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {

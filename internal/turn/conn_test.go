@@ -101,9 +101,9 @@ func TestRecordsCanBeSplitAnywhere(t *testing.T) {
 	t.Parallel()
 	sent := append(tlsRecords(3, 0), tlsRecords(4, 300)...)
 	for size := 1; size <= len(sent); size++ {
-		found, r := 0, records{}
+		found, r := 0, Records{}
 		for piece := range slices.Chunk(sent, size) {
-			found += r.count(piece)
+			found += r.Count(piece)
 		}
 		if found != 7 {
 			t.Fatalf("found %d records in pieces of %d bytes, want 7", found, size)
