@@ -22,10 +22,16 @@ const (
 	mostAgents = 100_000
 	mostHTTP   = 10_000
 	mostRaft   = 4096
-	// spareMemory is each HTTP listener's memory budget for connections that aren't serving a known client.
-	spareMemory = 64 << 20
 	// sayAgain is how long a repeated warning of a listener is held back.
 	sayAgain = 10 * time.Second
+)
+
+// These are the listeners' memory budgets for connections that aren't serving a known client. A stranger can fill all of them at once, and
+// with garbage, the daemon then grows by almost twice their sum. That must stay below 200 MB.
+const (
+	spareMemory     = 48 << 20 // each HTTP listener
+	agentHandshakes = 40 << 20
+	raftHandshakes  = 8 << 20
 )
 
 // warnOfFewFiles logs a warning if the limit on open files is low.
@@ -69,8 +75,8 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 		return limited
 	}
 	limited.Listener = strangers.ProxyQueue(l, limited.unused) // tunnels carry downloads
-	budget := strangers.Handshakes(48 << 20)
-	budget.Crowd = 1000 // this many fit into the budget; after a failover, thousands of agents connect at once
+	budget := strangers.Handshakes(agentHandshakes)
+	budget.Crowd = 800 // this many fit into the budget; after a failover, thousands of agents connect at once
 	return limitHandshakes(limited, budget)
 }
 
@@ -79,7 +85,7 @@ func limitAgents(l net.Listener, most int, secure bool, log *slog.Logger) net.Li
 func limitMasters(l net.Listener, most int, log *slog.Logger) net.Listener {
 	limited := &limitedListener{most: int64(most), log: log}
 	limited.Listener = strangers.PeerQueue(l, limited.unused)
-	return limitHandshakes(limited, strangers.Handshakes(8<<20))
+	return limitHandshakes(limited, strangers.Handshakes(raftHandshakes))
 }
 
 func limitHandshakes(limited *limitedListener, budget strangers.Budget) net.Listener {

@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -38,19 +39,10 @@ func TestHandshakesThatGrow(t *testing.T) {
 		{"protocols", "agent_listen", 7000, offerProtocols},
 	} {
 		t.Run(c.name+" to "+c.port, func(t *testing.T) {
-			master, address := masterWithTLS(t, c.port)
-			before, send := master.PeakMemory(), c.send(t, address)
-			for range c.times {
-				conn, err := net.DialTimeout("tcp", address, cluster.Timeout)
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer conn.Close()
-				_ = conn.SetDeadline(time.Now().Add(cluster.Timeout))
-				send(conn)
-			}
-			_, _ = certificateOf(address) // it comes after the others
-			taken := master.PeakMemory() - before
+			site, address := masterWithTLS(t, c.port)
+			before := site.Master.PeakMemory()
+			stallHandshakes(t, address, c.times, c.send(t, address))
+			taken := site.Master.PeakMemory() - before
 			if t.Logf("they took %d MB", taken); taken > 200 {
 				t.Fail()
 			}
@@ -58,8 +50,43 @@ func TestHandshakesThatGrow(t *testing.T) {
 	}
 }
 
+// Each port has its own budget, and a stranger can fill them at the same time.
+func TestHandshakesOnBothPorts(t *testing.T) {
+	c, agents := masterWithTLS(t, "agent_listen")
+	before, hello := c.Master.PeakMemory(), offerProtocols(t, "")
+	var floods sync.WaitGroup
+	for _, address := range []string{c.Address, agents} {
+		floods.Go(func() {
+			stallHandshakes(t, address, 4000, func(conn net.Conn) {
+				hello(conn)
+				_, _ = conn.Write([]byte{23, 3, 3, 64, 0}) // the server reserves 16 KiB for this record
+			})
+		})
+	}
+	floods.Wait()
+	taken := c.Master.PeakMemory() - before
+	if t.Logf("they took %d MB", taken); taken > 200 {
+		t.Fail()
+	}
+}
+
+// stallHandshakes opens n connections, and calls send for each. They stay open until the test ends.
+func stallHandshakes(t *testing.T, address string, n int, send func(net.Conn)) {
+	for range n {
+		conn, err := net.DialTimeout("tcp", address, cluster.Timeout)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		t.Cleanup(func() { conn.Close() })
+		_ = conn.SetDeadline(time.Now().Add(cluster.Timeout))
+		send(conn)
+	}
+	_, _ = certificateOf(address) // it comes after the others
+}
+
 // masterWithTLS starts a master that asks for certificates on the port with the given setting, and returns that port's address.
-func masterWithTLS(t *testing.T, port string) (*cluster.Daemon, string) {
+func masterWithTLS(t *testing.T, port string) (*cluster.Cluster, string) {
 	dir, address := t.TempDir(), cluster.FreeAddress(t)
 	if r := cluster.Command(t, "mezzo", "tls", "init", "--dir", dir, "--host", "here,127.0.0.1"); r.Status != 0 {
 		t.Fatal(r)
@@ -84,7 +111,7 @@ func masterWithTLS(t *testing.T, port string) (*cluster.Daemon, string) {
 		address = c.Address
 	}
 	cluster.Eventually(t, "the port", func() error { _, err := certificateOf(address); return err })
-	return c.Master, address
+	return c, address
 }
 
 // certificateOf returns the certificate that a server shows to everybody.
