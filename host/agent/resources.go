@@ -17,8 +17,8 @@ func (a *Agent) fits(r resource.Resources) bool {
 	return a.free.Covers(r.Unallocate())
 }
 
-// hold counts resources as used, whether the agent has them or not. It notes that in held. It drops their role: a tenant can use each
-// of its reservations in a thousand roles, and every launch would have to go through all of those.
+// hold counts resources as used, whether the agent has them or not. It notes that in held. It drops their role, because a tenant can use
+// each of its reservations in a thousand roles, and every launch would have to go through all of those.
 func (a *Agent) hold(r resource.Resources, held *bool) {
 	a.subtractReleased()
 	if used, err := a.used.Add(r.Unallocate()); err == nil {
@@ -42,7 +42,8 @@ func (a *Agent) recount() {
 	}
 }
 
-// subtractReleased ignores what isn't in used: recovered tasks may have had the same port.
+// subtractReleased takes the released resources out of used. It ignores any that aren't there, because recovered tasks may have had
+// the same port.
 func (a *Agent) subtractReleased() {
 	a.used = a.used.Minus(resource.Sum(a.released, (*resource.Resources).Unallocate))
 	a.released = nil

@@ -282,7 +282,7 @@ func (a *Agent) acknowledge(m *linkv1.Acknowledge) {
 		return
 	}
 	last, done := terminal(u.state), *u
-	if last && t.withheld { // an earlier agent has sent it, but this one registers the task as alive, so it has to send it again
+	if last && t.withheld { // sent before a restart; the agent has since reported the task as alive, so it must send it again
 		return
 	}
 	*u = update{} // the array may stay for long

@@ -37,7 +37,7 @@ func (c cut) decode(data []byte, into proto.Message) error {
 	return proto.Unmarshal(rest, into)
 }
 
-// apply appends what is left of an encoded message to out.
+// apply appends an encoded message to out, without the fields in c.
 func (c cut) apply(out, message []byte) (_ []byte, err error) {
 	for len(message) > 0 {
 		number, kind, size := protowire.ConsumeField(message)

@@ -101,7 +101,7 @@ func (e *epoch) timerFired(id master.TimerID) {
 		return
 	}
 	if id.Kind == master.TimerWork {
-		// Each step of a call that goes to all agents wakes hundreds of goroutines. Other requests would wait behind those of all steps.
+		// Each step of a call that goes to all agents wakes hundreds of goroutines. Without a pause, they'd pile up ahead of other requests.
 		awaitCalm()
 	}
 	e.loop.Post(master.TimerFired{ID: id})

@@ -26,8 +26,8 @@ const (
 	sayAgain = 10 * time.Second
 )
 
-// These are the listeners' memory budgets for connections that aren't serving a known client. A stranger can fill all of them at once, and
-// with garbage, the daemon then grows by almost twice their sum. That must stay below 200 MB.
+// These are the listeners' memory budgets for connections that aren't serving a known client. A stranger can fill all of them at once.
+// Counting garbage, the daemon then grows by almost twice their sum. That must stay below 200 MB.
 const (
 	spareMemory     = 48 << 20 // each HTTP listener
 	agentHandshakes = 40 << 20

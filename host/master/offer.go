@@ -39,7 +39,7 @@ const (
 	// The limit is max_principal_memory divided by extraOffersShare, or extraOffersPerAgent for each agent if that is more.
 	extraOffersShare    = 4
 	extraOffersPerAgent = 8 << 10
-	// extraOffersOnAgent is how much of that can be on the same agent. Many steps and readers go through all that is offered there.
+	// extraOffersOnAgent is how much of that can be on one agent. Many steps and readers go through all of an agent's offers.
 	extraOffersOnAgent = 2 << 20
 )
 

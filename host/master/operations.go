@@ -199,16 +199,16 @@ func (m *Master) weighParts(parts int) {
 	}
 }
 
-// largeUse is the size of resources in use that take long to go through, in bytes.
+// largeUse is the size, in bytes, above which used and offered resources are slow to go through.
 const largeUse = 16 << 10
 
-// weighOperation is weigh for an operation, which may also go through all that is used or offered on its agent.
+// weighOperation is weigh for an operation, which may also go through everything that is used or offered on its agent.
 func (m *Master) weighOperation(a *Agent, op *mesos.Offer_Operation) {
 	m.weigh(a, conversion.OperationParts(op))
 	m.weighUses(a)
 }
 
-// weighUses ends the step if it takes long to go through all that is used or offered on an agent.
+// weighUses ends the step if an agent's used and offered resources are slow to go through.
 func (m *Master) weighUses(a *Agent) {
 	size := 0
 	for i := range a.Uses {
@@ -219,8 +219,8 @@ func (m *Master) weighUses(a *Agent) {
 	}
 }
 
-// weighUse ends the step if what a framework uses and is offered on an agent has many roles, volumes or ranges. Each task or offer that is
-// added or removed copies all of it. On an overcommitted agent, each removal goes through the other frameworks' resources, too.
+// weighUse ends the step if a framework's used and offered resources on an agent have many roles, volumes or ranges. Adding or removing
+// a task or an offer copies all of them. On an overcommitted agent, each removal goes through the other frameworks' resources, too.
 func (m *Master) weighUse(a *Agent, framework string) {
 	if a.overcommitted {
 		m.weighUses(a)

@@ -72,7 +72,7 @@ func together(a, b resource.Resources) (resource.Resources, error) {
 	return sum, nil
 }
 
-// allTogether is together for one or more tasks. It adds them by halves, because adding one after the other takes quadratic time.
+// allTogether is like together, for one or more tasks. It adds up each half first, because adding them one by one takes quadratic time.
 func allTogether(needs []resource.Resources) (resource.Resources, error) {
 	if len(needs) == 1 {
 		return needs[0], nil

@@ -12,8 +12,8 @@ import (
 // overlap reports whether some of r, which isn't allocated, is among others, which may be.
 func overlap(r, others resource.Resources) bool { return !r.Intersect(others.Unallocate()).IsEmpty() }
 
-// held returns what tasks and offers have of the resources with the same names and volume IDs as some in r. Adding up all the
-// rest could take very long, because each role and each offer repeats it.
+// held returns the used and offered resources whose name and volume ID match one in r. Adding up everything else could take very
+// long, because each role and each offer repeats its resources.
 func (a *Agent) held(r resource.Resources) (used, offered resource.Resources) {
 	if r.IsEmpty() {
 		return r, r

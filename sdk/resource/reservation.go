@@ -37,7 +37,7 @@ func compareLabels(a, b []Label) int {
 	return slices.CompareFunc(a, b, compareLabel)
 }
 
-// sortLongLabels returns reservations whose long lists of labels are sorted. Otherwise, every comparison would sort them.
+// sortLongLabels returns the reservations with their long lists of labels sorted. Otherwise, every comparison would sort them.
 func sortLongLabels(stack []Reservation) []Reservation {
 	for i, r := range stack {
 		if len(r.Labels) > fewLabels && !slices.IsSortedFunc(r.Labels, compareLabel) {

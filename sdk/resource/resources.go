@@ -180,7 +180,7 @@ func (r Resources) Sub(o Resources) (Resources, error) {
 	return remainder(out), nil
 }
 
-// remainder returns a collection of what a subtraction has left. If that's little, it doesn't keep the memory for all that was there before.
+// remainder returns the items that a subtraction has left. If there are only a few, it copies them, so that the larger array can be freed.
 func remainder(items []item) Resources {
 	const spare = 8
 	switch {

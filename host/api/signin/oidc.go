@@ -78,7 +78,7 @@ func (a *API) provider(number string) (Provider, error) {
 
 // start keeps the attempt in a cookie, so strangers use no memory.
 //
-// Only the web UI may send a browser here, because a provider needn't ask its user anything. Another site could otherwise swap the user's
+// Only the web UI may send a browser here, because a provider can sign users in without asking. Another site could otherwise swap the user's
 // session for one of its own principal, or begin so many that all others end.
 func (a *API) start(w http.ResponseWriter, r *http.Request) (string, error) {
 	if origin.Foreign(w, r) || origin.Unknown(r) {

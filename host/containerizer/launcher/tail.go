@@ -20,7 +20,7 @@ const (
 	lastLook  = 50 * time.Millisecond
 )
 
-// tailTurn is how long a principal's other tails wait for the one that reads. A read that takes longer is waiting for a file system.
+// tailTurn is how long a principal's other tails wait for the one that is reading. A longer read is stuck in a file system.
 const tailTurn = time.Second
 
 // tail follows a file in the sandbox, also across rotations.

@@ -39,7 +39,7 @@ func versionsIn(result json.RawMessage) (v ipVersions) {
 	return v
 }
 
-// do calls run, which runs the plugin for a container with such addresses.
+// do calls run, which runs the plugin for a container that has addresses of the versions v.
 func (f *firstRuns) do(ctx context.Context, v ipVersions, run func() ([]byte, error)) ([]byte, error) {
 	if _, done := f.done.Load(v); done {
 		return run()

@@ -115,7 +115,7 @@ func (i *Isolator) startProject(ctx context.Context, h *handle) error {
 	return nil
 }
 
-// emptySandbox is the most that a sandbox without downloads takes. Such a container may start even if its parent's project is full.
+// emptySandbox is the most space that a sandbox without downloads takes. Its container may start even if its parent's project is full.
 const emptySandbox = 64 << 10
 
 // checkDownloads returns an error if a project has more than its quota. Files that root moves into a project ignore the quota. If the
