@@ -111,7 +111,7 @@ func (m *Master) rescindFor(agent string, need resource.Resources, then func(*Ag
 			return true
 		}
 		if overlap(a.lacks(need), o.Resources) {
-			m.returnOffer(o, true, nil)
+			m.takeBack(o, true, nil)
 		}
 		return false
 	})

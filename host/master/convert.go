@@ -42,12 +42,16 @@ func (o *convert) rescindNext(x *acceptance) bool {
 	if shared.IsEmpty() {
 		return false
 	}
+	if o.offers == 0 && x.m.budget.Full() { // begin in a new step, which has room to finish
+		o.offers++
+		return true
+	}
 	next := x.m.offersOn.next(&o.at)
 	if next == nil {
 		return false
 	}
 	if overlap(shared, next.Resources) {
-		x.m.returnOffer(next, true, nil)
+		x.m.takeBack(next, true, nil)
 	}
 	o.offers++
 	return true

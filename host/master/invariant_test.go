@@ -88,7 +88,7 @@ func (r *rig) checkAgent(s *State, a *Agent, used, offered map[string]resource.R
 		}
 		delete(used, key)
 		delete(offered, key)
-		all = mustAdd(r.t, mustAdd(r.t, all, u.Used.Unallocate()), u.Offered.Unallocate())
+		all = mustAdd(r.t, all, mustAdd(r.t, u.Used.Unallocate(), u.Offered.Unallocate()).NonShared()) // shared volumes stay free
 	}
 	for _, sums := range []map[string]resource.Resources{used, offered} {
 		for key, sum := range sums {

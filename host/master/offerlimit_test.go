@@ -9,6 +9,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
 func TestOffersDoNotPileUp(t *testing.T) {
@@ -104,6 +105,40 @@ func TestOffersAmongLargeOnesAreTakenBackOneByOne(t *testing.T) {
 		}
 		if steps < offers {
 			t.Errorf("%s: %d offers took %d steps", how, offers, steps)
+		}
+	}
+}
+
+// If a step ended between taking back offers and applying the operation that needs their resources, the allocator could offer those again.
+func TestOperationsTakeBackLargeOffersInOneStep(t *testing.T) {
+	t.Parallel()
+	volume := sharedVolume(t, "v")
+	shared, _ := json.Marshal(volume)
+	destroy := &mesos.Offer_Operation{Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: wire.ToMesos(volume, refined)}}
+	for _, by := range []string{"operator", "framework"} {
+		r := newRig(t)
+		conn, agent := r.agent("h1")
+		info := tenant("shop")
+		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_SHARED_RESOURCES.Enum()})
+		stream, id := r.subscribe(info)
+		r.changes(conn, strings.TrimSuffix(bulky("cpus:1"), "]")+","+string(shared[1:]))
+		var offers []string
+		for range 3 {
+			offers = append(offers, r.mustOffer(id, "eng/web", agent, string(shared)))
+		}
+		r.mustOffer(id, "eng/web", agent, bulky("cpus:1"))
+		if r.paced = true; by == "operator" {
+			r.step(ApplyOperation{Agent: agent, Operation: destroy, Reply: 1})
+		} else {
+			r.call(id, stream, acceptingOps(offers[2:], destroy))
+		}
+		for more := true; more; more = r.more() {
+			if rescinded, applied := r.m.offers.get(offers[0]) == nil, len(r.ordered(conn)) == 1; rescinded != applied {
+				t.Fatalf("%s: after a step, rescinded is %v, but applied is %v", by, rescinded, applied)
+			}
+		}
+		if len(r.ordered(conn)) != 1 {
+			t.Errorf("the %s's operation wasn't applied", by)
 		}
 	}
 }

@@ -196,13 +196,19 @@ func (m *Master) returnHeld(framework string, ids []*mesos.OfferID, filter *allo
 	})
 }
 
-// returnOffer takes back an offer. rescind says whether to tell the framework.
+// returnOffer takes back an offer, and ends the step if that takes long. rescind says whether to tell the framework.
 func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
+	if !o.Resources.IsEmpty() {
+		m.weighUse(m.editAgent(o.Agent), o.Framework)
+	}
+	m.takeBack(o, rescind, filter)
+}
+
+// takeBack is returnOffer for an operation that needs the offer's resources. If the step ended now, the allocator could offer them again.
+func (m *Master) takeBack(o *Offer, rescind bool, filter *allocator.Filter) {
 	m.dropOffer(o)
 	if !o.Resources.IsEmpty() {
-		a := m.editAgent(o.Agent)
-		m.weighUse(a, o.Framework)
-		a.unoffer(o.Framework, o.Resources)
+		m.editAgent(o.Agent).unoffer(o.Framework, o.Resources)
 		m.updateAllocator(allocator.Recovered{
 			Framework: o.Framework, Agent: o.Agent, Resources: o.Resources, Filter: filter, Offered: m.offeredFor(o.since),
 		})

@@ -172,7 +172,7 @@ func (x *acceptance) checkGroup(op *mesos.Offer_Operation) (*launching, error) {
 	}
 	total, err := allTogether(needs)
 	if err != nil {
-		return nil, err
+		return nil, mesosErrorf("Task group is invalid: %w", err)
 	}
 	next, total, err := x.checkExecutor(e, total)
 	if err != nil {
