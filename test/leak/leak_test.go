@@ -114,3 +114,12 @@ func TestNoLeaks(t *testing.T) {
 		t.Errorf("exit status %d: %s", status, out)
 	}
 }
+
+// Otherwise, a test that compares snapshots could find its own process new, depending on which of its threads takes them.
+func TestStateIsNotPartOfAProcess(t *testing.T) {
+	t.Parallel()
+	as := func(state string) string { return Process{PID: 7, State: state, Command: "sleep"}.identity() }
+	if as("R") != as("S") || as("Z") == as("S") {
+		t.Errorf("a running, a sleeping and an ended process are %q, %q and %q", as("R"), as("S"), as("Z"))
+	}
+}

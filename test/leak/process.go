@@ -21,6 +21,14 @@ type Process struct {
 // String returns the process id, the state and the command.
 func (p Process) String() string { return fmt.Sprintf("%d (%s) %s", p.PID, p.State, p.Command) }
 
+// identity describes the process in a Snapshot. It leaves out whether the process is running or sleeping, because that changes all the time.
+func (p Process) identity() string {
+	if p.State == "Z" {
+		return fmt.Sprintf("zombie %d %s", p.PID, p.Command)
+	}
+	return fmt.Sprintf("process %d %s", p.PID, p.Command)
+}
+
 // Same reports whether the process still exists and isn't a zombie.
 func (p Process) Same() bool {
 	now, err := Look(p.PID)

@@ -62,7 +62,7 @@ func (s Snapshot) Leaked(p Places, wait time.Duration) ([]string, error) {
 func processes(_ Places, s Snapshot) error {
 	descendants, err := Descendants(1)
 	for _, d := range descendants {
-		s["process "+d.String()] = true
+		s[d.identity()] = true
 	}
 	return err
 }
