@@ -41,26 +41,27 @@ func readFromAgent(t *testing.T, c *cluster.Cluster, path string, times int) {
 	all.Wait()
 }
 
-// readAll sends a request as mallory, and discards the response. It doesn't decompress it, because that would stall the bystander, which
-// runs in the same process.
-func readAll(t *testing.T, address, encoding string) {
+// readAll sends a request as mallory and returns the length of the response. It doesn't decompress the response, because that would stall
+// the bystander, which runs in the same process.
+func readAll(t *testing.T, address, encoding string) (bytes int64) {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodGet, address, nil)
 	if err != nil {
 		t.Error(err)
-		return
+		return 0
 	}
 	req.SetBasicAuth(mallory.Principal, mallory.Secret)
 	req.Header.Set("Accept-Encoding", encoding)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Error(err)
-		return
+		return 0
 	}
 	defer resp.Body.Close()
-	if _, _ = io.Copy(io.Discard, resp.Body); resp.StatusCode == http.StatusNotFound {
+	if bytes, _ = io.Copy(io.Discard, resp.Body); resp.StatusCode == http.StatusNotFound {
 		t.Errorf("%s doesn't exist", address)
 	}
+	return bytes
 }
 
 // Clients that open many connections without completing a request don't keep others out, even if the master can open

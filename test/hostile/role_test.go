@@ -95,4 +95,7 @@ func TestReadsOfDeepRoles(t *testing.T) {
 			all.Wait()
 		})
 	}
+	if n := readAll(t, "http://"+c.Address+"/roles", "identity"); n < 10<<20 {
+		t.Errorf("the list of roles is only %d bytes long, so the reads were no attack", n)
+	}
 }
