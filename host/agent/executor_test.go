@@ -126,7 +126,7 @@ func TestMappedPortEndsWithItsTask(t *testing.T) {
 			c.after(r)
 		}
 		if got := r.a.State().Framework("f1").Executor("e").State; got != ExecutorTerminating || len(updates(r.log, "t1")) > 0 {
-			t.Errorf("%s: the executor's state is %d after %v", name, got, describeAll(r.log))
+			t.Errorf("%s: want a terminating executor and no updates, but got state %d and the effects %v", name, got, describeAll(r.log))
 		}
 		r.exited(id, 0)
 		if s := r.lastUpdate("t1"); s.GetState() != mesos.TaskState_TASK_FINISHED {

@@ -11,8 +11,9 @@ import (
 // lacksGPUsOrPorts. Until the executor is gone, the master must not hear of the task's end. It would offer the resources, and the executor
 // would get the traffic of the port's next owner, or make the GPU's next task fail.
 
-// mustWithhold reports whether the executor of an ended task still has the task's GPUs or ports. If so, the task's updates wait, and
-// its resources still count as used, because a master can lose track of the task: registrations leave out frameworks that are shutting down.
+// mustWithhold reports whether an ended task's executor still holds the task's GPUs or ports. If so, the agent holds back the task's
+// updates. It also keeps counting the task's resources as used, because the master may not know about the task: registrations leave out
+// frameworks that are shutting down.
 func (t *task) mustWithhold() bool {
 	e := t.executor
 	if e.described == nil || e.container == nil || e.container.phase == phaseAuthorizing || e.container.phase == phaseOver {
@@ -42,7 +43,7 @@ func (a *Agent) sendWithheld(e *executor) {
 	})
 }
 
-// reportable returns the state and the statuses of a task that the master may know.
+// reportable returns the task's state and statuses, leaving out an end that is being withheld.
 func (t *task) reportable() (mesos.TaskState, [][]byte) {
 	all := t.stream.statuses
 	switch {

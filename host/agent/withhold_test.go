@@ -67,7 +67,7 @@ func TestExecutorKeepsGPUOrPort(t *testing.T) {
 	}
 }
 
-// A group's executor doesn't wait for the acknowledgement of an end that waits for the executor.
+// A group's executor must not wait for a withheld update to be acknowledged, because that update is waiting for the executor to end.
 func TestGroupWithGPUEndsAtOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(c *Config) { c.Resources = parse(t, "cpus:4;mem:4096;gpus:1") })

@@ -18,13 +18,13 @@ import (
 type cut map[protowire.Number]cut
 
 var (
-	// statusDetails are a TaskStatus's labels, network_infos and limitation.
+	// statusDetails removes labels, network_infos and limitation from a TaskStatus.
 	statusDetails = cut{12: nil, 13: {1: nil}, 16: nil}
-	// taskDetails are the details of a Task's statuses, and its labels, discovery, container and health_check.
+	// taskDetails removes labels, discovery, container and health_check from a Task, and applies statusDetails to its statuses.
 	taskDetails = cut{8: statusDetails, 11: nil, 12: nil, 13: nil, 15: nil}
-	// listDetails are the details of the active, completed and unreachable tasks in a GetTasks.
+	// listDetails applies taskDetails to the active, completed and unreachable tasks in a GetTasks.
 	listDetails = cut{2: taskDetails, 3: taskDetails, 5: taskDetails}
-	// snapshotDetails are the details of the tasks in the Event SUBSCRIBED, and its executors.
+	// snapshotDetails applies listDetails to a SUBSCRIBED event, and removes its executors.
 	snapshotDetails = cut{2: {1: {1: listDetails, 2: nil}}}
 )
 
@@ -78,8 +78,8 @@ func decodeTasks(data []byte) (all Tasks, err error) {
 	return all, cmp.Or(errs...)
 }
 
-// splitFields cuts a message between its fields, into pieces of at least size bytes. The last piece has the rest, even if that is
-// malformed.
+// splitFields splits a message at field boundaries into pieces of at least size bytes. Whatever is left goes into the last piece, even
+// if it's malformed.
 func splitFields(data []byte, size int) (pieces [][]byte) {
 	for end := 0; ; {
 		_, _, n := protowire.ConsumeField(data[end:])

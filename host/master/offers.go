@@ -204,7 +204,8 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 	m.takeBack(o, rescind, filter)
 }
 
-// takeBack is returnOffer for an operation that needs the offer's resources. If the step ended now, the allocator could offer them again.
+// takeBack is like returnOffer, but doesn't end the step. Operations use it, so that the allocator can't offer the resources again before
+// they're applied.
 func (m *Master) takeBack(o *Offer, rescind bool, filter *allocator.Filter) {
 	m.dropOffer(o)
 	if !o.Resources.IsEmpty() {

@@ -115,7 +115,7 @@ func TestNoLeaks(t *testing.T) {
 	}
 }
 
-// Otherwise, a test that compares snapshots could find its own process new, depending on which of its threads takes them.
+// A test's own process is running or sleeping, depending on which thread takes the snapshot. It must not look like a new process.
 func TestStateIsNotPartOfAProcess(t *testing.T) {
 	t.Parallel()
 	as := func(state string) string { return Process{PID: 7, State: state, Command: "sleep"}.identity() }

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// An executor that has mapped the port of a task, and outlives that task, gets no traffic of the port's next owner.
+// If an executor outlives a task whose port it has mapped, it doesn't get the traffic of the port's next owner.
 func TestMappedPortOfEndedTask(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

@@ -33,7 +33,7 @@ func TestFloodsDoNotPileUp(t *testing.T) {
 	}
 }
 
-// failing is a reader that only has an error.
+// failing is a reader that always returns an error.
 type failing struct {
 	dns.Reader
 

@@ -48,7 +48,8 @@ func chargeContainer() {
 // milliseconds, which short commands shouldn't wait for.
 const freeReads = 16
 
-// readsUntilJoin counts down from freeReads if cgroupFD is open. Otherwise it goes negative at the first read, so the process never joins.
+// readsUntilJoin counts reads down to zero, which is when the process joins the cgroup. It starts at freeReads if cgroupFD is open.
+// Otherwise, it starts at zero and only goes down, so the process never joins.
 var readsUntilJoin atomic.Int64
 
 // chargeRead is called for each read from a stream.

@@ -44,8 +44,8 @@ func TestLeftoversAreNotTasks(t *testing.T) {
 	}
 }
 
-// withOwnNamespaces calls f on a thread that sees fake namespace links for a process, equal to our own. A task could keep the plugin waiting
-// for those links, so they must not be used.
+// withOwnNamespaces calls f on a thread where the process appears to be in the test's own namespaces. That misleads any code that reads
+// its namespace links, which the plugin must not do, because a task can make those reads hang.
 func withOwnNamespaces(pid int, f func() error) error {
 	done := make(chan error)
 	go func() {

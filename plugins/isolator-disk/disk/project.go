@@ -115,11 +115,12 @@ func (i *Isolator) startProject(ctx context.Context, h *handle) error {
 	return nil
 }
 
-// emptySandbox is the most space that a sandbox without downloads takes. Its container may start even if its parent's project is full.
+// emptySandbox is the largest size of a sandbox without downloads. A container with such a sandbox may start even if its parent's
+// project is full.
 const emptySandbox = 64 << 10
 
-// checkDownloads returns an error if a project has more than its quota. Files that root moves into a project ignore the quota. If the
-// container started, it would keep them for as long as it runs.
+// checkDownloads returns an error if a project is over its quota. That can happen because XFS doesn't check the quota when root moves
+// the downloads into the project. If the container were allowed to start, it would keep that space for as long as it ran.
 func checkDownloads(folder *os.File, project uint32) error {
 	q, err := quotaOf(folder, project)
 	if err != nil {

@@ -164,7 +164,7 @@ func TestProjectInodes(t *testing.T) {
 	}
 }
 
-// Downloads are in the sandbox before it has a quota. With deny, nothing would end a container that has too much.
+// Files are downloaded before the sandbox gets its quota. With deny, nothing would end a container that starts over its quota.
 func TestProjectDownloads(t *testing.T) {
 	at := mountXFS(t, "loop,prjquota")
 	i := newIsolator(t, Config{Method: methodXFS, OverQuota: denyWrites, FirstID: 7, LastID: 20})
