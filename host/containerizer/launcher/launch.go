@@ -23,6 +23,11 @@ func (l *Launcher) launch(c *container) error {
 			return err
 		}
 	}
+	started, err := l.takeDisk(c)
+	if err != nil {
+		return cause(c, err)
+	}
+	defer started()
 	leave, err := l.takeRoom(c)
 	if err != nil {
 		return cause(c, err)

@@ -46,6 +46,7 @@ type Launcher struct {
 	holding   turns
 	probing   probe.Budget
 	fetching  turns
+	storing   turns
 	pulling   turns
 	mounting  turns
 	removing  turns

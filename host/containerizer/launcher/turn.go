@@ -104,3 +104,17 @@ func (l *Launcher) takeRoom(c *container) (done func(), err error) {
 	c.wait("the principal's other launches")
 	return l.holding.take(c.ctx, s, largeAtOnce)
 }
+
+// downloadedAtOnce is how many launches of one principal may have downloads in their sandboxes. No disk quota counts those yet, and the agent
+// can't delete them to make room. A tenant can stall any number of launches after their downloads, or interrupt those halfway.
+const downloadedAtOnce = 32
+
+// takeDisk waits until the container's launch may download its URIs. The caller calls done when the launch is over.
+func (l *Launcher) takeDisk(c *container) (done func(), err error) {
+	if len(c.spec.URIs) == 0 {
+		return func() {}, nil
+	}
+	defer c.wait("")
+	c.wait("the principal's other launches with URIs")
+	return l.storing.take(c.ctx, &c.spec, downloadedAtOnce)
+}

@@ -176,3 +176,42 @@ func TestUnmountsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// stuckStore holds up launches at their first checkpoint, and then fails them.
+type stuckStore struct {
+	forgetful
+
+	puts    atomic.Int64
+	release chan struct{}
+}
+
+func (s *stuckStore) Put(string, []byte) error {
+	s.puts.Add(1)
+	<-s.release
+	return os.ErrClosed
+}
+
+// However many launches a principal stalls, only a few of them can have downloads on the disk. Other launches don't wait for those.
+func TestStalledLaunchesKeepFewDownloads(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := &stuckStore{release: make(chan struct{})}
+		l := &Launcher{ctx: t.Context(), config: Config{Store: store}}
+		launch := func(principal string, uris ...containerizer.URI) {
+			c := l.newContainer("c", record{Principal: principal})
+			c.spec = containerizer.Spec{Principal: principal, URIs: uris}
+			_ = l.launch(c)
+		}
+		const many = 3 * downloadedAtOnce
+		for range many {
+			go launch("mallory", containerizer.URI{})
+		}
+		time.Sleep(time.Hour)
+		expectCount(t, "mallory's launches", &store.puts, downloadedAtOnce)
+		go launch("mallory")
+		go launch("shop", containerizer.URI{})
+		expectCount(t, "launches with two others", &store.puts, downloadedAtOnce+2)
+		close(store.release)
+		expectCount(t, "all launches", &store.puts, many+2)
+	})
+}
