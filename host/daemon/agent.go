@@ -177,6 +177,7 @@ func (a *agentDaemon) run(ctx context.Context, h *pluginhost.Host, end ending) (
 	a.control = control(h, a.Options)
 	a.providers, err = provider.Open(provider.Config{
 		Agent: a, WorkDir: a.conf.WorkDir, ConfigDir: a.conf.ResourceProviderConfigDir, Disks: a.disksOf, Log: a.Log,
+		Vacate: func(ctx context.Context, disk string) error { return a.folders.Vacate(ctx, disk) }, // providers start after recovery
 	})
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 	if err := a.saveIsolators(); err != nil {
 		return nil, err
 	}
-	if err := a.openFolders(ctx, conf.Resources); err != nil {
+	if err := a.openFolders(conf.Resources); err != nil {
 		return nil, err
 	}
 	if a.containers, err = a.newContainerizer(); err != nil {
@@ -63,6 +63,7 @@ func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("recover containers: %w", err)
 	}
+	a.resumeDeletions(ctx)
 	found = a.recoverLaunched(ctx, found)
 	saved := a.durable.Agent()
 	rec := agent.Recovered{
@@ -116,6 +117,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.folders.Vacate = l.Vacate
 	return l, nil
 }
 

@@ -26,16 +26,20 @@ func (a *agentDaemon) volumePlugins() []containerizer.VolumePlugin {
 	return plugins
 }
 
-// openFolders checks the agent's disks, and continues to delete the volumes that an earlier agent has destroyed.
-func (a *agentDaemon) openFolders(ctx context.Context, total resource.Resources) error {
+// openFolders checks the agent's disks.
+func (a *agentDaemon) openFolders(total resource.Resources) error {
 	if err := persistent.CheckDisks(a.conf.WorkDir, total); err != nil {
 		return fmt.Errorf("resources: %w", err)
 	}
 	a.folders = &persistent.Store{WorkDir: a.conf.WorkDir, Deleted: a.durable.Deleted, Publish: a.providers.Publish, Log: a.Log}
+	return nil
+}
+
+// resumeDeletions continues to delete the volumes that an earlier agent has destroyed. Recover the containers first: some may have to end.
+func (a *agentDaemon) resumeDeletions(ctx context.Context) {
 	for _, f := range a.durable.Agent().Destroyed {
 		a.folders.Apply(ctx, persistent.Change{Folder: f, Destroyed: true})
 	}
-	return nil
 }
 
 // changeFolders starts creating and deleting the folders of a Sync, and tells the agent when the deletions are done.

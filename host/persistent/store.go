@@ -33,7 +33,9 @@ type Store struct {
 	Deleted func(Folder) error
 	// Publish asks a resource provider to make a volume's disk available.
 	Publish func(context.Context, resource.Resource) error
-	Log     *slog.Logger
+	// Vacate, if set, ends the containers that still have a MOUNT disk, and waits for that.
+	Vacate func(ctx context.Context, disk string) error
+	Log    *slog.Logger
 
 	mu    sync.Mutex
 	jobs  map[string]*job // by path
@@ -78,7 +80,7 @@ func (s *Store) Apply(ctx context.Context, c Change) <-chan struct{} {
 
 func (s *Store) run(ctx context.Context, f Folder, j *job, slots chan struct{}) {
 	begin := sync.OnceFunc(func() { close(j.began) })
-	for step := s.next(f, j); step != nil; step = s.next(f, j) {
+	for step := s.next(ctx, f, j); step != nil; step = s.next(ctx, f, j) {
 		for pause := (backoff.Backoff{First: time.Second, Last: 5 * time.Minute}); ; {
 			slots <- struct{}{}
 			begin()
@@ -96,14 +98,14 @@ func (s *Store) run(ctx context.Context, f Folder, j *job, slots chan struct{}) 
 }
 
 // next returns a job's next step, or ends the job and returns nil.
-func (s *Store) next(f Folder, j *job) func() error {
+func (s *Store) next(ctx context.Context, f Folder, j *job) func() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case j.delete:
 		j.delete = false
 		return func() error {
-			if err := s.Delete(f); err != nil {
+			if err := s.Delete(ctx, f); err != nil {
 				return err
 			}
 			return s.Deleted(f)
@@ -118,7 +120,12 @@ func (s *Store) next(f Folder, j *job) func() error {
 }
 
 // Delete deletes a volume's data and waits for that. The caller must keep others from opening the folder meanwhile.
-func (s *Store) Delete(f Folder) error {
+func (s *Store) Delete(ctx context.Context, f Folder) error {
+	if f.Whole() && s.Vacate != nil {
+		if err := s.Vacate(ctx, f.Disk); err != nil {
+			return err
+		}
+	}
 	if err := f.Delete(); err != nil || !f.Whole() {
 		return err
 	}

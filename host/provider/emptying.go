@@ -30,7 +30,7 @@ func (s *storage) startEmptying(ctx context.Context) {
 		s.background(ctx, id, func() func() error {
 			err := s.mount(ctx, r, capability) // the machine may have restarted
 			if err == nil {
-				err = s.m.empty(persistent.FolderOf(s.m.WorkDir, r))
+				err = s.m.empty(ctx, persistent.FolderOf(s.m.WorkDir, r))
 			}
 			return func() error { return s.endEmptying(id, err) }
 		})

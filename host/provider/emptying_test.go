@@ -120,11 +120,11 @@ func (r *rig) open() {
 	m, err := Open(Config{Agent: r, WorkDir: r.dir, Disks: func(string) (Disks, error) { return r, nil }, Log: slog.New(slog.DiscardHandler)})
 	r.must(err)
 	empty := m.empty
-	r.m, m.empty = m, func(f persistent.Folder) error {
+	r.m, m.empty = m, func(ctx context.Context, f persistent.Folder) error {
 		if err := <-r.emptying; err != nil {
 			return err
 		}
-		return empty(f)
+		return empty(ctx, f)
 	}
 }
 

@@ -50,7 +50,9 @@ type Config struct {
 	WorkDir, ConfigDir string
 	// Disks returns the volume plugin that has a driver.
 	Disks func(driver string) (Disks, error)
-	Log   *slog.Logger
+	// Vacate is as in persistent.Store.
+	Vacate func(ctx context.Context, disk string) error
+	Log    *slog.Logger
 }
 
 // Manager knows the providers of an agent. It's safe for concurrent use.
@@ -58,7 +60,7 @@ type Manager struct {
 	Config
 	infos  checkpoint.Store[[]byte]
 	states checkpoint.Store[storageState]
-	empty  func(persistent.Folder) error
+	empty  func(context.Context, persistent.Folder) error
 
 	configuring sync.Mutex // guards configured; take it before mu
 	configured  map[string]*configured
@@ -80,7 +82,7 @@ func Open(c Config) (*Manager, error) {
 	m := &Manager{
 		Config: c, infos: checkpoint.Store[[]byte]{Dir: dir}, states: checkpoint.Store[storageState]{Dir: dir},
 		configured: map[string]*configured{}, known: map[string]*mesos.ResourceProviderInfo{}, subscriptions: map[string]*Subscription{},
-		counters: map[string]*counters{}, empty: (&persistent.Store{WorkDir: c.WorkDir}).Delete,
+		counters: map[string]*counters{}, empty: (&persistent.Store{WorkDir: c.WorkDir, Vacate: c.Vacate}).Delete,
 	}
 	ids, err := m.infos.Except(infoFolder, nil)
 	for _, id := range ids {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,8 +122,13 @@ func TestStalledExecutorFetchesAgain(t *testing.T) {
 	checkEnd(f, "stays", "")
 }
 
-// By the time a stalled executor mounts the disk of a killed task, another tenant has a volume there.
-func TestStalledExecutorLosesMountDisk(t *testing.T) {
+// mountDisk is a cluster with one MOUNT disk, which both tenants may reserve.
+type mountDisk struct {
+	*cluster.Cluster
+	root string
+}
+
+func startWithMountDisk(t *testing.T) mountDisk {
 	root := t.TempDir()
 	c := configure(t, cluster.Site{Resources: fmt.Sprintf(`[{"name":"cpus","type":"SCALAR","scalar":{"value":4}},
 		{"name":"disk","type":"SCALAR","scalar":{"value":100}},
@@ -130,38 +136,74 @@ func TestStalledExecutorLosesMountDisk(t *testing.T) {
 	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
 		"mallory": {"roles": ["mallory"], "users": ["nobody"], "reserve": true}, "shop": {"roles": ["shop"], "users": ["nobody"], "reserve": true}}}`)
 	c.Start()
-	disk := func(tenant string) (space, volume *mesos.Resource) {
-		space = cluster.Disk(10, tenant)
-		space.Reservations[0].Principal = &tenant
-		space.Disk = &mesos.Resource_DiskInfo{Source: &mesos.Resource_DiskInfo_Source{
-			Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: &root},
-		}}
-		volume = cluster.Volume("d", space)
-		volume.Disk.Persistence.Principal = &tenant
-		return space, volume
-	}
-	refined := cluster.Capable(mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT)
-	f, s := cluster.Subscribe(t, c, as(mallory), refined), newStaller(t)
+	return mountDisk{c, root}
+}
+
+// subscribe returns a tenant's framework, the disk with its reservation, and its volume there.
+func (d mountDisk) subscribe(t *testing.T, who cluster.Login) (f *cluster.Framework, space, volume *mesos.Resource) {
+	space = cluster.Disk(10, who.Principal)
+	space.Reservations[0].Principal = &who.Principal
+	space.Disk = &mesos.Resource_DiskInfo{Source: &mesos.Resource_DiskInfo_Source{
+		Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: &d.root},
+	}}
+	volume = cluster.Volume("d", space)
+	volume.Disk.Persistence.Principal = &who.Principal
+	return cluster.Subscribe(t, d.Cluster, as(who), cluster.Capable(mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT)), space, volume
+}
+
+// storeSecret has the shop take the disk, and write a file to its volume.
+func (d mountDisk) storeSecret(t *testing.T) {
+	victim, space, v := d.subscribe(t, shop)
+	free := cluster.Edited(space, func(r *mesos.Resource) { r.Reservations = nil })
+	victim.MustOperate(victim.OfferWith(free), cluster.Reserve(space), cluster.Create(v),
+		cluster.Launch(cluster.Shell("write", "echo precious >d/secret", cluster.Using(v))))
+	checkEnd(victim, "write", "")
+}
+
+// By the time a stalled executor mounts the disk of a killed task, another tenant has a volume there.
+func TestStalledExecutorLosesMountDisk(t *testing.T) {
+	d, s := startWithMountDisk(t), newStaller(t)
+	f, space, v := d.subscribe(t, mallory)
 	e := stalledExecutor("e", "cat d/secret", s.uri("file", nil))
-	space, v := disk("mallory")
 	f.MustOperate(f.OfferWith(), cluster.Reserve(space), cluster.Create(v),
 		cluster.Launch(cluster.Shell("first", "", cluster.Using(v), cluster.In(e)), cluster.Shell("tiny", "", cluster.In(e))))
 	awaitSome(t, "the download starts", &s.waiting)
 	f.Kill("first", 0)
 	f.MustOperate(f.OfferWith(v), cluster.Destroy(v), cluster.Unreserve(space))
 	f.StepAside()
-
-	victim := cluster.Subscribe(t, c, as(shop), refined)
-	space, v = disk("shop")
-	free := cluster.Edited(space, func(r *mesos.Resource) { r.Reservations = nil })
-	victim.MustOperate(victim.OfferWith(free), cluster.Reserve(space), cluster.Create(v),
-		cluster.Launch(cluster.Shell("write", "echo precious >d/secret", cluster.Using(v))))
-	checkEnd(victim, "write", "")
+	d.storeSecret(t)
 
 	s.release()
 	checkEnd(f, "tiny", "the MOUNT disk of a task that has ended")
 	f.AwaitEvent("the executor ends", func(e *scheduler.Event) bool { return e.GetFailure() != nil })
-	if out := f.SandboxFile(c.Agents[0], "e", "stdout"); strings.Contains(out, "precious") {
+	if out := f.SandboxFile(d.Agents[0], "e", "stdout"); strings.Contains(out, "precious") {
 		t.Errorf("the executor has read %q", out)
+	}
+}
+
+// An executor keeps the MOUNT disk of an ended task for a few seconds. A nested container would find the next owner's volume at the same path.
+func TestNestedContainerMissesNextVolume(t *testing.T) {
+	d := startWithMountDisk(t)
+	f, space, v := d.subscribe(t, mallory)
+	e := exampleExecutor("e")
+	f.MustOperate(f.OfferWith(), cluster.Reserve(space), cluster.Create(v),
+		cluster.Launch(cluster.Shell("first", "true", cluster.Using(v), cluster.In(e)), cluster.Shell("stays", "exec sleep 1000", cluster.In(e))))
+	thief := f.ContainerOf("stays") + ".thief"
+	checkEnd(f, "first", "")
+	f.MustOperate(f.OfferWith(v), cluster.Destroy(v), cluster.Unreserve(space))
+	f.StepAside()
+	d.storeSecret(t)
+
+	api := cluster.AgentAPI{T: t, Address: d.Agents[0].Address, Header: mallory.Header()}
+	r, err := api.Try(cluster.ContainerCall(launchContainer, thief, cluster.Running("cat loot/secret; echo stolen >loot/secret"), `"container":{
+		"type":"MESOS","volumes":[{"mode":"RW","container_path":"loot","source":{"type":"SANDBOX_PATH","sandbox_path":{"type":"PARENT","path":"d"}}}]}`))
+	if r.Status == http.StatusOK {
+		api.Must(cluster.ContainerCall("WAIT_CONTAINER", thief), http.StatusOK, "")
+		t.Errorf("the container has read %q", f.SandboxFile(d.Agents[0], "e", "containers/thief/stdout"))
+	} else if r.Status != http.StatusBadRequest {
+		t.Errorf("got %d %s: %v", r.Status, r.Body, err)
+	}
+	if now, err := os.ReadFile(d.root + "/mezzo-volume/secret"); string(now) != "precious\n" {
+		t.Errorf("the shop's file has %q: %v", now, err)
 	}
 }

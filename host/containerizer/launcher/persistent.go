@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -133,6 +134,35 @@ func (m *merged) inPersistent(v containerizer.LocalVolume) (sharedPath, bool) {
 		}
 	}
 	return sharedPath{}, false
+}
+
+// Vacate kills the containers that still have the MOUNT disk with this root, and waits until they and their nested containers have ended.
+// An executor keeps such a disk for a few seconds after its task. The next volume has the same path, so a nested container could mount it.
+func (l *Launcher) Vacate(ctx context.Context, disk string) error {
+	root, err := filepath.EvalSymlinks(disk)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	all := slices.Collect(maps.Values(l.containers))
+	l.mu.Unlock()
+	holders := slices.DeleteFunc(all, func(c *container) bool {
+		return !slices.ContainsFunc(c.recorded().Persistent, func(a attachment) bool { return a.Whole && within(a.Source, root) })
+	})
+	for _, c := range holders {
+		if !c.reached(ended) {
+			l.log(c).Info("killing a container that has the MOUNT disk of a destroyed volume", "disk", disk)
+			c.kill()
+		}
+	}
+	for _, c := range holders {
+		select {
+		case <-c.told:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for the end of container %q, which has the disk: %w", c.id, context.Cause(ctx))
+		}
+	}
+	return nil
 }
 
 // detachPatience is how long an update waits for volumes to be unmounted. After that, the executor counts as keeping them.
