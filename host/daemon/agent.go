@@ -36,6 +36,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/provider"
 	"github.com/mezzo-cluster/mezzo/host/tracing"
 	"github.com/mezzo-cluster/mezzo/host/version"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -108,6 +109,9 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 	}
 	a.Log = o.Log.With("daemon", "agent")
 	a.tracer, a.measured.Answered = o.newTracer("mezzo-agent", a.conf.Hostname), a.logRequest
+	if err = ownfolder.Make("work_dir", a.conf.WorkDir, 0o755); err != nil {
+		return nil, err
+	}
 	if a.durable, err = durable.Open(a.conf.WorkDir); err != nil {
 		return nil, err
 	}

@@ -132,6 +132,9 @@ func RunMaster(ctx context.Context, o Options) (err error) {
 	if err := securedMaster(conf).start(o.Log); err != nil {
 		return err
 	}
+	if err := MakeDataDir(conf.DataDir); err != nil {
+		return err
+	}
 	h, err := startPlugins(ctx, o, pluginSettings{
 		kinds: kind.OfMaster(), dir: conf.PluginDir, dataDir: conf.DataDir, recovering: hasRegistry(conf.DataDir),
 		sockets: masterSockets(conf.DataDir),
@@ -199,6 +202,9 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 	defer func() { o.end(err) }()
 	defer tuneCollector()()
 	if err := errors.Join(securedMaster(o.Settings.Master).start(o.Log), securedAgent(o.Settings.Agent).start(o.Log)); err != nil {
+		return err
+	}
+	if err := MakeDataDir(o.Settings.Master.DataDir); err != nil {
 		return err
 	}
 	a, err := openAgent(o)

@@ -28,6 +28,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/version"
 	"github.com/mezzo-cluster/mezzo/host/web"
 	"github.com/mezzo-cluster/mezzo/internal/keptport"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -64,6 +65,11 @@ type masterDaemon struct {
 	explaining *endpoint.Allowance
 
 	epoch atomic.Pointer[epoch]
+}
+
+// MakeDataDir creates data_dir if it's missing. It returns an error if other users could put something there.
+func MakeDataDir(dataDir string) error {
+	return ownfolder.Make("data_dir", dataDir, 0o711) // plugins run as other users, and have their folders in it
 }
 
 // registryDir returns the folder of the registry in data_dir.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/cgroup"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 )
 
 // claimRuntimeDir locks the runtime folder for this host, and removes what a killed host has left in it and in the
@@ -26,7 +27,7 @@ func (h *Host) claimRuntimeDir() error {
 	h.mu.Unlock()
 	// Check after the claim. Until then, another daemon can remove the shared folder, and anybody can create it again.
 	if shared := h.options.UsersDir; shared != "" {
-		if err := checkShared(shared); err != nil {
+		if err := ownfolder.Check(shared); err != nil {
 			return fmt.Errorf("claim the plugins' runtime folder: %w", err)
 		}
 	}
@@ -57,7 +58,7 @@ func (h *Host) releaseRuntimeDir() {
 func MakeShared(dir string) error {
 	err := makePassable(dir)
 	if err == nil {
-		err = checkShared(dir)
+		err = ownfolder.Check(dir)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // another daemon has just removed it, because it was empty

@@ -53,26 +53,6 @@ func claimDir(dir string) (release func(), err error) {
 	}
 }
 
-// checkShared returns an error if a folder belongs to anybody but root or this process's user, or if all users can write to it. They could
-// create a daemon's folders before it does, and replace the links through which it starts plugins.
-func checkShared(dir string) error {
-	var info unix.Stat_t
-	if err := unix.Lstat(dir, &info); err != nil {
-		return fmt.Errorf("find the owner of %s: %w", dir, err)
-	}
-	if owner := int(info.Uid); owner != 0 && owner != os.Geteuid() {
-		return fmt.Errorf("%s belongs to user %d, who could take over this daemon; change its owner, or remove it if you didn't create it", dir, owner)
-	}
-	if err := unix.Stat(dir, &info); err != nil { // the mode of a link means nothing
-		return fmt.Errorf("find the mode of %s: %w", dir, err)
-	}
-	if info.Mode&unix.S_IWOTH != 0 {
-		return fmt.Errorf("all users can write to %s, so they could take over this daemon; use another folder, "+
-			"or give it the mode 0711 and remove what they have put there", dir)
-	}
-	return nil
-}
-
 func same(f *os.File, dir string) bool {
 	held, err := f.Stat()
 	if err != nil {

@@ -36,6 +36,3 @@ func claimDir(dir string) (release func(), err error) {
 		_ = os.Remove(dir)
 	}, nil
 }
-
-// checkShared does nothing: on Windows, the agent's folders are in its work_dir.
-func checkShared(string) error { return nil }

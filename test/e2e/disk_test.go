@@ -24,7 +24,7 @@ func startOnSmallDisk(t *testing.T, options string) (*cluster.Cluster, *cluster.
 	if err := os.Mkdir(a.WorkDir(), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("none", a.WorkDir(), "tmpfs", 0, options); err != nil {
+	if err := syscall.Mount("none", a.WorkDir(), "tmpfs", 0, "mode=755,"+options); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -163,7 +163,7 @@ func TestMasterDiskFull(t *testing.T) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=1m"); err != nil {
+	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=1m,mode=755"); err != nil {
 		t.Fatal(err)
 	}
 	filler := filepath.Join(dir, "filler")

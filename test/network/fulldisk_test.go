@@ -23,7 +23,7 @@ func TestFullDisks(t *testing.T) { //nolint:paralleltest // it fills /run/mezzo,
 	c := newCrew(t, 1)
 	a := c.cluster.Agents[0]
 	saveImageOf(t, c.site.dir, "large", 50<<20)
-	if err := errors.Join(os.Mkdir(a.WorkDir(), 0o755), syscall.Mount("none", a.WorkDir(), "tmpfs", 0, "size=48m")); err != nil {
+	if err := errors.Join(os.Mkdir(a.WorkDir(), 0o755), syscall.Mount("none", a.WorkDir(), "tmpfs", 0, "size=48m,mode=755")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

@@ -13,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/raftfix"
 )
 
@@ -26,6 +27,9 @@ type folder struct {
 }
 
 func openFolder(o Options) (_ *folder, err error) {
+	if err := ownfolder.Make("data_dir", o.Dir, 0o700); err != nil {
+		return nil, err
+	}
 	f, dir := &folder{options: o}, filepath.Join(o.Dir, "store") // it has secrets, and others may be able to read o.Dir
 	f.db = &database{dir: dir}
 	if err = os.MkdirAll(dir, 0o700); err == nil {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/host/config"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 )
 
 // useData puts the data of both daemons into one folder. If dir is empty, it changes nothing.
@@ -15,6 +16,9 @@ func useData(s *config.Settings, dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return fmt.Errorf("--data: %w", err)
+	}
+	if err := ownfolder.Make("--data", dir, 0o755); err != nil { // its owner could replace the daemons' folders later
+		return err
 	}
 	s.Master.DataDir = filepath.Join(dir, "master")
 	s.Agent.WorkDir = filepath.Join(dir, "agent")

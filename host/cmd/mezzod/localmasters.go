@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -25,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/daemon"
 	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -119,8 +119,11 @@ func (l *localMasters) settings(block *config.Master) (masters []*config.Master,
 // createLocalCluster creates the masters' key and registries, unless an earlier start has.
 func createLocalCluster(masters []*config.Master, log *slog.Logger) error {
 	key := masters[0].RaftKeyFile
+	if err := ownfolder.Make("the masters' folder", filepath.Dir(key), 0o755); err != nil {
+		return err
+	}
 	if _, err := os.Stat(key); err != nil {
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(key), 0o755), os.WriteFile(key, []byte(rand.Text()+rand.Text()+"\n"), 0o600)); err != nil {
+		if err := os.WriteFile(key, []byte(rand.Text()+rand.Text()+"\n"), 0o600); err != nil {
 			return fmt.Errorf("create the masters' key: %w", err)
 		}
 	}

@@ -112,6 +112,9 @@ func registryOf(cmd *cobra.Command, path string) (raftstore.Options, error) {
 	if settings.Master == nil {
 		return raftstore.Options{}, fmt.Errorf("%s has no master block", path)
 	}
+	if err := daemon.MakeDataDir(settings.Master.DataDir); err != nil {
+		return raftstore.Options{}, err
+	}
 	return daemon.RegistryOptions(settings.Master, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
 }
 
