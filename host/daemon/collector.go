@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"net"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/internal/garbage"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -61,9 +63,11 @@ func (c *frugalCollector) stop() {
 }
 
 const (
-	// A master with manyAgents or more is busy in each second in which it allocates busyBytes.
+	// A master with manyAgents or more is busy in each second in which it allocates busyBytes; see workload.
 	manyAgents = 1000
 	busyBytes  = 16 << 20
+	// If busyAgents register in a second, all that it allocates counts.
+	busyAgents = 100
 	// extraGarbage is how much more garbage it may have, until it hasn't been busy for calmTime.
 	extraGarbage = 256 << 20
 	calmTime     = 5 * time.Second
@@ -76,6 +80,46 @@ func hasManyAgents(s *master.State) bool {
 	return registered+expected >= manyAgents
 }
 
+// addPublic remembers a listener if it has a budget for strangers. Call it before the first epoch.
+func (m *masterDaemon) addPublic(l net.Listener) {
+	if limited, ok := l.(*strangers.Listener); ok {
+		m.public = append(m.public, limited)
+	}
+}
+
+// totals are figures of a master that a workload compares from second to second.
+type totals struct {
+	allocated, byStrangers int64 // bytes
+	agents                 int
+}
+
+func (e *epoch) totals(allocated metrics.Sample) totals {
+	t := totals{allocated: int64(allocated.Value.Uint64())} //nolint:gosec // it fits
+	t.agents, _ = e.loop.State().AgentCounts()
+	for _, l := range e.daemon.public {
+		t.byStrangers += l.Garbage()
+	}
+	return t
+}
+
+// workload decides whether a master is busy. What it allocates for strangers doesn't count, or anybody could make it keep extraGarbage.
+type workload struct {
+	last totals
+	// ignored fades over a few seconds, because a stranger's request can wait before it's handled.
+	ignored int64
+}
+
+// isBusy must be called once a second.
+func (w *workload) isBusy(now totals) bool {
+	w.ignored = max(now.byStrangers-w.last.byStrangers, w.ignored/2)
+	if now.agents-w.last.agents >= busyAgents {
+		w.ignored = 0 // agents look like strangers while they search for the leader
+	}
+	own := now.allocated - w.last.allocated - w.ignored
+	w.last = now
+	return own >= busyBytes
+}
+
 // relaxCollector collects less often while a large cluster is busy, until the epoch ends. Each collection has to visit all
 // agents and tasks. The extra garbage is a fixed amount, so it doesn't multiply what clients make the master keep.
 func (e *epoch) relaxCollector() {
@@ -84,14 +128,14 @@ func (e *epoch) relaxCollector() {
 	}
 	heap := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
 	var busy, freed time.Time
-	var allocated uint64
+	var work workload
 	for relaxed := false; e.ctx.Err() == nil || relaxed; _ = backoff.Sleep(e.ctx, time.Second) {
 		metrics.Read(heap)
-		switch {
+		switch isBusy := work.isBusy(e.totals(heap[0])); {
 		case e.ctx.Err() != nil:
 			debug.SetGCPercent(gcPercent)
 			return
-		case hasManyAgents(e.loop.State()) && heap[0].Value.Uint64()-allocated >= busyBytes:
+		case hasManyAgents(e.loop.State()) && isBusy:
 			relaxed, busy = true, time.Now()
 			// The heap may grow quickly until the next look, so the percentage has a limit, too.
 			debug.SetGCPercent(gcPercent + int(min(250, 100*extraGarbage/(1+heap[1].Value.Uint64()+heap[2].Value.Uint64())))) //nolint:gosec // small
@@ -102,6 +146,5 @@ func (e *epoch) relaxCollector() {
 				go debug.FreeOSMemory() // the end of the epoch must not wait for it
 			}
 		}
-		allocated = heap[0].Value.Uint64()
 	}
 }

@@ -47,6 +47,7 @@ type webServer struct {
 	server *http.Server
 	cancel context.CancelFunc
 	failed chan error
+	spare  *strangers.Listener
 }
 
 // serveHTTP starts an HTTP server. If it stops unexpectedly, the error is sent to failed.
@@ -64,9 +65,9 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	httpconn.Configure(s.server)
 	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), log: log}
 	limited.Listener = strangers.ReadInTurns(strangers.CloseAbandoned(strangers.Queue(l, limited.unused)), settings != nil)
-	spare := httpconn.Spare(limited, spareMemory, settings != nil)
-	limited.room = spare.CloseOne
-	l = stream.Listener{Listener: httpconn.Listener{Listener: spare, TLS: settings, Shaken: afterHandshake(clients, newHandshakeLog(log))}}
+	s.spare = httpconn.Spare(limited, spareMemory, settings != nil)
+	limited.room = s.spare.CloseOne
+	l = stream.Listener{Listener: httpconn.Listener{Listener: s.spare, TLS: settings, Shaken: afterHandshake(clients, newHandshakeLog(log))}}
 	go func() {
 		if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.failed <- fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)

@@ -45,6 +45,7 @@ func (m *masterDaemon) openRegistry() error {
 			return err
 		}
 		o.Listener = limitMasters(o.Listener, raftConnections(m.conf), m.Log)
+		m.addPublic(o.Listener)
 	}
 	if m.store, err = raftstore.Open(o); err == nil && !m.store.IsMember() {
 		m.Log.Warn("waiting to join a cluster", "help", m.notMember())

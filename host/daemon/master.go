@@ -29,6 +29,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/web"
 	"github.com/mezzo-cluster/mezzo/internal/keptport"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -63,6 +64,8 @@ type masterDaemon struct {
 	measured   *metrics.HTTP
 	// explaining limits each principal to one explanation at a time, because the allocator makes no offers meanwhile.
 	explaining *endpoint.Allowance
+	// public are the listeners that strangers can reach.
+	public []*strangers.Listener
 
 	epoch atomic.Pointer[epoch]
 }
@@ -116,6 +119,7 @@ func (m *masterDaemon) openLink() error {
 		return err
 	}
 	l = limitAgents(l, agentConnections(m.conf), handshake != nil, m.Log) // first, because its queue needs the bare listener
+	m.addPublic(l)
 	if m.conf.RaftListen != "" {
 		leads := func() bool { return m.epoch.Load() != nil }
 		l = &leaderListener{Listener: l, leads: leads, heard: m.store.LastContact, patience: 3 * m.conf.ElectionTimeout}
@@ -163,6 +167,7 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 	if m.web, err = serveHTTP(m.listener, m.announcing(m.api), m.measured, securedMaster(m.conf), m.Log); err != nil {
 		return err
 	}
+	m.addPublic(m.web.spare)
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	go m.control.Run(watching, nil)

@@ -65,6 +65,7 @@ type Listener struct {
 	trusted time.Time // when a connection was last trusted
 	// lingering is how many of conns are closed; see conn.Close. They aren't part of a crowd, because waiting doesn't help them.
 	lingering int
+	garbage   int64 // see Garbage
 }
 
 // Accept implements net.Listener.
@@ -85,6 +86,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 	c.paced.Store(l.budget.Paced)
 	c.doubt()
+	c.addGarbage(0)
 	return c, nil
 }
 
@@ -159,6 +161,9 @@ type conn struct {
 	held  int // see Hold
 	// records is used only with Budget.TLS.
 	records turn.Records
+	// garbage is its part of the listener's. It stays 0 once the connection is known, which means that it has been trusted.
+	garbage int64
+	known   bool
 	// lingers is set if Close has left the socket open.
 	lingers bool
 	// Both are called when the connection is closed, unless they are nil; see ConnContext and awaitTurn.
@@ -209,6 +214,9 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 	if err == nil && c.paced.Load() && !c.awaitTurn() {
 		return 0, net.ErrClosed
+	}
+	if counts {
+		c.addGarbage(n) // only now, because the work comes after the wait
 	}
 	return n, err
 }
@@ -329,6 +337,8 @@ func Trust(c net.Conn) (doubt func()) {
 		found.of.forget(found)
 	}
 	found.of.trusted = time.Now()
+	found.of.garbage -= found.garbage
+	found.garbage, found.known = 0, true
 	return found.doubt
 }
 
