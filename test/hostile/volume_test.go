@@ -3,7 +3,10 @@
 package hostile
 
 import (
+	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -33,5 +36,77 @@ func TestPoliciesDenyShrinking(t *testing.T) {
 	s := f.Operate(f.Offer(hasReservedDisk), cluster.ShrinkVolume(large, 999))[0]
 	if s.GetState() != mesos.OperationState_OPERATION_ERROR || !strings.Contains(s.GetMessage(), "may not shrink") {
 		t.Errorf("SHRINK_VOLUME ends with %v", s)
+	}
+}
+
+// Every offer and every role repeats the shared volumes, so a few hundred volumes can turn into tens of thousands of copies.
+func TestSharedVolumesInManyRoles(t *testing.T) {
+	const volumes, roles, volumesOfTask = 200, 100, 64
+	c := start(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:2000;cpus(mallory):60;mem(mallory):20000;disk(mallory):1000"})
+	b := newBystander(t, c)
+	sharing := cluster.Capable(mesos.FrameworkInfo_Capability_SHARED_RESOURCES)
+	var shared []*mesos.Resource
+	for i := range volumes {
+		v := mallorysVolume(fmt.Sprint("v", i), 1)
+		v.Shared, v.Disk.Volume.ContainerPath = &mesos.Resource_SharedInfo{}, v.Disk.Persistence.Id
+		shared = append(shared, v)
+	}
+	whole := func(o *mesos.Offer) bool { return cluster.Amount(o, "cpus") > 4 }
+	creator := cluster.Subscribe(t, c, as(mallory), sharing)
+	creator.MustOperate(creator.Offer(whole), cluster.Create(shared...))
+	creator.StepAside()
+
+	f := cluster.Subscribe(t, c, as(mallory), sharing, cluster.Speaking(cluster.Protobuf), withSubroles(roles))
+	var running []string
+	b.endures(func() {
+		for i := range roles { // the allocator offers to the roles that have nothing yet
+			id, first := fmt.Sprint("t", i), i%(volumes-volumesOfTask)
+			task := cluster.Shell(id, "exec sleep 1000", mallorysShare, cluster.Using(shared[first:first+volumesOfTask]...))
+			if err := f.Accept(f.Offer(whole), task); err != nil {
+				t.Error(err)
+			}
+		}
+		for i := range roles {
+			id := fmt.Sprint("t", i)
+			s := f.AwaitStatus(id, "runs or fails", func(s *mesos.TaskStatus) bool { return s.GetState() != mesos.TaskState_TASK_STARTING })
+			if s.GetState() == mesos.TaskState_TASK_RUNNING {
+				running = append(running, id)
+			} else if !strings.Contains(s.GetMessage(), "too many reservations and volumes") {
+				t.Errorf("%s is %s: %s", id, s.GetState(), s.GetMessage())
+			}
+		}
+	})
+	if len(running) == 0 || len(running) == roles {
+		t.Errorf("%d of %d tasks run; the master should refuse some", len(running), roles)
+	}
+	b.endures(func() {
+		for _, id := range running { // each frees resources for another offer, which mallory holds
+			f.Kill(id, 0)
+			f.Await(id, mesos.TaskState_TASK_KILLED)
+		}
+		var all sync.WaitGroup
+		for _, path := range slices.Repeat([]string{"state", "frameworks", "slaves", "roles"}, 2) {
+			all.Go(func() { readAll(t, "http://"+c.Address+"/"+path, "identity") })
+		}
+		all.Wait()
+		f.StepAside()
+	})
+}
+
+// withSubroles replaces a framework's role with n roles below it.
+func withSubroles(n int) cluster.Option {
+	return func(f *cluster.Framework) {
+		for i := range n {
+			f.Info.Roles = append(f.Info.Roles, fmt.Sprint(f.Info.GetRole(), "/", i))
+		}
+		f.Info.Role = nil
+		cluster.Capable(mesos.FrameworkInfo_Capability_MULTI_ROLE)(f)
+	}
+}
+
+// mallorysShare makes a task use resources that are reserved for mallory.
+func mallorysShare(t *mesos.TaskInfo) {
+	for _, r := range t.GetResources() {
+		r.Role = new("mallory")
 	}
 }
