@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
@@ -38,26 +39,21 @@ func (c cut) decode(data []byte, into proto.Message) error {
 }
 
 // apply appends an encoded message to out, without the fields in c.
-func (c cut) apply(out, message []byte) (_ []byte, err error) {
-	for len(message) > 0 {
-		number, kind, size := protowire.ConsumeField(message)
-		if size < 0 {
-			return nil, protowire.ParseError(size)
-		}
-		switch inner, found := c[number]; {
-		case !found || kind != protowire.BytesType:
-			out = append(out, message[:size]...)
+func (c cut) apply(out, message []byte) ([]byte, error) {
+	f := protofield.Scan(message)
+	for f.Next() {
+		switch inner, found := c[f.Number]; {
+		case !found || f.Type != protowire.BytesType:
+			out = append(out, f.Whole...)
 		case inner != nil:
-			_, _, tag := protowire.ConsumeTag(message)
-			content, _ := protowire.ConsumeBytes(message[tag:])
-			if content, err = inner.apply(make([]byte, 0, min(len(content), 1<<10)), content); err != nil {
+			content, err := inner.apply(make([]byte, 0, min(len(f.Value), 1<<10)), f.Value)
+			if err != nil {
 				return nil, err
 			}
-			out = protowire.AppendBytes(append(out, message[:tag]...), content)
+			out = protowire.AppendBytes(protowire.AppendTag(out, f.Number, f.Type), content)
 		}
-		message = message[size:]
 	}
-	return out, nil
+	return out, f.Err()
 }
 
 // decodeTasks decodes a GetTasks without the details. It uses all CPUs, because most commands wait for it.
@@ -81,13 +77,10 @@ func decodeTasks(data []byte) (all Tasks, err error) {
 // splitFields splits a message at field boundaries into pieces of at least size bytes. Whatever is left goes into the last piece, even
 // if it's malformed.
 func splitFields(data []byte, size int) (pieces [][]byte) {
-	for end := 0; ; {
-		_, _, n := protowire.ConsumeField(data[end:])
-		if end += n; n < 0 || end == len(data) {
-			return append(pieces, data)
-		}
-		if end >= size {
-			pieces, data, end = append(pieces, data[:end]), data[end:], 0
+	for f := protofield.Scan(data); f.Next() && len(f.Rest()) > 0; {
+		if end := len(data) - len(f.Rest()); end >= size {
+			pieces, data = append(pieces, data[:end]), f.Rest()
 		}
 	}
+	return append(pieces, data)
 }

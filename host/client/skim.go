@@ -2,8 +2,10 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"net/http"
 	"slices"
 	"unicode/utf8"
@@ -11,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -39,40 +42,23 @@ type skimmer struct {
 	encoded map[*mesos.Task][]byte
 }
 
-// field is a field of a message. It has either bytes or an integer.
-type field struct {
-	number  protowire.Number
-	bytes   []byte
-	integer int32
-}
-
-func (s *skimmer) fields(message []byte) func(func(field) bool) {
-	return func(yield func(field) bool) {
-		for len(message) > 0 && s.err == nil {
-			number, kind, size := protowire.ConsumeField(message)
-			if size < 0 {
-				s.err = protowire.ParseError(size)
-				return
-			}
-			_, _, tag := protowire.ConsumeTag(message)
-			f, value := field{number: number}, message[tag:size]
-			if message = message[size:]; kind == protowire.BytesType {
-				f.bytes, _ = protowire.ConsumeBytes(value)
-			} else if kind == protowire.VarintType {
-				n, _ := protowire.ConsumeVarint(value)
-				f.integer = int32(n) //nolint:gosec // enums have 32 bits
-			}
-			if !yield(f) {
+// fields yields the fields of a message, and remembers if it's malformed.
+func (s *skimmer) fields(message []byte) iter.Seq[protofield.Field] {
+	return func(yield func(protofield.Field) bool) {
+		f := protofield.Scan(message)
+		for s.err == nil && f.Next() {
+			if !yield(f.Field) {
 				return
 			}
 		}
+		s.err = cmp.Or(s.err, f.Err())
 	}
 }
 
 // find returns a field of a message. If it's missing, its number is 0.
-func (s *skimmer) find(message []byte, number protowire.Number) (last field) {
+func (s *skimmer) find(message []byte, number protowire.Number) (last protofield.Field) {
 	for f := range s.fields(message) {
-		if f.number == number {
+		if f.Number == number {
 			last = f
 		}
 	}
@@ -80,7 +66,7 @@ func (s *skimmer) find(message []byte, number protowire.Number) (last field) {
 }
 
 // id returns the value of any kind of ID.
-func (s *skimmer) id(message []byte) *string { return new(string(s.find(message, 1).bytes)) }
+func (s *skimmer) id(message []byte) *string { return new(string(s.find(message, 1).Bytes())) }
 
 // encodedTasks returns the GetTasks in the response to GET_TASKS.
 func (c *Client) encodedTasks(ctx context.Context) ([]byte, error) {
@@ -94,7 +80,7 @@ func (c *Client) encodedTasks(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	var s skimmer
-	list := s.find(response, getTasks).bytes
+	list := s.find(response, getTasks).Bytes()
 	return list, decodingTasks(s.err)
 }
 
@@ -123,9 +109,9 @@ func (s *skimmer) tasks(list []byte) []*mesos.Task {
 	lists := map[protowire.Number][]*mesos.Task{}
 	s.encoded = map[*mesos.Task][]byte{}
 	for f := range s.fields(list) {
-		if f.number == active || f.number == completed || f.number == unreachable {
-			t := s.task(f.bytes)
-			lists[f.number], s.encoded[t] = append(lists[f.number], t), f.bytes
+		if f.Number == active || f.Number == completed || f.Number == unreachable {
+			t := s.task(f.Bytes())
+			lists[f.Number], s.encoded[t] = append(lists[f.Number], t), f.Bytes()
 		}
 	}
 	return slices.Concat(lists[active], lists[unreachable], lists[completed])
@@ -143,20 +129,20 @@ func (s *skimmer) task(message []byte) *mesos.Task {
 	t := &mesos.Task{}
 	var container []byte
 	for f := range s.fields(message) {
-		switch f.number {
+		switch f.Number {
 		case name:
-			t.Name = new(string(f.bytes))
+			t.Name = new(string(f.Bytes()))
 		case taskID:
-			t.TaskId = &mesos.TaskID{Value: s.id(f.bytes)}
+			t.TaskId = &mesos.TaskID{Value: s.id(f.Bytes())}
 		case frameworkID:
-			t.FrameworkId = &mesos.FrameworkID{Value: s.id(f.bytes)}
+			t.FrameworkId = &mesos.FrameworkID{Value: s.id(f.Bytes())}
 		case agentID:
-			t.AgentId = &mesos.AgentID{Value: s.id(f.bytes)}
+			t.AgentId = &mesos.AgentID{Value: s.id(f.Bytes())}
 		case state:
-			t.State = new(mesos.TaskState(f.integer))
+			t.State = new(mesos.TaskState(f.Varint())) //nolint:gosec // enums have 32 bits
 		case status:
-			if id := s.find(s.find(f.bytes, containerStatus).bytes, containerID); id.number != 0 {
-				container = id.bytes
+			if id := s.find(s.find(f.Bytes(), containerStatus).Bytes(), containerID); id.Number != 0 {
+				container = id.Bytes()
 			}
 		}
 	}
@@ -168,7 +154,7 @@ func (s *skimmer) task(message []byte) *mesos.Task {
 
 func (s *skimmer) containerID(message []byte) (id *mesos.ContainerID) {
 	const parent = 2
-	for next := &id; message != nil; next, message = &(*next).Parent, s.find(message, parent).bytes {
+	for next := &id; message != nil; next, message = &(*next).Parent, s.find(message, parent).Bytes() {
 		*next = &mesos.ContainerID{Value: s.id(message)}
 	}
 	return id
@@ -177,6 +163,6 @@ func (s *skimmer) containerID(message []byte) (id *mesos.ContainerID) {
 // output returns the stream and the bytes of a ProcessIO. They're part of the record.
 func (s *skimmer) output(record []byte) (agent.ProcessIO_Data_Type, []byte) {
 	const data, stream, content = 2, 1, 2
-	message := s.find(record, data).bytes
-	return agent.ProcessIO_Data_Type(s.find(message, stream).integer), s.find(message, content).bytes
+	message := s.find(record, data).Bytes()
+	return agent.ProcessIO_Data_Type(s.find(message, stream).Varint()), s.find(message, content).Bytes() //nolint:gosec // enums have 32 bits
 }

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -125,15 +125,11 @@ func (o *hookOutbox) change(u *linkv1.StatusUpdate, status []byte) ([]byte, erro
 // cutData splits an encoded status into its data field and the rest. data shares the status's memory.
 func cutData(status []byte) (rest, data []byte) {
 	const dataField = 3
-	for at := 0; at < len(status); {
-		number, _, size := protowire.ConsumeField(status[at:])
-		if size < 0 {
-			break
+	for f := protofield.Scan(status); f.Next(); {
+		if f.Number == dataField {
+			before := len(status) - len(f.Rest()) - len(f.Whole)
+			return slices.Concat(status[:before], f.Rest()), f.Whole
 		}
-		if number == dataField {
-			return slices.Concat(status[:at], status[at+size:]), status[at : at+size]
-		}
-		at += size
 	}
 	return status, nil
 }

@@ -2,12 +2,12 @@ package master
 
 import (
 	"bytes"
-	"iter"
 	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"github.com/mezzo-cluster/mezzo/host/wirecheck"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -21,49 +21,8 @@ var (
 	statusShape = sync.OnceValue(func() *wirecheck.Shape { return wirecheck.ShapeOf((&mesos.TaskStatus{}).ProtoReflect().Descriptor()) })
 )
 
-// wireField is a field of an encoded message.
-type wireField struct {
-	number protowire.Number
-	kind   protowire.Type
-	// whole includes the tag.
-	whole, value []byte
-}
-
-// fieldsOf yields the fields of a valid message.
-func fieldsOf(data []byte) iter.Seq[wireField] {
-	return func(yield func(wireField) bool) {
-		for len(data) > 0 {
-			number, kind, tag := protowire.ConsumeTag(data)
-			end := tag + protowire.ConsumeFieldValue(number, kind, data[tag:])
-			if !yield(wireField{number, kind, data[:end], data[tag:end]}) {
-				return
-			}
-			data = data[end:]
-		}
-	}
-}
-
-// contentsOf yields the number and content of each string, bytes or message field in a valid encoded message.
-func contentsOf(data []byte) iter.Seq2[protowire.Number, []byte] {
-	return func(yield func(protowire.Number, []byte) bool) {
-		for f := range fieldsOf(data) {
-			if content, _ := protowire.ConsumeBytes(f.value); f.kind == protowire.BytesType && !yield(f.number, content) {
-				return
-			}
-		}
-	}
-}
-
-// id returns the text in a field with a TaskID or the like.
-func (f wireField) id() (text []byte) {
-	message, _ := protowire.ConsumeBytes(f.value)
-	for inner := range fieldsOf(message) {
-		if inner.number == 1 && inner.kind == protowire.BytesType {
-			text, _ = protowire.ConsumeBytes(inner.value)
-		}
-	}
-	return text
-}
+// idIn returns the text of an encoded TaskID or the like.
+func idIn(message []byte) []byte { return protofield.Find(message, 1) }
 
 // skimmer reads one TaskInfo after the other.
 type skimmer struct {
@@ -82,15 +41,15 @@ func (s *skimmer) skim(data []byte) error {
 		return err
 	}
 	encoded := s.spare[:0]
-	for f := range fieldsOf(data) {
+	for f := protofield.Scan(data); f.Next(); {
 		switch {
-		case f.kind != protowire.BytesType:
-		case f.number == taskID:
-			s.task = string(f.id())
-		case f.number == agentID && s.agent != string(f.id()):
-			s.agent = string(f.id())
-		case f.number == resources:
-			encoded = append(encoded, f.whole...)
+		case f.Type != protowire.BytesType:
+		case f.Number == taskID:
+			s.task = string(idIn(f.Bytes()))
+		case f.Number == agentID && s.agent != string(idIn(f.Bytes())):
+			s.agent = string(idIn(f.Bytes()))
+		case f.Number == resources:
+			encoded = append(encoded, f.Whole...)
 		}
 	}
 	if !bytes.Equal(encoded, s.encoded) {
@@ -121,19 +80,18 @@ func (t *Task) appendReported(data []byte) {
 func shortEncoded(short, data []byte, task string) (_ []byte, ok bool) {
 	const taskID, state, content, agentID, executorID = 1, 2, 3, 5, 7 // the numbers of the fields
 	var previous protowire.Number
-	for f := range fieldsOf(data) {
+	for f := protofield.Scan(data); f.Next(); {
 		switch {
-		case f.number <= previous, !statusShape().Has(f.number, f.kind), len(short)+len(f.whole) > maxStatuses:
+		case f.Number <= previous, !statusShape().Has(f.Number, f.Type), len(short)+len(f.Whole) > maxStatuses:
 			return nil, false
-		case f.number == state:
-			n, _ := protowire.ConsumeVarint(f.value)
-			short = protowire.AppendVarint(protowire.AppendTag(short, state, protowire.VarintType), uint64(int32(n))) //nolint:gosec // as a decoder does
-		case f.number == taskID, f.number == content, f.number == agentID:
-		case f.number == executorID && string(f.id()) == task:
+		case f.Number == state:
+			short = protowire.AppendVarint(protowire.AppendTag(short, state, protowire.VarintType), uint64(int32(f.Varint()))) //nolint:gosec // as a decoder does
+		case f.Number == taskID, f.Number == content, f.Number == agentID:
+		case f.Number == executorID && string(idIn(f.Bytes())) == task:
 		default:
-			short = append(short, f.whole...)
+			short = append(short, f.Whole...)
 		}
-		previous = f.number
+		previous = f.Number
 	}
 	return short, true
 }

@@ -3,6 +3,7 @@ package master
 import (
 	"encoding/binary"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"math"
 	"time"
 
@@ -105,9 +106,9 @@ func (t *Task) FirstTimestamp() (seconds float64, ok bool) {
 		return 0, false
 	}
 	first, _ := nextStatus(t.statuses)
-	for f := range fieldsOf(first) {
-		if f.number == timestampField && f.kind == protowire.Fixed64Type {
-			seconds = math.Float64frombits(binary.LittleEndian.Uint64(f.value))
+	for f := protofield.Scan(first); f.Next(); {
+		if f.Number == timestampField && f.Type == protowire.Fixed64Type {
+			seconds = math.Float64frombits(binary.LittleEndian.Uint64(f.Value))
 		}
 	}
 	return seconds, true
@@ -117,12 +118,13 @@ func (t *Task) FirstTimestamp() (seconds float64, ok bool) {
 // this is fast even for a huge task.
 func (t *Task) Caption(most int) (name []byte, labels [][2][]byte) {
 	const nameField, labelsField = 1, 10
-	for number, content := range contentsOf(t.Encoded) {
-		switch number {
-		case nameField:
-			name = content
-		case labelsField:
-			labels = appendLabels(labels, content, most)
+	for f := protofield.Scan(t.Encoded); f.Next(); {
+		switch {
+		case f.Type != protowire.BytesType:
+		case f.Number == nameField:
+			name = f.Value
+		case f.Number == labelsField:
+			labels = appendLabels(labels, f.Value, most)
 		}
 	}
 	return name, labels
@@ -130,20 +132,11 @@ func (t *Task) Caption(most int) (name []byte, labels [][2][]byte) {
 
 // appendLabels appends the keys and values in an encoded Labels message, until labels has the given length.
 func appendLabels(labels [][2][]byte, encoded []byte, most int) [][2][]byte {
-	for number, label := range contentsOf(encoded) {
-		if len(labels) == most {
-			break
+	const label, key, value = 1, 1, 2
+	for f := protofield.Scan(encoded); len(labels) < most && f.Next(); {
+		if f.Number == label && f.Type == protowire.BytesType {
+			labels = append(labels, [2][]byte{protofield.Find(f.Value, key), protofield.Find(f.Value, value)})
 		}
-		if number != 1 {
-			continue
-		}
-		var pair [2][]byte
-		for number, text := range contentsOf(label) {
-			if number <= 2 {
-				pair[number-1] = text
-			}
-		}
-		labels = append(labels, pair)
 	}
 	return labels
 }

@@ -3,9 +3,12 @@ package record
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 )
 
 // FormatVersion is the version of the values' format. Every release reads all versions up to its own.
@@ -61,58 +64,31 @@ func read(value []byte, targets map[protowire.Number]any) error {
 	if value[0] > FormatVersion {
 		return fmt.Errorf("format version %d, but this release reads only up to %d: %w", value[0], FormatVersion, ErrNewerFormat)
 	}
-	for rest := value[1:]; len(rest) > 0; {
-		n, kind, size := protowire.ConsumeTag(rest)
-		if size < 0 {
-			return protowire.ParseError(size)
-		}
-		rest = rest[size:]
-		target, known := targets[n]
-		if !known {
-			if size = protowire.ConsumeFieldValue(n, kind, rest); size < 0 {
-				return protowire.ParseError(size)
+	f := protofield.Scan(value[1:])
+	for f.Next() {
+		if target, known := targets[f.Number]; known {
+			if err := readField(f.Field, target); err != nil {
+				return fmt.Errorf("field %d: %w", f.Number, err)
 			}
-			rest = rest[size:]
-			continue
 		}
-		size, err := readField(rest, kind, target)
-		if err != nil {
-			return fmt.Errorf("field %d: %w", n, err)
-		}
-		rest = rest[size:]
 	}
-	return nil
+	return f.Err()
 }
 
-func readField(rest []byte, kind protowire.Type, target any) (int, error) {
+func readField(f protofield.Field, target any) error {
+	want, problem := protowire.VarintType, "it isn't a number"
 	switch t := target.(type) {
-	case *string, *[]byte:
-		if kind != protowire.BytesType {
-			return 0, errors.New("it isn't text")
-		}
-		b, size := protowire.ConsumeBytes(rest)
-		if size < 0 {
-			return 0, protowire.ParseError(size)
-		}
-		if s, ok := t.(*string); ok {
-			*s = string(b)
-		} else {
-			*t.(*[]byte) = b[:len(b):len(b)]
-		}
-		return size, nil
-	default:
-		if kind != protowire.VarintType {
-			return 0, errors.New("it isn't a number")
-		}
-		v, size := protowire.ConsumeVarint(rest)
-		if size < 0 {
-			return 0, protowire.ParseError(size)
-		}
-		if n, ok := t.(*uint64); ok {
-			*n = v
-		} else {
-			*t.(*time.Time) = time.Unix(0, protowire.DecodeZigZag(v)).UTC()
-		}
-		return size, nil
+	case *string:
+		*t, want, problem = string(f.Bytes()), protowire.BytesType, "it isn't text"
+	case *[]byte:
+		*t, want, problem = slices.Clip(f.Bytes()), protowire.BytesType, "it isn't text"
+	case *uint64:
+		*t = f.Varint()
+	case *time.Time:
+		*t = time.Unix(0, protowire.DecodeZigZag(f.Varint())).UTC()
 	}
+	if f.Type != want {
+		return errors.New(problem)
+	}
+	return nil
 }

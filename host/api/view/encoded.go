@@ -10,42 +10,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// fields reads the fields of an encoded message that is known to be well-formed.
-type fields struct {
-	rest   []byte
-	number protowire.Number
-	kind   protowire.Type
-	value  []byte // without its length
-}
-
-func (f *fields) next() bool {
-	b := f.rest
-	if len(b) == 0 {
-		return false
-	}
-	if b[0]&0x87 == byte(protowire.BytesType) && b[1] < 0x80 { // most fields have one byte each for tag and length
-		f.number, f.kind, f.value, f.rest = protowire.Number(b[0]>>3), protowire.BytesType, b[2:2+b[1]], b[2+b[1]:]
-		return true
-	}
-	var tag int
-	f.number, f.kind, tag = protowire.ConsumeTag(b)
-	end := tag + protowire.ConsumeFieldValue(f.number, f.kind, b[tag:])
-	if f.value, f.rest = b[tag:end], b[end:]; f.kind == protowire.BytesType {
-		f.value, _ = protowire.ConsumeBytes(f.value)
-	}
-	return true
-}
-
-// lastField returns the last string or message with a number, or nil.
-func lastField(message []byte, number protowire.Number) (value []byte) {
-	for f := (fields{rest: message}); f.next(); {
-		if f.number == number && f.kind == protowire.BytesType {
-			value = f.value
-		}
-	}
-	return value
-}
-
 // appendHead appends what comes before a string or message of that size.
 func appendHead(b []byte, number protowire.Number, size int) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, uint64(number)<<3|uint64(protowire.BytesType)), uint64(size)) //nolint:gosec // positive

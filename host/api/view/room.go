@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 )
 
 // WholeTasks yields each task once the response may have it in memory. Use it for tasks that are written in full.
@@ -23,7 +24,7 @@ func (v *Viewer) WholeTasks(ctx context.Context, all iter.Seq[*master.Task]) ite
 // shownSize returns how many bytes of a TaskInfo can appear in its Task. That excludes data, which is often the largest field.
 func shownSize(info []byte) int {
 	const infoData = 6
-	return len(info) - len(lastField(info, infoData))
+	return len(info) - len(protofield.Find(info, infoData))
 }
 
 // fits waits until the response may have an object of that size in memory. If it returns false, Err says why.

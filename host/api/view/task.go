@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
@@ -91,18 +92,18 @@ func appendTask(b []byte, t *master.Task) []byte {
 // appendDescription appends the fields of a Task that come from its TaskInfo.
 func appendDescription(b, info []byte) []byte {
 	var user, executorUser []byte
-	for f := (fields{rest: info}); f.next(); {
+	for f := protofield.Scan(info); f.Next(); {
 		switch {
-		case f.kind != protowire.BytesType:
-		case f.number == infoCommand:
-			user = lastField(f.value, commandUser)
-		case f.number == infoExecutor:
-			if id := lastField(f.value, executorID); len(id) > 0 {
+		case f.Type != protowire.BytesType:
+		case f.Number == infoCommand:
+			user = protofield.Find(f.Value, commandUser)
+		case f.Number == infoExecutor:
+			if id := protofield.Find(f.Value, executorID); len(id) > 0 {
 				b = appendField(b, taskExecutor, id)
 			}
-			executorUser = lastField(lastField(f.value, executorCommand), commandUser)
-		case int(f.number) < len(inTask) && inTask[f.number] != 0:
-			b = appendField(b, inTask[f.number], f.value)
+			executorUser = protofield.Find(f.Value, executorCommand, commandUser)
+		case int(f.Number) < len(inTask) && inTask[f.Number] != 0:
+			b = appendField(b, inTask[f.Number], f.Value)
 		}
 	}
 	if len(user) == 0 {
@@ -117,9 +118,9 @@ func appendDescription(b, info []byte) []byte {
 // appendStatus appends a status with the IDs that the state omits. The executor of a command task has the task's ID.
 func appendStatus(b []byte, t *master.Task, status []byte) []byte {
 	ownExecutor := false
-	for f := (fields{rest: status}); f.next() && f.number != statusExecutor; { // the master has encoded them in order
-		if f.number == statusSource {
-			ownExecutor = f.value[0] == byte(mesos.TaskStatus_SOURCE_EXECUTOR)
+	for f := protofield.Scan(status); f.Next() && f.Number != statusExecutor; { // the master has encoded them in order
+		if f.Number == statusSource {
+			ownExecutor = f.Value[0] == byte(mesos.TaskStatus_SOURCE_EXECUTOR)
 			break
 		}
 	}

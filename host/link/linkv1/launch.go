@@ -3,6 +3,7 @@ package linkv1
 import (
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -30,17 +31,5 @@ func (x *ToAgent) Launches() (framework, executor string, tasks []string) {
 
 // peek returns a text in an encoded message, or "". Decoding a whole task could hold up the master's loop.
 func peek(data []byte, path ...protowire.Number) string {
-	for len(path) > 0 {
-		number, _, size := protowire.ConsumeField(data)
-		if size < 0 {
-			return ""
-		}
-		if number != path[0] {
-			data = data[size:]
-			continue
-		}
-		data, _ = protowire.ConsumeBytes(data[protowire.SizeTag(number):])
-		path = path[1:]
-	}
-	return string(data)
+	return string(protofield.Find(data, path...))
 }
