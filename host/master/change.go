@@ -8,7 +8,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Change is a TaskChange, a FrameworkChange or an AgentChange. In each, Old is nil if the object was added to a list, and
+// Change is a TaskChange, a FrameworkChange, an AgentChange or an AgentUpdate. In the first three, Old is nil if the object was added to a list, and
 // New is nil if it was removed. An object that moves to another list is first removed, and then added. Readers must ignore other types.
 type Change interface {
 	// Size returns roughly how many bytes stay in memory because of the change.
@@ -46,7 +46,7 @@ func (c TaskChange) Size() int {
 	case c.Old == nil:
 		return changeOverhead
 	case c.New == nil:
-		return changeOverhead + len(c.Old.statuses) + len(c.Old.Encoded)
+		return changeOverhead + len(c.Old.statuses) + len(c.Old.Encoded) + max(0, decodedSize(c.Old.Resources)-usualResources)
 	}
 	return changeOverhead + len(c.Old.statuses)
 }
@@ -134,7 +134,7 @@ func (c FrameworkChange) Updated() bool {
 		(a.Stream != b.Stream || a.Active != b.Active || a.Recovered != b.Recovered || !bytes.Equal(a.Encoded, b.Encoded))
 }
 
-// AgentChange is a change of a registered agent, other than of Free and Uses.
+// AgentChange adds or removes a registered agent. Readers get other changes as an AgentUpdate.
 type AgentChange struct{ Old, New *Agent }
 
 // Size implements Change.
@@ -151,6 +151,21 @@ func (c AgentChange) matters() bool {
 	return a == nil || b == nil || a.AgentDescription != b.AgentDescription ||
 		a.Connected != b.Connected || a.Active != b.Active || !a.Total.Equal(b.Total) || a.Deactivation != b.Deactivation || a.Maintenance != b.Maintenance
 }
+
+// AgentUpdate is a change of a registered agent, other than of Free and Uses. It doesn't refer to the agent: a tenant can cause thousands
+// of updates, and each would keep a copy of all that is used and offered there in memory.
+type AgentUpdate struct {
+	ID   string
+	size int
+}
+
+// Size implements Change. Readers of old states still keep the old agent in memory.
+func (c AgentUpdate) Size() int { return c.size }
+
+// Owner implements Change.
+func (AgentUpdate) Owner() string { return "" }
+
+func (AgentUpdate) matters() bool { return true }
 
 // removal counts the memory of an executor or an operation that the master no longer has. Removals cause no events, but readers of old states
 // still keep the removed objects in memory.
@@ -175,6 +190,11 @@ func (m *Master) Changes() (*State, []Change) {
 	}
 	changes := slices.DeleteFunc(m.changes, func(c Change) bool { return !c.matters() })
 	m.changes = nil
+	for i, c := range changes {
+		if c, ok := c.(AgentChange); ok && c.Old != nil && c.New != nil {
+			changes[i] = AgentUpdate{c.New.ID, c.Size()}
+		}
+	}
 	return m.State(), slices.Clone(changes)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // A change counts what it keeps in memory. Otherwise a few calls of a large framework would end everybody's event streams.
@@ -71,4 +72,30 @@ func TestRemovalsAreCounted(t *testing.T) {
 	}
 	counts("operation", changeOverhead, func() { r.call(id, stream, ackingOperation(agent, "op", 1)) })
 	counts("executor", 10<<10, func() { r.say(conn, &linkv1.ExecutorExited{FrameworkId: id, ExecutorId: "e"}) })
+}
+
+// A tenant can change an agent's total thousands of times while its event stream lags. Each old version of the agent has its own copy of
+// what is used and offered.
+func TestUpdatesKeepNoAgents(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	r.m.Changes()
+	r.changes(conn, "cpus:100")
+	_, changes := r.m.Changes()
+	if len(changes) != 1 {
+		t.Fatalf("the changes are %v", changes)
+	}
+	if c, ok := changes[0].(AgentUpdate); !ok || c.ID != agent || c.Size() < changeOverhead {
+		t.Errorf("the change is %#v", changes[0])
+	}
+}
+
+// Decoded resources take several times as much memory as they do in a task's description.
+func TestResourcesOfRemovedTasksAreCounted(t *testing.T) {
+	t.Parallel()
+	large, _ := resource.Parse(bulky("cpus:1"), "*")
+	if size := (TaskChange{Old: &Task{Resources: large}}).Size(); size < bulkySize {
+		t.Errorf("removing a task with %d bytes of resources counts as %d", bulkySize, size)
+	}
 }

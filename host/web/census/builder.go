@@ -71,6 +71,8 @@ func (b *builder) step(now time.Time, state *master.State, changes []master.Chan
 			b.setTask(b.taskOf[c.Old], c.New)
 		case master.AgentChange:
 			b.refreshAgent(cmp.Or(c.Old, c.New).ID)
+		case master.AgentUpdate:
+			b.refreshAgent(c.ID)
 		case master.FrameworkChange:
 			if c.Old == nil || c.New == nil || !bytes.Equal(c.Old.Encoded, c.New.Encoded) {
 				b.setOwner(cmp.Or(c.New, c.Old).ID, c.New)
