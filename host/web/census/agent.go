@@ -125,6 +125,15 @@ func (a *Agent) measure(visible func(role string) bool) {
 	}
 }
 
+// withoutUses returns a copy for the history, which needs only the description and the total. The rest can take megabytes.
+func (a *Agent) withoutUses() *Agent {
+	past := *a
+	if r := a.Registered; r != nil {
+		past.Registered, past.roles = &master.Agent{ID: r.ID, AgentDescription: r.AgentDescription, Total: r.Total}, nil
+	}
+	return &past
+}
+
 // absentAgent returns an agent that isn't registered. The master may know little about it, so it keeps its old description.
 func absentAgent(id, hostname, status string, old *Agent) *Agent {
 	switch {

@@ -1,10 +1,12 @@
 package census
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 func TestSearch(t *testing.T) {
@@ -37,5 +39,23 @@ func TestHistoryIsLimited(t *testing.T) {
 	}
 	if h.trim((2 * time.Hour).Milliseconds()); len(h.spans) != 0 || len(h.owners) != 0 || h.bytes != 0 {
 		t.Errorf("after two hours: %d spans, %d bytes", len(h.spans), h.bytes)
+	}
+}
+
+// A tenant can change an agent's total by creating disks, and can use and hold megabytes of descriptions there.
+func TestHistoryKeepsOnlyTheTotalsOfAgents(t *testing.T) {
+	const long = 50 << 10
+	total, _ := resource.New(resource.Resource{Name: "disk", Kind: resource.KindScalar, Scalar: 1000, Reservations: []resource.Reservation{{
+		Type: resource.Dynamic, Role: "eng", Labels: []resource.Label{{Key: strings.Repeat("x", long)}},
+	}}})
+	old := newAgent(&master.Agent{AgentDescription: &master.AgentDescription{}, Total: total, Free: total, Uses: []master.Use{{Offered: total}}}, nil)
+	h := newHistory(0)
+	h.add(span{agent: old, until: 1000})
+	kept := h.spans[0].agent
+	if r := kept.Registered; len(r.Uses) > 0 || !r.Free.IsEmpty() || len(kept.roles) > 0 {
+		t.Errorf("the history keeps %d uses, %d free resources and %d roles", len(r.Uses), r.Free.Len(), len(kept.roles))
+	}
+	if kept.Total != old.Total || !kept.Registered.Total.Equal(total) || h.bytes < long {
+		t.Errorf("the total is %v, and counts as %d bytes", kept.Total, h.bytes)
 	}
 }

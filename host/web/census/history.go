@@ -26,12 +26,12 @@ type span struct {
 
 // size returns roughly how many bytes a span keeps in memory.
 func (s span) size() int {
-	const overhead = 300
+	const overhead, decoded = 300, 3 // decoded resources take about three times their Size
 	switch {
 	case s.task != nil:
 		return overhead + master.TaskChange{Old: s.task.Task}.Size() + len(s.task.Text)
 	case s.agent != nil && s.agent.Registered != nil:
-		return overhead + master.AgentChange{Old: s.agent.Registered}.Size()
+		return overhead + master.AgentChange{Old: s.agent.Registered}.Size() + decoded*s.agent.Registered.Total.Size()
 	}
 	return overhead
 }
@@ -51,6 +51,9 @@ func newHistory(since int64) history {
 
 func (h *history) add(s span) {
 	if s.until-s.since >= shortestSpan.Milliseconds() && (s.task == nil || len(s.task.Encoded) <= largestTask) {
+		if s.agent != nil {
+			s.agent = s.agent.withoutUses()
+		}
 		h.spans = append(h.spans, s)
 		h.charge(s, 1)
 	}
