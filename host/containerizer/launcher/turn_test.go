@@ -158,7 +158,7 @@ func TestUnmountsTakeTurns(t *testing.T) {
 		close(l.volumes.plugins[0].ready)
 		release := func(principal, id string) {
 			c := &container{id: id, record: record{Principal: principal, Volumes: []volumeID{{Plugin: "stuck", Driver: "stuck", Name: id}}}}
-			l.volumes.hold(id, c.record.Volumes)
+			l.volumes.hold(id, principal, c.record.Volumes)
 			if err := l.releaseVolumes(c); err != nil && l.ctx.Err() == nil {
 				t.Error(err)
 			}

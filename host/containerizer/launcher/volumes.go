@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -23,6 +24,8 @@ import (
 type volumes struct {
 	instance string
 	plugins  []*volumePlugin
+
+	admitting sync.Mutex // so that two launches can't take the same room; take it before mu
 
 	mu  sync.Mutex
 	all map[volumeID]*volumeUse
@@ -60,8 +63,9 @@ func (v volumeID) key() string {
 
 // volumeUse is a volume that a container uses, or has used.
 type volumeUse struct {
-	users map[string]bool // the containers' ids; guarded by volumes.mu
-	turn  chan struct{}   // holds an element while the driver isn't called about the volume
+	principal string          // whose container asked for it first
+	users     map[string]bool // the containers' ids; guarded by volumes.mu
+	turn      chan struct{}   // holds an element while the driver isn't called about the volume
 }
 
 func newVolumes(instance string, plugins []containerizer.VolumePlugin) *volumes {
@@ -103,13 +107,45 @@ func (v *volumes) find(driver, name string) (volumeID, error) {
 	return volumeID{}, fmt.Errorf("mount %s: this agent has no such driver (it has: %s)", id, strings.Join(all, ", "))
 }
 
+// maxMounted is how many volumes one principal may have mounted. Every launch copies the machine's mounts, and fails once they reach
+// fs.mount-max, which is 100,000 by default.
+const maxMounted = 1000
+
+// admit is like hold, but returns an error if the principal would have too many volumes.
+func (v *volumes) admit(container, principal string, ids []volumeID) error {
+	v.admitting.Lock()
+	defer v.admitting.Unlock()
+	if own, added := v.count(principal, ids); added > 0 && own+added > maxMounted {
+		return fmt.Errorf("mount volumes: the principal's tasks would have %d volumes on this agent, and at most %d are allowed", own+added, maxMounted)
+	}
+	v.hold(container, principal, ids)
+	return nil
+}
+
+// count returns how many volumes a principal has, and how many of ids nobody has yet.
+func (v *volumes) count(principal string, ids []volumeID) (own, added int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, use := range v.all {
+		if use.principal == principal {
+			own++
+		}
+	}
+	for _, id := range ids {
+		if v.all[id] == nil {
+			added++
+		}
+	}
+	return own, added
+}
+
 // hold counts a container as a user of volumes.
-func (v *volumes) hold(container string, ids []volumeID) {
+func (v *volumes) hold(container, principal string, ids []volumeID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, id := range ids {
 		if v.all[id] == nil {
-			v.all[id] = &volumeUse{users: map[string]bool{}, turn: make(chan struct{}, 1)}
+			v.all[id] = &volumeUse{principal: principal, users: map[string]bool{}, turn: make(chan struct{}, 1)}
 			v.all[id].turn <- struct{}{}
 		}
 		v.all[id].users[container] = true
@@ -142,7 +178,7 @@ func (l *Launcher) prepareVolumes(ctx context.Context, c *container, plan *merge
 	return err
 }
 
-// claimVolumes saves in the container's record which volumes it's about to use.
+// claimVolumes counts a container as a user of its volumes, and saves them in its record.
 func (l *Launcher) claimVolumes(c *container) error {
 	var ids []volumeID
 	for _, v := range c.spec.Volumes {
@@ -158,6 +194,9 @@ func (l *Launcher) claimVolumes(c *container) error {
 	if err := checkVolumeRecord(ids); err != nil {
 		return err
 	}
+	if err := l.volumes.admit(c.id, cmp.Or(c.record.Principal, c.record.Framework), ids); err != nil {
+		return err
+	}
 	c.mu.Lock()
 	c.record.Volumes = ids
 	c.mu.Unlock()
@@ -167,7 +206,6 @@ func (l *Launcher) claimVolumes(c *container) error {
 // mountVolumes mounts a container's volumes on this machine, and returns the mounts that the container needs, where the task asked for
 // them.
 func (l *Launcher) mountVolumes(ctx context.Context, c *container, owner *fetcher.Owner) ([]isolator.Mount, error) {
-	l.volumes.hold(c.id, c.record.Volumes)
 	var mounts []isolator.Mount
 	for i, v := range c.spec.Volumes {
 		id := c.record.Volumes[i]

@@ -84,7 +84,7 @@ func TestVolumesAreCounted(t *testing.T) {
 				container := fmt.Sprint("container", n)
 				for range 20 {
 					id := ids[rand.IntN(len(ids))]
-					v.hold(container, []volumeID{id})
+					v.hold(container, "shop", []volumeID{id})
 					if _, err := v.mount(t.Context(), id, containerizer.Volume{}, nil); err == nil && !f.isMounted(id.Name) {
 						t.Errorf("%s isn't mounted while %s uses it", id, container)
 					}
@@ -120,8 +120,8 @@ func TestRecoveredContainersHoldVolumes(t *testing.T) {
 	f, v := newFakeVolumes(false)
 	id := volumeID{"fake", "fake", "a"}
 	f.mounted["a"] = true
-	v.hold("old", []volumeID{id})
-	v.hold("new", []volumeID{id})
+	v.hold("old", "shop", []volumeID{id})
+	v.hold("new", "shop", []volumeID{id})
 	if err := v.release(t.Context(), "new", id); err != nil || !f.isMounted("a") {
 		t.Errorf("release by one of two users: %v, mounted: %t", err, f.isMounted("a"))
 	}
@@ -135,7 +135,7 @@ func TestBusyVolume(t *testing.T) {
 	t.Parallel()
 	_, v := newFakeVolumes(false)
 	id := volumeID{"fake", "fake", "a"}
-	v.hold("one", []volumeID{id})
+	v.hold("one", "shop", []volumeID{id})
 	<-v.all[id].turn
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("too late"))
@@ -181,4 +181,29 @@ func TestVolumeKeys(t *testing.T) {
 	if _, ok := seen["data"]; !ok {
 		t.Errorf("the key of a plain name isn't the name: %v", seen)
 	}
+}
+
+// A tenant can't fill the machine's table of mounts. Volumes that are mounted already cost nothing, and others have their own room.
+func TestMountedVolumesAreLimited(t *testing.T) {
+	t.Parallel()
+	_, v := newFakeVolumes(false)
+	var ids []volumeID
+	for n := range maxMounted + 2 {
+		ids = append(ids, volumeID{"fake", "fake", fmt.Sprint(n)})
+	}
+	admits := func(container, principal string, ids []volumeID, want bool) {
+		t.Helper()
+		if err := v.admit(container, principal, ids); (err == nil) != want {
+			t.Errorf("%s: the error is %v", container, err)
+		}
+	}
+	admits("first", "mallory", ids[:1], true)
+	admits("the rest", "mallory", ids[1:maxMounted], true)
+	admits("too many", "mallory", ids[maxMounted-1:maxMounted+1], false)
+	admits("the same", "mallory", ids[1:100], true)
+	admits("another tenant", "shop", ids[maxMounted+1:], true)
+	if err := v.release(t.Context(), "first", ids[0]); err != nil {
+		t.Fatal(err)
+	}
+	admits("after an unmount", "mallory", ids[maxMounted:maxMounted+1], true)
 }
