@@ -14,7 +14,7 @@ import (
 // check fails the test if the state is inconsistent.
 func (r *rig) check() {
 	r.t.Helper()
-	if r.m.stopped {
+	if r.m.stopped || r.measure != nil {
 		return
 	}
 	s := r.m.State()

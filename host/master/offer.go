@@ -46,7 +46,7 @@ const (
 func (t *tables) initOffers(m *Master) {
 	t.offers = newTable(m, func(o *Offer) string { return o.ID })
 	t.offersOn = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Agent} })
-	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Framework} })
+	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{o.Framework, o.kind()} })
 	t.offersHeld, t.extraOfferBytesOn, t.extraOfferBytes = map[occupant]int{}, map[occupant]int{}, map[string]int{}
 	t.offers.count = func(o *Offer, n int) {
 		addTo(t.offersHeld, o.holder(), n)
@@ -55,10 +55,18 @@ func (t *tables) initOffers(m *Master) {
 	}
 }
 
+// kind is the same for those of a framework's offers that the allocator could merge.
+func (o *Offer) kind() string {
+	if o.accepted {
+		return ""
+	}
+	return o.Agent + "\x00" + o.Role
+}
+
 func (o *Offer) holder() occupant { return occupant{principal: o.principal, agent: o.Agent} }
 
 // sizeOffer sets extra and tooMany for a new offer. The master doesn't refuse an offer that is over the limit, because the allocator would
-// only propose it again. Instead, it takes back all of the principal's offers of the agent, so that they can be offered as one.
+// only propose it again. Instead, it takes it back with the framework's other offers for that agent and role, so that they can be offered as one.
 func (m *Master) sizeOffer(o *Offer) {
 	if o.principal == "" || m.offersHeld[o.holder()] == 0 { // without authentication, there are no other tenants
 		return

@@ -2,10 +2,12 @@ package master
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -22,21 +24,48 @@ func TestOffersDoNotPileUp(t *testing.T) {
 	_, one := r.subscribe(of("mallory", ""))
 	_, two := r.subscribe(of("mallory", ""))
 	kept := []string{r.mustOffer(shop, "*", agent, small), r.mustOffer(shop, "*", agent, small), r.mustOffer(one, "*", other, small)}
+	kept = append(kept, r.mustOffer(two, "*", agent, small))
 
 	most, least := 0, limit
-	for i := range 200 {
-		r.mustOffer([]string{one, two}[i%2], "*", agent, small)
+	for range 200 {
+		r.mustOffer(one, "*", agent, small)
 		r.advance(time.Millisecond)
 		held := r.m.offers.len() - len(kept)
 		most, least = max(most, held), min(least, held)
 	}
 	if most < limit/1024 || most > limit/offerOverhead || least != 0 {
-		t.Errorf("the principal held between %d and %d offers of the agent; want all to be rescinded at the limit", least, most)
+		t.Errorf("the framework held between %d and %d offers of the agent; want all to be rescinded at the limit", least, most)
 	}
 	for _, id := range kept {
 		if r.m.offers.get(id) == nil {
-			t.Errorf("offer %s of another principal or agent was rescinded", id)
+			t.Errorf("offer %s of another framework or agent was rescinded", id)
 		}
+	}
+}
+
+// Offers for different roles can't be merged. If all were rescinded at the limit, the same would happen again in every allocation cycle.
+func TestOffersInOtherRolesStayAtTheLimit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	info, volumes := tenant("shop"), resource.Resources{}
+	info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_SHARED_RESOURCES.Enum()})
+	for n := range 240 {
+		volumes = sumOf(volumes, sharedVolume(t, fmt.Sprint("volume-", n)))
+	}
+	for n := range 20 {
+		info.Roles = append(info.Roles, fmt.Sprint("eng/", n))
+	}
+	_, id := r.subscribe(info)
+	r.say(conn, &linkv1.ResourcesChanged{Resources: encodeAll(sumOf(volumes, mustParse("mem:100")))})
+	text, _ := json.Marshal(sumOf(volumes, mustParse("mem:1")))
+	r.measure = func(ev Event) []Effect { return r.m.Step(r.now, ev) } // checking the state after each step would take seconds
+	for _, role := range info.GetRoles() {
+		r.mustOffer(id, role, agent, string(text))
+	}
+	r.advance(time.Millisecond)
+	if n := r.m.offers.len(); n < 15 || r.m.extraOfferBytes["shop"] > extraOffersOnAgent {
+		t.Errorf("the principal holds %d offers, which count as %d bytes; want as many as the limit allows", n, r.m.extraOfferBytes["shop"])
 	}
 }
 
@@ -152,4 +181,11 @@ func bulky(amounts string) string {
 	})
 	text, _ := json.Marshal(all)
 	return string(text)
+}
+
+func encodeAll(r resource.Resources) (encoded [][]byte) {
+	for _, x := range wire.ToMesos(r, refined) {
+		encoded = append(encoded, encode(x))
+	}
+	return encoded
 }

@@ -233,10 +233,13 @@ func (m *Master) offerTimer(id string) {
 	switch o := m.offers.get(id); {
 	case o == nil:
 	case o.tooMany:
-		m.offersOn.each(o.Agent, func(other *Offer) {
-			if other.principal == o.principal {
+		m.returnOffer(o, true, &allocator.Filter{})
+		m.budget.Do(func() bool {
+			other := m.offersOf.find(o.Framework, o.kind())
+			if other != nil {
 				m.returnOffer(other, true, &allocator.Filter{})
 			}
+			return other == nil
 		})
 	case o.watched && m.now.Mono-o.since < m.cfg.OfferTimeout && !m.hoards(o):
 		m.setOfferTimer(o)

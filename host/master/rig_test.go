@@ -52,6 +52,8 @@ type rig struct {
 	// paced leaves work that takes several steps unfinished until more is called.
 	paced  bool
 	mirror *mirror
+	// measure takes each step instead of the rig if it's set, and returns the effects to carry out. The rig then doesn't check the state.
+	measure func(Event) []Effect
 
 	streamSeq, connSeq, offerSeq int
 }
@@ -115,7 +117,12 @@ func (r *rig) more() bool {
 
 func (r *rig) stepOn(ev Event) {
 	r.t.Helper()
-	effects := r.m.Step(r.now, ev)
+	var effects []Effect
+	if r.measure != nil {
+		effects = r.measure(ev)
+	} else {
+		effects = r.m.Step(r.now, ev)
+	}
 	if n := r.m.Touched(); n > r.m.cfg.StepBudget {
 		r.t.Fatalf("a step touched %d objects handling %T", n, ev)
 	}

@@ -63,7 +63,7 @@ type tables struct {
 
 	offers   table[Offer]
 	offersOn *index[Offer] // by agent
-	offersOf *index[Offer] // by framework
+	offersOf *index[Offer] // by framework, then by kind
 
 	offersHeld        map[occupant]int // the number of offers, by Offer.holder
 	extraOfferBytes   map[string]int   // the sum of Offer.extra, by principal
