@@ -100,8 +100,9 @@ func (x *acceptance) takeOffers() {
 	x.since = offers[0].since
 	for _, o := range offers {
 		x.m.dropOffer(o)
-		x.left, x.offered, x.since = sumOf(x.left, o.Resources), max(x.offered, o.Made), min(x.since, o.since)
+		x.offered, x.since = max(x.offered, o.Made), min(x.since, o.since)
 	}
+	x.left = resource.Sum(offers, func(o **Offer) resource.Resources { return (*o).Resources })
 }
 
 // checkOffers returns the offers in the list, or an error if the list is invalid.
@@ -230,7 +231,7 @@ func (x *acceptance) next() {
 	}
 	if x.wrong == "" {
 		x.begun.apply(x, x.part)
-		x.m.weighOffer(x.left)
+		x.m.budget.Weigh(x.left.Size()) // each part copies it, or quotes it in an error
 	} else {
 		x.begun.refuse(x, x.part)
 	}

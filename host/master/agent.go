@@ -1,6 +1,7 @@
 package master
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -91,6 +92,23 @@ type Use struct {
 }
 
 func (u *Use) size() int { return u.Used.Size() + u.Offered.Size() }
+
+// usesSize returns the size of all that is used or offered.
+func (a *Agent) usesSize() (size int) {
+	for i := range a.Uses {
+		size += a.Uses[i].size()
+	}
+	return size
+}
+
+// offerWeight returns the size of the resources that are copied when a framework gets an offer or returns one.
+func (a *Agent) offerWeight(framework string) int {
+	size := a.Free.Size()
+	if i, found := slices.BinarySearchFunc(a.Uses, framework, compareUse); found {
+		size += a.Uses[i].Offered.Size()
+	}
+	return size
+}
 
 // Info decodes the AgentInfo.
 func (a *AgentDescription) Info() *mesos.AgentInfo {

@@ -98,10 +98,10 @@ func (a *Agent) lacks(need resource.Resources) resource.Resources {
 // rescindFor takes back offers until an agent has the given resources free, and then calls then with the agent, which may
 // be gone.
 func (m *Master) rescindFor(agent string, need resource.Resources, then func(*Agent)) {
-	at := entry{place: place{group: agent}}
+	at, shared, plain := entry{place: place{group: agent}}, need.Shared(), need.NonShared()
 	m.budget.Do(func() bool {
 		a := m.editAgent(agent)
-		if a == nil || a.lacks(need).IsEmpty() {
+		if a == nil || shared.IsEmpty() && a.Free.Contains(plain) {
 			then(a)
 			return true
 		}
@@ -110,9 +110,7 @@ func (m *Master) rescindFor(agent string, need resource.Resources, then func(*Ag
 			then(a)
 			return true
 		}
-		if overlap(a.lacks(need), o.Resources) {
-			m.takeBack(o, true, nil)
-		}
+		m.takeBackFor(sumOf(shared, plain.Minus(a.Free)), o)
 		return false
 	})
 }

@@ -149,10 +149,33 @@ func (a *Agent) release(framework string, r resource.Resources) {
 // failed, nothing of it is free until enough of them have ended.
 func (a *Agent) updateFree() {
 	a.Free, a.overcommitted = a.Total, false
-	for i := range a.Uses {
-		a.take(a.Uses[i].Used)
-		a.take(a.Uses[i].Offered)
+	a.take(a.sumToTake(a.Uses))
+}
+
+// sumToTake adds up what frameworks use and are offered, because taking it one by one would copy all that is free each time.
+func (a *Agent) sumToTake(uses []Use) resource.Resources {
+	var first, second resource.Resources
+	switch len(uses) {
+	case 0:
+	case 1:
+		first, second = uses[0].Used.Unallocate(), uses[0].Offered.Unallocate()
+	default:
+		first, second = a.sumToTake(uses[:len(uses)/2]), a.sumToTake(uses[len(uses)/2:])
 	}
+	sum, err := first.Add(second)
+	if err != nil || members(sum) != members(first)+members(second) { // an agent can report any use, even the same port twice
+		a.take(second)
+		return first
+	}
+	return sum
+}
+
+// members counts the members of all ranges and sets.
+func members(r resource.Resources) (n uint64) {
+	for x := range r.Filter(func(x resource.Resource) bool { return x.Kind != resource.KindScalar }).All() {
+		n += x.Ranges.Cardinality() + uint64(len(x.Set))
+	}
+	return n
 }
 
 // subtract subtracts r from resources that must contain it.

@@ -15,12 +15,12 @@ import (
 type convert struct {
 	op *mesos.Offer_Operation
 	c  conversion.Conversion
-	// Others may have been offered a shared volume that is to be destroyed. Each offer on the agent is then one more part.
+	// Others may have been offered a shared volume that is to be destroyed. Each further step to rescind those offers is one more part.
 	at     entry
-	offers int
+	pauses int
 }
 
-func (o *convert) parts() int                  { return 1 + o.offers }
+func (o *convert) parts() int                  { return 1 + o.pauses }
 func (o *convert) refuse(x *acceptance, _ int) { x.refuseOperation(o.op) }
 func (o *convert) apply(x *acceptance, part int) {
 	var err error
@@ -28,7 +28,7 @@ func (o *convert) apply(x *acceptance, part int) {
 		o.c, err = x.checkConversion(o.op)
 		o.at.group = x.agent.ID
 	}
-	if err == nil && !o.rescindNext(x) {
+	if err == nil && o.rescind(x) {
 		err = x.convert(o.op, o.c)
 	}
 	if err != nil {
@@ -36,25 +36,21 @@ func (o *convert) apply(x *acceptance, part int) {
 	}
 }
 
-// rescindNext takes back the next offer if it has a shared volume that the operation destroys. It returns false when it's done.
-func (o *convert) rescindNext(x *acceptance) bool {
+// rescind takes back the offers with a shared volume that the operation destroys. It reports whether it's done.
+func (o *convert) rescind(x *acceptance) (done bool) {
 	shared := o.c.From.Shared().Unallocate()
 	if shared.IsEmpty() {
-		return false
-	}
-	if o.offers == 0 && x.m.budget.Full() { // begin in a new step, which has room to finish
-		o.offers++
 		return true
 	}
-	next := x.m.offersOn.next(&o.at)
-	if next == nil {
-		return false
+	for !x.m.budget.Full() {
+		next := x.m.offersOn.next(&o.at)
+		if next == nil {
+			return true
+		}
+		x.m.takeBackFor(shared, next)
 	}
-	if overlap(shared, next.Resources) {
-		x.m.takeBack(next, true, nil)
-	}
-	o.offers++
-	return true
+	o.pauses++
+	return false
 }
 
 // checkConversion returns what an operation does with the offers, or what is wrong with it.

@@ -36,13 +36,14 @@ func (m *Master) judge(batch []allocator.Allocation) (judged int) {
 	offers := map[string][]*mesos.Offer{}
 	var order []*Framework
 	for i := range batch {
-		if i > 0 && m.budget.Room() <= len(order) {
+		if i > 0 && (m.budget.Full() || m.budget.Room() <= len(order)) {
 			break
 		}
 		a := &batch[i]
 		o, refused := m.accept(a)
+		m.budget.Weigh(a.Resources.Size() + len(refused)) // a refusal can quote all that is free
 		if refused != "" {
-			answers = append(answers, allocator.Answer{ID: a.ID, Refused: refused})
+			answers = append(answers, allocator.Answer{ID: a.ID, Refused: truncate(refused)})
 			continue
 		}
 		answers = append(answers, allocator.Answer{ID: a.ID, OfferID: o.ID})
@@ -55,7 +56,7 @@ func (m *Master) judge(batch []allocator.Allocation) (judged int) {
 		for range len(msg.GetExecutorIds()) / 20 { // each is only a name
 			m.budget.Touch()
 		}
-		m.weighOffer(o.Resources)
+		m.budget.Weigh(agent.offerWeight(f.ID))
 		offers[f.ID] = append(offers[f.ID], msg)
 	}
 	m.emit(AllocatorAnswer{Generation: m.allocator.Generation, Answers: answers})
@@ -65,15 +66,6 @@ func (m *Master) judge(batch []allocator.Allocation) (judged int) {
 		})
 	}
 	return len(answers)
-}
-
-// weighOffer charges large resources to the step's budget as several objects, after they've been converted or quoted in an error. They can be
-// large because tasks can split an agent's ports into thousands of ranges. weighOffer never charges more than is needed to end the step.
-func (m *Master) weighOffer(r resource.Resources) {
-	const perTouch, most = 1 << 10, 60
-	for range min(r.Size()/perTouch, most, m.budget.Room()) {
-		m.budget.Touch()
-	}
 }
 
 // accept makes an offer of a proposal, or returns why it can't.
@@ -204,8 +196,22 @@ func (m *Master) returnOffer(o *Offer, rescind bool, filter *allocator.Filter) {
 	m.takeBack(o, rescind, filter)
 }
 
-// takeBack is like returnOffer, but doesn't end the step. Operations use it, so that the allocator can't offer the resources again before
-// they're applied.
+// takeBackFor rescinds an offer if it has some of what an operation needs. The step should also have room for the operation, or else the
+// allocator could offer the resources again. So unlike returnOffer, it ends the step only after several large offers.
+func (m *Master) takeBackFor(need resource.Resources, o *Offer) {
+	const discount = 8
+	a := m.agents.get(o.Agent)
+	m.budget.Weigh((a.offerWeight(o.Framework) + need.Size()) / discount)
+	if !overlap(need, o.Resources) {
+		return
+	}
+	if a.overcommitted {
+		m.budget.Weigh(a.usesSize())
+	}
+	m.takeBack(o, true, nil)
+}
+
+// takeBack is like returnOffer, but doesn't end the step.
 func (m *Master) takeBack(o *Offer, rescind bool, filter *allocator.Filter) {
 	m.dropOffer(o)
 	if !o.Resources.IsEmpty() {

@@ -205,6 +205,7 @@ const largeUse = 16 << 10
 // weighOperation is weigh for an operation, which may also go through everything that is used or offered on its agent.
 func (m *Master) weighOperation(a *Agent, op *mesos.Offer_Operation) {
 	m.weigh(a, conversion.OperationParts(op))
+	m.budget.Weigh(4 * a.Total.Size()) // it's copied several times
 	m.weighUses(a)
 }
 
@@ -222,6 +223,7 @@ func (m *Master) weighUses(a *Agent) {
 // weighUse ends the step if a framework's used and offered resources on an agent have many roles, volumes or ranges. Adding or removing
 // a task or an offer copies all of them. On an overcommitted agent, each removal goes through the other frameworks' resources, too.
 func (m *Master) weighUse(a *Agent, framework string) {
+	m.budget.Weigh(a.Free.Size()) // any framework can split its ports into thousands of ranges
 	if a.overcommitted {
 		m.weighUses(a)
 	} else if i, found := slices.BinarySearchFunc(a.Uses, framework, compareUse); found && a.Uses[i].size() > largeUse {

@@ -90,12 +90,10 @@ func (m *Master) resourcesChanged(a *Agent, ev AgentMessage) {
 
 // hasRoomFor reports whether an agent's total has an offer's resources besides everything else that is used or offered.
 func (a *Agent) hasRoomFor(o *Offer) bool {
-	rest := a.Total
-	for _, u := range a.Uses {
-		if u.Framework == o.Framework {
-			u.Offered = subtract(u.Offered, o.Resources)
-		}
-		rest = rest.Minus(u.Used.NonShared().Unallocate()).Minus(u.Offered.NonShared().Unallocate())
-	}
-	return rest.Covers(o.Resources.Unallocate())
+	without := *a
+	without.copyUses()
+	u := without.editUse(o.Framework)
+	u.Offered = subtract(u.Offered, o.Resources)
+	without.updateFree()
+	return without.Free.Covers(o.Resources.Unallocate())
 }

@@ -8,6 +8,9 @@ package work
 // MaxPiece is how many objects a single piece of work may touch.
 const MaxPiece = 100
 
+// maxWeight is how many bytes a step may go through; see Budget.Weigh.
+const maxWeight = 1 << 20
+
 // Piece does one piece of some work and reports whether all of the work is done. It may be called again in a
 // later step, when objects that it saw earlier have been replaced or removed.
 type Piece func() (done bool)
@@ -15,6 +18,7 @@ type Piece func() (done bool)
 // Budget limits how many objects each step may touch, and collects the work that the current event leaves unfinished.
 type Budget struct {
 	limit, touched int
+	weight         int
 	rest           []Piece
 	// blocked is set while the current piece must wait for other work.
 	blocked bool
@@ -26,10 +30,17 @@ type Budget struct {
 func NewBudget(limit int) *Budget { return &Budget{limit: limit} }
 
 // Begin starts a step.
-func (b *Budget) Begin() { b.touched, b.ended = 0, false }
+func (b *Budget) Begin() { b.touched, b.weight, b.ended = 0, 0, false }
 
 // End ends the step after the current piece, even if it has touched only a few objects. Use it after a large one.
 func (b *Budget) End() { b.ended = true }
+
+// Weigh counts the bytes of objects that the step copies or formats. Once they add up to a mebibyte, it ends the step after the current piece.
+func (b *Budget) Weigh(bytes int) {
+	if b.weight += bytes; b.weight >= maxWeight {
+		b.End()
+	}
+}
 
 // Touch counts one object.
 func (b *Budget) Touch() { b.touched++ }
