@@ -97,8 +97,8 @@ func (x *acceptance) launch(l *launching) error {
 	if err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.checkRolesInUse(parts), x.checkTenancy(l), x.checkCaps(true, parts...)); err != nil {
 		return err
 	}
+	x.use(resource.Sum(parts, func(r *resource.Resources) resource.Resources { return *r })) // at once, because it copies all that is in use
 	if l.executor != nil {
-		x.use(l.executor.Resources)
 		x.m.executors.put(l.executor)
 		l.runs[0].ExecutorProof = x.m.executorProof(x.f.Principal, l.executor)
 	}
@@ -106,7 +106,6 @@ func (x *acceptance) launch(l *launching) error {
 	l.runs[0].Number = x.m.nextLaunch
 	for _, t := range l.tasks {
 		t.launch = x.m.nextLaunch
-		x.use(t.Resources)
 		x.m.addTask(t)
 	}
 	l.runs[0].FrameworkInfo, l.runs[0].LaunchExecutor, l.runs[0].Caller = x.f.Encoded, l.executor != nil, x.caller
