@@ -20,7 +20,7 @@ const maxStepBytes = 24 << 20
 // A step's budget counts objects, but one object can hide any amount of resource arithmetic. In this test, a tenant grows its state on an agent
 // in a random shape, until the master refuses more. Then all kinds of events follow. To repeat one seed and see its costs:
 //
-//	go test ./host/master -v -run 'TestStepCost/^17$' -cost-seeds 50
+//	go test ./host/master -v -run 'TestStepCost/^17$' -cost-seeds 64
 func TestStepCost(t *testing.T) { //nolint:paralleltest // it measures the whole process
 	seeds := []uint64{6, 10, 46} // many ranges; a bit of everything on an overcommitted agent; shared volumes in many roles
 	if *costSeeds > 0 {
