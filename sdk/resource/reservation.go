@@ -37,17 +37,38 @@ func compareLabels(a, b []Label) int {
 	return slices.CompareFunc(a, b, compareLabel)
 }
 
-// sortLongLabels returns the reservations with their long lists of labels sorted. Otherwise, every comparison would sort them.
-func sortLongLabels(stack []Reservation) []Reservation {
+// orderLabels prepares reservations for compareReservation. Otherwise, every comparison would sort their labels.
+func orderLabels(stack []Reservation) []Reservation {
 	for i, r := range stack {
-		if len(r.Labels) > fewLabels && !slices.IsSortedFunc(r.Labels, compareLabel) {
+		if ordered, changed := r.ordered(); changed {
 			stack = slices.Clone(stack)
-			stack[i].Labels = slices.Clone(r.Labels)
-			slices.SortFunc(stack[i].Labels, compareLabel)
+			stack[i] = ordered
 		}
 	}
 	return stack
 }
+
+// ordered sorts a long list of labels. A short one stays as the client has written it, so ordered only notes its order.
+func (r Reservation) ordered() (_ Reservation, changed bool) {
+	before := r.order
+	switch r.order = 0; {
+	case slices.IsSortedFunc(r.Labels, compareLabel):
+	case len(r.Labels) > fewLabels:
+		r.Labels = slices.SortedFunc(slices.Values(r.Labels), compareLabel)
+		return r, true
+	default:
+		all := [fewLabels]int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
+		indexes := all[:len(r.Labels)]
+		slices.SortStableFunc(indexes, func(i, j int) int { return compareLabel(r.Labels[i], r.Labels[j]) })
+		for n, i := range indexes {
+			r.order |= uint64(n^i) << (4 * n) //nolint:gosec // indexes
+		}
+	}
+	return r, r.order != before
+}
+
+// label returns the n-th label in sorted order.
+func (r *Reservation) label(n int) Label { return r.Labels[n^int(r.order>>(4*n)&15)] } //nolint:gosec // four bits
 
 func appendLabels(b []byte, labels []Label) []byte {
 	b = append(b, '{')
@@ -92,20 +113,34 @@ type Reservation struct {
 	Principal    string // who made it; only valid if HasPrincipal is set
 	HasPrincipal bool
 	Labels       []Label // New sorts them if there are more than 16
+
+	// order has four bits for each position n in the sorted labels: n XOR the label's index. So it's 0 if Labels is sorted.
+	order uint64
 }
 
+// compareReservation compares reservations that have been ordered.
 func compareReservation(a, b Reservation) int {
-	return cmp.Or(
-		cmp.Compare(a.Role, b.Role),
+	c := cmp.Or(
+		compareText(a.Role, b.Role),
 		cmp.Compare(a.Type, b.Type),
 		compareBool(a.HasPrincipal, b.HasPrincipal),
-		cmp.Compare(a.Principal, b.Principal),
-		compareLabels(a.Labels, b.Labels),
+		compareText(a.Principal, b.Principal),
+		cmp.Compare(len(a.Labels), len(b.Labels)),
 	)
+	for n := 0; c == 0 && n < len(a.Labels); n++ {
+		if x, y := a.label(n), b.label(n); x != y {
+			c = compareLabel(x, y)
+		}
+	}
+	return c
 }
 
 // Equal reports whether two reservations are the same. The order of labels doesn't matter.
-func (r Reservation) Equal(o Reservation) bool { return compareReservation(r, o) == 0 }
+func (r Reservation) Equal(o Reservation) bool {
+	r, _ = r.ordered()
+	o, _ = o.ordered()
+	return compareReservation(r, o) == 0
+}
 
 // String formats the reservation as Mesos does: (DYNAMIC,eng,alice).
 func (r Reservation) String() string { return string(r.appendTo(nil)) }

@@ -60,7 +60,7 @@ func (r *Resource) normalise() error {
 	if err != nil {
 		return fmt.Errorf("Resource '%s' is invalid: %w", *r, err) //nolint:staticcheck // Mesos's words, shown to its clients
 	}
-	r.Ranges, r.Set, r.Reservations = ranges, set, sortLongLabels(r.Reservations)
+	r.Ranges, r.Set, r.Reservations = ranges, set, orderLabels(r.Reservations)
 	return nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"pgregory.net/rapid"
 )
 
 func TestString(t *testing.T) {
@@ -273,6 +275,28 @@ func TestManyLabelsAreSortedOnce(t *testing.T) { //nolint:paralleltest // it cou
 	if backward[0] != labels[99] {
 		t.Error("the caller's labels have changed")
 	}
+}
+
+// Short lists of labels keep their order, but compare as if they were sorted.
+func TestFewLabelsCompareAsIfSorted(t *testing.T) {
+	t.Parallel()
+	label := rapid.Custom(func(t *rapid.T) Label {
+		return Label{Key: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "key"), HasValue: rapid.Bool().Draw(t, "has value")}
+	})
+	rapid.Check(t, func(t *rapid.T) {
+		a := rapid.SliceOfN(label, 1, fewLabels).Draw(t, "a")
+		b := rapid.Permutation(a).Draw(t, "b")
+		if rapid.Bool().Draw(t, "differs") {
+			b = append(slices.Clone(b[1:]), label.Draw(t, "other"))
+		}
+		x, _ := Reservation{Labels: a}.ordered()
+		y := x // with an order that is out of date
+		y.Labels = b
+		y, _ = y.ordered()
+		if got, want := compareReservation(x, y), compareLabels(a, b); got != want || !slices.Equal(x.Labels, a) {
+			t.Fatalf("got %d and the labels %v, want %d", got, x.Labels, want)
+		}
+	})
 }
 
 func TestOrderOfLabelsDoesNotMatter(t *testing.T) {

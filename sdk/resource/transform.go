@@ -193,6 +193,7 @@ func (r Resources) Flatten() Resources {
 // PushReservation returns the collection with one more reservation on every resource. It must be dynamic,
 // and its role must be a descendant of the role the resource is already reserved for.
 func (r Resources) PushReservation(reservation Reservation) (Resources, error) {
+	reservation, _ = reservation.ordered()
 	items := slices.Clone(r.items)
 	for i := range items {
 		x := &items[i].Resource
