@@ -114,7 +114,9 @@ func (r Resources) Add(o Resources) (Resources, error) {
 	if len(r.items) == 0 {
 		return o, nil
 	}
-	out := make([]item, 0, max(len(r.items), len(o.items))) // usually enough: one tends to have all names of the other
+	// One tends to have most items of the other. A little spare room saves copying a long list again for a few new ones.
+	few, many := min(len(r.items), len(o.items)), max(len(r.items), len(o.items))
+	out := make([]item, 0, many+min(few, many/8))
 	i, j := 0, 0
 	for i < len(r.items) && j < len(o.items) {
 		switch c := compareIdentity(&r.items[i].Resource, &o.items[j].Resource); {
