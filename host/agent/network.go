@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"sort"
 
 	"google.golang.org/protobuf/proto"
 
@@ -36,6 +37,7 @@ func checkNetworks(c *mesos.ContainerInfo, has resource.Resources) error {
 		}
 	}
 	names, ports := map[string]bool{}, map[isolator.PortMapping]bool{}
+	own := has.Filter(func(r resource.Resource) bool { return len(all) > 0 && r.Name == "ports" }).Flatten().Unallocate()
 	for _, n := range all {
 		if names[n.Name] {
 			return fmt.Errorf("network %q is listed twice", n.Name)
@@ -47,7 +49,7 @@ func checkNetworks(c *mesos.ContainerInfo, has resource.Resources) error {
 			}
 		}
 		for _, p := range n.Ports {
-			if err := checkPort(p, has); err != nil {
+			if err := checkPort(p, own, has); err != nil {
 				return fmt.Errorf("network %q: %w", n.Name, err)
 			}
 			port := isolator.PortMapping{HostPort: p.HostPort, Protocol: p.Protocol}
@@ -78,17 +80,18 @@ func mappedPorts(c *mesos.ContainerInfo) resource.Ranges {
 }
 
 // checkPort returns an error unless the task has the agent's port. Otherwise a task could take over any port of the machine, such
-// as that of SSH.
-func checkPort(p isolator.PortMapping, has resource.Resources) error {
+// as that of SSH. own is the ports in has.
+func checkPort(p isolator.PortMapping, own, has resource.Resources) error {
 	switch {
 	case p.Protocol != "tcp" && p.Protocol != "udp":
 		return fmt.Errorf("port %d has the protocol %q, want tcp or udp", p.HostPort, p.Protocol)
 	case p.ContainerPort == 0 || p.ContainerPort > math.MaxUint16:
 		return fmt.Errorf("%d is not a port of a container", p.ContainerPort)
 	}
-	port := resource.Ranges{{Begin: uint64(p.HostPort), End: uint64(p.HostPort)}}
-	for r := range has.All() {
-		if r.Name == "ports" && r.Ranges.Contains(port) {
+	port := uint64(p.HostPort)
+	for r := range own.All() { // there can be a thousand mappings, and many thousands of ranges
+		i := sort.Search(len(r.Ranges), func(i int) bool { return r.Ranges[i].End >= port })
+		if i < len(r.Ranges) && r.Ranges[i].Begin <= port {
 			return nil
 		}
 	}
