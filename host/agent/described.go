@@ -47,9 +47,10 @@ type described struct {
 
 	attempted resource.Resources // by the last Resize that has failed
 
-	ofTasks resource.Resources // what its tasks add to its container; see count
-	beyond  map[string]float64 // see beyondRequests; nil after a change
-	checked sizing             // see hasMappedPorts
+	tasksSum resource.Resources // see ofTasks
+	released []*task            // those that are still to be subtracted from tasksSum
+	beyond   map[string]float64 // see beyondRequests; nil after a change
+	checked  sizing             // see hasMappedPorts
 
 	memoryGrace memoryGrace
 	evicted     string // why; see evict
@@ -193,6 +194,7 @@ func (a *Agent) settleAll() {
 
 // settle takes the next step in the life of an executor, if there is one to take.
 func (a *Agent) settle(e *executor) {
+	e.ofTasks() // or it would keep ended tasks in memory
 	switch {
 	case e.framework.executors[e.key] != e:
 	case a.countUnpaid(e):
@@ -221,8 +223,8 @@ func (a *Agent) settle(e *executor) {
 	case e.container.phase == phaseLaunching:
 		a.settleLaunching(e)
 	case e.container.phase == phaseRunning:
-		if a.resize(e) && e.next() != nil && (!e.custom || e.stream != 0) {
-			a.deliver(e.next())
+		if a.resize(e) && (!e.custom || e.stream != 0) {
+			a.deliverQueue(e)
 		}
 	}
 }
@@ -233,8 +235,8 @@ func (a *Agent) settleLaunching(e *executor) {
 	case e.sizing != nil:
 	case !needs.resources.Contains(e.sized.resources):
 		a.resize(e)
-	case !e.custom && e.next() != nil && e.sized.equal(needs): // their containers are prepared while the executor's starts
-		a.deliver(e.next())
+	case !e.custom && e.sized.equal(needs): // their containers are prepared while the executor's starts
+		a.deliverQueue(e)
 	}
 }
 

@@ -204,7 +204,7 @@ func (a *Agent) finishExecutor(e *executor, status *mesos.TaskStatus) {
 	a.sendWithheld(e)
 	a.eachLiveTask(e.tasks, func(t *task) { a.abandon(t, proto.CloneOf(status)) })
 	a.budget.Then(func() {
-		e.stage = stageEnded
+		e.stage, e.tasksSum, e.released = stageEnded, resource.Resources{}, nil
 		a.release(e.resources, &e.held)
 		a.recordExecutor(e)
 		if e.container != nil {

@@ -86,7 +86,10 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 		g.executor = a.startExecutor(x, runs[0])
 	}
 	g.queued, g.executor.queue = true, append(g.executor.queue, g)
-	a.holdGroup(g)
+	for _, t := range g.tasks {
+		t.executor = g.executor
+	}
+	a.holdTasks(g.tasks...)
 	work.Each(a.budget, slices.Clone(g.tasks), func(t *task) {
 		a.addTask(g.executor, t)
 		a.chargeUpdates(t)
@@ -265,7 +268,19 @@ func (a *Agent) refuseGroup(g *group, status *mesos.TaskStatus) {
 	a.eachLiveTask(g.tasks, func(t *task) { a.refuse(t, proto.CloneOf(status)) })
 }
 
-// deliver hands a group to its executor, whose container has room for it.
+// deliverQueue delivers the groups that are ready. The executor's container has room for all of them, and checking that again for each
+// would take long.
+func (a *Agent) deliverQueue(e *executor) {
+	a.budget.Do(func() bool {
+		g := e.next()
+		if g != nil {
+			a.deliver(g)
+		}
+		return g == nil
+	})
+}
+
+// deliver hands a group to its executor.
 func (a *Agent) deliver(g *group) {
 	e := g.executor
 	a.dequeue(g)
@@ -275,6 +290,7 @@ func (a *Agent) deliver(g *group) {
 	}
 	var infos []*mesos.TaskInfo
 	for _, t := range g.tasks {
+		a.weigh(t.size)
 		ti := t.decoded()
 		_ = secret.Give(ti, t.secrets) // it worked when the task arrived
 		infos, t.secrets = append(infos, ti), nil

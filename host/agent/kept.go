@@ -66,7 +66,7 @@ func (a *Agent) taskMemory(e *executor) (m taskMemory) {
 	if e.stage != stageAlive || e.container == nil || e.container.phase != phaseRunning {
 		return m
 	}
-	m.requested = e.ofTasks.Amount("mem")
+	m.requested = e.ofTasks().Amount("mem")
 	m.granted = max(e.granted, m.requested)
 	switch {
 	case a.keepsSize(e) && (e.stop != stopShutdown || !e.custom): // a group has usually freed it, so its tasks keep their grace period

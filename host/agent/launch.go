@@ -56,7 +56,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 			"The task needs "+t.facts.resources.String()+", which the agent does not have free"))
 		return
 	}
-	a.holdTask(t)
+	a.holdTasks(t)
 	c := a.addContainer(t.executor, t)
 	if a.cfg.AuthorizeTasks {
 		a.emit(Authorize{Container: c.id, Principal: f.principal, Framework: m.FrameworkInfo, Task: t.info, Caller: m.Caller})
@@ -146,6 +146,7 @@ func (a *Agent) authorized(e Authorized) {
 }
 
 func (a *Agent) launch(c *container, ti *mesos.TaskInfo) {
+	a.weigh(c.task.size)
 	err := secret.Give(ti, c.task.secrets)
 	c.task.secrets = nil
 	if err != nil {

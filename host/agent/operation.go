@@ -64,7 +64,7 @@ func (a *Agent) forgetOperation(key string) {
 	a.view.operations, _, _ = a.view.operations.Delete([]byte(key))
 }
 
-// maxOperations is the most operations that are saved at once. Acknowledgements take less time, so they can fill the rest of the step.
+// maxOperations is the most operations that are saved at once. Acknowledgements take less time, so they don't count.
 const maxOperations = 40
 
 // operating is a batch of operations and acknowledgements that is being saved.
@@ -102,27 +102,35 @@ const lookAhead = 1000
 // up everybody by alternating them with launches. Overtaking a launch is safe: the master allows no operation on the resources of a task
 // until the agent has reported its end.
 func (a *Agent) operate(first *linkv1.ToAgent) {
-	b := a.newBatch()
-	b.add(first)
+	var batch []*linkv1.ToAgent
 	var skipped []heldMessage
+	operations := 0
+	take := func(msg *linkv1.ToAgent) {
+		if batch = append(batch, msg); msg.GetApplyOperation() != nil {
+			operations++
+		}
+	}
+	take(first)
 	held, n := a.link.held, 0
-	for taken := 1; n < min(len(held), lookAhead) && len(b.changed) < maxOperations && (taken < maxOperations || !a.budget.Full()); n++ {
+	for ; n < min(len(held), lookAhead) && operations < maxOperations; n++ {
 		if isOperation(held[n].msg) {
-			b.add(held[n].msg)
-			taken++
+			take(held[n].msg)
 		} else {
 			skipped = append(skipped, held[n])
 		}
 	}
 	a.link.held = held[n-len(skipped):]
 	copy(a.link.held, skipped)
-	b.save()
+	b := a.newBatch()
+	work.Each(a.budget, batch, b.add)
+	a.budget.Then(b.save)
 }
 
 func (b *operating) add(msg *linkv1.ToAgent) {
-	b.a.budget.Touch()
-	if msg.GetApplyOperation() != nil {
-		b.apply(msg.GetApplyOperation())
+	if m := msg.GetApplyOperation(); m != nil {
+		const copies, decoded = 2, 32 // about how many bytes an operation allocates for each byte of these
+		b.a.weigh(copies*(b.known.Size()+b.free.Size()+b.reserved.Size()) + decoded*len(m.GetOperation().GetInfo()))
+		b.apply(m)
 	} else {
 		b.acknowledge(msg.GetAcknowledgeOperation())
 	}

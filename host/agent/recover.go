@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"syscall"
 	"time"
 
@@ -129,6 +130,7 @@ func (a *Agent) recover(rec Recovered) {
 			dropped = append(dropped, c)
 		}
 	}
+	a.holdTasks(slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool { return terminal(t.state) })...)
 	for _, t := range tasks {
 		if terminal(t.state) && t.mustWithhold() {
 			a.hold(t.facts.resources, &t.withheld)
@@ -195,11 +197,8 @@ func (a *Agent) recoverTask(r *recordedTask, frameworkInfo []byte) *task {
 	if r.container != nil {
 		a.recoverContainer(t, r)
 	}
-	if !terminal(t.state) {
-		a.holdTask(t)
-		if r.Kill != nil {
-			t.kill = a.recoverKill(*r.Kill)
-		}
+	if !terminal(t.state) && r.Kill != nil {
+		t.kill = a.recoverKill(*r.Kill)
 	}
 	return t
 }

@@ -50,51 +50,58 @@ func (s sizing) equal(other sizing) bool {
 	return s.limits != nil && s.resources.Equal(other.resources) && maps.Equal(s.limits, other.limits)
 }
 
-// holdTask counts a task's resources as used, by the agent and by its executor.
-func (a *Agent) holdTask(t *task) {
-	a.hold(t.facts.resources, &t.held)
-	if t.held {
-		t.executor.count(t, resource.Resources.Add)
-	}
-}
-
-// holdGroup counts the resources of a group's tasks as used. They must be free. Agent.used can be large, so it's updated only once.
-func (a *Agent) holdGroup(g *group) {
+// holdTasks counts the resources of tasks as used, by the agent and by their executors. Those sums can be large, so each is updated only once.
+func (a *Agent) holdTasks(tasks ...*task) {
 	held := false
-	a.hold(resource.Sum(g.tasks, func(t **task) resource.Resources { return (*t).facts.resources }), &held)
-	for _, t := range g.tasks {
-		if t.held = held; held {
-			g.executor.count(t, resource.Resources.Add)
+	a.hold(resource.Sum(tasks, func(t **task) resource.Resources { return (*t).facts.resources }), &held)
+	byExecutor := map[*executor][]*task{}
+	for _, t := range tasks {
+		if t.held = held; held && t.executor.described != nil {
+			byExecutor[t.executor] = append(byExecutor[t.executor], t)
+		}
+	}
+	for e, tasks := range byExecutor {
+		if sum, err := e.ofTasks().Add(e.addedBy(tasks)); err == nil { // can't fail: Agent.used includes the same resources
+			e.tasksSum, e.beyond = sum, nil
 		}
 	}
 }
 
-// releaseTask undoes holdTask. If the task's end is withheld, sendWithheld does the rest.
+// maxReleased is how many ended tasks are subtracted from their executor at a time.
+const maxReleased = 100
+
+// releaseTask undoes holdTasks. If the task's end is withheld, sendWithheld does the rest.
 func (a *Agent) releaseTask(t *task) {
-	if t.held {
-		t.executor.count(t, resource.Resources.Sub)
+	a.weigh(t.size)
+	if e := t.executor; t.held && e.described != nil {
+		e.released, e.beyond = append(e.released, t), nil
+		if len(e.released) == maxReleased || a.budget.Full() { // so that no single step has to subtract them all
+			e.ofTasks()
+		}
 		t.withheld = t.mustWithhold()
 		t.held = !t.withheld
 	}
 	a.release(t.facts.resources, &t.held)
 }
 
-// count adds a task to the size of its executor, or subtracts it. Adding up all tasks for each launch would take quadratic time.
-func (e *executor) count(t *task, change func(sum, r resource.Resources) (resource.Resources, error)) {
-	if e.described == nil {
-		return
-	}
-	r := t.facts.resources
-	if e.confinesApart(t) {
-		r = r.Filter(func(r resource.Resource) bool { return r.Name != "cpus" && r.Name != "mem" && r.Name != "disk" })
-	}
-	if !e.custom { // its volumes are mounted in its own container
-		r = r.Minus(r.PersistentVolumes())
-	}
-	if sum, err := change(e.ofTasks, r); err == nil { // can't fail: Agent.used includes the same resources
-		e.ofTasks = sum
-	}
-	e.beyond = nil
+// ofTasks returns what an executor's tasks add to its container. One event can end all of them, so they are subtracted together, and only
+// when the result is needed.
+func (e *executor) ofTasks() resource.Resources {
+	e.tasksSum, e.released = e.tasksSum.Minus(e.addedBy(e.released)), nil
+	return e.tasksSum
+}
+
+// addedBy returns what some tasks add to the container of their executor.
+func (e *executor) addedBy(tasks []*task) resource.Resources {
+	return resource.Sum(tasks, func(t **task) resource.Resources {
+		apart := e.confinesApart(*t)
+		return (*t).facts.resources.Filter(func(r resource.Resource) bool {
+			if r.Name == "cpus" || r.Name == "mem" || r.Name == "disk" {
+				return !apart && (e.custom || !r.IsPersistentVolume()) // the default executor's tasks mount their volumes themselves
+			}
+			return true
+		})
+	})
 }
 
 // confinesApart reports whether a task has its own cgroups. If so, its resources and limits must not count for the executor as well.
@@ -119,7 +126,7 @@ func (e *executor) beyondRequests() map[string]float64 {
 // needs returns the size for an executor and its tasks. Where a task has no limit, its request counts.
 func (e *executor) needs() sizing {
 	s := sizing{resources: e.resources, limits: map[string]resource.Limit{}}
-	if sum, err := e.resources.Add(e.ofTasks); err == nil {
+	if sum, err := e.resources.Add(e.ofTasks()); err == nil {
 		s.resources = sum.SharedOnce() // each task has its own copies, and the container's isolators would get all of them
 	}
 	for name, more := range e.beyondRequests() {

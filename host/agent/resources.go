@@ -45,7 +45,7 @@ func (a *Agent) recount() {
 // subtractReleased takes the released resources out of used. It ignores any that aren't there, because recovered tasks may have had
 // the same port.
 func (a *Agent) subtractReleased() {
-	a.used = a.used.Minus(resource.Sum(a.released, (*resource.Resources).Unallocate))
+	a.used = a.used.Minus(resource.Sum(a.released, func(r *resource.Resources) resource.Resources { return *r }).Unallocate())
 	a.released = nil
 }
 

@@ -19,9 +19,8 @@ func (t *task) mustWithhold() bool {
 	if e.described == nil || e.container == nil || e.container.phase == phaseAuthorizing || e.container.phase == phaseOver {
 		return false
 	}
-	needed := e.resources.Amount("gpus") + e.ofTasks.Amount("gpus")
 	for r := range t.facts.resources.All() {
-		if r.Name == "gpus" && needed < e.gpus || r.Name == "ports" && r.Ranges.Overlaps(e.mapped) {
+		if r.Name == "gpus" && e.resources.Amount("gpus")+e.ofTasks().Amount("gpus") < e.gpus || r.Name == "ports" && r.Ranges.Overlaps(e.mapped) {
 			return true
 		}
 	}

@@ -135,6 +135,6 @@ var plantedBugs = []planted{
 	},
 	{
 		"an executor gets a task before its container has the task's volumes", "agent/described.go",
-		"if a.resize(e) && e.next", "if a.resize(e); e.next",
+		"if a.resize(e) && (!e.custom", "if a.resize(e); (!e.custom",
 	},
 }
