@@ -103,6 +103,12 @@ func (r *rig) stepOnce(ev Event) []Effect {
 		r.t.Fatalf("a step touched %d objects while handling %s", n, EventName(ev))
 	}
 	r.log = append(r.log, r.did...)
+	r.store()
+	return r.did
+}
+
+// store saves the records of the last step.
+func (r *rig) store() {
 	for i, e := range r.did {
 		switch e := e.(type) {
 		case Append:
@@ -125,7 +131,6 @@ func (r *rig) stepOnce(ev Event) []Effect {
 			}
 		}
 	}
-	return r.did
 }
 
 // pass advances the clock and fires the timers that are due, earliest first.
