@@ -70,7 +70,6 @@ type Agent struct {
 	current uint64 // the arrival step of the event that the agent most recently began to handle
 
 	ops     []record.Op // of this step
-	weight  int         // of this step; see weigh
 	effects []Effect    // of this step
 
 	onStart []func() // work for Started, queued by recover
@@ -83,7 +82,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 	cfg = cfg.withDefaults()
 	a := &Agent{
 		cfg:        cfg,
-		budget:     work.NewBudget(cfg.StepBudget),
+		budget:     work.NewBudget(cfg.StepBudget, maxStepBytes),
 		now:        t,
 		agentID:    rec.AgentID,
 		epoch:      rec.Contents.Epoch,
@@ -126,7 +125,7 @@ func (a *Agent) Step(t clock.Time, ev Event) []Effect {
 		// agent will know all of it.
 		effects = append([]Effect{Append{Ops: a.ops}}, effects...)
 	}
-	a.ops, a.weight, a.effects = nil, 0, nil
+	a.ops, a.effects = nil, nil
 	return effects
 }
 
@@ -241,15 +240,8 @@ func (a *Agent) emit(e Effect) {
 // maxStepBytes ends a step that has written or read this much. The run store copies a step's records, and limits their size.
 const maxStepBytes = 4 << 20
 
-// weigh notes work on a record, a task or resources of some size. Large ones take much longer than the budget assumes.
-func (a *Agent) weigh(bytes int) {
-	if a.weight += bytes; a.weight > maxStepBytes {
-		a.budget.End()
-	}
-}
-
 func (a *Agent) write(key string, value []byte) {
-	a.weigh(len(value))
+	a.budget.Weigh(len(value))
 	a.budget.Touch()
 	a.ops = append(a.ops, record.Op{Key: key, Value: value})
 }

@@ -290,7 +290,7 @@ func (a *Agent) deliver(g *group) {
 	}
 	var infos []*mesos.TaskInfo
 	for _, t := range g.tasks {
-		a.weigh(t.size)
+		a.budget.Weigh(t.size)
 		ti := t.decoded()
 		_ = secret.Give(ti, t.secrets) // it worked when the task arrived
 		infos, t.secrets = append(infos, ti), nil

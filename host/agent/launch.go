@@ -146,7 +146,7 @@ func (a *Agent) authorized(e Authorized) {
 }
 
 func (a *Agent) launch(c *container, ti *mesos.TaskInfo) {
-	a.weigh(c.task.size)
+	a.budget.Weigh(c.task.size)
 	err := secret.Give(ti, c.task.secrets)
 	c.task.secrets = nil
 	if err != nil {

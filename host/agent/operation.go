@@ -129,7 +129,7 @@ func (a *Agent) operate(first *linkv1.ToAgent) {
 func (b *operating) add(msg *linkv1.ToAgent) {
 	if m := msg.GetApplyOperation(); m != nil {
 		const copies, decoded = 2, 32 // about how many bytes an operation allocates for each byte of these
-		b.a.weigh(copies*(b.known.Size()+b.free.Size()+b.reserved.Size()) + decoded*len(m.GetOperation().GetInfo()))
+		b.a.budget.Weigh(copies*(b.known.Size()+b.free.Size()+b.reserved.Size()) + decoded*len(m.GetOperation().GetInfo()))
 		b.apply(m)
 	} else {
 		b.acknowledge(msg.GetAcknowledgeOperation())

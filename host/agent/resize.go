@@ -72,7 +72,7 @@ const maxReleased = 100
 
 // releaseTask undoes holdTasks. If the task's end is withheld, sendWithheld does the rest.
 func (a *Agent) releaseTask(t *task) {
-	a.weigh(t.size)
+	a.budget.Weigh(t.size)
 	if e := t.executor; t.held && e.described != nil {
 		e.released, e.beyond = append(e.released, t), nil
 		if len(e.released) == maxReleased || a.budget.Full() { // so that no single step has to subtract them all

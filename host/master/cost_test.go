@@ -13,9 +13,9 @@ import (
 
 var costSeeds = flag.Uint64("cost-seeds", 0, "run TestStepCost with this many seeds instead of the usual ones")
 
-// maxStepBytes limits how much one step may allocate. Resources are immutable, so calculating with them allocates in proportion to the work:
+// maxAllocated limits how much one step may allocate. Resources are immutable, so calculating with them allocates in proportion to the work:
 // one or two milliseconds for each MiB. The exception is comparing labels, which is slower and allocates nothing.
-const maxStepBytes = 24 << 20
+const maxAllocated = 24 << 20
 
 // A step's budget counts objects, but one object can hide any amount of resource arithmetic. In this test, a tenant grows its state on an agent
 // in a random shape, until the master refuses more. Then all kinds of events follow. To repeat one seed and see its costs:
@@ -98,9 +98,9 @@ func (m *meter) measureStep(ev Event) []Effect {
 func (m *meter) judge(t *testing.T) {
 	t.Helper()
 	for _, doing := range slices.Sorted(maps.Keys(m.most)) {
-		if n := m.most[doing]; n > maxStepBytes {
-			t.Errorf("%s: a step allocated %d MiB, want at most %d", doing, n>>20, maxStepBytes>>20)
-		} else if n > maxStepBytes/4 {
+		if n := m.most[doing]; n > maxAllocated {
+			t.Errorf("%s: a step allocated %d MiB, want at most %d", doing, n>>20, maxAllocated>>20)
+		} else if n > maxAllocated/4 {
 			t.Logf("%s: a step allocated %d MiB", doing, n>>20)
 		}
 	}

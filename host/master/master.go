@@ -92,12 +92,15 @@ type Master struct {
 	reconcilingAgents int
 }
 
+// maxStepBytes ends a step that has gone through this many bytes of resources.
+const maxStepBytes = 1 << 20
+
 // New returns a Master for one epoch that starts with the contents of the registry. The first event should be
 // Started.
 func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 	cfg = cfg.withDefaults()
 	m := &Master{
-		cfg: cfg, now: t, rev: 1, fresh: true, budget: work.NewBudget(cfg.StepBudget),
+		cfg: cfg, now: t, rev: 1, fresh: true, budget: work.NewBudget(cfg.StepBudget, maxStepBytes),
 		leader: Leader{ID: cfg.ID, Epoch: cfg.Epoch, Info: cfg.Info, Started: cfg.Started, Elected: t.Wall},
 		region: cfg.Info.GetDomain().GetFaultDomain().GetRegion().GetName(), counted: &Counters{}, caps: capsOf(cfg.MaxAgentShare),
 		launched: launchedBytes{

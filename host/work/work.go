@@ -1,4 +1,4 @@
-// Package work limits how long the steps of a state machine take. Each step has a budget of objects that it may
+// Package work limits how long the steps of a state machine take. Each step has a budget of objects and bytes that it may
 // touch. Work that needs more continues in later steps, piece by piece, and events that must not overtake it wait.
 // It also keeps track of what principals cost a state machine in other ways: memory, and lines in the log.
 //
@@ -8,36 +8,33 @@ package work
 // MaxPiece is how many objects a single piece of work may touch.
 const MaxPiece = 100
 
-// maxWeight is how many bytes a step may go through; see Budget.Weigh.
-const maxWeight = 1 << 20
-
 // Piece does one piece of some work and reports whether all of the work is done. It may be called again in a
 // later step, when objects that it saw earlier have been replaced or removed.
 type Piece func() (done bool)
 
 // Budget limits how many objects each step may touch, and collects the work that the current event leaves unfinished.
 type Budget struct {
-	limit, touched int
-	weight         int
-	rest           []Piece
+	limit, touched  int
+	maxBytes, bytes int // see Weigh
+	rest            []Piece
 	// blocked is set while the current piece must wait for other work.
 	blocked bool
 	// ended is set from End until the next step.
 	ended bool
 }
 
-// NewBudget returns a Budget that allows limit objects per step.
-func NewBudget(limit int) *Budget { return &Budget{limit: limit} }
+// NewBudget returns a Budget that allows limit objects and maxBytes per step.
+func NewBudget(limit, maxBytes int) *Budget { return &Budget{limit: limit, maxBytes: maxBytes} }
 
 // Begin starts a step.
-func (b *Budget) Begin() { b.touched, b.weight, b.ended = 0, 0, false }
+func (b *Budget) Begin() { b.touched, b.bytes, b.ended = 0, 0, false }
 
 // End ends the step after the current piece, even if it has touched only a few objects. Use it after a large one.
 func (b *Budget) End() { b.ended = true }
 
-// Weigh counts the bytes of objects that the step copies or formats. Once they add up to a mebibyte, it ends the step after the current piece.
+// Weigh counts the bytes of objects that the step copies or formats. Once they reach the limit, it ends the step after the current piece.
 func (b *Budget) Weigh(bytes int) {
-	if b.weight += bytes; b.weight >= maxWeight {
+	if b.bytes += bytes; b.bytes >= b.maxBytes {
 		b.End()
 	}
 }
