@@ -25,8 +25,6 @@ type volumes struct {
 	instance string
 	plugins  []*volumePlugin
 
-	admitting sync.Mutex // so that two launches can't take the same room; take it before mu
-
 	mu  sync.Mutex
 	all map[volumeID]*volumeUse
 }
@@ -113,36 +111,35 @@ const maxMounted = 1000
 
 // admit is like hold, but returns an error if the principal would have too many volumes.
 func (v *volumes) admit(container, principal string, ids []volumeID) error {
-	v.admitting.Lock()
-	defer v.admitting.Unlock()
-	if own, added := v.count(principal, ids); added > 0 && own+added > maxMounted {
-		return fmt.Errorf("mount volumes: the principal's tasks would have %d volumes on this agent, and at most %d are allowed", own+added, maxMounted)
-	}
-	v.hold(container, principal, ids)
-	return nil
-}
-
-// count returns how many volumes a principal has, and how many of ids nobody has yet.
-func (v *volumes) count(principal string, ids []volumeID) (own, added int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, use := range v.all {
-		if use.principal == principal {
-			own++
-		}
-	}
+	added := map[volumeID]bool{} // a task can mount a volume at several paths
 	for _, id := range ids {
 		if v.all[id] == nil {
-			added++
+			added[id] = true
 		}
 	}
-	return own, added
+	total := len(added)
+	for _, use := range v.all {
+		if use.principal == principal {
+			total++
+		}
+	}
+	if len(added) > 0 && total > maxMounted {
+		return fmt.Errorf("mount volumes: the principal's tasks would have %d volumes on this agent, and at most %d are allowed", total, maxMounted)
+	}
+	v.holdLocked(container, principal, ids)
+	return nil
 }
 
 // hold counts a container as a user of volumes.
 func (v *volumes) hold(container, principal string, ids []volumeID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.holdLocked(container, principal, ids)
+}
+
+func (v *volumes) holdLocked(container, principal string, ids []volumeID) {
 	for _, id := range ids {
 		if v.all[id] == nil {
 			v.all[id] = &volumeUse{principal: principal, users: map[string]bool{}, turn: make(chan struct{}, 1)}

@@ -187,23 +187,27 @@ func TestVolumeKeys(t *testing.T) {
 func TestMountedVolumesAreLimited(t *testing.T) {
 	t.Parallel()
 	_, v := newFakeVolumes(false)
-	var ids []volumeID
+	l := &Launcher{ctx: t.Context(), volumes: v, config: Config{Store: forgetful{}, Namespaces: true}}
+	var all []containerizer.Volume
 	for n := range maxMounted + 2 {
-		ids = append(ids, volumeID{"fake", "fake", fmt.Sprint(n)})
+		all = append(all, containerizer.Volume{Driver: "fake", Name: fmt.Sprint(n)})
 	}
-	admits := func(container, principal string, ids []volumeID, want bool) {
+	claim := func(id, principal string, want bool, volumes ...containerizer.Volume) *container {
 		t.Helper()
-		if err := v.admit(container, principal, ids); (err == nil) != want {
-			t.Errorf("%s: the error is %v", container, err)
+		c := l.newContainer(id, record{Principal: principal})
+		c.spec.Volumes = volumes
+		if err := l.claimVolumes(c); (err == nil) != want {
+			t.Errorf("%s: the error is %v", id, err)
 		}
+		return c
 	}
-	admits("first", "mallory", ids[:1], true)
-	admits("the rest", "mallory", ids[1:maxMounted], true)
-	admits("too many", "mallory", ids[maxMounted-1:maxMounted+1], false)
-	admits("the same", "mallory", ids[1:100], true)
-	admits("another tenant", "shop", ids[maxMounted+1:], true)
-	if err := v.release(t.Context(), "first", ids[0]); err != nil {
+	first := claim("first", "mallory", true, all[0])
+	claim("the rest", "mallory", true, all[1:maxMounted]...)
+	claim("too many", "mallory", false, all[0], all[maxMounted])
+	claim("the same", "mallory", true, all[1:100]...)
+	claim("another tenant", "shop", true, all[maxMounted+1])
+	if err := l.releaseVolumes(first); err != nil {
 		t.Fatal(err)
 	}
-	admits("after an unmount", "mallory", ids[maxMounted:maxMounted+1], true)
+	claim("after an unmount, at two paths", "mallory", true, all[maxMounted], all[maxMounted])
 }
