@@ -66,7 +66,7 @@ const (
 	// A master with manyAgents or more is busy in each second in which it allocates busyBytes; see workload.
 	manyAgents = 1000
 	busyBytes  = 16 << 20
-	// If busyAgents register in a second, all that it allocates counts.
+	// In a second in which busyAgents or more register, the work for strangers counts, too.
 	busyAgents = 100
 	// extraGarbage is how much more garbage it may have, until it hasn't been busy for calmTime.
 	extraGarbage = 256 << 20
@@ -105,7 +105,7 @@ func (e *epoch) totals(allocated metrics.Sample) totals {
 // workload decides whether a master is busy. What it allocates for strangers doesn't count, or anybody could make it keep extraGarbage.
 type workload struct {
 	last totals
-	// ignored fades over a few seconds, because a stranger's request can wait before it's handled.
+	// ignored is how many bytes were allocated for strangers. It fades over a few seconds, because a stranger's request can wait before it's handled.
 	ignored int64
 }
 

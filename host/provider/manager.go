@@ -50,7 +50,7 @@ type Config struct {
 	WorkDir, ConfigDir string
 	// Disks returns the volume plugin that has a driver.
 	Disks func(driver string) (Disks, error)
-	// Vacate is as in persistent.Store.
+	// Vacate, if set, ends the containers that still have a MOUNT disk, and waits for that.
 	Vacate func(ctx context.Context, disk string) error
 	Log    *slog.Logger
 }

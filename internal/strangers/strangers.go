@@ -161,9 +161,8 @@ type conn struct {
 	held  int // see Hold
 	// records is used only with Budget.TLS.
 	records turn.Records
-	// garbage is its part of the listener's. It stays 0 once the connection is known, which means that it has been trusted.
-	garbage int64
-	known   bool
+	garbage int64 // its part of Listener.Garbage
+	known   bool  // it has been trusted at least once
 	// lingers is set if Close has left the socket open.
 	lingers bool
 	// Both are called when the connection is closed, unless they are nil; see ConnContext and awaitTurn.

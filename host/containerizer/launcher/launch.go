@@ -23,11 +23,11 @@ func (l *Launcher) launch(c *container) error {
 			return err
 		}
 	}
-	started, err := l.takeDisk(c)
+	leaveDisk, err := l.takeDisk(c)
 	if err != nil {
 		return cause(c, err)
 	}
-	defer started()
+	defer leaveDisk()
 	leave, err := l.takeRoom(c)
 	if err != nil {
 		return cause(c, err)

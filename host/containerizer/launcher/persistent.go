@@ -138,6 +138,7 @@ func (m *merged) inPersistent(v containerizer.LocalVolume) (sharedPath, bool) {
 
 // Vacate kills the containers that still have the MOUNT disk with this root, and waits until they and their nested containers have ended.
 // An executor keeps such a disk for a few seconds after its task. The next volume has the same path, so a nested container could mount it.
+// The caller must keep new containers from getting the disk meanwhile.
 func (l *Launcher) Vacate(ctx context.Context, disk string) error {
 	root, err := filepath.EvalSymlinks(disk)
 	if err != nil {

@@ -106,7 +106,7 @@ func (l *Launcher) takeRoom(c *container) (done func(), err error) {
 }
 
 // downloadedAtOnce is how many launches of one principal may have downloads in their sandboxes. No disk quota counts those yet, and the agent
-// can't delete them to make room. A tenant can stall any number of launches after their downloads, or interrupt those halfway.
+// can't delete them to make room. A tenant can stall a launch for a long time, during or after its downloads.
 const downloadedAtOnce = 32
 
 // takeDisk waits until the container's launch may download its URIs. The caller calls done when the launch is over.
