@@ -27,6 +27,8 @@ const (
 	maxQuery = 512
 	// maxUnsent is how many answers can wait for the UDP socket. About as many queries fit into the kernel's buffer.
 	maxUnsent = 256
+	// maxBusy is how many answers for UDP are built at a time.
+	maxBusy = 32
 	// literal begins a name that contains its own address, which SRV records point to.
 	literal = "ip-"
 )
@@ -46,12 +48,24 @@ type DNS struct {
 // Serve answers queries on streams or on packets until it's closed. The other one must be nil.
 func (d *DNS) Serve(streams net.Listener, packets net.PacketConn) error {
 	server := &dns.Server{Listener: streams, PacketConn: packets, Handler: d, UDPSize: maxQuery}
-	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{r} }
+	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{Reader: r} }
 	if packets != nil {
-		unsent := make(chan struct{}, maxUnsent)
-		server.DecorateWriter = func(w dns.Writer) dns.Writer { return packetWriter{w, unsent} }
+		limitPackets(server, d.reply)
 	}
 	return server.ActivateAndServe()
+}
+
+// limitPackets makes a server for UDP answer with reply, and limits how many queries it has in memory.
+func limitPackets(server *dns.Server, reply func(query *dns.Msg, tcp bool) *dns.Msg) {
+	busy, unsent := make(chan struct{}, maxBusy), make(chan struct{}, maxUnsent)
+	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{r, busy} }
+	server.DecorateWriter = func(w dns.Writer) dns.Writer { return packetWriter{w, unsent} }
+	server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
+		busy <- struct{}{}
+		m := reply(query, false)
+		<-busy
+		_ = w.WriteMsg(m)
+	})
 }
 
 // packetWriter drops answers while too many are waiting. Writes block when the socket's buffer is full, for example with answers to
@@ -74,7 +88,11 @@ func (w packetWriter) Write(answer []byte) (int, error) {
 }
 
 // queryReader limits the work that unauthenticated clients can cause.
-type queryReader struct{ dns.Reader }
+type queryReader struct {
+	dns.Reader
+
+	busy chan struct{} // has an item for each answer that is being built; nil for TCP
+}
 
 // ReadTCP implements dns.Reader. An error ends the connection.
 func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, error) {
@@ -87,8 +105,12 @@ func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, erro
 
 // ReadUDP implements dns.Reader. The server starts a goroutine for each datagram, so ReadUDP lets those run before it reads the next one. A
 // flood then stays in the kernel, which drops it. Otherwise, thousands of goroutines would be queued ahead of Raft and the API.
+//
+// Those goroutines may be waiting for a lock, so ReadUDP also waits while too many are busy.
 func (r queryReader) ReadUDP(conn *net.UDPConn, timeout time.Duration) ([]byte, *dns.SessionUDP, error) {
 	runtime.Gosched()
+	r.busy <- struct{}{}
+	<-r.busy
 	query, session, err := r.Reader.ReadUDP(conn, timeout)
 	if errors.Is(err, errLongDatagram) {
 		return nil, nil, nil // the server skips an empty query, but an error would stop it
@@ -98,6 +120,13 @@ func (r queryReader) ReadUDP(conn *net.UDPConn, timeout time.Duration) ([]byte, 
 
 // ServeDNS implements dns.Handler.
 func (d *DNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
+	m := d.reply(query, w.RemoteAddr().Network() == "tcp")
+	defer time.AfterFunc(5*time.Second, func() { w.Close() }).Stop() // for clients that don't read
+	_ = w.WriteMsg(m)
+}
+
+// reply returns the answer to a query, cut to the size that the client can take.
+func (d *DNS) reply(query *dns.Msg, tcp bool) *dns.Msg {
 	m, size := new(dns.Msg).SetRcode(query, dns.RcodeRefused), dns.MinMsgSize
 	if len(m.Question) == 1 && query.Opcode == dns.OpcodeQuery && dns.IsSubDomain(d.Domain, m.Question[0].Name) {
 		m.Authoritative = true
@@ -109,12 +138,11 @@ func (d *DNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 		size = min(int(options.UDPSize()), maxDatagram)
 		m.SetEdns0(maxDatagram, false)
 	}
-	if w.RemoteAddr().Network() == "tcp" {
+	if tcp {
 		size = dns.MaxMsgSize
 	}
 	m.Truncate(size)
-	defer time.AfterFunc(5*time.Second, func() { w.Close() }).Stop() // for clients that don't read
-	_ = w.WriteMsg(m)
+	return m
 }
 
 // answer adds records, and returns the response code.
