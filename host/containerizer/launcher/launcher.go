@@ -248,6 +248,10 @@ func (l *Launcher) limit(ctx context.Context, c *container, r resource.Resources
 // updateIsolators passes a container's new resources to the isolators. It keeps going after a failure, because a task can cause one, for example by
 // filling the disk. ResourceExhausted stops it and takes priority over other errors: the agent then ends the container unless it shrinks.
 func (l *Launcher) updateIsolators(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit) (first error) {
+	// A tenant can keep an isolator busy with this call. If the clean-up waited for it, the ended container's ports would still be mapped
+	// when others get them.
+	ctx, stop := c.untilHurried(ctx, nil)
+	defer stop(nil)
 	for _, i := range l.isolatorsOf(c) {
 		err := i.call(ctx, func(ctx context.Context) error {
 			if c.reached(ended) {
@@ -257,6 +261,9 @@ func (l *Launcher) updateIsolators(ctx context.Context, c *container, r resource
 				Container: c.forIsolator(l.config.Instance, i), Resources: r, Limits: limits, Volumes: forIsolators(c.recorded().Persistent),
 			})
 		})
+		if c.reached(ended) {
+			return first
+		}
 		if sdk.CodeOf(err) == sdk.ResourceExhausted {
 			return i.named(err)
 		}

@@ -277,7 +277,7 @@ func (l *Launcher) eachInSandbox(ctx context.Context, c *container, all []attach
 	return nil
 }
 
-// untilHurried returns a context for waiting for volumes. It also ends with the container, whose clean-up has to wait for Update.
+// untilHurried returns a context that ends when hurry is closed. It also ends with the container, whose clean-up has to wait for Update.
 func (c *container) untilHurried(ctx context.Context, hurry <-chan struct{}) (context.Context, context.CancelCauseFunc) {
 	ctx, stop := context.WithCancelCause(ctx)
 	go func() {

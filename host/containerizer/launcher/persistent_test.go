@@ -204,3 +204,32 @@ func TestLockedSandboxDoesNotStopAnUpdate(t *testing.T) {
 		}
 	})
 }
+
+// busy is an isolator whose Update never finishes.
+type busy struct{ containerizer.Isolator }
+
+func (busy) Update(ctx context.Context, _ isolator.UpdateRequest) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// The clean-up waits for Update, so Update must end with the container. Otherwise, its ports would stay mapped after others have got them.
+func TestUpdateEndsWithContainer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		state := newIsolatorState(containerizer.IsolatorInstance{Name: "disk", Isolator: busy{}})
+		close(state.ready)
+		l := &Launcher{ctx: t.Context(), isolators: []*isolatorState{state}}
+		c := l.newContainer("c", record{})
+		c.begin()
+		close(c.launched)
+		l.containers = map[string]*container{"c": c}
+		go func() { _ = l.Update(t.Context(), "c", resource.Resources{}, nil, nil) }()
+		synctest.Wait()
+		c.end()
+		synctest.Wait()
+		if !c.changing.TryLock() {
+			t.Error("the clean-up of an ended container waits for an isolator's Update")
+		}
+	})
+}
