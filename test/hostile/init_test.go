@@ -70,6 +70,36 @@ time.sleep(1000)'`, func(t *mesos.TaskInfo) {
 	}
 }
 
+// mezzo-init keeps a copy of the task's variables for each command check. The task's memory limit must cover those.
+func TestTaskPaysForItsVariables(t *testing.T) {
+	c := start(t, cluster.Site{})
+	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory))
+	command, never := &mesos.CommandInfo{Value: new("true")}, new(1e6)
+	task := cluster.Program("large", []string{"/bin/sleep", "1000"},
+		cluster.Check(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum(), DelaySeconds: never, Command: &mesos.CheckInfo_Command{Command: command}}),
+		cluster.Health(&mesos.HealthCheck{Type: mesos.HealthCheck_COMMAND.Enum(), DelaySeconds: never, Command: command}))
+	env := &mesos.Environment{}
+	for i := range 16 {
+		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: new(fmt.Sprint("V", i)), Value: new(strings.Repeat("x", 100_000))})
+	}
+	task.Command.Environment = env
+	f.Launch(task)
+	pid := f.Await("large", mesos.TaskState_TASK_RUNNING).GetContainerStatus().GetExecutorPid()
+	number := func(path, name string) (n int) {
+		b, _ := os.ReadFile(path) // most cgroups don't have it
+		_, after, _ := strings.Cut(string(b), name)
+		_, _ = fmt.Sscan(after, &n)
+		return n
+	}
+	used, charged := number(fmt.Sprintf("/proc/%d/status", pid), "RssAnon:")<<10, 0
+	for _, folder := range a.Cgroups(f.ContainerOf("large")) {
+		charged += number(folder+"/memory.usage_in_bytes", "") + number(folder+"/memory.current", "")
+	}
+	if used == 0 || used-charged > 2<<20 {
+		t.Errorf("mezzo-init uses %d KiB, but the task is charged for only %d KiB", used>>10, charged>>10)
+	}
+}
+
 // readByInits returns how many bytes the threads of a container's mezzo-inits have read, by whether they're in its CPU cgroup. It leaves
 // out first threads, which set the container up.
 func readByInits(cgroups []string) (inside, outside int) {

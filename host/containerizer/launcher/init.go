@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -29,6 +31,8 @@ type initProcess struct {
 	flags   uintptr     // of new namespaces
 	cgroup  string
 	message []byte // its plan, unless the caller sends that later
+	// tasksFiles are those of the v1 cgroups that it's going to join.
+	tasksFiles []string
 }
 
 // heldInit is a mezzo-init that has its plan and waits for initproto.Go.
@@ -58,8 +62,25 @@ func (l *Launcher) spawnInit(i *initProcess) (p *osProcess, socket *os.File, err
 			return nil, nil, err
 		}
 	}
+	if len(i.message) > maxUnchargedPlan {
+		chargeMemory(p.pid, i.tasksFiles)
+	}
 	_, _ = socket.Write(i.message) // if this fails, mezzo-init has ended, and ready returns the reason
 	return p, socket, nil
+}
+
+// maxUnchargedPlan is the largest plan that mezzo-init may read before it's in its memory cgroup. It keeps about twice that much for as long
+// as it runs, and isolator-cgroups expects at most 2 MB in all.
+const maxUnchargedPlan = 256 << 10
+
+// chargeMemory moves a mezzo-init into the memory cgroup among some v1 cgroups. That takes milliseconds, so it usually joins by itself,
+// after it has read its plan.
+func chargeMemory(pid int, tasksFiles []string) {
+	for _, tasks := range tasksFiles {
+		if _, err := os.Stat(filepath.Join(filepath.Dir(tasks), "memory.limit_in_bytes")); err == nil {
+			_ = os.WriteFile(tasks, []byte(strconv.Itoa(pid)), 0) // if this fails, mezzo-init can't join either, and says why
+		}
+	}
 }
 
 // forkInit starts a mezzo-init.

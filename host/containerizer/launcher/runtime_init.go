@@ -72,7 +72,7 @@ func (l *initRuntime) startControlled(c *container, plan *merged, status *os.Fil
 		files:   [7]*os.File{l.null, plan.stdout, plan.stderr, nil, status, l.config.Ports, control},
 		flags:   flags,
 		cgroup:  plan.unified,
-		message: message,
+		message: message, tasksFiles: plan.tasksFiles,
 	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("start mezzo-init: %w", err)
