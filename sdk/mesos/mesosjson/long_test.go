@@ -60,3 +60,15 @@ func TestMissingFieldsInLongList(t *testing.T) {
 		}
 	}
 }
+
+// Base64 can have any number of line breaks. Limits count only the decoded bytes, so those must not keep more memory.
+func TestLineBreaksInBytesTakeNoMemory(t *testing.T) {
+	t.Parallel()
+	for encoded, want := range map[string]string{"": "", `YW\r\nJj`: "abc", "YQ==": "a"} {
+		got := &mesos.UUID{}
+		err := mesosjson.Unmarshal([]byte(`{"value":"`+encoded+strings.Repeat(`\n`, 10_000)+`"}`), got)
+		if err != nil || got.Value == nil || string(got.Value) != want || cap(got.Value) > 16 {
+			t.Errorf("%q: got %q with room for %d bytes, error %v", encoded, got.Value, cap(got.Value), err)
+		}
+	}
+}

@@ -62,6 +62,9 @@ func (d *Decoder) Bytes(name string) []byte {
 	if err != nil {
 		d.fail(name, "Expecting base64")
 	}
+	if len(out)-n > len("==") { // the text has line breaks; callers that limit the length don't expect the rest of out to stay in memory
+		return appendLong(make([]byte, 0, n), out[:n])
+	}
 	return out[:n]
 }
 
