@@ -5,6 +5,7 @@
 package scheduler
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -103,7 +104,10 @@ func normalize(s *job.Submission) error {
 	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Secrets)) > MaxSubmission {
 		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, MaxSubmission)
 	}
-	s.Jobs = slices.Clone(s.Jobs)
+	s.Jobs, s.Secrets = slices.Clone(s.Jobs), maps.Clone(s.Secrets)
+	for name, value := range s.Secrets {
+		s.Secrets[name] = bytes.Clone(value) // the JSON decoder also allocates room for line breaks in base64, which no limit counts
+	}
 	for n := range s.Jobs {
 		if err := s.Jobs[n].Normalize(); err != nil {
 			return err

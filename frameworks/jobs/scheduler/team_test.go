@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"strings"
@@ -104,5 +105,16 @@ func TestPlanEndsWhenItsStateIsOld(t *testing.T) {
 	}, job.Submission{})
 	if !errors.Is(err, job.ErrConflict) {
 		t.Errorf("beyond the limit: %v", err)
+	}
+}
+
+// Base64 can have any number of line breaks. Limits count only the decoded bytes, so those must not keep more memory.
+func TestLineBreaksInSecretsTakeNoMemory(t *testing.T) {
+	t.Parallel()
+	var s job.Submission
+	must(t, json.Unmarshal([]byte(`{"secrets":{"a":"YQ==`+strings.Repeat(`\n`, 10_000)+`"}}`), &s))
+	must(t, normalize(&s))
+	if got := s.Secrets["a"]; string(got) != "a" || cap(got) > 16 {
+		t.Errorf("got %q with room for %d bytes", got, cap(got))
 	}
 }
