@@ -139,7 +139,7 @@ func (c *Core) Step() Output {
 	c.touchAll(func(e *entry) bool { return !e.wake.IsZero() && !e.wake.After(c.now) })
 	for n := len(c.queue); n > 0 && c.budget > stepBudget/2 && !c.Full(); n-- {
 		e := c.queue[0]
-		c.queue, e.queued = c.queue[1:], false
+		c.queue, e.queued = withoutFirst(c.queue), false
 		c.review(e)
 	}
 	c.useOffers()
@@ -347,6 +347,12 @@ func count(all []*job.Instance, match func(*job.Instance) bool) (n int) {
 		}
 	}
 	return n
+}
+
+// withoutFirst is like list[1:], but clears the first item. The array would otherwise keep a job in memory even after it's purged.
+func withoutFirst(list []*entry) []*entry {
+	list[0] = nil
+	return list[1:]
 }
 
 func last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }

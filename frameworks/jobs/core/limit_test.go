@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -103,4 +104,22 @@ func TestListsAndMapsCountAsTheirMemory(t *testing.T) { //nolint:paralleltest //
 			t.Errorf("%s: they add %d bytes to a version, but count as %d", name, taken, counted)
 		}
 	}
+}
+
+// Nothing counts a purged job, so the lists that it has waited in must not keep it in memory.
+func TestPurgedJobsAreFreed(t *testing.T) {
+	t.Parallel()
+	w, jobs := newWorld(t, "a"), ""
+	for n := range 20 {
+		jobs += fmt.Sprintf(`job "%d" { task { command = "x"; cpus = 9999 } }`, n)
+	}
+	w.submit("%s", jobs)
+	w.pass(1)
+	purged := weak.Make(w.jobs["0"])
+	w.done(w.Submit(job.Submission{Stop: []string{"0"}, Purge: true}))
+	w.Step() // without new offers
+	if runtime.GC(); purged.Value() != nil {
+		t.Error("the job is still in memory")
+	}
+	runtime.KeepAlive(w)
 }

@@ -98,7 +98,7 @@ func (c *Core) useOffers() {
 		c.turns = append(c.find(func(e *entry) bool { return e.wanting() && e.spec().Type == job.System }),
 			c.find(func(e *entry) bool { return e.wanting() && e.spec().Type != job.System })...)
 	}
-	for ; len(c.turns) > 0; c.turns = c.turns[1:] {
+	for ; len(c.turns) > 0; c.turns = withoutFirst(c.turns) {
 		e := c.turns[0]
 		for _, d := range e.demands {
 			if !c.place(e, d) {
