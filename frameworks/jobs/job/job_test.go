@@ -80,6 +80,7 @@ func TestInvalidSpecs(t *testing.T) {
 		{`"affinity": [{"attribute": "a", "is": "b", "weight": 101}]`, "weight must be between"},
 		{`"update": {"canaries": 1}`, "needs strategy"},
 		{`"update": {"drain": "-1s"}`, "update.drain must be a duration"},
+		{`"update": {"deadline": "` + strings.Repeat("0", 40) + `1s"}`, "update.deadline must be a duration"},
 		{`"restart": {"retries": 1}`, "only batch jobs"},
 		{`"restart": {"factor": 0.5}`, "restart.factor"},
 		{`"task": {"command": ""}`, "needs command, args or image"},

@@ -22,6 +22,8 @@ const (
 	MaxSize   = 64 << 10
 	maxBlocks = 32
 	maxHealth = 8
+	// maxDuration limits the length of a duration's text, which can have any number of leading zeros. Messages and events quote it.
+	maxDuration = 32
 )
 
 var (
@@ -45,7 +47,8 @@ func (p *problems) between(name string, v, low, high int) {
 func (p *problems) duration(name string, d *Duration, fallback Duration) {
 	*d = cmp.Or(*d, fallback)
 	v, err := time.ParseDuration(string(*d))
-	p.require(err == nil && v >= 0 && v <= 366*24*time.Hour, `%s must be a duration of up to a year, such as "30s", not %.40q`, name, *d)
+	p.require(err == nil && len(*d) <= maxDuration && v >= 0 && v <= 366*24*time.Hour,
+		`%s must be a duration of up to a year, such as "30s", not %.40q`, name, *d)
 }
 
 // choice makes the first of the values the default.

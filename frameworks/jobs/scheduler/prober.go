@@ -105,6 +105,8 @@ func (p *prober) list(state *job.State) {
 		key := probeKey{i.ID, condition}
 		if p.probes[key] = known[key]; known[key] == nil {
 			p.probes[key] = newProbe(t, i, condition, c)
+		} else if !known[key].busy {
+			known[key].Check = c // the settings are the same, but the old copy may belong to a version that is gone
 		}
 	}
 	for _, j := range state.Jobs() {

@@ -20,6 +20,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"unsafe"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
@@ -143,4 +145,25 @@ func TestProbeLimitsHeaderLines(t *testing.T) {
 			t.Errorf("response of %d bytes: got %v, want %v", len(answer), err, want)
 		}
 	}
+}
+
+// An instance can outlive the version that launched it. Its probes must not keep parts of that version in memory, because nothing counts those.
+func TestProbesForgetOldVersions(t *testing.T) {
+	t.Parallel()
+	p := newProber(nil)
+	list := func() (path weak.Pointer[byte]) {
+		c := job.Check{Path: strings.Repeat("/", 2000)}
+		task := job.Task{Ports: []job.Port{{Name: "http"}}, Health: []job.Check{{}, c}}
+		p.list(job.NewState().Apply(job.Change{
+			Jobs:      []*job.Job{{Name: "web", Versions: []*job.Version{{Spec: job.Spec{Task: task}}}}},
+			Instances: []*job.Instance{{ID: "a", Job: "web", Phase: job.Running, Ports: []job.BoundPort{{Number: 80}}}},
+		}))
+		return weak.Make(unsafe.StringData(c.Path))
+	}
+	old := list()
+	list()
+	if runtime.GC(); old.Value() != nil || len(p.probes) != 2 {
+		t.Errorf("%d probes; the old version is kept: %t", len(p.probes), old.Value() != nil)
+	}
+	runtime.KeepAlive(p)
 }
