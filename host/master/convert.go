@@ -42,7 +42,7 @@ func (o *convert) rescind(x *acceptance) (done bool) {
 	if shared.IsEmpty() {
 		return true
 	}
-	for !x.m.budget.Full() {
+	for resumed := o.pauses > 0; resumed || !x.m.budget.Full(); resumed = false { // resuming may have used up the budget
 		next := x.m.offersOn.next(&o.at)
 		if next == nil {
 			return true

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -168,6 +169,32 @@ func TestOperationsTakeBackLargeOffersInOneStep(t *testing.T) {
 		}
 		if len(r.ordered(conn)) != 1 {
 			t.Errorf("the %s's operation wasn't applied", by)
+		}
+	}
+}
+
+// Resuming an ACCEPT uses a part of the step's budget. It must make progress even if nothing is left.
+func TestDestroyEndsWithASmallBudget(t *testing.T) {
+	t.Parallel()
+	volume := sharedVolume(t, "v")
+	shared, _ := json.Marshal(volume)
+	destroy := &mesos.Offer_Operation{Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: wire.ToMesos(volume, refined)}}
+	for _, room := range []int{5, 10, 20} {
+		r := newRig(t, func(c *Config) { c.StepBudget = work.MaxPiece + room })
+		conn, agent := r.agent("h1")
+		info := tenant("shop")
+		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_SHARED_RESOURCES.Enum()})
+		stream, id := r.subscribe(info)
+		r.changes(conn, string(shared))
+		r.mustOffer(id, "eng/web", agent, string(shared))
+		offer := r.mustOffer(id, "eng/web", agent, string(shared))
+		r.paced = true
+		r.call(id, stream, acceptingOps([]string{offer}, destroy))
+		for steps := 0; steps < 10 && r.more(); {
+			steps++
+		}
+		if len(r.ordered(conn)) != 1 {
+			t.Errorf("with room for %d objects in a step, the operation wasn't applied", room)
 		}
 	}
 }
