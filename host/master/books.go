@@ -153,6 +153,7 @@ func (a *Agent) updateFree() {
 }
 
 // sumToTake adds up what frameworks use and are offered, because taking it one by one would copy all that is free each time.
+// Parts that overflow or overlap can't be added, so it takes those at once and leaves them out.
 func (a *Agent) sumToTake(uses []Use) resource.Resources {
 	var first, second resource.Resources
 	switch len(uses) {
