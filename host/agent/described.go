@@ -48,7 +48,7 @@ type described struct {
 	attempted resource.Resources // by the last Resize that has failed
 
 	tasksSum resource.Resources // see ofTasks
-	released []*task            // those that are still to be subtracted from tasksSum
+	released []*task            // ended tasks that tasksSum still includes
 	beyond   map[string]float64 // see beyondRequests; nil after a change
 	checked  sizing             // see hasMappedPorts
 
@@ -194,7 +194,7 @@ func (a *Agent) settleAll() {
 
 // settle takes the next step in the life of an executor, if there is one to take.
 func (a *Agent) settle(e *executor) {
-	e.ofTasks() // or it would keep ended tasks in memory
+	e.subtractReleased() // so that the ended tasks can be freed
 	switch {
 	case e.framework.executors[e.key] != e:
 	case a.countUnpaid(e):

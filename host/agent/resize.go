@@ -76,7 +76,7 @@ func (a *Agent) releaseTask(t *task) {
 	if e := t.executor; t.held && e.described != nil {
 		e.released, e.beyond = append(e.released, t), nil
 		if len(e.released) == maxReleased || a.budget.Full() { // so that no single step has to subtract them all
-			e.ofTasks()
+			e.subtractReleased()
 		}
 		t.withheld = t.mustWithhold()
 		t.held = !t.withheld
@@ -84,11 +84,15 @@ func (a *Agent) releaseTask(t *task) {
 	a.release(t.facts.resources, &t.held)
 }
 
-// ofTasks returns what an executor's tasks add to its container. One event can end all of them, so they are subtracted together, and only
-// when the result is needed.
+// ofTasks returns what an executor's tasks add to its container.
 func (e *executor) ofTasks() resource.Resources {
-	e.tasksSum, e.released = e.tasksSum.Minus(e.addedBy(e.released)), nil
+	e.subtractReleased()
 	return e.tasksSum
+}
+
+// subtractReleased brings tasksSum up to date. One event can end all tasks, and subtracting them one by one would copy the sum each time.
+func (e *executor) subtractReleased() {
+	e.tasksSum, e.released = e.tasksSum.Minus(e.addedBy(e.released)), nil
 }
 
 // addedBy returns what some tasks add to the container of their executor.
