@@ -55,7 +55,7 @@ func (t *tables) initOffers(m *Master) {
 	}
 }
 
-// kind is the same for those of a framework's offers that the allocator could merge.
+// kind groups a framework's offers: the allocator can merge only those for the same agent and role.
 func (o *Offer) kind() string {
 	if o.accepted {
 		return ""

@@ -139,8 +139,8 @@ func (r Resources) Add(o Resources) (Resources, error) {
 	return checked(append(out, o.items[j:]...))
 }
 
-// Sum adds up the resources that part returns for each element, and skips any that would overflow. With many different resources, it's
-// much faster than calling Add repeatedly, which copies the sum each time.
+// Sum adds up the resources that part returns for each element, as Add does. If the sum would overflow, it leaves out some elements,
+// possibly more than necessary. With many different resources, it's much faster than calling Add repeatedly, which copies the sum each time.
 func Sum[T any](all []T, part func(*T) Resources) Resources {
 	switch len(all) {
 	case 0:
