@@ -184,8 +184,8 @@ func (a *Agent) settleAll() {
 			a.unsettled = nil
 			return true
 		}
-		e := a.unsettled[0]
-		a.unsettled, e.unsettled = a.unsettled[1:], false
+		e := work.Pop(&a.unsettled)
+		e.unsettled = false
 		a.settle(e)
 		a.limitKept(e)
 		return false

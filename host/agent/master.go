@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -176,9 +177,7 @@ func (a *Agent) obey() {
 			a.hearProviders()
 			return false
 		}
-		msg := a.link.held[0].msg
-		a.link.held = a.link.held[1:]
-		a.command(msg)
+		a.command(work.Pop(&a.link.held).msg)
 		return false
 	})
 }

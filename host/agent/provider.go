@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/conversion"
+	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -134,9 +135,7 @@ func (a *Agent) hearProviders() {
 	b := a.newBatch()
 	for n := 0; n < maxOperations/2 && len(a.providers.events) > 0; n++ {
 		a.budget.Touch()
-		e := a.providers.events[0]
-		a.providers.events = a.providers.events[1:]
-		e.handle(b)
+		work.Pop(&a.providers.events).handle(b)
 	}
 	b.save()
 }

@@ -88,9 +88,7 @@ func (m *Master) takeTurn(agent string, do func()) {
 		case len(t.waiting) == 0:
 			delete(m.turns, agent)
 		default:
-			next := t.waiting[0]
-			t.waiting = t.waiting[1:]
-			m.takeTurn(agent, next)
+			m.takeTurn(agent, work.Pop(&t.waiting))
 		}
 		return true
 	})

@@ -112,6 +112,14 @@ func (b *Budget) finish(work Piece) (done bool) {
 	return false
 }
 
+// Pop removes the first item of a queue, and returns it. Unlike queue[1:], it doesn't keep the item in memory, where no limit would count it.
+func Pop[T any](queue *[]T) T {
+	first := (*queue)[0]
+	clear((*queue)[:1])
+	*queue = (*queue)[1:]
+	return first
+}
+
 // Backlog holds unfinished work for later steps: the rest of an event, and the events that have arrived since.
 // The zero value is empty.
 type Backlog[E any] struct {
@@ -139,12 +147,10 @@ func (l *Backlog[E]) Continue(b *Budget, handle func(E)) (done bool) {
 		}
 		if len(l.rest) > 0 {
 			if b.finish(l.rest[0]) {
-				l.rest = l.rest[1:]
+				Pop(&l.rest)
 			}
 		} else {
-			next := l.waiting[0]
-			l.waiting = l.waiting[1:]
-			handle(next)
+			handle(Pop(&l.waiting))
 		}
 		if !b.Done() {
 			l.Keep(b) // goes before the rest of the backlog
