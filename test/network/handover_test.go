@@ -3,6 +3,7 @@
 package network
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"path/filepath"
@@ -42,6 +43,46 @@ func TestMappedPortOfEndedTask(t *testing.T) {
 	if string(answer) != "next\n" {
 		t.Errorf("the port answers %q", answer)
 	}
+}
+
+// The kernel remembers where it has sent a client's packets. That must end with the mapping, or the port's next owner never hears from the client.
+func TestFlowsEndWithMapping(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.bridge("flows", 97)
+	c := cluster.Start(t, cluster.Site{Isolators: s.isolator})
+	f := cluster.Subscribe(t, c)
+	const port = 31987
+	server := func(id string, changes ...cluster.Change) *mesos.TaskInfo {
+		const script = `$s = IO::Socket::INET->new(Proto => "udp", LocalPort => 31987); $s->send($ARGV[0], 0, $peer) while $peer = $s->recv($_, 9)`
+		return cluster.Program(id, []string{"/usr/bin/perl", "-MIO::Socket::INET", "-e", script, id}, changes...)
+	}
+	udp := func(t *mesos.TaskInfo) { t.Container.NetworkInfos[0].PortMappings[0].Protocol = new("udp") }
+	f.Run(server("first", joining("flows"), publishing(port, port), udp))
+	f.Await("first", mesos.TaskState_TASK_RUNNING)
+	client, err := net.Dial("udp", "10.97.0.1:31987")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	hear := func(want string) {
+		cluster.Eventually(t, want+" answers", func() error {
+			_ = client.SetDeadline(time.Now().Add(200 * time.Millisecond))
+			_, _ = client.Write([]byte("hello")) // Read fails too
+			answer := make([]byte, 9)
+			if n, err := client.Read(answer); string(answer[:n]) != want {
+				return fmt.Errorf("got %q (%w)", answer[:n], err)
+			}
+			return nil
+		})
+	}
+	hear("first")
+	f.Kill("first", 0)
+	f.Await("first", mesos.TaskState_TASK_KILLED)
+	if err := f.Accept(offerWithPort(f, port), server("next", withPort(port))); err != nil {
+		t.Fatal(err)
+	}
+	hear("next")
 }
 
 // offerWithPort declines offers until one has the port.

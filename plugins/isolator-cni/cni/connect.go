@@ -185,7 +185,12 @@ func (i *Isolator) disconnect(ctx context.Context, c isolator.Container, r *reco
 	if err == nil {
 		lib, args := i.cniFor(c, r, from)
 		err = i.runner.inSlot(ctx, queue{principal: r.Principal, disconnecting: true}, func() error {
-			return i.deleting.Do(ctx, c.ID, 1, func() error { return lib.DelNetworkList(ctx, list, args) })
+			return i.deleting.Do(ctx, c.ID, 1, func() error {
+				if err := lib.DelNetworkList(ctx, list, args); err != nil {
+					return err
+				}
+				return i.endFlows(ctx, c, from)
+			})
 		})
 	}
 	if err != nil {

@@ -25,16 +25,22 @@ type staleMappings struct {
 func (i *Isolator) noteStale(c isolator.Container, r *record) {
 	var ports resource.Ranges
 	for _, from := range r.Connections {
-		mappings, _ := from.Capabilities[portsCapability].([]any)
-		for _, m := range mappings {
-			fields, _ := m.(map[string]any)
-			port, _ := fields["hostPort"].(float64)
-			ports = append(ports, resource.Range{Begin: uint64(port), End: uint64(port)})
-		}
+		ports = append(ports, from.hostPorts()...)
 	}
 	if len(ports) > 0 {
 		i.stale.Store(c.ID, &staleMappings{c, *r, union(ports)})
 	}
+}
+
+// hostPorts returns the machine's ports that a connection in a loaded record maps.
+func (c connection) hostPorts() (ports resource.Ranges) {
+	mappings, _ := c.Capabilities[portsCapability].([]any)
+	for _, m := range mappings {
+		fields, _ := m.(map[string]any)
+		port, _ := fields["hostPort"].(float64)
+		ports = append(ports, resource.Range{Begin: uint64(port), End: uint64(port)})
+	}
+	return ports
 }
 
 // freePorts removes stale mappings of the ports that a container is about to get. The work runs as that container's principal, so it
@@ -74,6 +80,9 @@ func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal stri
 		// DEL removes the cached result, which the other plugins still need. So this call gets a cache that doesn't exist.
 		lib := libcni.NewCNIConfigWithCacheDir(r.PluginDirs, filepath.Join(i.folder(old.container), "no-cache"), &session{i.runner, principal, ""})
 		if err := lib.DelNetworkList(ctx, list, args); err != nil {
+			return err
+		}
+		if err := i.endFlows(ctx, old.container, from); err != nil {
 			return err
 		}
 	}
