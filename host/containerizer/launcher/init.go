@@ -31,8 +31,8 @@ type initProcess struct {
 	flags   uintptr     // of new namespaces
 	cgroup  string
 	message []byte // its plan, unless the caller sends that later
-	// tasksFiles are those of the v1 cgroups that it's going to join.
-	tasksFiles []string
+	// joinFiles are those of its plan: the files that it writes to join cgroups.
+	joinFiles []string
 }
 
 // heldInit is a mezzo-init that has its plan and waits for initproto.Go.
@@ -63,7 +63,7 @@ func (l *Launcher) spawnInit(i *initProcess) (p *osProcess, socket *os.File, err
 		}
 	}
 	if len(i.message) > maxUnchargedPlan {
-		chargeMemory(p.pid, i.tasksFiles)
+		chargeMemory(p.pid, i.joinFiles)
 	}
 	_, _ = socket.Write(i.message) // if this fails, mezzo-init has ended, and ready returns the reason
 	return p, socket, nil
@@ -73,12 +73,13 @@ func (l *Launcher) spawnInit(i *initProcess) (p *osProcess, socket *os.File, err
 // as it runs, and isolator-cgroups expects at most 2 MB in all.
 const maxUnchargedPlan = 256 << 10
 
-// chargeMemory moves a mezzo-init into the memory cgroup among some v1 cgroups. That takes milliseconds, so it usually joins by itself,
-// after it has read its plan.
-func chargeMemory(pid int, tasksFiles []string) {
-	for _, tasks := range tasksFiles {
-		if _, err := os.Stat(filepath.Join(filepath.Dir(tasks), "memory.limit_in_bytes")); err == nil {
-			_ = os.WriteFile(tasks, []byte(strconv.Itoa(pid)), 0) // if this fails, mezzo-init can't join either, and says why
+// chargeMemory moves a mezzo-init into the memory cgroup among those that it's going to join. That takes milliseconds, so it usually joins by
+// itself, after it has read its plan. With version 2, only nested containers that share their parent's cgroup have one to join.
+func chargeMemory(pid int, joinFiles []string) {
+	for _, file := range joinFiles {
+		folder, name := filepath.Split(file)
+		if _, err := os.Stat(folder + "memory.limit_in_bytes"); err == nil || name == "cgroup.procs" {
+			_ = os.WriteFile(file, []byte(strconv.Itoa(pid)), 0) // if this fails, mezzo-init can't join either, and says why
 		}
 	}
 }

@@ -4,6 +4,8 @@ package launcher
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
@@ -27,5 +29,24 @@ func TestDestroyedWhileReleased(t *testing.T) {
 			t.Errorf("release: %v; close the container's start socket: %v", err, closed)
 		}
 		_ = theirs.Close()
+	}
+}
+
+// With either version of cgroups, a mezzo-init can be moved to the cgroup that counts its memory. It joins the others by itself.
+func TestChargeMemory(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ file, sibling, want string }{
+		{"tasks", "memory.limit_in_bytes", "7"}, {"tasks", "pids.max", ""}, {"cgroup.procs", "memory.max", "7"},
+	} {
+		folder := t.TempDir()
+		for _, name := range []string{c.file, c.sibling} {
+			if err := os.WriteFile(filepath.Join(folder, name), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		chargeMemory(7, []string{filepath.Join(folder, c.file)})
+		if got, _ := os.ReadFile(filepath.Join(folder, c.file)); string(got) != c.want {
+			t.Errorf("%s next to %s has %q, want %q", c.file, c.sibling, got, c.want)
+		}
 	}
 }

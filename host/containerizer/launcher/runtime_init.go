@@ -48,7 +48,7 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 	if c.record.Guest {
 		return l.createGuest(ctx, c, plan, start, status)
 	}
-	p, socket, err := l.startControlled(c, plan, status, plan.cloneFlags(l.config.Namespaces), initproto.AppendPlan(nil, start))
+	p, socket, err := l.startControlled(c, plan, status, plan.cloneFlags(l.config.Namespaces), start)
 	if err != nil {
 		return nil, err
 	}
@@ -60,20 +60,23 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 }
 
 // startControlled starts a mezzo-init that has a control socket. It returns the process and our end of the start socket.
-// initProcess describes flags and message.
-func (l *initRuntime) startControlled(c *container, plan *merged, status *os.File, flags uintptr, message []byte) (*controlled, *os.File, error) {
+// flags are those of new namespaces. If start is nil, the caller sends it later.
+func (l *initRuntime) startControlled(c *container, plan *merged, status *os.File, flags uintptr, start *initproto.Plan) (*controlled, *os.File, error) {
 	control, err := l.listenControl(c)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer control.Close() //nolint:errcheck // nothing is written through it here
-	p, socket, err := l.spawnInit(&initProcess{
-		name:    l.config.Instance + "/" + c.id,
-		files:   [7]*os.File{l.null, plan.stdout, plan.stderr, nil, status, l.config.Ports, control},
-		flags:   flags,
-		cgroup:  plan.unified,
-		message: message, tasksFiles: plan.tasksFiles,
-	})
+	i := &initProcess{
+		name:   l.config.Instance + "/" + c.id,
+		files:  [7]*os.File{l.null, plan.stdout, plan.stderr, nil, status, l.config.Ports, control},
+		flags:  flags,
+		cgroup: plan.unified,
+	}
+	if start != nil {
+		i.message, i.joinFiles = initproto.AppendPlan(nil, start), start.JoinFiles
+	}
+	p, socket, err := l.spawnInit(i)
 	if err != nil {
 		return nil, nil, fmt.Errorf("start mezzo-init: %w", err)
 	}
