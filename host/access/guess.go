@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,10 +23,12 @@ const (
 	maxGuessWait = time.Minute
 	// forgetGuesses is after how much time without another wrong secret the earlier ones are forgotten.
 	forgetGuesses = 15 * time.Minute
-	// maxGuessers is how many guessers have a record of their own, and maxGuessedNames how many of them can have the same
-	// address. Records never make room for others: that would end their wait.
-	maxGuessers     = 20_000
-	maxGuessedNames = 100
+	// maxGuessers is how many guessers have a record of their own. Of those, maxGuessedNames can have the same address, and the others
+	// limit a site and a provider; see groups. Records never make room for others: that would end their wait.
+	maxGuessers         = 20_000
+	maxGuessedNames     = 100
+	maxSiteGuessers     = 1000
+	maxProviderGuessers = 4000
 	// sharedRecords is the number of records that all other guessers share, by their address.
 	sharedRecords = 1 << 14
 	// maxGuessedName is how much of a principal's name is remembered.
@@ -52,6 +56,28 @@ func guesserOf(remote, principal string) guesser {
 	return guesser{address, strings.Clone(principal[:min(len(principal), maxGuessedName)])}
 }
 
+// group is a range of addresses, and how many guessers in it can have a record of their own.
+type group struct {
+	addresses string
+	most      int
+}
+
+// groups returns the guesser's address, its site (IPv4 /24, IPv6 /48) and its provider (/16, /32). One client can have a whole site. If
+// it could take all records, everybody else would get shared ones, and it has enough addresses to make all of those wait.
+func (who guesser) groups() []group {
+	host, _, _ := strings.Cut(who.address, "/")
+	ip, _ := netip.ParseAddr(host) // if it's invalid, so are the prefixes
+	site, provider := netip.PrefixFrom(ip, 48), netip.PrefixFrom(ip, 32)
+	if ip.Is4() {
+		site, provider = netip.PrefixFrom(ip, 24), netip.PrefixFrom(ip, 16)
+	}
+	return []group{
+		{who.address, maxGuessedNames},
+		{"site " + site.Masked().String(), maxSiteGuessers},
+		{"provider " + provider.Masked().String(), maxProviderGuessers},
+	}
+}
+
 // guesses limits how fast clients can guess secrets.
 type guesses struct {
 	log      *slog.Logger
@@ -60,7 +86,7 @@ type guesses struct {
 
 	mu     sync.Mutex
 	own    map[guesser]*wrong
-	names  map[string]int // the number of records in own, by address
+	names  map[string]int // the number of records in own, by group
 	swept  time.Time
 	shared map[uint64]*wrong
 	seed   maphash.Seed
@@ -135,12 +161,16 @@ func (g *guesses) isSuspect(who guesser) bool {
 
 // record returns the guesser's own record, or a shared one if there is no room for that.
 func (g *guesses) record(who guesser) *wrong {
-	if g.own[who] == nil && len(g.own) < maxGuessers && g.names[who.address] < maxGuessedNames {
-		g.own[who] = &wrong{}
-		g.names[who.address]++
-	}
 	if w := g.own[who]; w != nil {
 		return w
+	}
+	groups, isFull := who.groups(), func(in group) bool { return g.names[in.addresses] >= in.most }
+	if len(g.own) < maxGuessers && !slices.ContainsFunc(groups, isFull) {
+		for _, in := range groups {
+			g.names[in.addresses]++
+		}
+		g.own[who] = &wrong{}
+		return g.own[who]
 	}
 	place := maphash.String(g.seed, who.address) % sharedRecords
 	if g.shared[place] == nil {
@@ -155,8 +185,10 @@ func (g *guesses) forget(who guesser) {
 		return
 	}
 	delete(g.own, who)
-	if g.names[who.address]--; g.names[who.address] == 0 {
-		delete(g.names, who.address)
+	for _, in := range who.groups() {
+		if g.names[in.addresses]--; g.names[in.addresses] == 0 {
+			delete(g.names, in.addresses)
+		}
 	}
 }
 

@@ -90,11 +90,36 @@ func TestInventedNamesDontEndTheWait(t *testing.T) {
 		t.Errorf("there are %d records", n)
 	}
 	now = now.Add(2 * forgetGuesses)
-	if n := guess("alice"); n != freeGuesses || len(g.own) != 1 || len(g.names) != 1 {
+	if n := guess("alice"); n != freeGuesses || len(g.own) != 1 || len(g.names) != 3 {
 		t.Errorf("later, %d guesses are answered, and there are %d records", n, len(g.own))
 	}
 	if a, b := guesserOf("[2001:db8::1]:1", "a"), guesserOf("[2001:db8::2]:1", "a"); a != b {
 		t.Errorf("%v and %v are different clients", a, b)
+	}
+}
+
+// A client with many addresses can't lock out the clients of other networks.
+func TestGuessingFromAWholeNetwork(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ format, neighbor string }{
+		"IPv6 /48": {"[2001:db8:0:%x%02x::1]:1", "[2001:db8:1::1]:1"},
+		"IPv6 /32": {"[2001:db8:%x%02x::1]:1", "[2001:db9::1]:1"},
+		"IPv4 /16": {"10.1.%d.%d:1", "10.2.0.1:1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, now := newGuesses(slog.New(slog.DiscardHandler)), time.Now()
+			g.now = func() time.Time { return now }
+			for n := range 2 * maxGuessers {
+				_ = g.check(guesserOf(fmt.Sprintf(c.format, n>>8, n&255), "x"), false)
+			}
+			for place := range uint64(sharedRecords) { // as if the client went on
+				g.shared[place] = &wrong{count: freeGuesses, last: now, until: now.Add(minGuessWait)}
+			}
+			if err := g.check(guesserOf(c.neighbor, "alice"), true); err != nil {
+				t.Errorf("another network is locked out: %v", err)
+			}
+		})
 	}
 }
 
