@@ -23,8 +23,8 @@ const (
 	maxGuessWait = time.Minute
 	// forgetGuesses is after how much time without another wrong secret the earlier ones are forgotten.
 	forgetGuesses = 15 * time.Minute
-	// maxGuessers is how many guessers have a record of their own. Of those, maxGuessedNames can have the same address, and the others
-	// limit a site and a provider; see groups. Records never make room for others: that would end their wait.
+	// maxGuessers is how many guessers have a record of their own. The next three constants limit those from one address, one site and
+	// one provider; see groups. Records never make room for others: that would end their wait.
 	maxGuessers         = 20_000
 	maxGuessedNames     = 100
 	maxSiteGuessers     = 1000

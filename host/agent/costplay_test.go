@@ -170,7 +170,7 @@ func (x *tenant) apply(op *mesos.Offer_Operation) int {
 	return len(m.Operation.Info)
 }
 
-// churn makes and removes reservations and volumes in the room that is left, with as many waiting operations as the master allows.
+// churn creates and removes reservations and volumes. It queues as many operations as the master allows.
 func (x *tenant) churn() {
 	port := ports(portsForTasks+1, 1)
 	port.Reservations = x.reservation(0)[:1]

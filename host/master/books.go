@@ -152,8 +152,8 @@ func (a *Agent) updateFree() {
 	a.take(a.sumToTake(a.Uses))
 }
 
-// sumToTake adds up what frameworks use and are offered, because taking it one by one would copy all that is free each time.
-// Parts that overflow or overlap can't be added, so it takes those at once and leaves them out.
+// sumToTake returns the sum of all used and offered resources. Subtracting them from Free one by one would copy Free each time.
+// If a part overflows or overlaps, sumToTake subtracts it from Free itself, and leaves it out of the sum.
 func (a *Agent) sumToTake(uses []Use) resource.Resources {
 	var first, second resource.Resources
 	switch len(uses) {

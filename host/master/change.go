@@ -8,8 +8,10 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Change is a TaskChange, a FrameworkChange, an AgentChange or an AgentUpdate. In the first three, Old is nil if the object was added to a list, and
-// New is nil if it was removed. An object that moves to another list is first removed, and then added. Readers must ignore other types.
+// Change is a TaskChange, a FrameworkChange, an AgentChange or an AgentUpdate. Readers must ignore other types.
+//
+// Old is nil if an object was added to a list, and New is nil if it was removed. An object that moves to another list is first removed,
+// and then added.
 type Change interface {
 	// Size returns roughly how many bytes stay in memory because of the change.
 	Size() int
@@ -152,8 +154,8 @@ func (c AgentChange) matters() bool {
 		a.Connected != b.Connected || a.Active != b.Active || !a.Total.Equal(b.Total) || a.Deactivation != b.Deactivation || a.Maintenance != b.Maintenance
 }
 
-// AgentUpdate is a change of a registered agent, other than of Free and Uses. It doesn't refer to the agent: a tenant can cause thousands
-// of updates, and each would keep a copy of all that is used and offered there in memory.
+// AgentUpdate says that a registered agent has changed in more than Free and Uses. It has only the agent's ID, because a tenant can cause
+// thousands of updates, and each would keep a copy of the agent in memory.
 type AgentUpdate struct {
 	ID   string
 	size int

@@ -15,7 +15,7 @@ import (
 type convert struct {
 	op *mesos.Offer_Operation
 	c  conversion.Conversion
-	// Others may have been offered a shared volume that is to be destroyed. Each further step to rescind those offers is one more part.
+	// Others may have been offered a shared volume that is to be destroyed. Each extra step that it takes to rescind those offers counts as a part.
 	at     entry
 	pauses int
 }

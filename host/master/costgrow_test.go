@@ -311,7 +311,7 @@ func (g *grower) launchTasks() {
 // patience limits the number of tasks times their weight. Otherwise, one seed could take minutes.
 const patience = 40 << 20
 
-// weight estimates how many bytes the master goes through for a task or an offer of a framework. An empty id means all frameworks.
+// weight estimates how many bytes the master copies for each task or offer of a framework. Pass "" for all frameworks.
 func (g *grower) weight(framework string) int {
 	size := g.agent().Free.Size()
 	for _, u := range g.agent().Uses {

@@ -12,7 +12,7 @@ func (l *Listener) Garbage() int64 {
 	return l.garbage
 }
 
-// addGarbage counts a step in which the connection has read so many bytes.
+// addGarbage adds the estimate for one step, given the number of bytes that were read.
 func (c *conn) addGarbage(read int) {
 	c.of.mu.Lock()
 	defer c.of.mu.Unlock()

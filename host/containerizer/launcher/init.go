@@ -31,7 +31,7 @@ type initProcess struct {
 	flags   uintptr     // of new namespaces
 	cgroup  string
 	message []byte // its plan, unless the caller sends that later
-	// joinFiles are those of its plan: the files that it writes to join cgroups.
+	// joinFiles are the files that it writes to join its cgroups.
 	joinFiles []string
 }
 
@@ -73,8 +73,8 @@ func (l *Launcher) spawnInit(i *initProcess) (p *osProcess, socket *os.File, err
 // as it runs, and isolator-cgroups expects at most 2 MB in all.
 const maxUnchargedPlan = 256 << 10
 
-// chargeMemory moves a mezzo-init into the memory cgroup among those that it's going to join. That takes milliseconds, so it usually joins by
-// itself, after it has read its plan. With version 2, only nested containers that share their parent's cgroup have one to join.
+// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so a mezzo-init with a small plan joins the cgroup
+// itself, after it has read the plan. With version 2, only nested containers that share their parent's cgroup have one to join.
 func chargeMemory(pid int, joinFiles []string) {
 	for _, file := range joinFiles {
 		folder, name := filepath.Split(file)

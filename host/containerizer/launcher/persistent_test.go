@@ -213,7 +213,7 @@ func (busy) Update(ctx context.Context, _ isolator.UpdateRequest) error {
 	return ctx.Err()
 }
 
-// The clean-up waits for Update, so Update must end with the container. Otherwise, its ports would stay mapped after others have got them.
+// The clean-up waits for Update, so Update must end with the container. Otherwise, its ports would stay mapped after others get them.
 func TestUpdateEndsWithContainer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

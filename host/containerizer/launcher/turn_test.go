@@ -191,7 +191,7 @@ func (s *stuckStore) Put(string, []byte) error {
 	return os.ErrClosed
 }
 
-// However many launches a principal stalls, only a few of them can have downloads on the disk. Other launches don't wait for those.
+// A principal can stall many launches, but only a few of them get to download. Other launches don't wait for them.
 func TestStalledLaunchesKeepFewDownloads(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

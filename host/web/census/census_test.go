@@ -42,7 +42,7 @@ func TestHistoryIsLimited(t *testing.T) {
 	}
 }
 
-// A tenant can change an agent's total by creating disks, and can use and hold megabytes of descriptions there.
+// A tenant can change an agent's total by creating disks. Its tasks and offers on that agent can take megabytes.
 func TestHistoryKeepsOnlyTheTotalsOfAgents(t *testing.T) {
 	const long = 50 << 10
 	total, _ := resource.New(resource.Resource{Name: "disk", Kind: resource.KindScalar, Scalar: 1000, Reservations: []resource.Reservation{{
@@ -56,6 +56,6 @@ func TestHistoryKeepsOnlyTheTotalsOfAgents(t *testing.T) {
 		t.Errorf("the history keeps %d uses, %d free resources and %d roles", len(r.Uses), r.Free.Len(), len(kept.roles))
 	}
 	if kept.Total != old.Total || !kept.Registered.Total.Equal(total) || h.bytes < long {
-		t.Errorf("the total is %v, and counts as %d bytes", kept.Total, h.bytes)
+		t.Errorf("the agent's total is %v, and the history counts %d bytes", kept.Total, h.bytes)
 	}
 }

@@ -50,7 +50,7 @@ const (
 	familyHeader = 4 // bytes before a message's attributes
 )
 
-// deleteFlows deletes those redirected flows for which match returns true. It passes the port that the client used, and the address that answers.
+// deleteFlows deletes the redirected flows that match accepts. match gets the port that the client used, and the address that answers.
 // A task can fill the kernel's table with hundreds of thousands of flows, so deleteFlows never has more than a few in memory.
 func deleteFlows(ctx context.Context, match func(port uint64, to netip.Addr) bool) error {
 	var sockets [2]int // a socket that is receiving a list can't take other answers
