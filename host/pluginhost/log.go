@@ -80,14 +80,15 @@ func (o *output) remember(message string) {
 	}
 }
 
-// lastLines returns the last lines for an error message, or "" if there are none.
+// lastLines returns the last lines for an error message, or "" if there are none. All are indented, even those within one
+// message, because that keeps them out of health reports; see oneLine.
 func (o *output) lastLines() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.tail) == 0 {
 		return ""
 	}
-	return "; it printed:\n  " + strings.Join(o.tail, "\n  ")
+	return "; it printed:\n  " + strings.ReplaceAll(strings.Join(o.tail, "\n"), "\n", "\n  ")
 }
 
 // parse parses a line in hclog's JSON format. It returns any other line as text.

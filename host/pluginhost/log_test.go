@@ -60,6 +60,16 @@ func TestPanicTrace(t *testing.T) {
 	}
 }
 
+// Health reports need no login, so they must not show what a plugin has logged.
+func TestHealthHidesMessagesWithSeveralLines(t *testing.T) {
+	t.Parallel()
+	o := newOutput(slog.New(slog.DiscardHandler))
+	_, _ = o.stderr().Write([]byte(`{"@level":"error","@message":"bind failed:\npassword=secret"}` + "\n"))
+	if got := oneLine(o.lastLines()); strings.Contains(got, "secret") {
+		t.Errorf("got %q", got)
+	}
+}
+
 // The lines of an exception's trace are errors, up to the exception itself. Later lines aren't.
 func TestPythonTrace(t *testing.T) {
 	t.Parallel()
