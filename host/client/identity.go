@@ -30,10 +30,14 @@ func (c *Client) Identity(ctx context.Context) (Identity, error) {
 	}
 	var answer struct {
 		Identity
-		Problem string `json:"problem"`
+		Problem     string `json:"problem"`
+		Unavailable bool   `json:"unavailable"`
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
 		return Identity{}, fmt.Errorf("decode the master's answer: %w", err)
+	}
+	if answer.Unavailable {
+		return Identity{}, &leader.StatusError{Status: http.StatusServiceUnavailable, Text: answer.Problem, URL: resp.Request.URL.Host}
 	}
 	if answer.Problem != "" {
 		principal, _, _ := resp.Request.BasicAuth()

@@ -61,5 +61,8 @@ func TestAuthenticatorPlugin(t *testing.T) {
 		}
 		return nil
 	})
+	if r := s.expect(t, 200, "GET /auth/session", "X-Api-Key", "third"); !strings.Contains(r.Body, `"unavailable":true`) {
+		t.Error(r.Body)
+	}
 	s.expect(t, 200, "GET /flags", s.Site.Operator.Header()...)
 }

@@ -36,6 +36,8 @@ type identity struct {
 	Groups    []string  `json:"groups"`
 	Expires   time.Time `json:"expires"`
 	Problem   string    `json:"problem"`
+	// Unavailable is set if the master can't check the credentials now, for example because a plugin is down.
+	Unavailable bool `json:"unavailable"`
 
 	asked, confirmed time.Time
 }
@@ -129,11 +131,14 @@ func (s *Server) recall(credentials string) (who identity) {
 	return who
 }
 
-// remember caches the master's answer about some credentials. It returns an error if the master rejected them.
+// remember caches the master's answer about some credentials. It returns an error if the master didn't accept them.
 func (s *Server) remember(credentials string, who identity) (identity, error) {
 	key := sha256.Sum256([]byte(credentials))
 	if who.Principal == "" && (who.Required == nil || *who.Required) {
 		s.identities.Remove(key)
+		if who.Unavailable {
+			return who, refusal{http.StatusServiceUnavailable, who.Problem}
+		}
 		return who, refusal{http.StatusUnauthorized, who.Problem}
 	}
 	who.asked = time.Now()

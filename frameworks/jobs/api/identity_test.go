@@ -75,3 +75,26 @@ func TestCacheDoesNotConfirmGuesses(t *testing.T) {
 		}
 	}
 }
+
+// With status 401, clients would give up, and people would look for a mistake in their credentials.
+func TestAuthenticatorThatIsDown(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"required": true, "problem": "a plugin doesn't answer", "unavailable": true}`)
+	}))
+	defer master.Close()
+	masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Masters: masters}
+	h, earlier := s.Handler(), time.Now().Add(-identityTime)
+	s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+	for _, credentials := range []string{"new", "old", "old"} {
+		r, w := httptest.NewRequest(http.MethodGet, "/v1/jobs", nil), httptest.NewRecorder()
+		r.Header.Set("Authorization", credentials)
+		if h.ServeHTTP(w, r); w.Code != http.StatusServiceUnavailable {
+			t.Errorf("%s credentials: got %d %q", credentials, w.Code, w.Body)
+		}
+	}
+}

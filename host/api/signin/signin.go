@@ -128,9 +128,10 @@ type description struct {
 	Groups     []string          `json:"groups"`
 	Claims     map[string]string `json:"claims,omitempty"`
 	Expires    time.Time         `json:"expires,omitzero"`
-	// Problem is why the client isn't signed in.
-	Problem string   `json:"problem,omitempty"`
-	Methods []method `json:"methods"`
+	// Problem is why the client isn't signed in. Unavailable is set if that's because its credentials can't be checked now.
+	Problem     string   `json:"problem,omitempty"`
+	Unavailable bool     `json:"unavailable,omitempty"`
+	Methods     []method `json:"methods"`
 }
 
 type method struct {
@@ -145,7 +146,7 @@ func (a *API) describe(w http.ResponseWriter, who access.Principal, problem erro
 		Principal: who.Name, Groups: append([]string{}, who.Groups...), Claims: who.Claims, Expires: who.Expires, Methods: []method{},
 	}
 	if problem != nil {
-		d.Problem = problem.Error()
+		d.Problem, d.Unavailable = problem.Error(), errors.Is(problem, access.ErrCantAuthenticate)
 	}
 	for i, p := range a.config.Providers {
 		d.Methods = append(d.Methods, method{"oidc", p.Name, startURL(i)})

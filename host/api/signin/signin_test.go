@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,5 +29,28 @@ func TestHangingUpDoesntSkipTheCheck(t *testing.T) {
 	}
 	if _, ok := a.sessions.Find(id); !ok {
 		t.Error("the session has ended")
+	}
+}
+
+// failing is an authenticator that always returns its error.
+type failing struct {
+	access.Chain
+
+	err error
+}
+
+func (f failing) Authenticate(*http.Request) (access.Principal, error) {
+	return access.Anonymous, f.err
+}
+
+// The job scheduler and `mezzo whoami` must be able to tell wrong credentials from an authenticator that is down.
+func TestSessionSaysThatAuthenticatorIsDown(t *testing.T) {
+	t.Parallel()
+	for problem, want := range map[error]bool{access.ErrCantAuthenticate: true, http.ErrNoCookie: false} {
+		w := httptest.NewRecorder()
+		err := New(Config{Authenticator: failing{err: problem}}).session(w, httptest.NewRequest(http.MethodGet, "/", nil), access.Anonymous)
+		if err != nil || strings.Contains(w.Body.String(), `"unavailable":true`) != want {
+			t.Errorf("%v: got %s, %v", problem, w.Body, err)
+		}
 	}
 }
