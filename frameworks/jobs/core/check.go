@@ -100,6 +100,15 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 	return checkOrder(versions, specs)
 }
 
+// hasRoomFor reports whether the team's versions stay within their limit with one more.
+func (c *Core) hasRoomFor(v *job.Version) bool {
+	size := sizeOf([]*job.Version{v})
+	for _, e := range c.jobs {
+		size += e.size
+	}
+	return size <= maxHistory
+}
+
 // memoryOf returns how many bytes a job counts as, without its versions. Instances of earlier versions count until they have ended.
 func (c *Core) memoryOf(s *job.Spec, stopped bool) int {
 	n, each := 0, sizeOfInstance(s)

@@ -123,3 +123,14 @@ func TestPurgedJobsAreFreed(t *testing.T) {
 	}
 	runtime.KeepAlive(w)
 }
+
+// A tiny update that fails must not bring in a copy of a large version that the team has no room for.
+func TestAutomaticRollbackNeedsRoom(t *testing.T) {
+	w := deployed(t, "")
+	w.web(3, "false", "")
+	w.jobs["web"].size = maxHistory
+	w.pass(40)
+	web := w.state.Job("web")
+	w.equal([]any{web.Current().Number, web.Deployment.Phase, w.serving("web")}, "[2 failed map[v1:3]]")
+	w.contains(web.Deployment.Message, "no room to roll back")
+}

@@ -230,9 +230,13 @@ func (c *Core) judge(e *entry, healthy, wanted int) {
 	default:
 		return
 	}
+	back := *u.AutoRollback && e.canGoBack()
+	if back && !c.hasRoomFor(e.Version(e.Stable)) { // a rollback adds a copy of that version
+		back, why = false, fmt.Sprintf("%s; there is no room to roll back, because a team can have %d MiB of versions", why, maxHistory>>20)
+	}
 	c.setPhase(e, job.Failed, why)
 	c.touch(e)
-	if *u.AutoRollback && e.canGoBack() {
+	if back {
 		v := *e.Version(e.Stable)
 		v.Author, v.Reason = "", fmt.Sprintf("back to version %d, because version %d failed: %s", v.Number, e.Current().Number, why)
 		c.deploy(e, &v, c.newID())
