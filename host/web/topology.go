@@ -134,8 +134,9 @@ func (t *topology) blocks(a *census.Agent, on []*census.Task) []block {
 		return cmp.Or(cmp.Compare(t.key(a), t.key(b)), cmp.Compare(a.Serial, b.Serial))
 	})
 	blocks, rest := []block{}, a.Used[t.resource]
+	var volumes census.Volumes
 	for _, one := range on {
-		key, amount, n := t.key(one), one.Has[t.resource], len(blocks)
+		key, amount, n := t.key(one), volumes.Add(one, 1)[t.resource], len(blocks)
 		switch {
 		case amount == 0:
 		case t.detailed && len(on) <= maxBlocks:

@@ -116,9 +116,18 @@ func (a *Agent) measure(visible func(role string) bool) {
 			of(r.Reservations[n-1].Role).Reserved[i] += r.Scalar
 		}
 	})
+	// A shared volume counts once: for the first role that uses it, or else for the first that has an offer with it.
+	var seen Volumes
+	once := func(sum *resource.Scalar, r resource.Resource) {
+		if !seen.repeats(a.ID, r, 1) {
+			*sum += r.Scalar
+		}
+	}
 	for _, u := range a.Registered.Uses {
-		each(u.Used, func(i int, r resource.Resource) { of(r.Role).Used[i] += r.Scalar })
-		each(u.Offered, func(i int, r resource.Resource) { of(r.Role).Offered[i] += r.Scalar })
+		each(u.Used, func(i int, r resource.Resource) { once(&of(r.Role).Used[i], r) })
+	}
+	for _, u := range a.Registered.Uses {
+		each(u.Offered, func(i int, r resource.Resource) { once(&of(r.Role).Offered[i], r) })
 	}
 	for _, r := range a.roles {
 		a.Add(r.Usage, 1)

@@ -110,6 +110,8 @@ type Tally struct {
 	// Active counts the active tasks, and Used is what they hold.
 	Active int
 	Used   Amounts
+
+	volumes Volumes
 }
 
 func (y *Tally) add(t *Task, times int) {
@@ -119,7 +121,7 @@ func (y *Tally) add(t *Task, times int) {
 	count(y.ByStatus, t.Status, times)
 	if t.Active() {
 		y.Active += times
-		y.Used.add(t.Has, times)
+		y.Used.add(y.volumes.Add(t, times), times)
 	}
 }
 
