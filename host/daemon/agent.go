@@ -86,8 +86,9 @@ type agentDaemon struct {
 	fetches    fetcher.Counts
 	imageStore image.Counts
 
-	// recovered is loop for readers in other goroutines. It is nil until the agent has recovered.
+	// recovered is loop for readers in other goroutines. It is nil until the agent has recovered; ready is closed then.
 	recovered atomic.Pointer[agentLoop]
+	ready     chan struct{}
 	exited    chan agent.Exit
 	failed    chan error
 	last      bool // no other agent will continue its work
@@ -104,7 +105,7 @@ const (
 // openAgent opens the agent's stores and reads the state of the previous agent. run closes the stores.
 func openAgent(o Options) (_ *agentDaemon, err error) {
 	a := &agentDaemon{
-		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(),
+		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(), ready: make(chan struct{}),
 		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), budget: endpoint.NewBudget(agent.MaxPrincipalBytes),
 	}
 	a.Log = o.Log.With("daemon", "agent")

@@ -297,6 +297,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	a.loop.Post(agent.Started{})
 	a.budget.Connect(func(principal string, bytes int) { a.loop.Post(agent.Borrowed{Principal: principal, Bytes: bytes}) })
 	a.recovered.Store(a.loop)
+	close(a.ready)
 	a.providers.Start()
 	go func() {
 		defer collector.stop()

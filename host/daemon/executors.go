@@ -69,6 +69,9 @@ func (w *waitingMessages) add(principal string, size int64) bool {
 	return true
 }
 
+// Recovered returns a channel that is closed once the agent has recovered.
+func (a *agentDaemon) Recovered() <-chan struct{} { return a.ready }
+
 // Post queues an event for the state machine. The agent must have recovered.
 func (a *agentDaemon) Post(e agent.Event) { a.recovered.Load().Post(e) }
 

@@ -22,7 +22,7 @@ import (
 const (
 	path  = "/api/v1/executor"
 	realm = "mesos-agent-executor"
-	// patience is how long a call waits for the agent to recover, and an update for room. Both look again after each poll.
+	// patience is how long a call waits for the agent to recover, and an update for room. An update first tries again after poll.
 	patience, poll = 5 * time.Second, 10 * time.Millisecond
 )
 
@@ -30,6 +30,8 @@ const (
 type Agent interface {
 	// State returns the published state. It is nil until the agent has recovered.
 	State() *agent.State
+	// Recovered returns a channel that is closed once there is a state.
+	Recovered() <-chan struct{}
 	// Post queues an event. It may be called once there is a state.
 	Post(agent.Event)
 }

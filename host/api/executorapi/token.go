@@ -1,14 +1,13 @@
 package executorapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // The claims of a caller: the container that its token speaks for, or that the agent can't check tokens yet.
@@ -30,8 +29,12 @@ func (t tokens) Authenticate(r *http.Request) (access.Principal, error) {
 	if !has && t.required() {
 		return access.Anonymous, errors.New("send the value of MESOS_EXECUTOR_AUTHENTICATION_TOKEN in the header 'Authorization: Bearer TOKEN'")
 	}
-	for until := time.Now().Add(patience); t.api.agent.State() == nil; {
-		if time.Now().After(until) || backoff.Sleep(r.Context(), poll) != nil {
+	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	defer cancel()
+	select {
+	case <-t.api.agent.Recovered():
+	case <-ctx.Done():
+		if t.api.agent.State() == nil { // both cases can be ready
 			return access.Principal{Claims: map[string]string{claimRecovering: "yes"}}, nil
 		}
 	}
