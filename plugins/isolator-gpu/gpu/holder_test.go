@@ -3,6 +3,7 @@
 package gpu
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -128,6 +129,45 @@ func TestUsersThatEnded(t *testing.T) {
 	checkAgain(t, i)
 	if _, err := i.ledger.take("next", 1, i.monitor.works); err != nil {
 		t.Error(err)
+	}
+}
+
+// With cgroups version 1, a process seems to leave its container when its first thread exits. Its other threads can still use a GPU.
+func TestIntruderWithoutFirstThread(t *testing.T) {
+	t.Parallel()
+	i, _ := withOwner(t)
+	folder, ok := newCgroup(t, "/sys/fs/cgroup", unix.CGROUP2_SUPER_MAGIC)
+	if !ok {
+		folder, _ = newCgroup(t, "/sys/fs/cgroup/devices", unix.CGROUP_SUPER_MAGIC)
+	}
+	i.ledger.share(filepath.Base(folder), "")
+	// The parent stands for mezzo-init. The child prints its ID when its first thread has exited.
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", `import ctypes, os, sys, threading, time
+with open(sys.argv[1] + "/cgroup.procs", "w") as procs:
+    procs.write("0")
+if os.fork():
+    sys.exit(os.wait()[1])
+def stay():
+    while "zombie" not in open("/proc/self/status").read():
+        time.sleep(0.001)
+    print(os.getpid(), flush=True)
+    sys.stdin.read()
+    os._exit(0)
+threading.Thread(target=stay).start()
+ctypes.CDLL(None).pthread_exit(0)`, folder)
+	input, _ := cmd.StdinPipe()
+	output, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var pid int
+	if _, err := fmt.Fscan(output, &pid); err != nil {
+		t.Fatal(err)
+	}
+	intruder, _, err := i.inspect("a", pid)
+	_, _ = input.Close(), cmd.Wait()
+	if status := cmd.ProcessState.ExitCode(); !intruder || err != nil || status != int(syscall.SIGKILL) {
+		t.Errorf("got %t, %v; the process ended with %d, want it killed", intruder, err, status)
 	}
 }
 

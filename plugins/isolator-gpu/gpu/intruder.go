@@ -50,7 +50,7 @@ func (u Users) all() []int { return slices.Concat(u.Computing, u.Drawing) }
 func (i *Isolator) inspect(uuid string, pid int) (intruder, free bool, err error) {
 	process, _ := os.FindProcess(pid) // first, so that the signal can't hit a later process with this ID; it never fails on Linux
 	defer process.Release()           //nolint:errcheck // it only closes a descriptor
-	names, err := cgroupNames(pid)
+	names, err := i.ledger.placeOf(pid)
 	container, free := i.ledger.judge(uuid, names)
 	if container != "" {
 		i.log.Warn("killing a process that uses a GPU that its container wasn't given", "gpu", uuid, "container", container, "pid", pid)
@@ -63,6 +63,35 @@ func (i *Isolator) inspect(uuid string, pid int) (intruder, free bool, err error
 func cgroupNames(pid int) ([]string, error) {
 	cgroups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	return strings.FieldsFunc(string(cgroups), func(r rune) bool { return r == '/' || r == '\n' }), err
+}
+
+// placeOf is like cgroupNames, but if the process seems to be in no container, it returns the names of the closest ancestor that is in one.
+// With cgroups version 1, a process appears in the top cgroups once its first thread begins to exit, although its other threads keep running.
+func (l *ledger) placeOf(pid int) ([]string, error) {
+	names, err := cgroupNames(pid)
+	for err == nil && pid > 1 && !l.knowsAny(names) {
+		pid = parentOf(pid)
+		names, _ = cgroupNames(pid) // if it has just ended, the next check finds the new parent
+	}
+	return names, err
+}
+
+// parentOf returns the ID of a process's parent, or 0. It avoids the file stat, which a task can block on some kernels.
+func parentOf(pid int) (parent int) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have ended
+	_, after, _ := strings.Cut(string(status), "\nPPid:\t")
+	_, _ = fmt.Sscan(after, &parent)
+	return parent
+}
+
+// knowsAny reports whether one of the names is a container's.
+func (l *ledger) knowsAny(names []string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, known := l.held[name]
+		return known
+	})
 }
 
 // judge takes the names in a process's cgroup paths. It returns the container among them if none of them has the GPU, and whether
