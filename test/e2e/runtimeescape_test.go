@@ -67,6 +67,57 @@ func TestRuntimesFollowNoLinks(t *testing.T) {
 	}
 }
 
+// machinePath mounts a path of the machine for reading and writing.
+func machinePath(path, at string) cluster.Change {
+	return merged(&mesos.ContainerInfo{Volumes: []*mesos.Volume{{Mode: mesos.Volume_RW.Enum(), HostPath: &path, ContainerPath: &at}}})
+}
+
+// A folder that the machine has mounted read-only stays so, also where the runtime makes the mount.
+func TestRuntimesKeepMountFlags(t *testing.T) {
+	t.Parallel()
+	image, shared := push(t, serveRegistry(t, nil)+"/app:1", busybox(t, v1.Config{})), t.TempDir()
+	if err := syscall.Mount("shared", shared, "tmpfs", 0, "size=4k"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(shared, syscall.MNT_DETACH) })
+	if err := syscall.Mount("", shared, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY|syscall.MS_NOEXEC, ""); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	f := cluster.Subscribe(t, c)
+	for _, runtime := range []string{"runc", "crun"} {
+		s := ending(f, cluster.Shell(runtime, "grep /dev/shared /proc/mounts", inImage(image), machinePath(shared, "/dev/shared"), byRuntime(runtime), cluster.User("nobody")))
+		if got := f.SandboxFile(c.Agents[0], runtime, "stdout"); !strings.Contains(got, " ro,nosuid,nodev,noexec,") {
+			t.Errorf("%s: the task has the mount %q, and ends with %q", runtime, got, s.GetMessage())
+		}
+	}
+}
+
+// A runtime opens /etc/passwd as root. Without an image, a link there could lead it to any file of the machine.
+func TestRuntimesOpenNoFilesForTasks(t *testing.T) {
+	t.Parallel()
+	secret, own := cluster.Write(t, t.TempDir(), "secret", ""), t.TempDir()
+	watcher, err := syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(watcher)
+	_, err = syscall.InotifyAddWatch(watcher, secret, syscall.IN_OPEN)
+	if err := errors.Join(err, os.Symlink(secret, own+"/passwd"), os.Symlink("/etc", own+"/link")); err != nil {
+		t.Fatal(err)
+	}
+	f := cluster.Subscribe(t, cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)}))
+	for runtime, at := range map[string]string{"runc": "/etc", "crun": own + "/link"} {
+		s := ending(f, cluster.Shell(runtime, "exit 0", machinePath(own, at), byRuntime(runtime), cluster.User("nobody")))
+		if n, _ := syscall.Read(watcher, make([]byte, 4096)); n > 0 {
+			t.Errorf("%s has opened the file", runtime)
+		}
+		if !strings.Contains(s.GetMessage(), "a volume at /etc needs an image") {
+			t.Errorf("with %s, the task ends with %q", runtime, s.GetMessage())
+		}
+	}
+}
+
 // A task can't join one of the machine's groups by listing it in /etc/group with the task's own group ID as its name.
 func TestRuntimesAddNoGroups(t *testing.T) {
 	t.Parallel()

@@ -62,6 +62,9 @@ func (c *Container) Create() (int, error) {
 	if err := c.Root.mount(filepath.Join(c.Folder, rootFolder)); err != nil {
 		return 0, err
 	}
+	if err := c.keepFlags(); err != nil {
+		return 0, err
+	}
 	if len(c.Root.Mounts) > 0 {
 		if err := c.addCgroupNamespace(); err != nil {
 			return 0, fmt.Errorf("make a cgroup namespace: %w", err)
@@ -90,6 +93,29 @@ func (c *Container) Create() (int, error) {
 		return 0, err
 	}
 	return c.first, c.Runtime.move(c.Cgroups, c.first) // not every runtime calls hooks
+}
+
+// restrictions are the options of a mount, by their flags in statfs(2).
+var restrictions = map[int64]string{unix.ST_RDONLY: "ro", unix.ST_NOSUID: "nosuid", unix.ST_NODEV: "nodev", unix.ST_NOEXEC: "noexec"}
+
+// keepFlags adds the restrictions of each pinned mount to its options. A runtime removes those that the options don't name, so a task
+// could write to a folder that the machine has mounted read-only.
+func (c *Container) keepFlags() error {
+	for i, m := range c.Spec.Mounts {
+		if !slices.ContainsFunc(c.Root.Pinned, func(p isolator.Mount) bool { return p.Destination == m.Source }) {
+			continue
+		}
+		var fs unix.Statfs_t
+		if err := unix.Statfs(m.Source, &fs); err != nil {
+			return fmt.Errorf("look at the volume for %s: %w", m.Destination, err)
+		}
+		for flag, option := range restrictions {
+			if int64(fs.Flags)&flag != 0 { //nolint:unconvert // the type depends on the architecture
+				c.Spec.Mounts[i].Options = append(c.Spec.Mounts[i].Options, option)
+			}
+		}
+	}
+	return nil
 }
 
 // addCgroupNamespace makes the container's cgroups appear as the root of the hierarchy. If the runtime made the namespace, its own cgroups would

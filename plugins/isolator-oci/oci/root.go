@@ -73,10 +73,8 @@ func (r *root) mount(at string) error {
 		}
 		defer r.sandbox.Close() //nolint:errcheck // it only names the folder
 	}
-	for i, m := range r.Others {
-		if err := r.add(at, m, r.Others[:i]); err != nil {
-			return fmt.Errorf("mount %s at %s: %w", m.Source, m.Destination, err)
-		}
+	if err := r.addOthers(at); err != nil {
+		return err
 	}
 	for _, m := range r.Pinned {
 		if err := r.pin(m); err != nil {
@@ -84,6 +82,21 @@ func (r *root) mount(at string) error {
 		}
 	}
 	return checkRoot(at, first)
+}
+
+// addOthers makes the mounts in the root filesystem. Among the machine's files, none can cover /etc. The runtime opens /etc/passwd as root,
+// possibly before the container's devices are limited, and a link in a volume could lead it to any file, such as /dev/watchdog.
+func (r *root) addOthers(at string) error {
+	before, _ := mountID(unix.AT_FDCWD, at+"/etc") // 0 if it's missing
+	for i, m := range r.Others {
+		if err := r.add(at, m, r.Others[:i]); err != nil {
+			return fmt.Errorf("mount %s at %s: %w", m.Source, m.Destination, err)
+		}
+	}
+	if after, _ := mountID(unix.AT_FDCWD, at+"/etc"); after != before && len(r.Mounts) == 0 {
+		return errors.New("with other runtimes, a volume at /etc needs an image")
+	}
+	return nil
 }
 
 // checkRoot returns an error if an image or a volume has replaced something that the runtime relies on. Some runtimes follow a link at
