@@ -30,6 +30,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/origin"
 	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -47,6 +48,8 @@ const (
 	maxOpen     = 500
 	maxBusy     = 4
 	requestTime = time.Minute
+	// maxForwarded is how many of a team's requests a scheduler passes on before the leader has begun to answer one. It keeps the leader busy.
+	maxForwarded = 2 * maxBusy
 	// maxOpenMemory limits the memory for the headers and connections of a team's open requests. Ordinary requests reach maxOpen first.
 	maxOpenMemory = 48 << 20
 	// Requests with a body larger than largeBody are served one at a time, because each uses several times its size in memory.
@@ -87,6 +90,7 @@ type Server struct {
 	identities *lru.Cache[[sha256.Size]byte, identity]
 	passwords  *password.Guard
 	strangers  *gate
+	forwarding turn.Lines // by team
 }
 
 // Handler returns the API. Call it once.
@@ -100,7 +104,7 @@ func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /health", handler(s.health))
 	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error { return reply(w, s.Store.Members(r.Context()), nil) }))
-	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
+	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader("", func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
 	mux.Handle("/", handler(s.serveTeam))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Strangers need a new connection for each request. Otherwise, they could get thousands of answers in a row while others wait.
@@ -215,7 +219,7 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 		t.Routes.ServeHTTP(w, r)
 		return nil
 	}
-	return s.onLeader(t.serve)(w, r)
+	return s.onLeader(t.Name, t.serve)(w, r)
 }
 
 // enter counts a request until leave is called. It refuses the request if the team has reached a limit.
@@ -319,7 +323,8 @@ func escapedSize(body []byte) int {
 var errNoLeader = fmt.Errorf("%w: there is no leader; if this lasts, see `mezzo job scheduler members`", job.ErrUnavailable)
 
 // onLeader passes requests on to the leader, which checks their credentials again. Most clients would drop those at a redirect.
-func (s *Server) onLeader(next handler) handler {
+// team is empty for requests that only admins can make.
+func (s *Server) onLeader(team string, next handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		api, self := s.Store.Leader()
 		if self && s.Store.CaughtUp() {
@@ -331,25 +336,38 @@ func (s *Server) onLeader(next handler) handler {
 		}
 		ctx, cancel := s.whileLeads(r.Context(), api)
 		defer cancel()
-		(&httputil.ReverseProxy{
-			Transport: s.Peers,
-			Rewrite: func(p *httputil.ProxyRequest) {
-				p.SetURL(target)
-				p.Out.Header.Set(forwardedHeader, "1")
-			},
-			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.
-			ModifyResponse: func(answer *http.Response) error {
-				for name := range answer.Header {
-					w.Header().Del(name)
-				}
-				return nil
-			},
-			ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) {
-				err = fmt.Errorf("%w: ask the leader: %w", job.ErrUnavailable, cause)
-			},
-		}).ServeHTTP(w, r.WithContext(ctx))
-		return err
+		return s.forward(w, r.WithContext(ctx), team, target)
 	}
+}
+
+// forward passes a request on during its team's turn. To the leader, all of this scheduler's clients are one source. So one team's flood
+// would otherwise get ahead of the others' connections and sign-ins there.
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, team string, target *url.URL) error {
+	done, err := s.forwarding.Take(r.Context(), team, maxForwarded)
+	if err != nil {
+		return errNoLeader // it has changed, or the client is gone
+	}
+	done = sync.OnceFunc(done)
+	defer done()
+	(&httputil.ReverseProxy{
+		Transport: s.Peers,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.SetURL(target)
+			p.Out.Header.Set(forwardedHeader, "1")
+		},
+		ModifyResponse: func(answer *http.Response) error {
+			done() // the body may be a stream
+			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.
+			for name := range answer.Header {
+				w.Header().Del(name)
+			}
+			return nil
+		},
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) {
+			err = fmt.Errorf("%w: ask the leader: %w", job.ErrUnavailable, cause)
+		},
+	}).ServeHTTP(w, r)
+	return err
 }
 
 // whileLeads returns a context that ends when the leader changes. A frozen one would never answer.

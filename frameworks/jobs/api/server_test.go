@@ -1,11 +1,16 @@
 package api
 
 import (
+	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strconv"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
@@ -50,4 +55,49 @@ func TestWhichTeamGetsARequest(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
+}
+
+// slowLeader begins to answer a request for each item in answer. The bodies never end.
+type slowLeader struct {
+	asked  atomic.Int64
+	answer chan struct{}
+}
+
+func (l *slowLeader) RoundTrip(r *http.Request) (*http.Response, error) {
+	l.asked.Add(1)
+	select {
+	case <-l.answer:
+		body, w := io.Pipe()
+		context.AfterFunc(r.Context(), func() { w.Close() })
+		return &http.Response{StatusCode: http.StatusOK, Body: body}, nil
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+}
+
+// The leader checks a source's unknown credentials in order, and a scheduler that passes requests on is one source. A team can make
+// the leader check every request, for example with the header "Connection: Authorization".
+func TestOneTeamCantFloodTheLeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := &slowLeader{answer: make(chan struct{})}
+		s := &Server{Peers: l}
+		send := func(team string) {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v2/events", nil)
+			go func() { _ = s.forward(httptest.NewRecorder(), r, team, &url.URL{Scheme: "http", Host: "leader"}) }()
+		}
+		expect := func(after string, want int64) {
+			if synctest.Wait(); l.asked.Load() != want {
+				t.Errorf("after %s, the leader has %d requests, want %d", after, l.asked.Load(), want)
+			}
+		}
+		for range maxOpen {
+			send("web")
+		}
+		expect("a flood", maxForwarded)
+		l.answer <- struct{}{}
+		expect("the start of a stream", maxForwarded+1)
+		send("shop")
+		expect("another team's request", maxForwarded+2)
+	})
 }

@@ -138,8 +138,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return conn, err
 }
 
-// dialPeer is like dial, but keeps the kernel's buffers small. The leader reads only a few of a team's request bodies at a time, so hundreds
-// of them may be waiting.
+// dialPeer is like dial, but keeps the kernel's buffers small. A team can have hundreds of responses that its clients don't read.
 func dialPeer(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := dial(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
