@@ -48,7 +48,8 @@ const (
 	maxOpen     = 500
 	maxBusy     = 4
 	requestTime = time.Minute
-	// maxForwarded is how many of a team's requests a scheduler passes on before the leader has begun to answer one. It keeps the leader busy.
+	// maxForwarded is how many of a team's requests a scheduler passes on before the leader has begun to answer one. That's enough to keep
+	// the leader busy.
 	maxForwarded = 2 * maxBusy
 	// maxOpenMemory limits the memory for the headers and connections of a team's open requests. Ordinary requests reach maxOpen first.
 	maxOpenMemory = 48 << 20
@@ -354,6 +355,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, team string, ta
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(target)
 			p.Out.Header.Set(forwardedHeader, "1")
+			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // the proxy removes any field that the client names in Connection
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			done() // the body may be a stream

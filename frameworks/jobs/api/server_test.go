@@ -75,8 +75,20 @@ func (l *slowLeader) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// The leader checks a source's unknown credentials in order, and a scheduler that passes requests on is one source. A team can make
-// the leader check every request, for example with the header "Connection: Authorization".
+// Without credentials, a request would wait at the leader in the same line as other teams' sign-ins.
+func TestLeaderGetsTheCredentials(t *testing.T) {
+	t.Parallel()
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Authorization")) }))
+	defer leader.Close()
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/jobs", nil)
+	r.Header = http.Header{"Authorization": {"Bearer token"}, "Connection": {"Authorization"}}
+	err := (&Server{}).forward(w, r, "web", &url.URL{Scheme: "http", Host: leader.Listener.Addr().String()})
+	if err != nil || w.Body.String() != "Bearer token" {
+		t.Errorf("the leader got %q, error %v", w.Body, err)
+	}
+}
+
+// The leader sees all clients of another scheduler as one source, and checks a source's unknown credentials in order.
 func TestOneTeamCantFloodTheLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
