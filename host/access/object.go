@@ -35,6 +35,15 @@ type Framework struct {
 	Roles                     []string
 	// Labels returns the labels, or nil. It is only called if a policy needs them.
 	Labels func() *mesos.Labels
+	// Whole, if it isn't nil, returns the framework with the fields other than ID and Principal. It is only called if a policy needs them.
+	Whole func() *Framework
+}
+
+func (f *Framework) whole() *Framework {
+	if f.Whole != nil {
+		return f.Whole()
+	}
+	return f
 }
 
 // FrameworkOf returns the framework that info describes.
@@ -68,18 +77,16 @@ func (f *Framework) Field(name string) authorizer.Value {
 	case "id":
 		return text(f.ID)
 	case "name":
-		return text(f.Name)
+		return text(f.whole().Name)
 	case "user":
-		return text(runas.Framework(f.User))
+		return text(runas.Framework(f.whole().User))
 	case "principal":
 		return text(f.Principal)
 	case "roles":
-		if len(f.Roles) > 0 {
-			return authorizer.StringsValue(valid(f.Roles))
-		}
+		return list(f.whole().Roles)
 	case "labels":
-		if f.Labels != nil {
-			return labels(f.Labels())
+		if all := f.whole().Labels; all != nil {
+			return labels(all())
 		}
 	}
 	return authorizer.Value{}
@@ -125,7 +132,7 @@ func (t *Task) Field(name string) authorizer.Value {
 	case "name":
 		return text(t.info().GetName())
 	case "user":
-		return text(runas.Task(t.info(), t.Framework.User, t.AgentUser))
+		return text(runas.Task(t.info(), t.Framework.whole().User, t.AgentUser))
 	case "executor_id":
 		return text(t.info().GetExecutor().GetExecutorId().GetValue())
 	case "labels":

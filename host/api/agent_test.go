@@ -48,6 +48,8 @@ type machine struct {
 	usageErr   error
 	log        bytes.Buffer
 	launched   *adhoc.Table
+	// labels are those of the frameworks that run starts.
+	labels *mesos.Labels
 }
 
 // State implements agentapi.Agent.
@@ -159,7 +161,7 @@ func (m *machine) run(framework, task string) containerizer.Spec {
 	info, err := proto.Marshal(&mesos.FrameworkInfo{
 		User: proto.String("root"), Name: proto.String("x"), Id: &mesos.FrameworkID{Value: &framework},
 		Principal: proto.String("p-" + framework), FailoverTimeout: proto.Float64(0), Checkpoint: proto.Bool(true), Hostname: proto.String("h"),
-		WebuiUrl: proto.String("http://x/"), Roles: []string{"eng"},
+		WebuiUrl: proto.String("http://x/"), Roles: []string{"eng"}, Labels: m.labels,
 		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
 	})
 	if err != nil {

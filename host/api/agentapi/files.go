@@ -1,6 +1,7 @@
 package agentapi
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"net/http"
@@ -95,13 +96,9 @@ func (e *Endpoints) debug(w http.ResponseWriter, r *http.Request, who access.Pri
 	if err != nil {
 		return err
 	}
-	paths := map[string]string{}
+	paths, v := map[string]string{}, &viewer{pace: e.pacer(who)}
 	for box := range sandboxes(s) {
-		object, err := box.object(s)
-		if err != nil {
-			return err
-		}
-		if !view.Allows(r.Context(), object) {
+		if !view.Allows(r.Context(), executorObject(s, v.frameworkObject(box.framework), box.executor)) {
 			continue
 		}
 		for _, p := range append(box.virtual()[:1], box.executor.Directory) {
@@ -110,7 +107,7 @@ func (e *Endpoints) debug(w http.ResponseWriter, r *http.Request, who access.Pri
 			}
 		}
 	}
-	if err := view.Err(); err != nil {
+	if err := cmp.Or(view.Err(), v.err); err != nil {
 		return endpoint.AccessError(err)
 	}
 	return endpoint.Document(w, r, func(doc *document.Writer) {

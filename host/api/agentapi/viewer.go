@@ -26,6 +26,9 @@ type viewer struct {
 	// pace waits for the caller's next turn. It may be nil. unpaced is the size of the objects since the last one.
 	pace    func()
 	unpaced int
+	// decoded is the description of the framework latest. Keeping more could take many times the memory that is counted for them.
+	latest  *agent.Framework
+	decoded *mesos.FrameworkInfo
 }
 
 // turnSize is how many bytes of objects a response decodes and encodes in one turn. With many tiny labels, that takes a few milliseconds.
@@ -114,17 +117,30 @@ type framework struct {
 
 // framework returns a framework, or nil if the caller may not see it.
 func (v *viewer) framework(ctx context.Context, f *agent.Framework) *framework {
-	v.count(len(f.Info))
-	info, err := f.Message()
-	if err != nil {
-		v.err = err
+	object := v.frameworkObject(f)
+	if !v.frameworks.Allows(ctx, object) || v.describe(f) == nil {
 		return nil
 	}
-	seen := &framework{Framework: f, info: info, object: access.FrameworkOf(info)}
-	if !v.frameworks.Allows(ctx, seen.object) {
-		return nil
+	return &framework{Framework: f, info: v.describe(f), object: object}
+}
+
+// frameworkObject returns a framework as policies see it. Most need only its principal, so reads don't pay for other tenants' descriptions.
+func (v *viewer) frameworkObject(f *agent.Framework) *access.Framework {
+	return &access.Framework{ID: f.ID, Principal: f.Principal, Whole: func() *access.Framework { return access.FrameworkOf(v.describe(f)) }}
+}
+
+// describe decodes a framework's description. If it returns nil, v.err says why.
+func (v *viewer) describe(f *agent.Framework) *mesos.FrameworkInfo {
+	if f != v.latest {
+		v.count(len(f.Info))
+		info, err := f.Message()
+		if err != nil {
+			v.err = err
+			return nil
+		}
+		v.latest, v.decoded = f, info
 	}
-	return seen
+	return v.decoded
 }
 
 func (v *viewer) executor(ctx context.Context, f *framework, x *agent.Executor) bool {

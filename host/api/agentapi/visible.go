@@ -1,6 +1,7 @@
 package agentapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -24,10 +25,8 @@ func (e *Endpoints) visible(ctx context.Context, who access.Principal, which sel
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := e.selected(s, which)
-	if err != nil {
-		return nil, nil, err
-	}
+	v := &viewer{pace: e.pacer(who)}
+	all := e.selected(s, v, which)
 	actions := []authorizer.Action{authorizer.ViewContainer}
 	if which.standalone {
 		actions = append(actions, authorizer.ViewStandaloneContainer)
@@ -42,7 +41,7 @@ func (e *Endpoints) visible(ctx context.Context, who access.Principal, which sel
 				out, ids = append(out, container{target: t}), append(ids, t.id)
 			}
 		}
-		if err := view.Err(); err != nil {
+		if err := cmp.Or(view.Err(), v.err); err != nil {
 			return nil, nil, endpoint.AccessError(err)
 		}
 	}
@@ -50,15 +49,11 @@ func (e *Endpoints) visible(ctx context.Context, who access.Principal, which sel
 }
 
 // selected returns the running containers of a selection, whoever may see them.
-func (e *Endpoints) selected(s *agent.State, which selection) ([]*target, error) {
+func (e *Endpoints) selected(s *agent.State, v *viewer, which selection) []*target {
 	var all []*target
 	roots := map[string]*target{}
 	for f := range s.Frameworks() {
-		info, err := f.Message()
-		if err != nil {
-			return nil, err
-		}
-		object := access.FrameworkOf(info)
+		object := v.frameworkObject(f)
 		for x := range f.Executors() {
 			root := executorTarget(x, executorObject(s, object, x))
 			all, roots[root.Name] = append(all, root), root
@@ -74,7 +69,7 @@ func (e *Endpoints) selected(s *agent.State, which selection) ([]*target, error)
 	}
 	return slices.DeleteFunc(all, func(t *target) bool {
 		return t.ended || which.only != "" && !strings.HasSuffix("."+t.Name, "."+which.only)
-	}), nil
+	})
 }
 
 // launchedIn returns the containers of a selection that clients have launched. It adds standalone ones to roots.
