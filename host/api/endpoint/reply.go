@@ -85,8 +85,13 @@ type sentWriter struct {
 	begun bool
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. If it fails, it ends the response at once. Otherwise, the rest of a document would be created without
+// further writes, and so without giving others a turn; see Pacer.
 func (s *sentWriter) Write(p []byte) (int, error) {
 	s.begun = true
-	return s.ResponseWriter.Write(p)
+	n, err := s.ResponseWriter.Write(p)
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	return n, nil
 }

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -15,4 +16,25 @@ func TestLongCallbackIsRefused(t *testing.T) {
 	if err := Document(httptest.NewRecorder(), r, func(*document.Writer) {}); err == nil || !strings.Contains(err.Error(), "jsonp") {
 		t.Errorf("got %v", err)
 	}
+}
+
+// gone is a response whose client has hung up.
+type gone struct{ http.ResponseWriter }
+
+func (gone) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
+
+// A response gives up its turn only when it writes. If it went on without a client, it would keep the turn until its end.
+func TestDocumentEndsWhenItsClientHangsUp(t *testing.T) {
+	t.Parallel()
+	pieces := 0
+	defer func() {
+		if x := recover(); x != any(http.ErrAbortHandler) || pieces > 1 {
+			t.Errorf("the response ended with %v after %d pieces", x, pieces)
+		}
+	}()
+	_ = Document(gone{httptest.NewRecorder()}, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), func(d *document.Writer) {
+		for ; pieces < 10; pieces++ {
+			d.Str("", strings.Repeat("x", pieceSize))
+		}
+	})
 }
