@@ -3,6 +3,7 @@ package master
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -52,6 +53,7 @@ type orphans struct {
 	held   resource.Resources // what they use together
 	listed tree[*Orphan]      // for readers; without executors
 	size   int                // estimates their memory
+	peak   int                // the most entries that tasks has had since it was made
 }
 
 type orphan struct {
@@ -90,6 +92,7 @@ func (o *orphans) put(ref taskRef, t orphan) {
 	o.drop(ref)
 	o.held, t.holds = addApart(o.held, t.holds.Unallocate())
 	o.tasks[ref] = t
+	o.peak = max(o.peak, len(o.tasks))
 	o.size += t.size(ref)
 	o.m.countPaid(t, 1)
 	if t.foreign {
@@ -114,6 +117,7 @@ func (o *orphans) drop(ref taskRef) {
 	o.size -= t.size(ref)
 	o.held = subtract(o.held, t.holds)
 	delete(o.tasks, ref)
+	o.shrink()
 	o.m.countPaid(t, -1)
 	o.m.freeEnding(ref.framework, o.agent, t.ending)
 	if _, found := o.listed.delete(taskKey(ref.framework, ref.task)); found {
@@ -124,6 +128,14 @@ func (o *orphans) drop(ref taskRef) {
 	}
 	if o.of[ref.framework]--; o.of[ref.framework] == 0 {
 		delete(o.of, ref.framework)
+	}
+}
+
+// shrink replaces the maps once most of their entries are gone. A map keeps the room for as many as it ever had, and nobody pays for that. A
+// tenant could leave megabytes behind on one agent after another.
+func (o *orphans) shrink() {
+	if len(o.tasks) < o.peak/4 {
+		o.tasks, o.of, o.peak = maps.Collect(maps.All(o.tasks)), maps.Collect(maps.All(o.of)), len(o.tasks) // maps.Clone would keep the room
 	}
 }
 
