@@ -31,7 +31,8 @@ func TestStepCost(t *testing.T) { //nolint:paralleltest // it measures the whole
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			g := newGrower(t, rand.New(rand.NewPCG(seed, 0)))
+			random := rand.New(rand.NewPCG(seed, 0))
+			g := newGrower(t, random, randomShape(random))
 			t.Logf("%+v", g.shape)
 			g.grow()
 			if g.m.tasks.len() == 0 {
@@ -72,13 +73,18 @@ func (m *meter) allocated() uint64 {
 	return m.sample[0].Value.Uint64()
 }
 
-// measureStep takes a step and publishes the state, as the loop does. It returns only the effects that the test needs, because the rig keeps them.
+// measureStep takes a step and publishes the state, as the loop does.
 func (m *meter) measureStep(ev Event) []Effect {
 	m.now = m.now.Add(time.Microsecond) // the rig is slow at ordering timers that are due at the same time
 	before := m.allocated()
 	effects := m.m.Step(m.now, ev)
 	m.m.State()
 	m.most[m.doing] = max(m.most[m.doing], m.allocated()-before)
+	return m.needed(effects)
+}
+
+// needed returns only the effects that the test needs, because the rig keeps them.
+func (m *meter) needed(effects []Effect) []Effect {
 	return slices.DeleteFunc(effects, func(e Effect) bool {
 		switch e := e.(type) {
 		case SendScheduler:

@@ -68,8 +68,8 @@ const (
 	grownTotal     = "cpus:1000;mem:1000000;disk:1000000;ports:[1-65535]"
 )
 
-func newGrower(t *testing.T, random *rand.Rand) *grower {
-	g := &grower{meter: newMeter(t), shape: randomShape(random), random: random}
+func newGrower(t *testing.T, random *rand.Rand, s shape) *grower {
+	g := &grower{meter: newMeter(t), shape: s, random: random}
 	for n := range g.depth {
 		g.levels = append(g.levels, "e"+strings.Repeat("/e", n))
 	}

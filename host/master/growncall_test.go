@@ -145,13 +145,22 @@ type growable struct {
 	within *growable // the nearest list around it, or nil
 }
 
-// growables returns what can grow in a message. In lists, it only looks at the last element.
+// growables returns what can grow in a message. In lists and maps, it only looks at the last element.
 func growables(call *scheduler.Call, m protoreflect.Message, within *growable) (all []*growable) {
 	for i := range m.Descriptor().Fields().Len() {
 		f := m.Descriptor().Fields().Get(i)
 		g := &growable{call, m, f, within}
 		switch {
-		case !m.Has(f) || f.IsMap():
+		case !m.Has(f):
+		case f.IsMap():
+			last := protoreflect.ValueOfString("").MapKey()
+			m.Get(f).Map().Range(func(key protoreflect.MapKey, _ protoreflect.Value) bool {
+				if key.String() >= last.String() {
+					last = key
+				}
+				return true
+			})
+			all = append(all, growables(call, m.Get(f).Map().Get(last).Message(), within)...)
 		case f.IsList() && f.Message() != nil:
 			list := m.Get(f).List()
 			all = append(append(all, g), growables(call, list.Get(list.Len()-1).Message(), g)...)
