@@ -85,8 +85,12 @@ func (p process) killSession(ctx context.Context, spared int) {
 			if session, _ := unix.Getsid(pid); err != nil || pid == spared || session != p.pid {
 				continue
 			}
-			if state, session, started := procstat.Read(pid); session == strconv.Itoa(p.pid) && !procstat.Ended(state) {
-				_ = syscall.Kill(pid, syscall.SIGKILL)
+			state, session, started := procstat.Read(pid)
+			if session != strconv.Itoa(p.pid) {
+				continue
+			}
+			_ = syscall.Kill(pid, syscall.SIGKILL) // even if it seems to have ended: that may be only its first thread
+			if !procstat.Ended(state) {
 				killed = append(killed, process{pid, started})
 			}
 		}

@@ -99,3 +99,33 @@ func TestKillingLeavesOtherSessionsUnread(t *testing.T) { //nolint:paralleltest 
 		t.Errorf("killing an empty session made %d read calls", n)
 	}
 }
+
+// A process looks like a zombie once its first thread has exited, although its other threads keep running.
+func TestKillingWithoutFirstThread(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", `import ctypes, os, sys, threading, time
+def stay():
+    while "zombie" not in open("/proc/self/status").read():
+        time.sleep(0.001)
+    print(flush=True)
+    sys.stdin.read()
+    os._exit(0)
+threading.Thread(target=stay).start()
+ctypes.CDLL(None).pthread_exit(0)`)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	input, _ := cmd.StdinPipe()
+	output, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = output.Read(make([]byte, 1))
+	p, err := processOf(cmd.Process.Pid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.killSession(t.Context(), 0)
+	_ = input.Close()
+	if err := cmd.Wait(); !strings.Contains(fmt.Sprint(err), "killed") {
+		t.Errorf("the process ended with %v, want it killed", err)
+	}
+}
