@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/private"
 )
 
 // mount makes one mount.
@@ -60,7 +61,7 @@ func mountAt(m initproto.Mount, target func() (string, error)) error {
 	if at, err = target(); err != nil {
 		return err
 	}
-	return unix.Mount("", at, "", flags&later|unix.MS_BIND|unix.MS_REMOUNT, "")
+	return private.Restrict(at, flags&later)
 }
 
 // descriptorPath returns a path that leads to what a descriptor of this process names.

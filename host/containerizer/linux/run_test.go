@@ -14,8 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 func TestCommands(t *testing.T) {
@@ -118,6 +121,22 @@ func TestMounts(t *testing.T) {
 		t.Errorf("destroyed: %+v", exited)
 	}
 	want[containerizer.Cleaned](r, spec.ID)
+}
+
+// An isolator's options add to the restrictions that a mount has on the machine.
+func TestMountsKeepFlags(t *testing.T) {
+	t.Parallel()
+	r, a, _, _ := withIsolators(t)
+	source := t.TempDir()
+	mount(t, source)
+	if err := unix.Mount("", source, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|unix.MS_NOEXEC|unix.MS_NOSYMFOLLOW, ""); err != nil {
+		t.Fatal(err)
+	}
+	spec := r.shell("flags", "grep /kept /proc/mounts")
+	a.plan = isolator.Plan{Mounts: []isolator.Mount{{Destination: spec.Sandbox + "/kept", Type: "bind", Source: source, Options: []string{"nosuid"}}}}
+	if _, stdout, _ := r.runToEnd(spec); !strings.Contains(stdout, " ro,nosuid,noexec,relatime,nosymfollow") {
+		t.Errorf("the container has the mount %q", stdout)
+	}
 }
 
 // mount mounts a tmpfs until the test ends.

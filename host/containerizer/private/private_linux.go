@@ -108,20 +108,24 @@ func hideOthers(sandboxes, sandbox string) error {
 	if err := unix.Mount("/proc/self/fd/"+strconv.Itoa(own), sandbox, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return errors.New("mount " + sandbox + ": " + err.Error())
 	}
-	if err := distrust(sandbox); err != nil {
-		return errors.New("turn off setuid programs in " + sandbox + ": " + err.Error())
+	if err := Restrict(sandbox, unix.MS_NOSUID|unix.MS_NODEV); err != nil { // root in a nested container can put such files there
+		return errors.New("turn off setuid programs and devices in " + sandbox + ": " + err.Error())
 	}
 	return unix.Mount("", sandboxes, "", flags|unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, "")
 }
 
-// distrust turns off setuid programs and device files in a mount. Root in a nested container can put them into a sandbox.
-func distrust(path string) error {
+// Restrict adds flags to a mount. It keeps the restrictions that the mount has, which mount(2) would otherwise remove.
+func Restrict(path string, flags uintptr) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(path, &fs); err != nil {
 		return err
 	}
-	kept := uintptr(fs.Flags) & (unix.MS_RDONLY | unix.MS_NOEXEC)
-	return unix.Mount("", path, "", kept|unix.MS_NOSUID|unix.MS_NODEV|unix.MS_BIND|unix.MS_REMOUNT, "")
+	flags |= uintptr(fs.Flags) & (unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC)
+	const noSymfollow = 0x2000 // unlike the others, it has another value in statfs(2)
+	if fs.Flags&noSymfollow != 0 {
+		flags |= unix.MS_NOSYMFOLLOW
+	}
+	return unix.Mount("", path, "", flags|unix.MS_BIND|unix.MS_REMOUNT, "")
 }
 
 // makeFolders makes the folders of the path below, with access for every user.
