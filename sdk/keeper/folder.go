@@ -57,6 +57,9 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 		Path: "/proc/self/exe", Args: []string{filepath.Base(os.Args[0]), holdCommand, string(f)}, Env: []string{}, Dir: "/",
 		Stdin: plan, Stdout: theirs, Stderr: theirs, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
+	if r, ok := r.(interface{ HolderCgroups() []string }); ok {
+		cmd.Args = append(cmd.Args, r.HolderCgroups()...)
+	}
 	err = cmd.Start()
 	theirs.Close()
 	if err != nil {

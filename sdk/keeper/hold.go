@@ -17,7 +17,7 @@ import (
 )
 
 // holdCommand is the argument that turns this program into a holder. It creates a container, runs the command when asked, waits
-// for its end, and writes the exit status.
+// for its end, and writes the exit status. The next arguments are its folder and the cgroups to start in.
 const holdCommand = "hold"
 
 // A holder prints held when the container exists, other if another holder is faster, and otherwise what went wrong.
@@ -31,11 +31,25 @@ var errOther = errors.New("another holder creates the container")
 // Main does nothing in a plugin's own process. In a process that was started as a holder, it runs the holder and then exits.
 // r must have the type of the runners that the plugin passes to Hold.
 func Main(r Runner) {
-	if len(os.Args) == 3 && os.Args[1] == holdCommand {
-		runtime.LockOSThread() // runners may change what belongs to a thread, such as its namespaces
-		hold(folder(os.Args[2]), r)
-		os.Exit(0)
+	if len(os.Args) < 3 || os.Args[1] != holdCommand {
+		return
 	}
+	if len(os.Args) > 3 {
+		fmt.Println(restartIn(os.Args[3:]))
+		os.Exit(1)
+	}
+	runtime.LockOSThread() // runners may change what belongs to a thread, such as its namespaces
+	hold(folder(os.Args[2]), r)
+	os.Exit(0)
+}
+
+// restartIn joins cgroups and starts the holder's program again, because the kernel doesn't charge them for memory that a process
+// already has. It returns only if that fails.
+func restartIn(cgroups []string) error {
+	if err := Join(cgroups); err != nil {
+		return err
+	}
+	return fmt.Errorf("restart the holder: %w", syscall.Exec("/proc/self/exe", os.Args[:3], nil)) //nolint:gosec // this program
 }
 
 func hold(f folder, r Runner) {

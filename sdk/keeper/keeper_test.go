@@ -5,6 +5,7 @@ package keeper
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -17,7 +18,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
+// joinedAtStart is set in a holder that had joined a cgroup before its program started. Its folder stands for the cgroup.
+var joinedAtStart bool
+
 func TestMain(m *testing.M) {
+	joinedAtStart = len(os.Args) > 2 && folder(os.Args[2]).has("cgroup.procs")
 	Main(&runner{}) // holders run the test's program
 	os.Exit(m.Run())
 }
@@ -28,7 +33,12 @@ type runner struct {
 	CreateError, StartError string
 }
 
+func (r *runner) HolderCgroups() []string { return r.Cgroups }
+
 func (r *runner) Create() (int, error) {
+	if len(r.Cgroups) > 0 {
+		return 0, fmt.Errorf("joined at the start: %t", joinedAtStart)
+	}
 	if r.CreateError != "" {
 		return 0, errors.New(r.CreateError)
 	}
@@ -159,6 +169,20 @@ func TestFailingRunner(t *testing.T) {
 		t.Error("the holder is still running")
 	}
 	if err := k.Cleanup(t.Context(), isolator.CleanupRequest{Container: container}); err != nil {
+		t.Error(err)
+	}
+}
+
+// The kernel doesn't charge a cgroup for what a process has allocated before it joined.
+func TestHolderStartsInCgroups(t *testing.T) {
+	t.Parallel()
+	k := New(t.TempDir())
+	if err := k.Claim(container); err != nil {
+		t.Fatal(err)
+	}
+	own, _ := k.Folder(container)
+	_, err := k.Hold(t.Context(), container, &runner{Command: Command{Cgroups: []string{own}}})
+	if !strings.Contains(fmt.Sprint(err), "joined at the start: true") {
 		t.Error(err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/sys/unix"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -56,6 +57,7 @@ func TestRuntimesFollowNoLinks(t *testing.T) {
 		"sys-link":   {[]cluster.Change{usual, ownPath("x", "/sys/class/net/lo"), ownPath("y", "/sys/devices/virtual/net/lo/y")}, "can't lead through a link"},
 		"null":       {[]cluster.Change{usual, ownPath("stdout", "/dev/null")}, "no volume can replace it"},
 		"zero-byte":  {[]cluster.Change{usual, volume("tmpfs", "v", "/dev/..\x00", mesos.Volume_RW)}, "has a zero byte"},
+		"passwd":     {[]cluster.Change{linked("passwd", "etc/passwd", "/proc/version")}, "/etc/passwd can't lead to /proc"},
 		"honest":     {[]cluster.Change{usual, ownPath("x", "/dev/shm"), ownPath("y", "/dev/y"), ownPath("z", "/sys/class/net")}, "exited with status 0"},
 	} {
 		if s := ending(f, cluster.Shell(id, "exit 0", append(one.changes, byRuntime("runc"), cluster.User("nobody"))...)); !strings.Contains(s.GetMessage(), one.want) {
@@ -80,14 +82,14 @@ func TestRuntimesKeepMountFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(shared, syscall.MNT_DETACH) })
-	if err := syscall.Mount("", shared, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY|syscall.MS_NOEXEC, ""); err != nil {
+	if err := syscall.Mount("", shared, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY|syscall.MS_NOEXEC|unix.MS_NOSYMFOLLOW, ""); err != nil {
 		t.Fatal(err)
 	}
 	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
 	f := cluster.Subscribe(t, c)
-	for _, runtime := range []string{"runc", "crun"} {
+	for runtime, more := range map[string]string{"runc": "relatime,nosymfollow,", "crun": ""} {
 		s := ending(f, cluster.Shell(runtime, "grep /dev/shared /proc/mounts", inImage(image), machinePath(shared, "/dev/shared"), byRuntime(runtime), cluster.User("nobody")))
-		if got := f.SandboxFile(c.Agents[0], runtime, "stdout"); !strings.Contains(got, " ro,nosuid,nodev,noexec,") {
+		if got := f.SandboxFile(c.Agents[0], runtime, "stdout"); !strings.Contains(got, " ro,nosuid,nodev,noexec,"+more) {
 			t.Errorf("%s: the task has the mount %q, and ends with %q", runtime, got, s.GetMessage())
 		}
 	}
@@ -112,7 +114,7 @@ func TestRuntimesOpenNoFilesForTasks(t *testing.T) {
 		if n, _ := syscall.Read(watcher, make([]byte, 4096)); n > 0 {
 			t.Errorf("%s has opened the file", runtime)
 		}
-		if !strings.Contains(s.GetMessage(), "a volume at /etc needs an image") {
+		if !strings.Contains(s.GetMessage(), "/etc/passwd can't be inside a volume") {
 			t.Errorf("with %s, the task ends with %q", runtime, s.GetMessage())
 		}
 	}

@@ -50,14 +50,14 @@ const (
 	pidFile    = "pid"
 )
 
+// HolderCgroups returns the container's cgroups, so that the holder and the runtime count toward its limits.
+func (c *Container) HolderCgroups() []string { return c.Cgroups }
+
 // Create puts the root filesystem together and lets the runtime create the container.
 func (c *Container) Create() (int, error) {
 	// The runtime's processes become children of this one, so it learns how they end.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return 0, fmt.Errorf("become a reaper: %w", err)
-	}
-	if err := keeper.Join(c.Cgroups); err != nil {
-		return 0, err
 	}
 	if err := c.Root.mount(filepath.Join(c.Folder, rootFolder)); err != nil {
 		return 0, err
@@ -96,18 +96,21 @@ func (c *Container) Create() (int, error) {
 }
 
 // restrictions are the options of a mount, by their flags in statfs(2).
-var restrictions = map[int64]string{unix.ST_RDONLY: "ro", unix.ST_NOSUID: "nosuid", unix.ST_NODEV: "nodev", unix.ST_NOEXEC: "noexec"}
+var restrictions = map[int64]string{
+	unix.ST_RDONLY: "ro", unix.ST_NOSUID: "nosuid", unix.ST_NODEV: "nodev", unix.ST_NOEXEC: "noexec",
+	0x2000: "nosymfollow", // ST_NOSYMFOLLOW; crun 1.8 removes it anyway
+}
 
-// keepFlags adds the restrictions of each pinned mount to its options. A runtime removes those that the options don't name, so a task
+// keepFlags adds the restrictions of each bind mount to its options. A runtime removes those that the options don't name, so a task
 // could write to a folder that the machine has mounted read-only.
 func (c *Container) keepFlags() error {
 	for i, m := range c.Spec.Mounts {
-		if !slices.ContainsFunc(c.Root.Pinned, func(p isolator.Mount) bool { return p.Destination == m.Source }) {
+		if m.Type != "bind" {
 			continue
 		}
 		var fs unix.Statfs_t
 		if err := unix.Statfs(m.Source, &fs); err != nil {
-			return fmt.Errorf("look at the volume for %s: %w", m.Destination, err)
+			return fmt.Errorf("look at the source of %s: %w", m.Destination, err)
 		}
 		for flag, option := range restrictions {
 			if int64(fs.Flags)&flag != 0 { //nolint:unconvert // the type depends on the architecture

@@ -32,7 +32,7 @@ func Main() {
 }
 
 // moveEarly adds a hook that moves the container to its cgroups while the runtime is still creating it. The runtime's own cgroups have no
-// limits, and the runtime goes on to read files that the task controls, such as an endless /etc/group.
+// limits, and the runtime goes on to read files that the task controls, such as a huge /etc/group.
 func (c *Container) moveEarly() {
 	if len(c.Cgroups) == 0 {
 		return

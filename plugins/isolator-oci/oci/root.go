@@ -73,6 +73,7 @@ func (r *root) mount(at string) error {
 		}
 		defer r.sandbox.Close() //nolint:errcheck // it only names the folder
 	}
+	lists := newListChecker(at)
 	if err := r.addOthers(at); err != nil {
 		return err
 	}
@@ -81,20 +82,18 @@ func (r *root) mount(at string) error {
 			return fmt.Errorf("mount %s: %w", m.Source, err)
 		}
 	}
-	return checkRoot(at, first)
+	if err := checkRoot(at, first); err != nil {
+		return err
+	}
+	return lists.checkAll()
 }
 
-// addOthers makes the mounts in the root filesystem. Among the machine's files, none can cover /etc. The runtime opens /etc/passwd as root,
-// possibly before the container's devices are limited, and a link in a volume could lead it to any file, such as /dev/watchdog.
+// addOthers makes the mounts in the root filesystem.
 func (r *root) addOthers(at string) error {
-	before, _ := mountID(unix.AT_FDCWD, at+"/etc") // 0 if it's missing
 	for i, m := range r.Others {
 		if err := r.add(at, m, r.Others[:i]); err != nil {
 			return fmt.Errorf("mount %s at %s: %w", m.Source, m.Destination, err)
 		}
-	}
-	if after, _ := mountID(unix.AT_FDCWD, at+"/etc"); after != before && len(r.Mounts) == 0 {
-		return errors.New("with other runtimes, a volume at /etc needs an image")
 	}
 	return nil
 }

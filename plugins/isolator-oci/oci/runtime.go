@@ -107,7 +107,7 @@ func (r runtime) remove(ctx context.Context) error {
 }
 
 // removeCgroup kills the processes in a cgroup, and removes it. A runtime that was killed halfway leaves processes that only its cgroups
-// know about. A task can cause this with an /etc/passwd that never ends.
+// know about. A task can cause this with a huge /etc/passwd.
 func removeCgroup(ctx context.Context, folder string) error {
 	for pause := time.Millisecond; ; pause *= 2 {
 		err := os.Remove(folder)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -73,4 +74,22 @@ func TestLongCommand(t *testing.T) {
 			}
 		}
 	}
+}
+
+// crun removes the restrictions of the machine's /dev, too, unless the bundle names them.
+func TestDevKeepsFlags(t *testing.T) {
+	t.Parallel()
+	c := Container{Spec: specs.Spec{Mounts: systemMounts(false, isolator.Confinement{})}}
+	inHolder(func() {
+		err := unix.Unshare(unix.CLONE_NEWNS)
+		if err == nil {
+			err = unix.MountSetattr(unix.AT_FDCWD, "/dev", 0, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_NOEXEC})
+		}
+		if err == nil {
+			err = c.keepFlags()
+		}
+		if dev := c.Spec.Mounts[1]; err != nil || !slices.Contains(dev.Options, "noexec") {
+			t.Errorf("the bundle has %v, %v", dev, err)
+		}
+	})
 }
