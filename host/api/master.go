@@ -133,7 +133,7 @@ func NewMaster(c MasterConfig) *Master {
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(masterapi.New(masterapi.Config{
 		Leadership: c.Leadership, Control: c.Control, Calls: reader, Changes: changes,
-		Feed: c.Feed, Subscribers: subscribers, Batches: batches,
+		Feed: c.Feed, Subscribers: subscribers, Batches: batches, Pacer: daemon.Pacer,
 		Reading: reading, Large: endpoint.NewAllowance(maxReadingLarge), About: daemon, Cluster: c.Cluster,
 	}).Routes()...)
 	mux.Handle(endpoint.Route{
@@ -198,6 +198,6 @@ func (c *Common) about(name, realm string, machine metrics.Source) *about.Daemon
 	return &about.Daemon{
 		Name: name, Realm: realm, Control: c.Control, Problems: c.Problems, Flags: c.Flags,
 		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: c.Audit, Profiling: endpoint.NewAllowance(2),
-		Started: c.Started, Metrics: snapshot, Prometheus: metrics.Handler(c.Registry),
+		Started: c.Started, Metrics: snapshot, Prometheus: metrics.Handler(c.Registry), Pacer: endpoint.NewPacer(),
 	}
 }

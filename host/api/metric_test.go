@@ -3,11 +3,18 @@ package api_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/api"
+	"github.com/mezzo-cluster/mezzo/host/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -53,5 +60,35 @@ func TestAllocatedCPUsHaveNoRoundingError(t *testing.T) {
 	s.update("t", "TASK_RUNNING")
 	if _, body := c.do(t, "GET", "/metrics/snapshot", ""); !strings.Contains(body, `resources/cpus/offered_or_allocated":0.1,`) {
 		t.Errorf("want 0.1 CPUs: %s", body)
+	}
+}
+
+// A tenant can have so many metrics that gathering them keeps a CPU busy. So it gets only half of the CPUs, and others don't wait for it.
+func TestReadsOfMetricsTakeTurns(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, nil)
+	for _, path := range []string{"/metrics/snapshot", "/metrics", "/api/v1"} {
+		synctest.Test(t, func(t *testing.T) {
+			var gathering atomic.Int64
+			finish := make(chan struct{})
+			defer close(finish)
+			slow := func(map[string]float64) { gathering.Add(1); <-finish }
+			handler := api.NewAgent(api.AgentConfig{Common: api.Common{Authenticator: basic(t), Metrics: []metrics.Source{slow}}, Agent: m})
+			ask := func(name string) {
+				r := httptest.NewRequest(http.MethodPost, path, strings.NewReader(`{"type":"GET_METRICS","get_metrics":{}}`))
+				r.Header.Set("Content-Type", "application/json")
+				r.SetBasicAuth(name, name[:1])
+				handler.ServeHTTP(httptest.NewRecorder(), r)
+			}
+			const requests = 8
+			for range requests {
+				go ask("alice")
+			}
+			go ask("bob")
+			synctest.Wait()
+			if got, want := int(gathering.Load()), 1+min(requests, max(1, runtime.GOMAXPROCS(0)/2)); got != want {
+				t.Errorf("%s: %d requests are gathering metrics, want %d", path, got, want)
+			}
+		})
 	}
 }

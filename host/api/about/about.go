@@ -43,6 +43,8 @@ type Daemon struct {
 	AddMetrics func(ctx context.Context, who access.Principal, into map[string]float64) error
 	// Reading limits how many responses with metrics each principal may be reading at a time. It may be nil.
 	Reading *endpoint.Allowance
+	// Pacer makes responses with metrics take turns.
+	Pacer *endpoint.Pacer
 	// Prometheus serves all metrics in Prometheus's format.
 	Prometheus http.Handler
 	// LogFile is the path of the log. It is empty if there is no file.
@@ -181,11 +183,25 @@ func (d *Daemon) FlagMessages(ctx context.Context, who access.Principal) ([]*mes
 	return out, nil
 }
 
+// readMetrics calls write in the caller's turn, if the caller may read the path. A tenant can have tens of thousands of metrics, so a few
+// requests that gather and sort them would keep all CPUs busy.
+func (d *Daemon) readMetrics(w http.ResponseWriter, r *http.Request, who access.Principal, path string, write func(http.ResponseWriter) error) error {
+	done, err := d.Reading.Admit(r.Context(), who)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if err := d.Control.CheckRead(r.Context(), who, path); err != nil {
+		return endpoint.AccessError(err)
+	}
+	paced := d.Pacer.Pace(w, who)
+	paced.Begin()
+	defer paced.End()
+	return write(paced)
+}
+
 // visibleMetrics returns the metrics that a caller may see, by name.
 func (d *Daemon) visibleMetrics(ctx context.Context, who access.Principal) (map[string]float64, error) {
-	if err := d.Control.CheckRead(ctx, who, "/metrics/snapshot"); err != nil {
-		return nil, endpoint.AccessError(err)
-	}
 	all := d.Metrics.Read()
 	if d.AddMetrics != nil {
 		if err := d.AddMetrics(ctx, who, all); err != nil {
@@ -198,32 +214,20 @@ func (d *Daemon) visibleMetrics(ctx context.Context, who access.Principal) (map[
 // WriteMetrics answers GET_METRICS with the metrics that a caller may see, sorted by name. The caller sets only the type of
 // response.
 func (d *Daemon) WriteMetrics(w http.ResponseWriter, r *http.Request, who access.Principal, media endpoint.Media, response proto.Message) error {
-	done, err := d.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
-	all, err := d.visibleMetrics(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	each := endpoint.Messages(slices.Values(metrics.Names(all)), func(name string) *mesos.Metric {
-		return &mesos.Metric{Name: &name, Value: new(all[name])}
+	return d.readMetrics(w, r, who, "/metrics/snapshot", func(w http.ResponseWriter) error {
+		all, err := d.visibleMetrics(r.Context(), who)
+		if err != nil {
+			return err
+		}
+		each := endpoint.Messages(slices.Values(metrics.Names(all)), func(name string) *mesos.Metric {
+			return &mesos.Metric{Name: &name, Value: new(all[name])}
+		})
+		part := endpoint.Part{Name: "get_metrics", Lists: []endpoint.List{{Name: "metrics", Each: each}}}
+		return endpoint.Large(w, r, media, response, part, func() error { return nil })
 	})
-	part := endpoint.Part{Name: "get_metrics", Lists: []endpoint.List{{Name: "metrics", Each: each}}}
-	return endpoint.Large(w, r, media, response, part, func() error { return nil })
 }
 
 func (d *Daemon) snapshot(w http.ResponseWriter, r *http.Request, who access.Principal) error {
-	done, err := d.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
-	all, err := d.visibleMetrics(r.Context(), who)
-	if err != nil {
-		return err
-	}
 	// Our metrics are always available at once, so the timeout has no effect. An invalid one is still an error.
 	params, err := endpoint.Params(r)
 	if err != nil {
@@ -234,26 +238,26 @@ func (d *Daemon) snapshot(w http.ResponseWriter, r *http.Request, who access.Pri
 			return endpoint.BadRequest("Invalid timeout '%s': %v", timeout, err)
 		}
 	}
-	return endpoint.Document(w, r, func(doc *document.Writer) {
-		doc.Begin("")
-		for _, name := range metrics.Names(all) {
-			doc.Num(name, all[name])
+	return d.readMetrics(w, r, who, "/metrics/snapshot", func(w http.ResponseWriter) error {
+		all, err := d.visibleMetrics(r.Context(), who)
+		if err != nil {
+			return err
 		}
-		doc.End()
+		return endpoint.Document(w, r, func(doc *document.Writer) {
+			doc.Begin("")
+			for _, name := range metrics.Names(all) {
+				doc.Num(name, all[name])
+			}
+			doc.End()
+		})
 	})
 }
 
 func (d *Daemon) prometheus(w http.ResponseWriter, r *http.Request, who access.Principal) error {
-	if err := d.Control.CheckRead(r.Context(), who, "/metrics"); err != nil {
-		return endpoint.AccessError(err)
-	}
-	done, err := d.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
-	d.Prometheus.ServeHTTP(w, r)
-	return nil
+	return d.readMetrics(w, r, who, "/metrics", func(w http.ResponseWriter) error {
+		d.Prometheus.ServeHTTP(w, r)
+		return nil
+	})
 }
 
 func (d *Daemon) system(w http.ResponseWriter, r *http.Request, _ access.Principal) error {

@@ -44,6 +44,8 @@ type Config struct {
 	Reading *endpoint.Allowance
 	// Large limits how many of those responses can contain large tasks or executors; see endpoint.Room. It may be nil.
 	Large *endpoint.Allowance
+	// Pacer makes those responses take turns.
+	Pacer *endpoint.Pacer
 	// Feed has the changes of the state machine.
 	Feed        *Feed
 	Subscribers *events.Subscribers
@@ -59,7 +61,6 @@ type Config struct {
 type Endpoints struct {
 	Config
 	calls []call
-	pacer *endpoint.Pacer
 	// planning has an element while a change with a plan is being made.
 	planning chan struct{}
 	// downloads is for fileapi.Reader.
@@ -68,7 +69,7 @@ type Endpoints struct {
 
 // New returns Endpoints.
 func New(c Config) *Endpoints {
-	e := &Endpoints{Config: c, pacer: endpoint.NewPacer(), planning: make(chan struct{}, 1), downloads: endpoint.NewAllowance(1)}
+	e := &Endpoints{Config: c, planning: make(chan struct{}, 1), downloads: endpoint.NewAllowance(1)}
 	e.calls = e.table()
 	return e
 }
@@ -159,7 +160,7 @@ func (e *Endpoints) look(w http.ResponseWriter, r *http.Request, who access.Prin
 			return err
 		}
 		defer done()
-		paced := e.pacer.Pace(w, who)
+		paced := e.Pacer.Pace(w, who)
 		defer paced.End()
 		room := e.Large.Room(who, paced)
 		defer room.Leave()

@@ -33,7 +33,7 @@ func newIdle() *Endpoints {
 	reading, log := endpoint.NewAllowance(8), slog.New(slog.DiscardHandler)
 	e := New(Config{
 		Control: access.NewControl(nil), Changes: change.NewSender(m, nil, nil, nil), Reading: reading, Feed: &Feed{},
-		Subscribers: events.NewSubscribers(10, reading, log), Batches: &endpoint.Batches{},
+		Subscribers: events.NewSubscribers(10, reading, log), Batches: &endpoint.Batches{}, Pacer: endpoint.NewPacer(),
 	})
 	e.Feed.Publish(m.state, nil)
 	return e
@@ -43,7 +43,7 @@ func newIdle() *Endpoints {
 func takeTurns(e *Endpoints, who access.Principal) (done func()) {
 	var all []*endpoint.PacedWriter
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
-		w := e.pacer.Pace(nil, who)
+		w := e.Pacer.Pace(nil, who)
 		w.Begin()
 		all = append(all, w)
 	}

@@ -13,7 +13,7 @@ import (
 
 // subscribe answers SUBSCRIBE.
 func (e *Endpoints) subscribe(w http.ResponseWriter, r *http.Request, who access.Principal, media endpoint.Media) error {
-	paced := e.pacer.Pace(w, who)
+	paced := e.Pacer.Pace(w, who)
 	room := e.Large.Room(who, paced)
 	return events.Source[master.State, master.Change]{
 		Feed: e.Feed, Room: room, AfterSnapshot: paced.End,
