@@ -164,3 +164,31 @@ func TestHeavyCallsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// A form can have hundreds of resources.
+func TestLongFormsAreHeavy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		calls := NewCalls()
+		read := func(name string, length int) (func(), error) {
+			r := httptest.NewRequest(http.MethodPost, "/unreserve", strings.NewReader("resources="+strings.Repeat("x", length)))
+			_, done, err := calls.Form(r, access.Principal{Name: name})
+			return done, err
+		}
+		const long = 60_000
+		done, _ := read("x", long)
+		for i, step := range []struct {
+			who      string
+			length   int
+			admitted bool
+		}{{"x", long, true}, {"x", long, false}, {"x", 1000, true}, {"y", long, true}} {
+			if _, err := read(step.who, step.length); (err == nil) != step.admitted {
+				t.Errorf("form %d: got %v, want admitted: %t", i, err, step.admitted)
+			}
+		}
+		done()
+		if _, err := read("x", long); err != nil {
+			t.Errorf("after an answer: %v", err)
+		}
+	})
+}

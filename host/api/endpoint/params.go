@@ -22,17 +22,31 @@ const (
 func Params(r *http.Request) (url.Values, error) { return params(r, shortForm) }
 
 // Form is Params for a request that changes something. Its form can be longer, and counts as a call of the principal until the
-// caller calls done.
+// caller calls done. One that is longer than shortForm is heavy, because it can have hundreds of resources; see maxHeavy.
 func (c *Calls) Form(r *http.Request, who access.Principal) (form url.Values, done func(), err error) {
 	const decoded = 64 * longForm
-	if done, err = c.decoded.Take(r.Context(), who, decoded); err != nil {
+	release, err := c.decoded.Take(r.Context(), who, decoded)
+	if err != nil {
 		return nil, nil, err
 	}
 	if form, err = params(r, longForm); err != nil {
-		done()
+		release()
 		return nil, nil, err
 	}
-	return form, done, nil
+	if formSize(form) <= shortForm {
+		return form, release, nil
+	}
+	done, err = c.admitHeavy(r.Context(), who, release)
+	return form, done, err
+}
+
+func formSize(form url.Values) (size int) {
+	for _, values := range form {
+		for _, v := range values {
+			size += len(v)
+		}
+	}
+	return size
 }
 
 func params(r *http.Request, longest int64) (url.Values, error) {
