@@ -7,8 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // showing returns a policy that shows only the objects whose framework has that value in a field.
@@ -70,5 +74,58 @@ func TestAgentReadsFilterByDescription(t *testing.T) {
 				t.Errorf("%s: the team %s is visible: %v", name, team, seen)
 			}
 		}
+	}
+}
+
+// A tenant can leave megabytes of operations unacknowledged. Others mustn't decode them only to learn that they may not see them.
+func TestAgentReadsSkipHiddenOperations(t *testing.T) {
+	const operations, labels = 10, 900
+	m := newMachine(t, showing("p-own", "principal"))
+	many := &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("k")}}, labels)}
+	for i := range operations {
+		id := fmt.Sprintf("%016d", i)
+		info, err := proto.Marshal(&mesos.Offer_Operation{
+			Type: mesos.Offer_Operation_UNRESERVE.Enum(), Id: &mesos.OperationID{Value: &id},
+			Unreserve: &mesos.Offer_Operation_Unreserve{Resources: []*mesos.Resource{{
+				Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Reservations: []*mesos.Resource_ReservationInfo{{Labels: many}},
+			}}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.receive(&linkv1.ToAgent{Body: &linkv1.ToAgent_ApplyOperation{ApplyOperation: &linkv1.ApplyOperation{
+			Operation: &linkv1.Operation{Uuid: []byte(id), FrameworkId: "F", Principal: "other", Info: info},
+		}}})
+	}
+	if n := len(slices.Collect(m.State().Operations())); n != operations {
+		t.Fatalf("the agent has %d operations, want %d", n, operations)
+	}
+	allocations := testing.AllocsPerRun(1, func() {
+		if resp, body := m.post(t, `{"type":"GET_OPERATIONS"}`); resp.StatusCode != http.StatusOK {
+			t.Errorf("%s %s", resp.Status, body)
+		}
+	})
+	if allocations > operations*labels {
+		t.Errorf("the call takes %v allocations, more than the hidden operations have labels", allocations)
+	}
+}
+
+// As in Mesos, an agent's state has no reservations of hidden roles, but its total includes them.
+func TestAgentStateHidesRoles(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, &policy{filter: func(authorizer.Subject, authorizer.Action) *authorizer.FilterAnswer {
+		eng := authorizer.Compare(authorizer.Eq, authorizer.Field("name"), authorizer.Const(authorizer.StringValue("eng")))
+		return &authorizer.FilterAnswer{Predicate: eng, Revision: "r1"}
+	}})
+	total, err := resource.Parse("cpus:1;cpus(eng):2;cpus(payroll):4", resource.DefaultRole)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := *m.State()
+	s.Total, s.Used = total, total
+	m.state.Store(&s)
+	_, body := m.get(t, "/state")
+	if strings.Contains(body, "payroll") || strings.Count(body, `{"eng":`) != 3 || !strings.Contains(body, `"cpus":7.0`) {
+		t.Errorf("want 7 CPUs, and only the reservations of eng: %s", body)
 	}
 }

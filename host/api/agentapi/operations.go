@@ -32,8 +32,11 @@ func (e *Endpoints) operations(w http.ResponseWriter, r *http.Request, who acces
 	}
 	each := func(yield func(proto.Message) bool) {
 		for o := range v.state.Operations() {
-			m := operationMessage(o, v.state.AgentID)
-			if v.owner(ctx, o) && seesRoles(ctx, roles, m.GetInfo()) && !yield(m) {
+			if !v.owner(ctx, o) {
+				continue
+			}
+			v.count(len(o.Info) + len(o.Converted))
+			if m := operationMessage(o, v.state.AgentID); seesRoles(ctx, roles, m.GetInfo()) && !yield(m) {
 				return
 			}
 		}

@@ -24,7 +24,6 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
@@ -56,10 +55,10 @@ func (e *Endpoints) visibleProviders(ctx context.Context, who access.Principal, 
 	if err = cmp.Or(err, err2); err != nil {
 		return nil, endpoint.AccessError(err)
 	}
-	hidden := func(r resource.Reservation) bool { return !roles.Allows(ctx, &access.Role{Name: r.Role}) }
+	visible := ofVisibleRoles(ctx, roles)
 	for _, id := range slices.Sorted(maps.Keys(s.Providers)) {
 		if p := s.Providers[id]; providers.Allows(ctx, access.Provider{Info: p.Info}) {
-			total := p.Total.Filter(func(r resource.Resource) bool { return !slices.ContainsFunc(r.Reservations, hidden) })
+			total := p.Total.Filter(visible)
 			out.ResourceProviders = append(out.ResourceProviders, &agent.Response_GetResourceProviders_ResourceProvider{
 				ResourceProviderInfo: p.Info, TotalResources: wire.ToMesos(total, wire.Format{RefinedReservations: true}),
 			})

@@ -1,8 +1,10 @@
 package agentapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/agent"
@@ -10,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/document"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/legacy"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
@@ -25,9 +28,13 @@ func (e *Endpoints) state(w http.ResponseWriter, r *http.Request, who access.Pri
 	if err != nil {
 		return endpoint.AccessError(err)
 	}
+	roles, err := e.Control.View(r.Context(), who, authorizer.ViewRole)
+	if err != nil {
+		return endpoint.AccessError(err)
+	}
 	return endpoint.DocumentOrError(w, r, func(doc *document.Writer) error {
 		doc.Begin("")
-		e.writeAgent(doc, v.state)
+		e.writeAgent(doc, v.state, ofVisibleRoles(r.Context(), roles))
 		if err := e.writeProviders(r.Context(), doc, who, v.state); err != nil {
 			return err
 		}
@@ -36,12 +43,24 @@ func (e *Endpoints) state(w http.ResponseWriter, r *http.Request, who access.Pri
 		}
 		writeFrameworks(r.Context(), doc, v)
 		doc.End()
-		return v.Err()
+		return cmp.Or(v.Err(), roles.Err())
 	})
 }
 
+// ofVisibleRoles returns a filter for the resources that aren't reserved for a hidden role. It asks once about each role.
+func ofVisibleRoles(ctx context.Context, roles *access.View) func(resource.Resource) bool {
+	decided := map[string]bool{}
+	hidden := func(r resource.Reservation) bool {
+		if _, known := decided[r.Role]; !known {
+			decided[r.Role] = roles.Allows(ctx, &access.Role{Name: r.Role})
+		}
+		return !decided[r.Role]
+	}
+	return func(r resource.Resource) bool { return !slices.ContainsFunc(r.Reservations, hidden) }
+}
+
 // writeAgent writes the fields about the agent itself.
-func (e *Endpoints) writeAgent(doc *document.Writer, s *agent.State) {
+func (e *Endpoints) writeAgent(doc *document.Writer, s *agent.State, visible func(resource.Resource) bool) {
 	about.WriteBuild(doc)
 	doc.Num("start_time", float64(s.Started.UnixMicro())/1e6)
 	doc.Str("id", s.AgentID)
@@ -55,7 +74,7 @@ func (e *Endpoints) writeAgent(doc *document.Writer, s *agent.State) {
 	if d := s.Info.GetDomain(); d != nil {
 		doc.Proto("domain", d)
 	}
-	writeResources(doc, s)
+	writeResources(doc, s, visible)
 	attributes, err := wire.AttributesFromMesos(s.Info.GetAttributes())
 	if err == nil { // always true: the agent has validated its own attributes
 		legacy.Attributes(doc, attributes)
@@ -64,13 +83,15 @@ func (e *Endpoints) writeAgent(doc *document.Writer, s *agent.State) {
 	doc.Str("log_dir", e.About.LogDir())
 }
 
-func writeResources(doc *document.Writer, s *agent.State) {
+// writeResources lists only the visible reservations. As in Mesos, the total includes the others.
+func writeResources(doc *document.Writer, s *agent.State, visible func(resource.Resource) bool) {
+	seen := s.Total.Filter(visible)
 	legacy.Resources(doc, "resources", s.Total)
-	legacy.ByRole(doc, "reserved_resources", s.Total)
+	legacy.ByRole(doc, "reserved_resources", seen)
 	legacy.Resources(doc, "unreserved_resources", s.Total.Unreserved())
-	legacy.FullByRole(doc, "reserved_resources_full", s.Total)
+	legacy.FullByRole(doc, "reserved_resources_full", seen)
 	legacy.Full(doc, "unreserved_resources_full", s.Total.Unreserved())
-	legacy.ByRole(doc, "reserved_resources_allocated", s.Used)
+	legacy.ByRole(doc, "reserved_resources_allocated", s.Used.Filter(visible))
 	legacy.Resources(doc, "unreserved_resources_allocated", s.Used.Unreserved())
 }
 
