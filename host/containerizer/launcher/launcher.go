@@ -54,6 +54,7 @@ type Launcher struct {
 	looking   turns
 	searching turns
 	visiting  turns
+	recalling turns
 	tailing   turns
 	placing   turn.Lines // by container; see inSandbox
 	group     sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	goruntime "runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -78,23 +79,32 @@ func (l *initRuntime) createVisitor(c *container, plan *merged, status *os.File)
 
 // ready sends the plan, and returns when mezzo-init has entered the parent.
 func (h heldVisitor) ready(ctx context.Context) error {
-	l, c := h.runtime, h.c
-	n, err := l.recall(ctx, c.parent)
+	message, err := h.encodePlan(ctx)
 	if err != nil {
 		return err
 	}
+	_, _ = h.socket.Write(message) // if this fails, mezzo-init has ended
+	return h.heldInit.ready(ctx)
+}
+
+func (h heldVisitor) encodePlan(ctx context.Context) ([]byte, error) {
+	l, c := h.runtime, h.c
+	n, done, err := l.recall(ctx, c.parent)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	if err := l.changeUser(n, c.spec.User); err != nil {
-		return err
+		return nil, err
 	}
 	command := initproto.Hook{Env: containerizer.WithVariables(n.Env.strings(), c.spec.Command.Environment)}
 	command.Path, command.Args = commandLine(c.spec.Command)
 	start, err := l.visitPlan(c.parent, n, command, h.plan)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	start.Streams = streamsOf(&c.spec)
-	_, _ = h.socket.Write(initproto.AppendPlan(nil, start)) // if this fails, mezzo-init has ended
-	return h.heldInit.ready(ctx)
+	return initproto.AppendPlan(nil, start), nil
 }
 
 // changeUser replaces a note's user. The new one gets no capability that the container couldn't have.
@@ -166,17 +176,9 @@ func (l *Launcher) visitPlan(c *container, n *note, command initproto.Hook, m *m
 
 // probeGuest runs the command of a guest's probe, and returns its wait status. The host is in other namespaces, so a visitor does it.
 func (l *initRuntime) probeGuest(ctx context.Context, c *container, index int) (int, error) {
-	n, err := l.recall(ctx, c)
-	if err != nil {
-		return 0, fmt.Errorf("%w: %w", errNoProbe, err)
-	}
-	command, err := n.probe(index)
-	if err != nil {
-		return 0, err
-	}
 	plan := newMerged()
 	defer plan.closeNamespaces()
-	start, err := l.visitPlan(c, n, command, plan)
+	message, err := l.encodeProbe(ctx, c, index, plan)
 	if err != nil {
 		return 0, err
 	}
@@ -186,9 +188,27 @@ func (l *initRuntime) probeGuest(ctx context.Context, c *container, index int) (
 		output = f
 	}
 	return l.runVisitor(ctx, c, &initProcess{
-		name: l.config.Instance + "/" + c.id, message: initproto.AppendPlan(nil, start),
+		name: l.config.Instance + "/" + c.id, message: message,
 		files: [7]*os.File{l.null, output, output, nil, nil, l.null, l.null},
 	})
+}
+
+// encodeProbe returns the plan for the command of a guest's probe. m holds the guest's namespaces.
+func (l *initRuntime) encodeProbe(ctx context.Context, c *container, index int, m *merged) ([]byte, error) {
+	n, done, err := l.recall(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoProbe, err)
+	}
+	defer done()
+	command, err := n.probe(index)
+	if err != nil {
+		return nil, err
+	}
+	start, err := l.visitPlan(c, n, command, m)
+	if err != nil {
+		return nil, err
+	}
+	return initproto.AppendPlan(nil, start), nil
 }
 
 // runVisitor runs a command in a container until it or ctx ends, and returns its wait status.
@@ -222,24 +242,46 @@ func (l *initRuntime) runVisitor(ctx context.Context, c *container, i *initProce
 	return killedStatus, err
 }
 
-// recall returns the note of a running container.
-func (l *Launcher) recall(ctx context.Context, c *container) (*note, error) {
+// recall returns the note of a running container. Unless it fails, the caller calls done once it has encoded its plan; see decodeInTurn.
+func (l *Launcher) recall(ctx context.Context, c *container) (n *note, done func(), err error) {
 	r, keeper, request := c.recorded(), c, initproto.Request(initproto.Recall, nil)
 	if r.Heritage.Traces {
-		return nil, errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")
+		return nil, nil, errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")
 	}
 	if r.Guest {
 		keeper, request.Body = c.root(), []byte(c.id)
 	}
-	var n note
-	err := l.converseInTurn(ctx, keeper, func(conn *conversation) error {
-		if _, err := conn.ask(request); err != nil {
-			return err
+	var text []byte
+	err = l.converseInTurn(ctx, keeper, func(conn *conversation) (err error) {
+		if _, err = conn.ask(request); err == nil {
+			text, err = io.ReadAll(io.LimitReader(conn.UnixConn, 8*maxNoted)) // conn.Read wraps io.EOF
 		}
-		return json.NewDecoder(io.LimitReader(conn, 8*maxNoted)).Decode(&n)
+		return err
 	})
-	if err = cmp.Or(err, n.check()); err != nil {
-		return nil, fmt.Errorf("enter container %q: %w", c.id, err)
+	if err == nil {
+		n, done, err = l.decodeInTurn(ctx, c, text)
 	}
-	return &n, nil
+	if err != nil {
+		return nil, nil, fmt.Errorf("enter container %q: %w", c.id, err)
+	}
+	return n, done, nil
+}
+
+// noteTurn is how long a principal's other checks and sessions wait for the one whose plan is being made. One that takes longer is waiting
+// for the kernel.
+const noteTurn = time.Second
+
+// decodeInTurn decodes a note. Each principal has one decoded at a time, until done is called. With thousands of variables, making a plan
+// from a note takes many milliseconds, and dozens of checks or sessions at once would starve the rest of the agent.
+func (l *Launcher) decodeInTurn(ctx context.Context, c *container, text []byte) (n *note, done func(), err error) {
+	if done, err = l.recalling.takeBriefly(ctx, c, 1, noteTurn); err != nil {
+		return nil, nil, err
+	}
+	goruntime.Gosched() // otherwise, the turns would follow each other without letting other work in
+	n = &note{}
+	if err := cmp.Or(json.Unmarshal(text, n), n.check()); err != nil {
+		done()
+		return nil, nil, err
+	}
+	return n, done, nil
 }
