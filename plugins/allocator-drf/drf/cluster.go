@@ -122,7 +122,7 @@ func (a *agent) release(c *client, r resource.Resources) error {
 	// Offers can be large, and one tiny task would keep them in memory.
 	a.uses[i].offers = slices.DeleteFunc(a.uses[i].offers, func(o resource.Resources) bool { return !rest.Contains(o) })
 	if a.uses[i].resources = rest; rest.IsEmpty() {
-		a.uses = slices.Delete(a.uses, i, i+1)
+		a.uses = shrunk(slices.Delete(a.uses, i, i+1))
 		c.uses--
 	}
 	return nil

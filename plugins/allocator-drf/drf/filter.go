@@ -58,9 +58,9 @@ func (a *agent) filtered(now time.Time, c *client, r resource.Resources) (until 
 // a principal can end thousands of filters at once, and closing the gap after each would take seconds.
 func (a *agent) unfilter(now time.Time) bool {
 	before := len(a.filters)
-	a.filters = slices.DeleteFunc(a.filters, func(f filter) bool { return !f.holds(now) })
-	if isSparse(len(a.filters), cap(a.filters)) {
-		a.filters = append([]filter(nil), a.filters...)
+	a.filters = shrunk(slices.DeleteFunc(a.filters, func(f filter) bool { return !f.holds(now) }))
+	if !slices.ContainsFunc(a.filters, func(f filter) bool { return f.refused == a.refused }) {
+		a.refused, a.charges = nil, nil // nobody pays for it anymore, and it may list hundreds of volumes that are gone
 	}
 	return len(a.filters) < before
 }
@@ -123,7 +123,9 @@ func (a *Allocator) filterFor(now time.Time, ag *agent, c *client, refused resou
 	charged := ag.chargeTo(e)
 	if a.overcharged(e) && now.Sub(a.recounted).Abs() >= recountInterval {
 		a.recounted = now
+		latest, charges := ag.refused, ag.charges // compact drops them if no filter has that refusal yet
 		a.compact()
+		ag.refused, ag.charges = latest, charges
 	}
 	if a.overcharged(e) {
 		refuse = 0

@@ -60,6 +60,14 @@ func (a *Allocator) drop(c *client) {
 // shrinks by itself.
 func isSparse(now, most int) bool { return most > 8 && now < most/4 }
 
+// shrunk returns a slice, or a smaller copy if it's sparse.
+func shrunk[T any](s []T) []T {
+	if isSparse(len(s), cap(s)) {
+		return append([]T(nil), s...)
+	}
+	return s
+}
+
 // forgetIfUnused removes a framework that has left and uses nothing.
 func (a *Allocator) forgetIfUnused(f *framework) {
 	if !f.known && len(f.clients) == 0 && a.frameworks[f.ID] == f {

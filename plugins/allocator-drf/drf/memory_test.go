@@ -95,3 +95,49 @@ func heapSize() int {
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
+
+// A tenant can fill one agent after another. What it has given up must not stay in memory for each.
+func TestAgentsKeepNothing(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const agents, roles = 8, 500
+	many := scheduler("many")
+	for i := range roles {
+		many.Roles = append(many.Roles, fmt.Sprint("eng/", i))
+	}
+	tiny := parse(t, "mem:1")
+	for name, round := range map[string]func(w *world, agent string){
+		"declined volumes that were destroyed": func(w *world, agent string) {
+			before := w.a.agents[agent].Agent
+			with := before
+			with.Total = sum(t, with.Total, sharedVolumes(t, 500))
+			w.update(allocator.AgentChanged{Agent: with})
+			w.refuses("f", agent, with.Total, time.Second)
+			w.update(allocator.AgentChanged{Agent: before})
+			w.now = w.now.Add(time.Second)
+			w.a.expire(w.now)
+		},
+		"tasks in many roles": func(w *world, agent string) {
+			for _, role := range many.Roles {
+				w.update(allocator.Allocated{Framework: many.ID, Agent: agent, Resources: tiny.Allocate(role)})
+			}
+			for _, role := range many.Roles[1:] {
+				w.update(allocator.Recovered{Framework: many.ID, Agent: agent, Resources: tiny.Allocate(role)})
+			}
+		},
+	} {
+		w := newWorld(t)
+		w.tenant("f")
+		w.update(allocator.FrameworkAdded{Framework: many})
+		for i := range agents + 1 {
+			w.agent(fmt.Sprint(i), largeAgent)
+		}
+		round(w, fmt.Sprint(agents))
+		before := heapSize()
+		for i := range agents {
+			round(w, fmt.Sprint(i))
+		}
+		if each := (heapSize() - before) / agents; each > 10<<10 {
+			t.Errorf("%s: %d bytes are left for each agent", name, each)
+		}
+		runtime.KeepAlive(w)
+	}
+}
