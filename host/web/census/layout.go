@@ -64,6 +64,9 @@ func (l *Layout) addTask(t *Task, times int) {
 		delete(s.Tasks, t.Agent)
 	default:
 		i := slices.Index(tasks, t)
-		s.Tasks[t.Agent] = slices.Delete(tasks, i, i+1)
+		if tasks = slices.Delete(tasks, i, i+1); len(tasks) < cap(tasks)/4 {
+			tasks = slices.Clone(tasks) // otherwise, one task would keep the room for thousands, on each agent
+		}
+		s.Tasks[t.Agent] = tasks
 	}
 }
