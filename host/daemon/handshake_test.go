@@ -186,3 +186,45 @@ func TestRefusedAgentLearnsWhy(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The master keeps a buffer for each agent that depends on the longest record so far.
+func TestAgentsSendShortRecords(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20 // TLS starts with short records
+	files := tlsOf(t, "master1")
+	handshake, err := linkHandshake(files, nil, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	conf, _, err := mutualTLS(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := listen("127.0.0.1:0", "a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go func() {
+		if conn, err := dialTLS(t.Context(), conf, l.Addr().String()); err == nil {
+			_, _ = conn.Write(make([]byte, size))
+			_ = conn.Close()
+		}
+	}()
+	raw, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raw.Close()
+	conn, err := handshake(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _ = conn.Write([]byte{0})
+	for buffer, left := make([]byte, size), size; left > 0; {
+		n, err := conn.Read(buffer) // returns at most one record
+		if left -= n; n > maxRecord || err != nil && left > 0 {
+			t.Fatalf("got a record of %d bytes and the error %v, with %d bytes left", n, err, left)
+		}
+	}
+}
