@@ -30,6 +30,28 @@ func (p agentPort) Send(conn master.ConnID, msg *linkv1.ToAgent) {
 func (p agentPort) Close(conn master.ConnID) { p.daemon.link.Close(string(conn)) }
 func (p agentPort) CloseAll()                { p.daemon.link.Follow() }
 
+// maxUnsent is how many bytes of a principal's messages to executors can wait for all agents together. Each agent's queue has a limit too, but
+// a cluster can have many slow agents.
+const maxUnsent = 32 << 20
+
+// limitUnsent returns the function for link.Server.Reserve.
+func limitUnsent(state func() *master.State) func(framework string, bytes int) (release func()) {
+	shares := access.NewShares(maxUnsent)
+	return func(framework string, bytes int) func() {
+		var f *master.Framework
+		if s := state(); s != nil {
+			f = s.Framework(framework)
+		}
+		switch {
+		case f == nil: // frameworks that have just been removed share one limit
+			return shares.TryTake(access.Principal{}, int64(bytes))
+		case f.Principal == "": // without authentication, there are no other tenants
+			return func() {}
+		}
+		return shares.TryTake(access.Principal{Name: f.Principal}, int64(bytes))
+	}
+}
+
 // registryPort commits to the registry.
 type registryPort struct{ epoch *epoch }
 

@@ -242,3 +242,90 @@ func TestQuestionsInTunnel(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectionFreesTheRoomOfSentUpdates(t *testing.T) {
+	t.Parallel()
+	c := newConn(newPeer(1))
+	msg := &linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkId: "f"}}}
+	for range 2 {
+		if c.replace(msg.GetUpdateFramework()) {
+			t.Fatal("an update has replaced one that isn't queued")
+		}
+		if c.dequeued(msg); c.updates != nil {
+			t.Fatal("the connection keeps an empty map, which never shrinks")
+		}
+	}
+}
+
+// Each peer has its own limit, so only Reserve limits what a tenant sends to many slow agents.
+func TestMessagesToExecutorsAreReservedUntilSent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const agents, most = 10, 6
+		s, m := newSink(t)
+		var held atomic.Int64
+		s.Reserve = func(string, int) func() {
+			if held.Load() == most {
+				return nil
+			}
+			held.Add(1)
+			return func() { held.Add(-1) }
+		}
+		send := func(conn string, bytes int) {
+			s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{Data: make([]byte, bytes)}}})
+			synctest.Wait()
+		}
+		check := func(when string, want int64) {
+			t.Helper()
+			if synctest.Wait(); held.Load() != want {
+				t.Errorf("%s: %d messages are reserved, want %d", when, held.Load(), want)
+			}
+		}
+
+		near, far := net.Pipe()
+		go s.accept(remote{far, 100})
+		_, _ = io.CopyN(io.Discard, near, int64(len(greeting)))
+		hello, _ := appendMessage([]byte(preface+"\x00"), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{}}})
+		_, _ = near.Write(hello)
+		go io.CopyN(io.Discard, near, pieceSize)
+		send(<-m.conns, 2*pieceSize)
+		check("while one is being written", 1)
+		go io.Copy(io.Discard, near)
+		check("after it was read", 0)
+
+		queued := 0
+		for host := range byte(agents) {
+			sendFrom(s, host, nil)
+			conn := <-m.conns
+			send(conn, 1)
+			_, c := s.find(conn)
+			queued += c.data.len()
+		}
+		if check("with slow agents", most); queued != most {
+			t.Errorf("%d messages wait, want %d", queued, most)
+		}
+		s.Stop()
+		check("after the connections have ended", 0)
+	})
+}
+
+func TestDroppedMessagesToExecutorsAreReleased(t *testing.T) {
+	t.Parallel()
+	held, c := 0, newConn(newPeer(1))
+	c.data.wake = func() {}
+	s := &Server{Reserve: func(string, int) func() { held++; return func() { held-- } }}
+	msg := &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{}}}
+	for range 3 {
+		s.sendToExecutor(c, msg, maxQueuedBytes/2)
+	}
+	if held != 1 {
+		t.Errorf("the queue has room for one message, but %d are reserved", held)
+	}
+	if c.data.shed(isLosable); held != 0 {
+		t.Error("a message that has made room for others is still reserved")
+	}
+	c.cancel(nil)
+	if s.sendToExecutor(c, msg, 1); held != 0 {
+		t.Error("a message for a connection that has ended is still reserved")
+	}
+}

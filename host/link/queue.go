@@ -21,6 +21,8 @@ type queue[T any] struct {
 	unsized  int          // items whose size doesn't count
 	keys     map[any]bool // of the items that have one
 	finished bool
+	// sending has the release function of the last item that was popped. Writing it takes as much memory, and the other end decides for how long.
+	sending queued[T]
 	// shared counts the bytes of all queues that have a limit together. It may be nil.
 	shared *atomic.Int64
 	// wake is called after each change, and must not block.
@@ -31,21 +33,34 @@ type queued[T any] struct {
 	msg   T
 	bytes int
 	key   any
+	// release is called once the message has been written or dropped. It may be nil.
+	release func()
+}
+
+func (item queued[T]) done() {
+	if item.release != nil {
+		item.release()
+	}
 }
 
 // push queues a message that takes up some bytes of memory, and never blocks. It returns false if the queue is full: it
 // and those that it shares with would hold more than most bytes, or bytes is 0 and it already holds maxQueued such messages.
 func (q *queue[T]) push(msg T, bytes, most int) bool {
+	return q.pushItem(queued[T]{msg: msg, bytes: bytes}, most)
+}
+
+// pushItem is like push. If it returns false, it hasn't released the item.
+func (q *queue[T]) pushItem(item queued[T], most int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	used := q.bytes
+	bytes, used := item.bytes, q.bytes
 	if q.shared != nil && bytes > 0 && used+bytes > ownQueue {
 		used = int(q.shared.Load())
 	}
 	if bytes == 0 && q.unsized >= maxQueued || used+bytes > most {
 		return false
 	}
-	q.items = append(q.items, queued[T]{msg: msg, bytes: bytes})
+	q.items = append(q.items, item)
 	q.count(bytes, 1)
 	q.wake()
 	return true
@@ -76,6 +91,7 @@ func (q *queue[T]) shed(losable func(T) bool) bool {
 		drop := losable(item.msg)
 		if drop {
 			q.count(item.bytes, -1)
+			item.done()
 		}
 		return drop
 	})
@@ -87,7 +103,17 @@ func (q *queue[T]) discard() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.count(q.bytes, -1)
+	for _, item := range q.items {
+		item.done()
+	}
+	q.sent()
 	q.items, q.keys, q.shared, q.unsized = nil, nil, nil, 0
+}
+
+// sent releases the last item that was popped.
+func (q *queue[T]) sent() {
+	q.sending.done()
+	q.sending.release = nil
 }
 
 // pushOnce queues a message whose size doesn't count, unless one with the same key is still waiting. It returns false if the
@@ -115,10 +141,11 @@ func (q *queue[T]) finish() {
 	q.wake()
 }
 
-// pop returns the next message, errEmpty or errFinished.
+// pop returns the next message, errEmpty or errFinished. It releases the previous one.
 func (q *queue[T]) pop() (msg T, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.sent()
 	if len(q.items) == 0 {
 		q.items, q.keys = nil, nil // most connections are idle most of the time
 		if q.finished {
@@ -127,7 +154,7 @@ func (q *queue[T]) pop() (msg T, err error) {
 		return msg, errEmpty
 	}
 	first := q.items[0]
-	q.items[0] = queued[T]{}
+	q.items[0], q.sending.release = queued[T]{}, first.release
 	q.items = q.items[1:]
 	q.count(first.bytes, -1)
 	delete(q.keys, first.key)

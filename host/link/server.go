@@ -36,6 +36,10 @@ type Handshake func(net.Conn) (*tls.Conn, error)
 
 // Server is a master's end of the link. Its methods are safe for concurrent use.
 type Server struct {
+	// Reserve charges a framework for a message to an executor, until the Server calls release. If it returns nil, the message is dropped.
+	// It must not block, and neither may release. Set it before the first Send, or leave it nil to charge nobody.
+	Reserve func(framework string, bytes int) (release func())
+
 	handshake Handshake
 	peers     peers
 	log       *slog.Logger
@@ -67,14 +71,14 @@ type conn struct {
 	unsettled int
 
 	mu sync.Mutex
-	// updates are the queued descriptions of frameworks, by the framework's id.
+	// updates are the queued descriptions of frameworks, by the framework's id. It's nil while there are none, because maps don't shrink.
 	updates map[string]*linkv1.UpdateFramework
 	// orders are the queued messages that repeats can be merged into. It may be nil.
 	orders Orders
 }
 
 func newConn(of *peer) *conn {
-	c := &conn{id: uuid.NewString(), peer: of, updates: map[string]*linkv1.UpdateFramework{}}
+	c := &conn{id: uuid.NewString(), peer: of}
 	c.data.shared = &of.queued
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
@@ -154,8 +158,7 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 		c.push(s, &c.control, msg, size)
 	case c.merge(msg):
 	case msg.GetMessage() != nil:
-		// These may get lost, so they don't count against the agent. Otherwise a framework could get it disconnected.
-		c.data.push(msg, messageOverhead+size, maxQueuedBytes/2)
+		s.sendToExecutor(c, msg, messageOverhead+size)
 	case msg.GetAcknowledge() != nil:
 		// These may get lost, too, because the agent repeats its update. They have extra room that framework messages can't take.
 		c.data.push(msg, reactionWeight*(itemOverhead+size), maxQueuedBytes/4*3)
@@ -169,6 +172,23 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 		c.push(s, &c.data, msg, reactionWeight*(itemOverhead+size))
 	default:
 		c.push(s, &c.data, msg, itemOverhead+size)
+	}
+}
+
+// sendToExecutor queues a framework's message. These may get lost, so they don't count against the agent. Otherwise a framework could get
+// it disconnected.
+func (s *Server) sendToExecutor(c *conn, msg *linkv1.ToAgent, bytes int) {
+	item := queued[*linkv1.ToAgent]{msg: msg, bytes: bytes}
+	if s.Reserve != nil {
+		if item.release = s.Reserve(msg.GetMessage().GetFrameworkId(), bytes); item.release == nil {
+			return
+		}
+	}
+	if !c.data.pushItem(item, maxQueuedBytes/2) {
+		item.done()
+	}
+	if c.ctx.Err() != nil { // forget may have emptied the queue already, and nothing else would release the message
+		c.data.discard()
 	}
 }
 
@@ -190,6 +210,9 @@ func (c *conn) replace(u *linkv1.UpdateFramework) bool {
 	defer c.mu.Unlock()
 	old := c.updates[u.GetFrameworkId()]
 	if old == nil {
+		if c.updates == nil {
+			c.updates = map[string]*linkv1.UpdateFramework{}
+		}
 		c.updates[u.GetFrameworkId()] = u
 		return false
 	}
@@ -212,7 +235,9 @@ func (c *conn) dequeued(msg *linkv1.ToAgent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if u := msg.GetUpdateFramework(); u != nil {
-		delete(c.updates, u.GetFrameworkId())
+		if delete(c.updates, u.GetFrameworkId()); len(c.updates) == 0 {
+			c.updates = nil
+		}
 	}
 	c.orders.Forget(msg)
 }
