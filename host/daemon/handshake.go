@@ -94,23 +94,6 @@ type greeted struct {
 // Read implements net.Conn.
 func (c greeted) Read(b []byte) (int, error) { return c.first.Read(b) }
 
-// maxRecord limits the TLS records that an agent sends. The master's buffer for a connection grows to twice the longest record, and never
-// shrinks. With records of the usual size, one long status update would leave 40 KB behind for each agent.
-const maxRecord = 4 << 10
-
-// shortRecords is a TLS connection that stays within maxRecord.
-type shortRecords struct{ net.Conn }
-
-// Write implements net.Conn, for one goroutine at a time.
-func (c shortRecords) Write(b []byte) (n int, err error) {
-	for n < len(b) && err == nil {
-		var more int
-		more, err = c.Conn.Write(b[n:min(n+maxRecord, len(b))])
-		n += more
-	}
-	return n, err
-}
-
 // dialTLS connects to a listener for agents, which requires a client certificate. With TLS 1.3, the server checks the certificate
 // after the client's handshake has succeeded, so dialTLS waits for the server's first byte or its error.
 func dialTLS(ctx context.Context, conf *tls.Config, address string) (net.Conn, error) {
@@ -132,7 +115,7 @@ func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address strin
 		_ = raw.Close()
 		return nil, err
 	}
-	greeting, err := awaitGreeting(ctx, shortRecords{conn}, address)
+	greeting, err := awaitGreeting(ctx, conn, address)
 	if text := fmt.Sprint(err); strings.HasSuffix(text, "tls: bad certificate") || strings.HasSuffix(text, "tls: certificate required") {
 		err = fmt.Errorf("%w (%s)", err, whyRefused(conf))
 	}

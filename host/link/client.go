@@ -201,6 +201,7 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 	if err != nil {
 		return false, err
 	}
+	conn = shortRecords{conn}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errClosedByAgent)
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
