@@ -35,7 +35,7 @@ type Framework struct {
 	Roles                     []string
 	// Labels returns the labels, or nil. It is only called if a policy needs them.
 	Labels func() *mesos.Labels
-	// Whole, if it isn't nil, returns the framework with the fields other than ID and Principal. It is only called if a policy needs them.
+	// Whole, if set, supplies all fields except ID and Principal. It is only called if a policy needs one of them.
 	Whole func() *Framework
 }
 

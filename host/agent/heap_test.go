@@ -24,7 +24,7 @@ const (
 	// The heap may grow by heapFactor times what the agent counts, plus heapSlack.
 	heapFactor = 2
 	heapSlack  = 256 << 10
-	// A seed ends after heapRounds, or when its requests have had heapSent bytes.
+	// A seed ends after heapRounds, or when it has sent heapSent bytes.
 	heapRounds, heapSent = 60, 8 << 20
 )
 
@@ -84,7 +84,7 @@ type hoarder struct {
 	sizes   struct{ data, message, labels, addresses int } // of each status
 	latest  *tenantExecutor
 	sent    int
-	// queued has what calls have left in the queues for executors and the master. If lags is set, nobody reads them.
+	// If lags is set, nobody reads the queues for executors and the master. queued has the messages that are left in them.
 	lags   bool
 	queued []proto.Message
 }

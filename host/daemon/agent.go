@@ -86,7 +86,7 @@ type agentDaemon struct {
 	fetches    fetcher.Counts
 	imageStore image.Counts
 
-	// recovered is loop for readers in other goroutines. It is nil until the agent has recovered; ready is closed then.
+	// recovered is loop for readers in other goroutines. It is nil until the agent has recovered. Then ready is closed.
 	recovered atomic.Pointer[agentLoop]
 	ready     chan struct{}
 	exited    chan agent.Exit

@@ -30,7 +30,7 @@ func (p agentPort) Send(conn master.ConnID, msg *linkv1.ToAgent) {
 func (p agentPort) Close(conn master.ConnID) { p.daemon.link.Close(string(conn)) }
 func (p agentPort) CloseAll()                { p.daemon.link.Follow() }
 
-// maxUnsent is how many bytes of a principal's messages to executors can wait for all agents together. Each agent's queue has a limit too, but
+// maxUnsent limits the bytes of a principal's queued messages to executors, across all agents. Each agent's queue has a limit too, but
 // a cluster can have many slow agents.
 const maxUnsent = 32 << 20
 

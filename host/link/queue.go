@@ -21,7 +21,8 @@ type queue[T any] struct {
 	unsized  int          // items whose size doesn't count
 	keys     map[any]bool // of the items that have one
 	finished bool
-	// sending has the release function of the last item that was popped. Writing it takes as much memory, and the other end decides for how long.
+	// sending has the release function of the last item that was popped. That item still takes memory while it's being written, and a
+	// slow reader can make that last a long time.
 	sending queued[T]
 	// shared counts the bytes of all queues that have a limit together. It may be nil.
 	shared *atomic.Int64

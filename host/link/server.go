@@ -37,7 +37,7 @@ type Handshake func(net.Conn) (*tls.Conn, error)
 // Server is a master's end of the link. Its methods are safe for concurrent use.
 type Server struct {
 	// Reserve charges a framework for a message to an executor, until the Server calls release. If it returns nil, the message is dropped.
-	// It must not block, and neither may release. Set it before the first Send, or leave it nil to charge nobody.
+	// Neither Reserve nor release may block. Set it before the first Send, or leave it nil to charge nobody.
 	Reserve func(framework string, bytes int) (release func())
 
 	handshake Handshake

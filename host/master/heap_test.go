@@ -85,7 +85,7 @@ type hoarder struct {
 	work  int
 	// secrets are those of each launch. They wait for an agent that is slow.
 	secrets map[uint64][][]byte
-	// unread has all changes if lags is set, like an event stream that nobody reads.
+	// If lags is set, unread collects all changes, like an event stream that nobody reads.
 	lags   bool
 	unread []Change
 }
@@ -100,7 +100,7 @@ func newHoarder(t *testing.T, seed uint64) *hoarder {
 	})
 	h.padding = endpointtest.Padding{Media: draw(r, endpoint.JSON, endpoint.Protobuf), Bytes: draw(r, 0, 16<<10, 16<<10)}
 	h.split = draw(r, 0, 0, 100)
-	// Each habit gets its turn. It often comes alone, because what the master counts for others can hide a fault.
+	// The seeds cover every habit. A habit often runs alone, because memory that the master counts for other habits can hide a leak.
 	names := slices.Sorted(maps.Keys(habits))
 	h.habits = []string{names[seed%uint64(len(names))]}
 	for range draw(r, 0, 0, 1, 1, 3) {
@@ -148,7 +148,7 @@ func (h *hoarder) stepThroughAPI(ev Event) []Effect {
 	return h.needed(effects)
 }
 
-// hoard repeats the habits. It keeps changing the calls of each in the same way, until the master refuses one.
+// hoard repeats the habits. It changes a habit's calls in the same way each time, until the master refuses one.
 func (h *hoarder) hoard() {
 	h.join()
 	h.reserve(mustParse("disk:10000"), 1, 0)

@@ -219,7 +219,7 @@ func (h *hoarder) mutate(call *scheduler.Call) {
 	}
 }
 
-// fillUnset sets a field that a message doesn't have yet, so that fields get tested that no habit knows of.
+// fillUnset sets a field that a message doesn't have yet, so that the test also covers fields that no habit sets.
 func fillUnset(m protoreflect.Message, seed int) {
 	full := rapid.Custom(func(t *rapid.T) protoreflect.Message {
 		rapid.Bool().Draw(t, "anything") // rapid needs at least one draw

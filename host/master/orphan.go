@@ -131,8 +131,8 @@ func (o *orphans) drop(ref taskRef) {
 	}
 }
 
-// shrink replaces the maps once most of their entries are gone. A map keeps the room for as many as it ever had, and nobody pays for that. A
-// tenant could leave megabytes behind on one agent after another.
+// shrink replaces the maps once most of their entries are gone. Maps never shrink, and no limit counts their unused space. So a
+// tenant could otherwise leave megabytes behind on one agent after another.
 func (o *orphans) shrink() {
 	if len(o.tasks) < o.peak/4 {
 		o.tasks, o.of, o.peak = maps.Collect(maps.All(o.tasks)), maps.Collect(maps.All(o.of)), len(o.tasks) // maps.Clone would keep the room

@@ -80,8 +80,8 @@ func (o *output) remember(message string) {
 	}
 }
 
-// lastLines returns the last lines for an error message, or "" if there are none. All are indented, even those within one
-// message, because that keeps them out of health reports; see oneLine.
+// lastLines returns the last lines for an error message, or "" if there are none. It indents every line, even in
+// multi-line messages, because health reports leave out indented lines; see oneLine.
 func (o *output) lastLines() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -43,8 +43,8 @@ func Main(r Runner) {
 	os.Exit(0)
 }
 
-// restartIn joins cgroups and starts the holder's program again, because the kernel doesn't charge them for memory that a process
-// already has. It returns only if that fails.
+// restartIn joins cgroups and starts the holder's program again, because the kernel doesn't charge a cgroup for memory that a process
+// allocated before it joined. It returns only if that fails.
 func restartIn(cgroups []string) error {
 	if err := Join(cgroups); err != nil {
 		return err

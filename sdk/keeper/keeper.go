@@ -16,8 +16,8 @@ import (
 // Runner starts one container. Hold sends it to the holder as JSON, so its exported fields say what to start. The holder calls
 // Create, Start and Wait once, in this order, on the same thread.
 //
-// If a runner also has the method HolderCgroups() []string, the holder starts in the cgroups with those folders. Its memory, about
-// 3 MB, then counts toward their limits.
+// If a runner also has the method HolderCgroups() []string, it returns the folders of the cgroups that the holder starts in. The
+// holder's memory, about 3 MB, then counts toward their limits.
 type Runner interface {
 	// Create creates the container without running its command, and returns the ID of its first process. That can be the
 	// holder, which is the current process.

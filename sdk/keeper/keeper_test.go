@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// joinedAtStart is set in a holder that had joined a cgroup before its program started. Its folder stands for the cgroup.
+// joinedAtStart is set in a holder that had joined a cgroup before its program started. The holder's folder serves as a fake cgroup.
 var joinedAtStart bool
 
 func TestMain(m *testing.M) {

@@ -89,7 +89,7 @@ func (p process) killSession(ctx context.Context, spared int) {
 			if session != strconv.Itoa(p.pid) {
 				continue
 			}
-			_ = syscall.Kill(pid, syscall.SIGKILL) // even if it seems to have ended: that may be only its first thread
+			_ = syscall.Kill(pid, syscall.SIGKILL) // even if it looks dead, because only its first thread may have exited
 			if !procstat.Ended(state) {
 				killed = append(killed, process{pid, started})
 			}

@@ -74,7 +74,7 @@ func machinePath(path, at string) cluster.Change {
 	return merged(&mesos.ContainerInfo{Volumes: []*mesos.Volume{{Mode: mesos.Volume_RW.Enum(), HostPath: &path, ContainerPath: &at}}})
 }
 
-// A folder that the machine has mounted read-only stays so, also where the runtime makes the mount.
+// A folder that the machine has mounted read-only stays read-only, even if the runtime makes the mount.
 func TestRuntimesKeepMountFlags(t *testing.T) {
 	t.Parallel()
 	image, shared := push(t, serveRegistry(t, nil)+"/app:1", busybox(t, v1.Config{})), t.TempDir()

@@ -48,7 +48,7 @@ const (
 	maxOpen     = 500
 	maxBusy     = 4
 	requestTime = time.Minute
-	// maxForwarded is how many of a team's requests a scheduler passes on before the leader has begun to answer one. That's enough to keep
+	// maxForwarded is how many of a team's forwarded requests can wait for the leader to start answering. That's enough to keep
 	// the leader busy.
 	maxForwarded = 2 * maxBusy
 	// maxOpenMemory limits the memory for the headers and connections of a team's open requests. Ordinary requests reach maxOpen first.
@@ -341,12 +341,12 @@ func (s *Server) onLeader(team string, next handler) handler {
 	}
 }
 
-// forward passes a request on during its team's turn. To the leader, all of this scheduler's clients are one source. So one team's flood
-// would otherwise get ahead of the others' connections and sign-ins there.
+// forward passes a request on during its team's turn. The leader sees all of this scheduler's clients as one source. Without turns,
+// one team's flood of requests would delay other teams' connections and sign-ins there.
 func (s *Server) forward(w http.ResponseWriter, r *http.Request, team string, target *url.URL) error {
 	done, err := s.forwarding.Take(r.Context(), team, maxForwarded)
 	if err != nil {
-		return errNoLeader // it has changed, or the client is gone
+		return errNoLeader // the leader has changed, or the client is gone
 	}
 	done = sync.OnceFunc(done)
 	defer done()

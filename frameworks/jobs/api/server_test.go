@@ -57,7 +57,7 @@ func TestWhichTeamGetsARequest(t *testing.T) {
 	}
 }
 
-// slowLeader begins to answer a request for each item in answer. The bodies never end.
+// slowLeader starts one response for each value that is sent on answer. The response bodies never end.
 type slowLeader struct {
 	asked  atomic.Int64
 	answer chan struct{}

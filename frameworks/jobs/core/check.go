@@ -100,7 +100,7 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 	return checkOrder(versions, specs)
 }
 
-// hasRoomFor reports whether the team's versions stay within their limit with one more.
+// hasRoomFor reports whether the team can add this version without exceeding its limit.
 func (c *Core) hasRoomFor(v *job.Version) bool {
 	size := sizeOf([]*job.Version{v})
 	for _, e := range c.jobs {

@@ -98,7 +98,7 @@ func (d *Directory) find(name string, dns bool) (*Service, error) {
 		return nil, fmt.Errorf("job %.130q: %w", name, job.ErrNotFound)
 	}
 	if d.services[name] == nil {
-		d.services[j.Name] = newService(j, state.Instances(name)) // as the key, name would keep a request's whole URL in memory
+		d.services[j.Name] = newService(j, state.Instances(name)) // not name, which would keep a request's whole URL in memory
 	}
 	return d.services[name], nil
 }

@@ -26,7 +26,8 @@ type viewer struct {
 	// pace waits for the caller's next turn. It may be nil. unpaced is the size of the objects since the last one.
 	pace    func()
 	unpaced int
-	// decoded is the description of the framework latest. Keeping more could take many times the memory that is counted for them.
+	// latest is the last framework that was decoded, and decoded is its description. Only one is kept, because a decoded description
+	// can take many times the memory that is counted for it.
 	latest  *agent.Framework
 	decoded *mesos.FrameworkInfo
 }
@@ -124,7 +125,8 @@ func (v *viewer) framework(ctx context.Context, f *agent.Framework) *framework {
 	return &framework{Framework: f, info: v.describe(f), object: object}
 }
 
-// frameworkObject returns a framework as policies see it. Most need only its principal, so reads don't pay for other tenants' descriptions.
+// frameworkObject returns a framework as policies see it. Most policies need only the principal, so the description is
+// decoded on demand. Otherwise, each read would decode other tenants' descriptions.
 func (v *viewer) frameworkObject(f *agent.Framework) *access.Framework {
 	return &access.Framework{ID: f.ID, Principal: f.Principal, Whole: func() *access.Framework { return access.FrameworkOf(v.describe(f)) }}
 }

@@ -201,7 +201,8 @@ func (c *Calls) admit(ctx context.Context, who access.Principal, size int64, hea
 	return c.admitHeavy(ctx, who, release)
 }
 
-// admitHeavy waits until a principal may have another heavy call. release frees the call's memory: done calls it, and so does a failure.
+// admitHeavy waits until a principal may have another heavy call. release frees the call's memory. It's called by done, or
+// before admitHeavy returns an error.
 func (c *Calls) admitHeavy(ctx context.Context, who access.Principal, release func()) (done func(), err error) {
 	leave, err := c.heavy.Admit(ctx, who)
 	if err != nil {

@@ -22,7 +22,7 @@ const (
 func Params(r *http.Request) (url.Values, error) { return params(r, shortForm) }
 
 // Form is Params for a request that changes something. Its form can be longer, and counts as a call of the principal until the
-// caller calls done. One that is longer than shortForm is heavy, because it can have hundreds of resources; see maxHeavy.
+// caller calls done. A form longer than shortForm is a heavy call, because it can have hundreds of resources; see maxHeavy.
 func (c *Calls) Form(r *http.Request, who access.Principal) (form url.Values, done func(), err error) {
 	const decoded = 64 * longForm
 	release, err := c.decoded.Take(r.Context(), who, decoded)

@@ -85,8 +85,8 @@ type sentWriter struct {
 	begun bool
 }
 
-// Write implements io.Writer. If it fails, it ends the response at once. Otherwise, the rest of a document would be created without
-// further writes, and so without giving others a turn; see Pacer.
+// Write implements io.Writer. If it fails, it ends the response at once. A response gives others a turn only when it writes, so
+// it would otherwise keep its turn until the whole document is built; see Pacer.
 func (s *sentWriter) Write(p []byte) (int, error) {
 	s.begun = true
 	n, err := s.ResponseWriter.Write(p)

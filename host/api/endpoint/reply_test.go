@@ -23,7 +23,7 @@ type gone struct{ http.ResponseWriter }
 
 func (gone) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-// A response gives up its turn only when it writes. If it went on without a client, it would keep the turn until its end.
+// A response gives up its turn only when it writes. If it continued after its client left, it would keep the turn until it was done.
 func TestDocumentEndsWhenItsClientHangsUp(t *testing.T) {
 	t.Parallel()
 	pieces := 0

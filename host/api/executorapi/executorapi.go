@@ -22,7 +22,8 @@ import (
 const (
 	path  = "/api/v1/executor"
 	realm = "mesos-agent-executor"
-	// patience is how long a call waits for the agent to recover, and an update for room. An update first tries again after poll.
+	// patience is how long a call waits for the agent to recover, and how long an update waits for room. poll is the delay before
+	// an update's first retry.
 	patience, poll = 5 * time.Second, 10 * time.Millisecond
 )
 

@@ -242,7 +242,7 @@ func (l *initRuntime) runVisitor(ctx context.Context, c *container, i *initProce
 	return killedStatus, err
 }
 
-// recall returns the note of a running container. Unless it fails, the caller calls done once it has encoded its plan; see decodeInTurn.
+// recall returns the note of a running container. On success, call done after encoding the plan; see decodeInTurn.
 func (l *Launcher) recall(ctx context.Context, c *container) (n *note, done func(), err error) {
 	r, keeper, request := c.recorded(), c, initproto.Request(initproto.Recall, nil)
 	if r.Heritage.Traces {
@@ -267,17 +267,17 @@ func (l *Launcher) recall(ctx context.Context, c *container) (n *note, done func
 	return n, done, nil
 }
 
-// noteTurn is how long a principal's other checks and sessions wait for the one whose plan is being made. One that takes longer is waiting
-// for the kernel.
+// noteTurn is how long a check or session can keep its turn to make a plan. If it takes longer, it's waiting for the kernel, so the
+// next one can start.
 const noteTurn = time.Second
 
-// decodeInTurn decodes a note. Each principal has one decoded at a time, until done is called. With thousands of variables, making a plan
+// decodeInTurn decodes a note. The principal's other notes wait until done is called. With thousands of variables, making a plan
 // from a note takes many milliseconds, and dozens of checks or sessions at once would starve the rest of the agent.
 func (l *Launcher) decodeInTurn(ctx context.Context, c *container, text []byte) (n *note, done func(), err error) {
 	if done, err = l.recalling.takeBriefly(ctx, c, 1, noteTurn); err != nil {
 		return nil, nil, err
 	}
-	goruntime.Gosched() // otherwise, the turns would follow each other without letting other work in
+	goruntime.Gosched() // let other goroutines run between turns
 	n = &note{}
 	if err := cmp.Or(json.Unmarshal(text, n), n.check()); err != nil {
 		done()

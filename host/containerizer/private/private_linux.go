@@ -121,7 +121,7 @@ func Restrict(path string, flags uintptr) error {
 		return err
 	}
 	flags |= uintptr(fs.Flags) & (unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC)
-	const noSymfollow = 0x2000 // unlike the others, it has another value in statfs(2)
+	const noSymfollow = 0x2000 // this flag has different values in statfs(2) and mount(2)
 	if fs.Flags&noSymfollow != 0 {
 		flags |= unix.MS_NOSYMFOLLOW
 	}

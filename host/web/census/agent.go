@@ -116,7 +116,7 @@ func (a *Agent) measure(visible func(role string) bool) {
 			of(r.Reservations[n-1].Role).Reserved[i] += r.Scalar
 		}
 	})
-	// A shared volume counts once: for the first role that uses it, or else for the first that has an offer with it.
+	// A shared volume counts once, for the first role that uses it. If none does, it counts for the first role that it's offered to.
 	var seen Volumes
 	once := func(sum *resource.Scalar, r resource.Resource) {
 		if !seen.repeats(a.ID, r, 1) {

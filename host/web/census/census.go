@@ -59,7 +59,7 @@ func all[T any](tree *btree.BTreeG[T]) iter.Seq[T] {
 // Resources returns the names of the resources in Amounts.
 func Resources() []string { return []string{"cpus", "mem", "disk", "gpus"} }
 
-// disk is the place of disk space in Resources.
+// disk is the index of disk space in Resources.
 const disk = 2
 
 // Amounts has an amount of each of Resources.

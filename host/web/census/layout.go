@@ -65,7 +65,7 @@ func (l *Layout) addTask(t *Task, times int) {
 	default:
 		i := slices.Index(tasks, t)
 		if tasks = slices.Delete(tasks, i, i+1); len(tasks) < cap(tasks)/4 {
-			tasks = slices.Clone(tasks) // otherwise, one task would keep the room for thousands, on each agent
+			tasks = slices.Clone(tasks) // otherwise, one task per agent could keep a slice with room for thousands
 		}
 		s.Tasks[t.Agent] = tasks
 	}

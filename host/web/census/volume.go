@@ -12,7 +12,7 @@ type volume struct {
 // is empty.
 type Volumes struct{ copies map[volume]int }
 
-// repeats adds a copy of a resource, or removes one if times is -1. It reports whether it's a shared volume that has other copies.
+// repeats adds a copy of a resource, or removes one if times is -1. It reports whether the resource is a shared volume with other copies.
 func (v *Volumes) repeats(agent string, r resource.Resource, times int) bool {
 	if !r.Shared {
 		return false
@@ -26,7 +26,7 @@ func (v *Volumes) repeats(agent string, r resource.Resource, times int) bool {
 	return min(before, before+times) > 0
 }
 
-// Add adds a task's shared volumes, or removes them if times is -1. It returns what the task has, without the volumes that other tasks have too.
+// Add adds a task's shared volumes, or removes them if times is -1. It returns the task's resources, minus the volumes that other tasks also use.
 func (v *Volumes) Add(t *Task, times int) Amounts {
 	has := t.Has
 	for r := range t.Resources.Shared().SharedOnce().All() {

@@ -60,7 +60,7 @@ func (a *agent) unfilter(now time.Time) bool {
 	before := len(a.filters)
 	a.filters = shrunk(slices.DeleteFunc(a.filters, func(f filter) bool { return !f.holds(now) }))
 	if !slices.ContainsFunc(a.filters, func(f filter) bool { return f.refused == a.refused }) {
-		a.refused, a.charges = nil, nil // nobody pays for it anymore, and it may list hundreds of volumes that are gone
+		a.refused, a.charges = nil, nil // no filter uses this refusal anymore, and it may list hundreds of volumes that are gone
 	}
 	return len(a.filters) < before
 }

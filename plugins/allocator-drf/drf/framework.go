@@ -60,7 +60,7 @@ func (a *Allocator) drop(c *client) {
 // shrinks by itself.
 func isSparse(now, most int) bool { return most > 8 && now < most/4 }
 
-// shrunk returns a slice, or a smaller copy if it's sparse.
+// shrunk returns s, or a smaller copy if most of its capacity is unused.
 func shrunk[T any](s []T) []T {
 	if isSparse(len(s), cap(s)) {
 		return append([]T(nil), s...)

@@ -71,12 +71,12 @@ func (l *ledger) placeOf(pid int) ([]string, error) {
 	names, err := cgroupNames(pid)
 	for err == nil && pid > 1 && !l.knowsAny(names) {
 		pid = parentOf(pid)
-		names, _ = cgroupNames(pid) // if it has just ended, the next check finds the new parent
+		names, _ = cgroupNames(pid) // if the parent has just ended, the next check finds the new parent
 	}
 	return names, err
 }
 
-// parentOf returns the ID of a process's parent, or 0. It avoids the file stat, which a task can block on some kernels.
+// parentOf returns the ID of a process's parent, or 0. It avoids /proc/PID/stat, because on some kernels a task can block reads of that file.
 func parentOf(pid int) (parent int) {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have ended
 	_, after, _ := strings.Cut(string(status), "\nPPid:\t")
@@ -84,7 +84,7 @@ func parentOf(pid int) (parent int) {
 	return parent
 }
 
-// knowsAny reports whether one of the names is a container's.
+// knowsAny reports whether any of the names belongs to a known container.
 func (l *ledger) knowsAny(names []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

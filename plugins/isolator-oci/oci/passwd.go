@@ -15,26 +15,26 @@ import (
 )
 
 // A runtime reads the container's lists of users and groups as root, possibly before the container's devices are limited. Opening or
-// reading some files has effects, as with /dev/watchdog and /proc/kmsg. So the lists must be missing or regular files. They must also stay
+// reading files such as /dev/watchdog and /proc/kmsg has side effects. So the lists must be missing or regular files. They must also stay
 // that way until the runtime reads them, so their paths can't lead through a volume, where another task could replace them with links.
 var userLists = []string{"/etc/passwd", "/etc/group"}
 
 // kernelFiles are the types of file systems whose files only seem to be regular.
 var kernelFiles = []int64{unix.PROC_SUPER_MAGIC, unix.SYSFS_MAGIC, unix.DEBUGFS_MAGIC, unix.TRACEFS_MAGIC}
 
-// listChecker looks at each step on the paths to the lists. It's a [securejoin.VFS].
+// listChecker checks each component of the paths in userLists. It's a [securejoin.VFS].
 type listChecker struct {
 	root    string
-	mounts  map[uint64]bool // those that the paths may lead through, by ID
+	mounts  map[uint64]bool // IDs of the mounts that the paths may lead through
 	volumes bool            // whether the volumes have been mounted
 }
 
 // newListChecker returns a checker for a root filesystem that has no volumes yet.
 func newListChecker(root string) *listChecker {
-	top, _ := mountID(unix.AT_FDCWD, root) // without it, more is refused
+	top, _ := mountID(unix.AT_FDCWD, root) // an error only makes the check stricter
 	c := &listChecker{root: root, mounts: map[uint64]bool{top: true}}
 	for _, list := range userLists {
-		_ = c.check(list) // this only collects the mounts: a volume may still cover a bad list
+		_ = c.check(list) // only collect the mounts for now, because a volume may still replace a bad file
 	}
 	return c
 }
@@ -70,7 +70,7 @@ func (c *listChecker) check(list string) error {
 	return nil
 }
 
-// Lstat returns an error for a folder on which the runtime is going to mount something, and for the folder of a volume.
+// Lstat returns an error for /dev, /proc and /sys, which the runtime mounts later, and for folders in volumes.
 func (c *listChecker) Lstat(path string) (os.FileInfo, error) {
 	if inside := filepath.Clean(strings.TrimPrefix(path, c.root)); slices.Contains(systemFolders, inside) {
 		return nil, fmt.Errorf("can't lead to %s", inside)

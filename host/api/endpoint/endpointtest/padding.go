@@ -1,4 +1,4 @@
-// Package endpointtest gives tests of the state machines calls that the API has decoded from padded requests. It imports host/access and
+// Package endpointtest pads calls and decodes them as the API does, for tests of the state machines. It imports host/access and
 // host/api/endpoint. Only tests may import it.
 package endpointtest
 
@@ -19,7 +19,7 @@ import (
 // Padding says how to make a request longer without changing what it means.
 type Padding struct {
 	Media endpoint.Media
-	// Bytes is the size of unknown fields. In JSON, it's also that of white space, and of the line breaks in base64.
+	// Bytes is how many bytes of unknown fields to add. JSON also gets that many bytes of white space, and of line breaks in base64.
 	Bytes int
 }
 
