@@ -31,8 +31,8 @@ func (p agentPort) Close(conn master.ConnID) { p.daemon.link.Close(string(conn))
 func (p agentPort) CloseAll()                { p.daemon.link.Follow() }
 
 // maxUnsent limits the bytes of a principal's queued messages to executors, across all agents. Each agent's queue has a limit too, but
-// a cluster can have many slow agents.
-const maxUnsent = 32 << 20
+// a cluster can have many slow agents. One of them can take up to 36 MiB, which must leave room for messages to the others.
+const maxUnsent = 40 << 20
 
 // limitUnsent returns the function for link.Server.Reserve.
 func limitUnsent(state func() *master.State) func(framework string, bytes int) (release func()) {

@@ -12,6 +12,7 @@ import (
 
 	simulated "github.com/mezzo-cluster/mezzo/host/crowd"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -34,6 +35,8 @@ func TestMessagesToManySlowAgents(t *testing.T) {
 		}
 	}
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	healthy := f.Puppet(c.Agents[0], "x")
+	home := healthy.Run().GetAgentId()
 	var ids []*mesos.AgentID
 	for range agents {
 		o := f.Offer(func(o *mesos.Offer) bool { return strings.HasPrefix(o.GetHostname(), "simulated") })
@@ -47,11 +50,21 @@ func TestMessagesToManySlowAgents(t *testing.T) {
 
 	stalled.Store(true)
 	before, data := peakMemory(t, c.Master.PID()), make([]byte, size)
-	for i := range agents * messages {
-		message := &scheduler.Call_Message{AgentId: ids[i%agents], ExecutorId: &mesos.ExecutorID{Value: new("x")}, Data: data}
+	send := func(to *mesos.AgentID, data []byte) {
+		message := &scheduler.Call_Message{AgentId: to, ExecutorId: &mesos.ExecutorID{Value: new("x")}, Data: data}
 		if err := f.Send(&scheduler.Call{Type: scheduler.Call_MESSAGE.Enum(), Message: message}); err != nil {
 			t.Fatal(err)
 		}
+	}
+	// A single slow agent must leave room for messages to the others.
+	for range 2 * messages {
+		send(ids[0], data)
+	}
+	send(home, data[:1<<20])
+	healthy.Await(executorv1.Event_MESSAGE)
+
+	for i := range agents * messages {
+		send(ids[i%agents], data)
 	}
 	grown := peakMemory(t, c.Master.PID()) - before
 	t.Logf("master +%d MB", grown)
