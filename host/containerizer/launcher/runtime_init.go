@@ -145,7 +145,10 @@ func (l *initRuntime) settled(ctx context.Context, c *container) bool {
 
 func (l *initRuntime) exit(c *container) containerizer.Exited {
 	s, _ := readStatus(c.file)
-	if !s.Exited && s.Pid > 0 && c.plain {
+	// After a reboot, the ID is another process's. A tenant could arrange the same for a session that ended while the agent was down.
+	// What such a session has left ends with its parent.
+	stale := c.record.Boot != l.boot || c.record.Debug && c.process == nil
+	if !s.Exited && s.Pid > 0 && c.plain && !stale {
 		killGroup(s.Pid) // mezzo-init was killed before it could do that
 	}
 	switch {

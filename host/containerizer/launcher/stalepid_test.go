@@ -1,0 +1,51 @@
+//go:build linux
+
+package launcher
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+)
+
+// If mezzo-init was killed while the agent was down, its status file has a process ID that may be somebody else's by now.
+func TestRecoverySparesReusedProcessIDs(t *testing.T) {
+	t.Parallel()
+	l, err := New(Config{Instance: "stale", RuntimeDir: t.TempDir(), InitPath: "/bin/true", FetchPath: "/bin/true"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	for _, tt := range []struct {
+		id     string
+		record record
+		want   syscall.Signal
+	}{
+		{"leftover", record{Boot: l.boot}, syscall.SIGKILL},
+		{"rebooted", record{Boot: "earlier"}, syscall.SIGTERM},
+		{"session", record{Boot: l.boot, Debug: true}, syscall.SIGTERM},
+	} {
+		other := exec.Command("sleep", "300")
+		other.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		if err := other.Start(); err != nil {
+			t.Fatal(err)
+		}
+		status := initproto.AppendRecord(initproto.AppendRecord(nil, initproto.Released, 0), initproto.Spawned, uint32(other.Process.Pid))
+		if err := os.WriteFile(l.statusFile(tt.id), status, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c, err := l.restore(tt.id, tt.record)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.runtime.exit(c)
+		_ = other.Process.Signal(syscall.SIGTERM)
+		_ = other.Wait()
+		if got, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || got.Signal() != tt.want {
+			t.Errorf("%s: the process ended with %v, want %v", tt.id, other.ProcessState, tt.want)
+		}
+	}
+}
