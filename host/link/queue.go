@@ -21,9 +21,9 @@ type queue[T any] struct {
 	unsized  int          // items whose size doesn't count
 	keys     map[any]bool // of the items that have one
 	finished bool
-	// sending has the release function of the last item that was popped. That item still takes memory while it's being written, and a
+	// sending is the release function of the last item that was popped, or nil. That item still takes memory while it's being written, and a
 	// slow reader can make that last a long time.
-	sending queued[T]
+	sending func()
 	// shared counts the bytes of all queues that have a limit together. It may be nil.
 	shared *atomic.Int64
 	// wake is called after each change, and must not block.
@@ -113,8 +113,10 @@ func (q *queue[T]) discard() {
 
 // sent releases the last item that was popped.
 func (q *queue[T]) sent() {
-	q.sending.done()
-	q.sending.release = nil
+	if q.sending != nil {
+		q.sending()
+		q.sending = nil
+	}
 }
 
 // pushOnce queues a message whose size doesn't count, unless one with the same key is still waiting. It returns false if the
@@ -155,7 +157,7 @@ func (q *queue[T]) pop() (msg T, err error) {
 		return msg, errEmpty
 	}
 	first := q.items[0]
-	q.items[0], q.sending.release = queued[T]{}, first.release
+	q.items[0], q.sending = queued[T]{}, first.release
 	q.items = q.items[1:]
 	q.count(first.bytes, -1)
 	delete(q.keys, first.key)
