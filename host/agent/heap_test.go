@@ -28,8 +28,8 @@ const (
 	heapRounds, heapSent = 60, 8 << 20
 )
 
-// This is the master's TestLiveHeap for the executor API: custom executors repeat a few random habits with large and padded calls, and the agent
-// must not keep much more than it counts. To repeat one seed and see what it does:
+// The agent must not use much more memory than its limits count. In this test, custom executors repeat a few random actions with large,
+// padded calls. The master has a similar test. To repeat one seed and see what it does:
 //
 //	go test ./host/agent -v -run 'TestLiveHeap/^170$' -heap-seeds 1000
 func TestLiveHeap(t *testing.T) { //nolint:paralleltest // it measures the heap
@@ -76,7 +76,7 @@ func liveHeap() int {
 	return int(m.HeapAlloc)
 }
 
-// hoarder is a tenant whose executors send their calls through the API's decoding.
+// hoarder is a tenant that tries to fill the agent's memory. Its calls are decoded by the real API.
 type hoarder struct {
 	*tenant
 	padding endpointtest.Padding
@@ -84,7 +84,7 @@ type hoarder struct {
 	sizes   struct{ data, message, labels, addresses int } // of each status
 	latest  *tenantExecutor
 	sent    int
-	// If lags is set, nobody reads the queues for executors and the master. queued has the messages that are left in them.
+	// If lags is set, messages to executors and to the master pile up in queued, as if nobody were reading them.
 	lags   bool
 	queued []proto.Message
 }
@@ -101,7 +101,7 @@ func newHoarder(t *testing.T, seed uint64) *hoarder {
 	return h
 }
 
-// habits are what a hoarder can repeat.
+// habits are the actions that a hoarder can repeat.
 var habits = map[string]func(*hoarder){
 	"launch": (*hoarder).launch,
 	"update": func(h *hoarder) { h.report(mesos.TaskState_TASK_RUNNING) },

@@ -31,7 +31,7 @@ func (p agentPort) Close(conn master.ConnID) { p.daemon.link.Close(string(conn))
 func (p agentPort) CloseAll()                { p.daemon.link.Follow() }
 
 // maxUnsent limits the bytes of a principal's queued messages to executors, across all agents. Each agent's queue has a limit too, but
-// a cluster can have many slow agents. One of them can take up to 36 MiB, which must leave room for messages to the others.
+// a cluster can have many slow agents. One slow agent can use up to 36 MiB, so this limit must be higher than that.
 const maxUnsent = 40 << 20
 
 // limitUnsent returns the function for link.Server.Reserve.

@@ -28,7 +28,7 @@ const (
 )
 
 // Limits only help if the master counts what it really keeps. It's easy to keep more by accident: spare capacity, a part of a large request,
-// unknown fields, or an old copy. In this test, a tenant repeats a few random habits with grown and padded calls, so that any such memory adds
+// unknown fields, or an old copy. In this test, a tenant repeats a few random actions with large, padded calls, so that any such memory adds
 // up. To repeat one seed and see what it does:
 //
 //	go test ./host/master -v -run 'TestLiveHeap/^170$' -heap-seeds 1000
@@ -70,7 +70,7 @@ func warmUp(t *testing.T) {
 	h.hoard()
 }
 
-// hoarder is a grower whose calls go through the API's decoding.
+// hoarder is a tenant that tries to fill the master's memory. Its calls are decoded by the real API.
 type hoarder struct {
 	*grower
 	padding endpointtest.Padding
@@ -83,7 +83,7 @@ type hoarder struct {
 	// grown has the fields that were grown, for the log.
 	grown map[string]bool
 	work  int
-	// secrets are those of each launch. They wait for an agent that is slow.
+	// secrets keeps each launch's secrets in memory, as the queue to a slow agent would.
 	secrets map[uint64][][]byte
 	// If lags is set, unread collects all changes, like an event stream that nobody reads.
 	lags   bool
@@ -196,7 +196,7 @@ func (h *hoarder) tearDown() {
 	}
 }
 
-// forget ends all that still runs, and pushes the tenant's frameworks out of the history.
+// forget ends the remaining tasks and executors, and pushes the tenant's frameworks out of the history.
 func (h *hoarder) forget() {
 	if o := h.m.orphans[h.agentID]; o != nil {
 		for _, ref := range slices.SortedFunc(maps.Keys(o.tasks), func(a, b taskRef) int {

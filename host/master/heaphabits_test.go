@@ -21,7 +21,7 @@ import (
 // idleRole is the role that a hoarder suppresses.
 const idleRole = "idle"
 
-// habits are what a hoarder can repeat. Add one for each new call that leaves something in the master.
+// habits are the actions that a hoarder can repeat. Add one for each new call that leaves something in the master.
 var habits = map[string]func(*hoarder){
 	"subscribe":            (*hoarder).join,
 	"subscribe with an ID": func(h *hoarder) { h.joinAs(h.name()) },
@@ -169,7 +169,7 @@ func (h *hoarder) anyTask() *Task {
 	return oneOf(h.random, slices.Collect(h.m.tasksOn.all(h.agentID))...)
 }
 
-// reportStatus sends a status with much data, as a custom executor can.
+// reportStatus sends a large status, as a custom executor can.
 func (h *hoarder) reportStatus() {
 	if t := h.anyTask(); t != nil {
 		h.seq++

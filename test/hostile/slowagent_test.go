@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Agents with their own certificate or address each have their own limit for queued messages. A tenant must not be able to fill them all.
+// Queued messages are limited separately for each agent certificate or address. A tenant must not be able to fill all those queues at once.
 func TestMessagesToManySlowAgents(t *testing.T) {
 	const agents, messages, size = 12, 8, 4<<20 - 8<<10
 	address := cluster.FreeAddress(t)

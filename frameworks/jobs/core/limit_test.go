@@ -124,7 +124,7 @@ func TestPurgedJobsAreFreed(t *testing.T) {
 	runtime.KeepAlive(w)
 }
 
-// A tiny update that fails must not bring in a copy of a large version that the team has no room for.
+// A rollback copies the previous version. If the team has no room for that copy, a failed update must not roll back.
 func TestAutomaticRollbackNeedsRoom(t *testing.T) {
 	w := deployed(t, "")
 	w.web(3, "false", "")

@@ -26,8 +26,8 @@ type viewer struct {
 	// pace waits for the caller's next turn. It may be nil. unpaced is the size of the objects since the last one.
 	pace    func()
 	unpaced int
-	// latest is the last framework that was decoded, and decoded is its description. Only one is kept, because a decoded description
-	// can take many times the memory that is counted for it.
+	// latest and decoded cache one framework's description. Caching more would be costly: a description is many times larger
+	// once it's decoded, and no limit counts that.
 	latest  *agent.Framework
 	decoded *mesos.FrameworkInfo
 }

@@ -193,7 +193,7 @@ func (l *initRuntime) probeGuest(ctx context.Context, c *container, index int) (
 	})
 }
 
-// encodeProbe returns the plan for the command of a guest's probe. m holds the guest's namespaces.
+// encodeProbe returns the encoded plan for running a guest's probe. It opens the guest's namespaces in m, and the caller closes them.
 func (l *initRuntime) encodeProbe(ctx context.Context, c *container, index int, m *merged) ([]byte, error) {
 	n, done, err := l.recall(ctx, c)
 	if err != nil {

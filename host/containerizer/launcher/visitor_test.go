@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A note can take long to decode, so a principal's checks and sessions go one at a time. Other principals don't wait for them.
+// Decoding a note can be slow, so a principal's checks and sessions go one at a time. Other principals don't wait for them.
 func TestNotesAreDecodedInTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

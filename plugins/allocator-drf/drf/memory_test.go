@@ -96,7 +96,7 @@ func heapSize() int {
 	return int(m.HeapAlloc)
 }
 
-// A tenant can fill one agent after another. What it has given up must not stay in memory for each.
+// A tenant can fill one agent after another. Once it releases an agent's resources, the allocator must free that memory.
 func TestAgentsKeepNothing(t *testing.T) { //nolint:paralleltest // it measures the heap
 	const agents, roles = 8, 500
 	many := scheduler("many")

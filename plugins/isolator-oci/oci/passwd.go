@@ -34,7 +34,7 @@ func newListChecker(root string) *listChecker {
 	top, _ := mountID(unix.AT_FDCWD, root) // an error only makes the check stricter
 	c := &listChecker{root: root, mounts: map[uint64]bool{top: true}}
 	for _, list := range userLists {
-		_ = c.check(list) // only collect the mounts for now, because a volume may still replace a bad file
+		_ = c.check(list) // this call only collects the mounts; checkAll reports the errors
 	}
 	return c
 }
