@@ -1,9 +1,13 @@
 package launcher
 
 import (
+	"fmt"
+	"os"
+
 	"github.com/prometheus/procfs"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/procfolder"
 )
 
 // ticksPerSecond is the unit of the times in /proc, the same on every machine.
@@ -35,6 +39,9 @@ func treeUsage(root int, children map[int][]int) containerizer.Usage {
 		if err != nil {
 			continue // it has ended
 		}
+		if s.RSS == 0 && s.NumThreads > 1 {
+			s.RSS = residentPages(procfolder.Of(s.PID))
+		}
 		processes++
 		// The times of ended children that were waited for are in CUTime and CSTime.
 		user += (float64(s.UTime) + float64(s.CUTime)) / ticksPerSecond
@@ -45,6 +52,13 @@ func treeUsage(root int, children map[int][]int) containerizer.Usage {
 	return containerizer.Usage{
 		Processes: &processes, Threads: &threads, CPUsUserTimeSecs: &user, CPUsSystemTimeSecs: &system, MemRSSBytes: &memory,
 	}
+}
+
+// residentPages takes a thread's folder in /proc, and returns how many pages of memory its process uses.
+func residentPages(thread string) (resident int) {
+	text, _ := os.ReadFile(thread + "/statm") // it may have ended
+	_, _ = fmt.Sscan(string(text), new(int), &resident)
+	return resident
 }
 
 func statOf(pid int) (procfs.ProcStat, error) {

@@ -3,10 +3,11 @@
 package cni
 
 import (
-	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/procfolder"
 )
 
 // maxDescriptors is how many descriptors of one container each look examines. A task can have millions at little cost to itself.
@@ -16,7 +17,7 @@ const maxDescriptors, fewDescriptors = 100_000, 64
 // portsOf examines up to most descriptors of a process. It returns the ports of those that are among the sockets, and how many it
 // has examined.
 func portsOf(pid, most int, sockets map[string]uint64) (ports []uint64, examined int) {
-	folder, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
+	folder, err := os.Open(procfolder.Of(pid) + "/fd")
 	if err != nil {
 		return nil, 0
 	}

@@ -4,10 +4,13 @@ package cni
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net"
+	"os/exec"
 	"runtime"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -82,5 +85,33 @@ func TestConnectionsTakeNoMemory(t *testing.T) { //nolint:paralleltest // it mea
 	}
 	if got := slices.Sorted(maps.Values(found)); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 		t.Errorf("found the ports %v, want %v", got, want)
+	}
+}
+
+// A process keeps its sockets after its first thread has exited.
+func TestListenerWithoutFirstThread(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", `import ctypes, os, socket, sys, threading, time
+listener = socket.create_server(("127.0.0.1", 0))
+def stay():
+    while "zombie" not in open("/proc/self/status").read():
+        time.sleep(0.001)
+    print(listener.getsockname()[1], os.readlink("/proc/thread-self/ns/pid"), flush=True)
+    time.sleep(1000)
+threading.Thread(target=stay).start()
+ctypes.CDLL(None).pthread_exit(0)`)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
+	output, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	var port uint64
+	var pids string
+	if _, err := fmt.Fscan(output, &port, &pids); err != nil {
+		t.Fatal(err)
+	}
+	if got := look()[pids]; !slices.Equal(got, resource.Ranges{{Begin: port, End: port}}) {
+		t.Errorf("found the ports %s, want %d", got, port)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/procfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -36,8 +37,9 @@ func (i *Isolator) holders(uuid string, began time.Time) (pids []int) {
 			i.log.Warn("too many processes to check which of them have a GPU open; skipping the rest", "gpu", uuid, "processes", len(all))
 			break
 		}
-		names, _ := cgroupNames(pid) // it may have ended
-		if i.ledger.intrudes(uuid, names) && hasOpen(pid, devices, deadline) && !isAdministrator(pid) {
+		process := procfolder.Of(pid)
+		names, _ := cgroupNames(process) // it may have ended
+		if i.ledger.intrudes(uuid, names) && hasOpen(process, devices, deadline) && !isAdministrator(process) {
 			pids = append(pids, pid)
 		}
 	}
@@ -45,8 +47,8 @@ func (i *Isolator) holders(uuid string, began time.Time) (pids []int) {
 }
 
 // hasOpen reports whether a process has one of some devices open. After the deadline, it looks only at the first descriptors.
-func hasOpen(pid int, devices []isolator.Device, deadline time.Time) bool {
-	folder, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
+func hasOpen(process string, devices []isolator.Device, deadline time.Time) bool {
+	folder, err := os.Open(process + "/fd")
 	if err != nil {
 		return false
 	}
@@ -69,8 +71,8 @@ func hasOpen(pid int, devices []isolator.Device, deadline time.Time) bool {
 }
 
 // isAdministrator reports whether a process has root's power over the machine. Monitoring programs in privileged containers open all GPUs.
-func isAdministrator(pid int) bool {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have ended
+func isAdministrator(process string) bool {
+	status, _ := os.ReadFile(process + "/status") // it may have ended
 	_, after, _ := strings.Cut(string(status), "\nCapEff:\t")
 	var capabilities uint64
 	_, _ = fmt.Sscanf(after, "%x", &capabilities)

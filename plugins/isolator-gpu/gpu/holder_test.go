@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -147,6 +148,8 @@ with open(sys.argv[1] + "/cgroup.procs", "w") as procs:
     procs.write("0")
 if os.fork():
     sys.exit(os.wait()[1])
+gpu = open("/dev/full")
+os.setuid(65534)
 def stay():
     while "zombie" not in open("/proc/self/status").read():
         time.sleep(0.001)
@@ -164,6 +167,11 @@ ctypes.CDLL(None).pthread_exit(0)`, folder)
 	if _, err := fmt.Fscan(output, &pid); err != nil {
 		t.Fatal(err)
 	}
+	synctest.Test(t, func(t *testing.T) { // where the search can't run out of time
+		if got := i.holders("a", time.Now()); !slices.Equal(got, []int{pid}) {
+			t.Errorf("the search finds %v, want %d", got, pid)
+		}
+	})
 	intruder, _, err := i.inspect("a", pid)
 	_, _ = input.Close(), cmd.Wait()
 	if status := cmd.ProcessState.ExitCode(); !intruder || err != nil || status != int(syscall.SIGKILL) {

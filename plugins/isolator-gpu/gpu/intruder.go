@@ -59,19 +59,19 @@ func (i *Isolator) inspect(uuid string, pid int) (intruder, free bool, err error
 	return container != "", free, err
 }
 
-// cgroupNames returns the names in a process's cgroup paths. isolator-cgroups names a cgroup after its container.
-func cgroupNames(pid int) ([]string, error) {
-	cgroups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+// cgroupNames takes a process's folder in /proc, and returns the names in its cgroup paths. isolator-cgroups names a cgroup after its container.
+func cgroupNames(process string) ([]string, error) {
+	cgroups, err := os.ReadFile(process + "/cgroup")
 	return strings.FieldsFunc(string(cgroups), func(r rune) bool { return r == '/' || r == '\n' }), err
 }
 
 // placeOf is like cgroupNames, but if the process seems to be in no container, it returns the names of the closest ancestor that is in one.
 // With cgroups version 1, a process appears in the top cgroups once its first thread begins to exit, although its other threads keep running.
 func (l *ledger) placeOf(pid int) ([]string, error) {
-	names, err := cgroupNames(pid)
+	names, err := cgroupNames(fmt.Sprint("/proc/", pid))
 	for err == nil && pid > 1 && !l.knowsAny(names) {
 		pid = parentOf(pid)
-		names, _ = cgroupNames(pid) // if the parent has just ended, the next check finds the new parent
+		names, _ = cgroupNames(fmt.Sprint("/proc/", pid)) // if the parent has just ended, the next check finds the new parent
 	}
 	return names, err
 }
