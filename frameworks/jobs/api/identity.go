@@ -142,9 +142,28 @@ func (s *Server) remember(credentials string, who identity) (identity, error) {
 		return who, refusal{http.StatusUnauthorized, who.Problem}
 	}
 	who.asked = time.Now()
+	s.remembering.Lock()
+	defer s.remembering.Unlock()
+	if s.identities.Len() == maxIdentities && !s.identities.Contains(key) {
+		s.makeRoom()
+	}
 	s.identities.Add(key, who)
 	s.passwords.Accepted("", credentials)
 	return who, nil
+}
+
+// makeRoom forgets the least recently used credentials of the principal that has the most. A tenant can spell its credentials in any
+// number of ways. If those pushed out the credentials of others, they would be locked out during the next outage.
+func (s *Server) makeRoom() {
+	counts, most := map[string]int{}, 0
+	var oldest [sha256.Size]byte
+	for _, key := range slices.Backward(s.identities.Keys()) { // the newest first
+		who, _ := s.identities.Peek(key)
+		if counts[who.Principal]++; counts[who.Principal] >= most {
+			oldest, most = key, counts[who.Principal]
+		}
+	}
+	s.identities.Remove(oldest)
 }
 
 func (s *Server) askMaster(ctx context.Context, credentials string, patience time.Duration) (identity, error) {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -47,6 +49,35 @@ func TestWhatCountsAsAnOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A tenant can spell its credentials in any number of ways. That must not lock others out during the next outage.
+func TestTenantCantEvictOthers(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		_, _ = io.WriteString(w, `{"principal": "`+name+`"}`)
+	}))
+	defer master.Close()
+	masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Masters: masters}
+	s.Handler()
+	signIn := func(name string, ways int) {
+		for n := range ways {
+			if who, err := s.identify(t.Context(), "192.0.2.1:1", name+" "+strconv.Itoa(n)); who.Principal != name {
+				t.Fatalf("%s %d: got %q, %v", name, n, who.Principal, err)
+			}
+		}
+	}
+	signIn("alice", 3)
+	signIn("mallory", maxIdentities)
+	signIn("bob", 3)
+	master.Close()
+	signIn("alice", 3)
+	signIn("bob", 3)
 }
 
 // While the master makes a guesser wait, the cache must not confirm a right guess either.

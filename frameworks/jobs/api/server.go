@@ -88,10 +88,11 @@ type Server struct {
 	// Insecure admits anonymous clients from other machines.
 	Insecure bool
 
-	identities *lru.Cache[[sha256.Size]byte, identity]
-	passwords  *password.Guard
-	strangers  *gate
-	forwarding turn.Lines // by team
+	identities  *lru.Cache[[sha256.Size]byte, identity]
+	remembering sync.Mutex // held while adding to identities
+	passwords   *password.Guard
+	strangers   *gate
+	forwarding  turn.Lines // by team
 }
 
 // Handler returns the API. Call it once.
