@@ -35,14 +35,14 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		_, _ = socket.Write([]byte{initproto.ReplySpawned})
 		return failedStatus << 8
 	}
-	defer killRest(plan, pid)
+	command := &group{leader: pid}
+	defer command.cleanUp(plan, status)
 	record(status, initproto.Spawned, uint32(pid))      //nolint:gosec // process ids are small
 	_, _ = socket.Write([]byte{initproto.ReplySpawned}) // fails if the agent died, which doesn't matter
 	if isBusy(plan) {
 		beResponsive()
 	}
 	s.streams.started()
-	command := &group{leader: pid}
 	s.signal = command.signal
 	if plan.Visit {
 		s.agent = pollable(initproto.SocketFD)
@@ -94,6 +94,16 @@ func (g *group) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.leader = 0
+}
+
+// cleanUp kills the processes that the command left running. In a pid namespace, they end with mezzo-init.
+func (g *group) cleanUp(plan *initproto.Plan, status *os.File) {
+	if plan.OwnProcesses() || plan.Outside() { // a visitor has killed the group already, and orphans belong to the container
+		return
+	}
+	g.end()
+	record(status, initproto.Reaped, 0)
+	killOrphans()
 }
 
 // idle stands in for a command that any signal ends.

@@ -225,13 +225,8 @@ func dieWithParent(attributes *syscall.SysProcAttr, plan *initproto.Plan) {
 	}
 }
 
-// killRest kills the processes that the command left running. In a pid namespace, they end with mezzo-init.
-func killRest(plan *initproto.Plan, command int) {
-	if plan.OwnProcesses() || plan.Outside() { // a visitor has killed the group already, and orphans belong to the container
-		return
-	}
-	_ = syscall.Kill(-command, syscall.SIGKILL)
-	// Orphans become our children, so this reaches all processes sooner or later.
+// killOrphans kills the processes that left the command's process group. Orphans become our children, so it reaches all of them sooner or later.
+func killOrphans() {
 	for {
 		if !killChildren() {
 			return

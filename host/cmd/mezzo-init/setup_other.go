@@ -44,10 +44,8 @@ func forbidCalls(*initproto.Plan) error { return nil }
 
 func dieWithParent(*syscall.SysProcAttr, *initproto.Plan) {}
 
-// killRest kills the command's process group. Processes that left the group survive.
-func killRest(_ *initproto.Plan, command int) {
-	_ = syscall.Kill(-command, syscall.SIGKILL)
-}
+// killOrphans does nothing, so processes that left the command's process group survive.
+func killOrphans() {}
 
 func resetAllTimers() {}
 

@@ -22,6 +22,9 @@ const (
 	Exited Kind = 3
 	// Killed says that the agent is about to kill the container. Its value isn't used.
 	Killed Kind = 4
+	// Reaped says that the command has ended and its process group was killed, so its id may be reused. mezzo-init writes it
+	// if the container has no pid namespace, because Exited can come much later. Its value isn't used.
+	Reaped Kind = 5
 )
 
 // AppendRecord appends a record: "MZ", version, kind, four bytes of zeros, the value and a checksum.
@@ -38,6 +41,7 @@ func AppendRecord(dst []byte, kind Kind, value uint32) []byte {
 type Status struct {
 	Released bool
 	Pid      int // of the command, in mezzo-init's pid namespace; 0 if there is none
+	Reaped   bool
 	Killed   bool
 	Exited   bool
 	// WaitStatus is the command's raw wait status. It's valid only if Exited is true.
@@ -64,6 +68,8 @@ func ParseStatus(b []byte) Status {
 			s.Released = true
 		case Spawned:
 			s.Pid = int(value)
+		case Reaped:
+			s.Reaped = true
 		case Killed:
 			s.Killed = true
 		case Exited:

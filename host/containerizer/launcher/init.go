@@ -189,7 +189,9 @@ func killAll(p process, statusFile string, plain bool) error {
 	}
 	if plain {
 		if s, _ := readStatus(statusFile); s.Pid > 0 && !s.Exited {
-			killGroup(s.Pid)
+			if !s.Reaped { // otherwise, the ID may be another process's
+				killGroup(s.Pid)
+			}
 			time.AfterFunc(initPatience, func() { _ = p.signal(syscall.SIGKILL) })
 			return nil
 		}

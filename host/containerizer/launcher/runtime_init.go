@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	goruntime "runtime"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -145,10 +146,10 @@ func (l *initRuntime) settled(ctx context.Context, c *container) bool {
 
 func (l *initRuntime) exit(c *container) containerizer.Exited {
 	s, _ := readStatus(c.file)
-	// After a reboot, the ID is another process's. A tenant could arrange the same for a session that ended while the agent was down.
-	// What such a session has left ends with its parent.
-	stale := c.record.Boot != l.boot || c.record.Debug && c.process == nil
-	if !s.Exited && s.Pid > 0 && c.plain && !stale {
+	// If mezzo-init ended while the agent was down, the ID may be another process's by now. On Linux, the command has died with mezzo-init.
+	// Elsewhere it keeps running, so we take the risk, except after a reboot or for a session: what that has left ends with its parent.
+	stale := c.process == nil && (goruntime.GOOS == "linux" || c.record.Boot != l.boot || c.record.Debug)
+	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain && !stale {
 		killGroup(s.Pid) // mezzo-init was killed before it could do that
 	}
 	switch {

@@ -3,6 +3,7 @@
 package launcher
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"syscall"
@@ -24,7 +25,7 @@ func TestRecoverySparesReusedProcessIDs(t *testing.T) {
 		record record
 		want   syscall.Signal
 	}{
-		{"leftover", record{Boot: l.boot}, syscall.SIGKILL},
+		{"task", record{Boot: l.boot}, syscall.SIGTERM},
 		{"rebooted", record{Boot: "earlier"}, syscall.SIGTERM},
 		{"session", record{Boot: l.boot, Debug: true}, syscall.SIGTERM},
 	} {
@@ -47,5 +48,26 @@ func TestRecoverySparesReusedProcessIDs(t *testing.T) {
 		if got, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || got.Signal() != tt.want {
 			t.Errorf("%s: the process ended with %v, want %v", tt.id, other.ProcessState, tt.want)
 		}
+	}
+}
+
+// mezzo-init can outlive its command for a long time, for example while a client doesn't read the output.
+func TestKillingSparesReusedProcessIDs(t *testing.T) {
+	t.Parallel()
+	other := exec.Command("sleep", "300")
+	other.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := other.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c := &container{ctx: t.Context(), file: t.TempDir() + "/status", plain: true, process: &osProcess{}}
+	status := initproto.AppendRecord(initproto.AppendRecord(nil, initproto.Spawned, uint32(other.Process.Pid)), initproto.Reaped, 0)
+	if err := errors.Join(os.WriteFile(c.file, status, 0o600), killAll(c.process, c.file, c.plain)); err != nil {
+		t.Error(err)
+	}
+	(&initRuntime{}).exit(c)
+	_ = other.Process.Signal(syscall.SIGTERM)
+	_ = other.Wait()
+	if got, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || got.Signal() != syscall.SIGTERM {
+		t.Errorf("the process ended with %v, want it spared", other.ProcessState)
 	}
 }

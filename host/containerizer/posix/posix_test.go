@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/posix"
 )
@@ -348,6 +349,23 @@ func TestInitKilledUnwatched(t *testing.T) {
 	if want := []containerizer.Recovered{{ID: "orphaned", State: containerizer.Ended}}; !reflect.DeepEqual(r.recovered, want) {
 		t.Errorf("%+v", r.recovered)
 	}
+}
+
+// The agent must know when the command's process ID is free, or it could kill whoever gets the ID next.
+func TestReapingIsRecorded(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	started := r.launch("ended", "echo $$ >pids; exec sleep 1000")
+	pids := r.pids("ended", 1)
+	if err := errors.Join(r.c.Close(), syscall.Kill(pids[0], syscall.SIGKILL)); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the end of mezzo-init", func() bool { return gone(started.Pid) })
+	records, err := os.ReadFile(filepath.Join(r.config.RuntimeDir, "test", "ended"))
+	if s := initproto.ParseStatus(records); !s.Reaped || !s.Exited {
+		t.Errorf("got %+v, %v", s, err)
+	}
+	r.start()
 }
 
 func TestRecover(t *testing.T) {
