@@ -26,8 +26,8 @@ func TestManyTasksStartAndEnd(t *testing.T) {
 }
 
 func startAndEnd(t *testing.T, launch func(*cluster.Framework, []*mesos.TaskInfo)) {
-	c := start(t, cluster.Site{Resources: roomForMany})
-	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
+	c, b := startForMany(t)
+	f := cluster.Subscribe(t, c, as(mallory))
 	tasks := manyTasks("exec sleep 1000")
 	b.endures(func() { launch(f, tasks) })
 	b.endures(func() {
@@ -47,14 +47,7 @@ func startAndEnd(t *testing.T, launch func(*cluster.Framework, []*mesos.TaskInfo
 
 // The agent can't spread out exits that it doesn't cause. They cost the most in task groups.
 func TestManyTasksExitTogether(t *testing.T) {
-	c := start(t, cluster.Site{Resources: roomForMany})
-	b := newBystander(t, c)
-	// The exits keep the CPUs busy, and the kernel shares them in proportion to the requests. This agent offers far more CPUs than it has, so
-	// the bystander's usual request would give its processes almost no time. A tenth of the agent is 0.2 CPUs on a machine with two.
-	b.framework.StepBack()
-	b.framework.LaunchIn(b.executor.Info, cluster.Shell("share", "", cluster.Resources(cluster.Scalar("cpus", 10), cluster.Scalar("mem", 32))))
-	b.executor.Await(executorv1.Event_LAUNCH)
-	b.framework.StepAside()
+	c, b := startForMany(t)
 	f := cluster.Subscribe(t, c, as(mallory))
 	gate, err := os.Create(filepath.Join(c.Dir, "gate"))
 	if err != nil {
@@ -75,6 +68,20 @@ func TestManyTasksExitTogether(t *testing.T) {
 }
 
 const roomForMany = "cpus:100;mem:100000;disk:10000"
+
+// startForMany starts a cluster with room for many tasks, and a bystander who has a tenth of its CPUs. That's 0.2 CPUs on a machine with two.
+// When the CPUs are busy, the kernel shares them in proportion to the requests. The agent offers far more CPUs than it has, so the
+// bystander's usual request would give its processes almost no time.
+func startForMany(t *testing.T) (*cluster.Cluster, *bystander) {
+	t.Helper()
+	c := start(t, cluster.Site{Resources: roomForMany})
+	b := newBystander(t, c)
+	b.framework.StepBack()
+	b.framework.LaunchIn(b.executor.Info, cluster.Shell("share", "", cluster.Resources(cluster.Scalar("cpus", 10), cluster.Scalar("mem", 32))))
+	b.executor.Await(executorv1.Event_LAUNCH)
+	b.framework.StepAside()
+	return c, b
+}
 
 func manyTasks(command string) []*mesos.TaskInfo {
 	tasks := make([]*mesos.TaskInfo, map[bool]int{false: 300, true: 1500}[*exact])
