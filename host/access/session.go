@@ -13,6 +13,8 @@ const (
 	// maxOwnSessions is how many sessions a principal can have. Another one ends its oldest.
 	maxOwnSessions = 64
 	maxSessions    = 10_000
+	// keptSessions is how many of a principal's sessions never end to make room for others.
+	keptSessions = 2
 )
 
 // ErrTooManySessions means that nobody else can sign in until a session ends.
@@ -52,7 +54,7 @@ func (s *Sessions) Begin(who Principal) (string, Principal, error) {
 	if own := s.byName[who.Name]; len(own) >= maxOwnSessions {
 		s.end(own[0])
 	}
-	if len(s.byHash) >= maxSessions {
+	if len(s.byHash) >= maxSessions && !s.makeRoom() {
 		return "", Anonymous, ErrTooManySessions
 	}
 	id, ended := rand.Text(), make(chan struct{})
@@ -60,6 +62,22 @@ func (s *Sessions) Begin(who Principal) (string, Principal, error) {
 	one := &session{sha256.Sum256([]byte(id)), who, ended, time.AfterFunc(time.Until(who.Expires), func() { s.End(id) })}
 	s.byHash[one.hash], s.byName[who.Name] = one, append(s.byName[who.Name], one)
 	return id, who, nil
+}
+
+// makeRoom ends the oldest session of the principal that has the most, so that a few principals can't lock out all others. It
+// returns false if nobody has more than keptSessions.
+func (s *Sessions) makeRoom() bool {
+	var most []*session
+	for _, own := range s.byName {
+		if len(own) > len(most) {
+			most = own
+		}
+	}
+	if len(most) <= keptSessions {
+		return false
+	}
+	s.end(most[0])
+	return true
 }
 
 // Find returns the principal of a session, unless that has ended.

@@ -37,3 +37,21 @@ func TestSessionsAreLimited(t *testing.T) {
 		}
 	})
 }
+
+// Anybody may be able to get a few hundred accounts from an identity provider. That must not keep others from signing in.
+func TestFewPrincipalsCantTakeAllSessions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSessions(time.Hour)
+		first, _, _ := s.Begin(Principal{Name: "operator"})
+		for n := range maxSessions + maxOwnSessions {
+			_, _, _ = s.Begin(Principal{Name: fmt.Sprint("stranger", n/maxOwnSessions)})
+		}
+		if _, _, err := s.Begin(Principal{Name: "alice"}); err != nil {
+			t.Error(err)
+		}
+		if _, ok := s.Find(first); !ok || len(s.byHash) != maxSessions {
+			t.Errorf("there are %d sessions; the operator's exists: %v", len(s.byHash), ok)
+		}
+	})
+}
