@@ -90,13 +90,9 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 		if time.Since(known.asked) < identityTime {
 			return known, nil
 		}
-		if who, err := s.askMaster(ctx, credentials, time.Second); err == nil {
-			return s.remember(credentials, who)
+		if who, err := s.recheck(ctx, known.Principal, credentials); !errors.Is(err, errForgotten) {
+			return who, err
 		}
-		if s.outage(ctx) {
-			return s.remember(credentials, known)
-		}
-		s.identities.Remove(sha256.Sum256([]byte(credentials))) // the master is up, and may just be slow to reject the credentials
 	}
 	leave, err := s.strangers.enter(ctx, remote)
 	if err != nil {
@@ -111,6 +107,38 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 		return who, fmt.Errorf("%w: no master can check your credentials: %w", job.ErrUnavailable, err)
 	}
 	return s.remember(credentials, who)
+}
+
+// errForgotten means that credentials must be checked like new ones.
+var errForgotten = errors.New("the credentials are no longer remembered")
+
+// recheck asks the master about a principal's remembered credentials, one at a time. Each check needs a new connection, and a token
+// has many spellings. Hundreds of checks at once would delay those of others, and make the master seem down.
+func (s *Server) recheck(ctx context.Context, principal, credentials string) (identity, error) {
+	outages := s.outages.Load()
+	done, err := s.rechecking.Take(ctx, principal, 1)
+	if err != nil {
+		return identity{}, err
+	}
+	defer done()
+	known := s.recall(credentials) // another request may have asked meanwhile
+	switch {
+	case !known.valid():
+		return identity{}, errForgotten
+	case time.Since(known.asked) < identityTime:
+		return known, nil
+	case s.outages.Load() != outages: // otherwise, each request in line would wait for the same frozen master
+		return s.remember(credentials, known)
+	}
+	if who, err := s.askMaster(ctx, credentials, time.Second); err == nil {
+		return s.remember(credentials, who)
+	}
+	if s.outage(ctx) {
+		s.outages.Add(1)
+		return s.remember(credentials, known)
+	}
+	s.identities.Remove(sha256.Sum256([]byte(credentials))) // the master is up, and may just be slow to reject the credentials
+	return identity{}, errForgotten
 }
 
 // outage reports whether all masters are unavailable. It asks without credentials, so nobody can delay the answer by keeping an
@@ -141,6 +169,10 @@ func (s *Server) remember(credentials string, who identity) (identity, error) {
 		}
 		return who, refusal{http.StatusUnauthorized, who.Problem}
 	}
+	if !s.lists(who) { // anybody may have an account with the masters' identity provider, and could push out the teams' credentials
+		s.identities.Remove(key)
+		return who, nil
+	}
 	who.asked = time.Now()
 	s.remembering.Lock()
 	defer s.remembering.Unlock()
@@ -164,6 +196,11 @@ func (s *Server) makeRoom() {
 		}
 	}
 	s.identities.Remove(oldest)
+}
+
+// lists reports whether the configuration gives somebody any rights.
+func (s *Server) lists(who identity) bool {
+	return who.in(s.Admins) || slices.ContainsFunc(s.Teams, func(t *Team) bool { return t.admits(who) || who.in(t.Balancers) })
 }
 
 func (s *Server) askMaster(ctx context.Context, credentials string, patience time.Duration) (identity, error) {

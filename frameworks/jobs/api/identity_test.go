@@ -1,16 +1,22 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -40,7 +46,7 @@ func TestWhatCountsAsAnOutage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &Server{Masters: masters}
+			s := &Server{Masters: masters, Admins: []string{"alice"}}
 			s.Handler()
 			earlier := time.Now().Add(-outageTime / 2)
 			s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
@@ -63,7 +69,7 @@ func TestTenantCantEvictOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Masters: masters}
+	s := &Server{Masters: masters, Admins: []string{"alice", "bob", "mallory"}}
 	s.Handler()
 	signIn := func(name string, ways int) {
 		for n := range ways {
@@ -96,7 +102,7 @@ func TestCacheDoesNotConfirmGuesses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Masters: masters}
+	s := &Server{Masters: masters, Admins: []string{"alice"}}
 	s.Handler()
 	for n, step := range []struct{ secret, want string }{{"right", "alice"}, {"right", "alice"}, {"wrong", ""}, {"right", ""}} {
 		r := &http.Request{RemoteAddr: "192.0.2.1:1", Header: http.Header{}}
@@ -118,7 +124,7 @@ func TestAuthenticatorThatIsDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Masters: masters}
+	s := &Server{Masters: masters, Admins: []string{"alice"}}
 	h, earlier := s.Handler(), time.Now().Add(-identityTime)
 	s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
 	for _, credentials := range []string{"new", "old", "old"} {
@@ -126,6 +132,63 @@ func TestAuthenticatorThatIsDown(t *testing.T) {
 		r.Header.Set("Authorization", credentials)
 		if h.ServeHTTP(w, r); w.Code != http.StatusServiceUnavailable {
 			t.Errorf("%s credentials: got %d %q", credentials, w.Code, w.Body)
+		}
+	}
+}
+
+// A burst of checks would make the master seem down, and removed users would keep their access.
+func TestRechecksTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var dialed atomic.Int64
+		down := make(chan struct{})
+		masters, err := leader.New(leader.Config{Masters: []string{"master:5050"}, Dial: func(context.Context, string, string) (net.Conn, error) {
+			dialed.Add(1)
+			<-down
+			return nil, net.ErrClosed
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &Server{Masters: masters, Admins: []string{"alice", "mallory"}}
+		s.Handler()
+		var requests sync.WaitGroup
+		send := func(principal, credentials string) {
+			earlier := time.Now().Add(-identityTime)
+			s.identities.Add(sha256.Sum256([]byte(credentials)), identity{Principal: principal, asked: earlier, confirmed: earlier})
+			requests.Go(func() {
+				if who, err := s.identify(t.Context(), "192.0.2.1:1", credentials); who.Principal != principal {
+					t.Errorf("during an outage, %s is %q: %v", principal, who.Principal, err)
+				}
+			})
+		}
+		for n := range 100 {
+			send("mallory", fmt.Sprint("token", n))
+		}
+		send("alice", "secret")
+		if synctest.Wait(); dialed.Load() != 2 {
+			t.Errorf("two principals have %d checks at once", dialed.Load())
+		}
+		close(down)
+		if requests.Wait(); dialed.Load() != 4 { // each check is followed by a request without credentials
+			t.Errorf("two principals need %d connections to notice an outage", dialed.Load())
+		}
+	})
+}
+
+// Somebody from the same identity provider, but in no team, must not push out the credentials that teams need during an outage.
+func TestOnlyListedPrincipalsAreRemembered(t *testing.T) {
+	t.Parallel()
+	s := &Server{Admins: []string{"operator"}, Teams: []*Team{
+		{Team: &scheduler.Team{Principal: "web"}, Members: []string{"alice"}, Balancers: []string{"proxy"}},
+	}}
+	s.Handler()
+	for principal, want := range map[string]bool{"operator": true, "web": true, "alice": true, "proxy": true, "mallory": false} {
+		if who, err := s.remember(principal, identity{Principal: principal, confirmed: time.Now()}); who.Principal != principal {
+			t.Errorf("%s is %q: %v", principal, who.Principal, err)
+		}
+		if got := s.recall(principal).valid(); got != want {
+			t.Errorf("%s is remembered: %v", principal, got)
 		}
 	}
 }

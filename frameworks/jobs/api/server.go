@@ -92,7 +92,9 @@ type Server struct {
 	remembering sync.Mutex // held while adding to identities
 	passwords   *password.Guard
 	strangers   *gate
-	forwarding  turn.Lines // by team
+	rechecking  turn.Lines   // by principal
+	outages     atomic.Int64 // how many rechecks have found that no master answers
+	forwarding  turn.Lines   // by team
 }
 
 // Handler returns the API. Call it once.
