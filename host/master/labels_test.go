@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -117,5 +118,43 @@ func TestLongListsOfLabelsAreRefused(t *testing.T) {
 		if got := r.lastStatus(stream).GetMessage(); !strings.Contains(got, "too many resources, ranges or labels") {
 			t.Errorf("%s: got %.100q", resources[0].GetName(), got)
 		}
+	}
+}
+
+// The agent gets an operation with roles added. If that made it too large, the agent would drop everybody's operations that follow it.
+// And the result of a CREATE_DISK must fit into the operation that destroys it.
+func TestOperationsMustFitAsAgentsGetThem(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, agent := r.agent("h1")
+	stream, id := r.subscribe(tenant(""))
+	op := reserving("largest", reservedFor("cpus:1", "", "eng/web"))
+	labels := withLabels(1, 995)[0].GetReservations()[0].GetLabels()
+	op.Reserve.Resources[0].Reservations[0].Labels = labels
+	last := labels.Labels[0].Key
+	for conversion.OperationParts(op) <= conversion.MaxParts {
+		*last += "k"
+	}
+	*last = strings.TrimSuffix(*last, "k")
+	r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "eng/web", agent, "cpus:1;mem:64")}, op))
+	events := r.streams[stream]
+	if got := events[len(events)-1].GetUpdateOperationStatus().GetStatus().GetMessage(); !strings.Contains(got, "too many resources") {
+		t.Errorf("RESERVE: got %q", got)
+	}
+
+	source := wire.ToMesos(providedDisk(t, "one", "eng/web", "", 1), refined)[0]
+	source.Reservations[0].Labels = &mesos.Labels{Labels: labels.GetLabels()[1:900]}
+	op = &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE_DISK.Enum(), CreateDisk: &mesos.Offer_Operation_CreateDisk{
+		Source: source, TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum(),
+	}}
+	c, err := conversion.Of(op)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.m.budget.Begin()
+	a := r.m.editAgent(agent)
+	a.Total, a.Free, a.reported = c.From, c.From, c.From
+	if err := r.m.operate(a, nil, "", op, c); err == nil || !strings.Contains(err.Error(), "too many") {
+		t.Errorf("CREATE_DISK: got %v", err)
 	}
 }

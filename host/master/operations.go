@@ -135,6 +135,10 @@ func (t *tables) initOperations(m *Master) {
 // operate makes an agent carry out a principal's operation. The framework is nil if it comes from the operator API; the resources are
 // then free and not allocated. Otherwise, the framework has been offered them.
 func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Offer_Operation, c conversion.Conversion) error {
+	op = c.Normalize(op)
+	if err := checkParts(op); err != nil {
+		return err
+	}
 	if err := m.checkRoomFor(a, principal, c.Unallocate()); err != nil {
 		return err
 	}
@@ -142,7 +146,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 		return err
 	}
 	o := &Operation{
-		ID: op.GetId().GetValue(), Agent: a.ID, Type: op.GetType(), Encoded: encode(c.Normalize(op)),
+		ID: op.GetId().GetValue(), Agent: a.ID, Type: op.GetType(), Encoded: encode(op),
 		State: mesos.OperationState_OPERATION_PENDING, provider: c.Provider(), source: reservedSource(c),
 	}
 	if f == nil {
@@ -173,6 +177,19 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 		Operation:   &linkv1.Operation{Uuid: o.UUID[:], FrameworkId: o.Framework, Principal: o.principal, Info: o.Encoded},
 		TotalNumber: a.totals,
 	}}})
+	return nil
+}
+
+// checkParts checks an operation as its agent gets it, which can be larger than the call's. If the agent refused it, it would also drop the
+// operations of others that are on their way.
+func checkParts(op *mesos.Offer_Operation) error {
+	most := conversion.MaxParts
+	if op.GetType() == mesos.Offer_Operation_CREATE_DISK {
+		most /= 2 // the driver adds an ID and metadata, and DESTROY_DISK must have room for all of it
+	}
+	if conversion.OperationParts(op) > most {
+		return mesosErrorf("The operation has too many resources, ranges or labels: use several operations, or fewer labels")
+	}
 	return nil
 }
 
