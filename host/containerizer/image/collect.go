@@ -121,8 +121,10 @@ func (s *Store) removeDescription(u lastUse) (removed bool, err error) {
 	return true, nil
 }
 
-// removeLayers removes the layers that nobody needs, and everything else that was discarded.
-func (s *Store) removeLayers() error { return errors.Join(s.discardLayers(), s.empty()) }
+// removeLayers removes the layers that nobody needs, everything else that was discarded, and what interrupted pulls have left.
+func (s *Store) removeLayers() error {
+	return errors.Join(s.discardLayers(), s.empty(removedFolder), s.empty(stagingFolder))
+}
 
 // discardLayers discards the layers that no image, container or pull needs. There can be many, so it doesn't hold mu during disk
 // operations.

@@ -378,3 +378,24 @@ func TestPullAfterTooManyImages(t *testing.T) {
 		t.Errorf("the store has %d images, among them %q", len(kept), cached(s, "next"))
 	}
 }
+
+// A tenant can have 50,000 layers discarded at once, and then fail pull after pull. If each pull listed them, that would take gigabytes.
+func TestPullsLeaveDiscardedLayers(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := open(t, folder)
+	discarded := filepath.Join(folder, "removed", "layer")
+	if err := os.Mkdir(discarded, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	_, err := pullNow(t, s, image.Request{Name: "INVALID"})
+	mustFail(t, "pull", err, "name is invalid")
+	s.Close()
+	if _, err := os.Stat(discarded); err != nil {
+		t.Errorf("the pull went through the discarded layers: %v", err)
+	}
+	if err := s.Prune(nil); err != nil {
+		t.Fatal(err)
+	}
+	checkLeftovers(t, s, folder)
+}

@@ -104,7 +104,8 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 		log.Info("image pulled", "digest", p.image.Digest)
 		s.settleLater(p.image)
 	}
-	if err := s.empty(); err != nil {
+	// Leave removedFolder to Watch. It can have 50,000 entries, and every pull that ends meanwhile would keep a list of them in memory.
+	if err := s.empty(stagingFolder); err != nil {
 		log.Warn("could not remove what a pull has left", "error", err)
 	}
 }

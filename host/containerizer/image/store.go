@@ -261,22 +261,18 @@ func (s *Store) discard(folder string) error {
 	return os.Rename(folder, filepath.Join(s.config.Folder, removedFolder, name))
 }
 
-// empty removes the folders that were discarded, and what interrupted pulls have left.
-func (s *Store) empty() error {
-	var errs error
-	for _, folder := range []string{removedFolder, stagingFolder} {
-		root := filepath.Join(s.config.Folder, folder)
-		entries, err := os.ReadDir(root)
-		errs = errors.Join(errs, err)
-		for _, e := range entries {
-			name := filepath.Join(root, e.Name())
-			unlock, idle := tryLock(name)
-			if !idle {
-				continue // a pull is writing there
-			}
-			errs = errors.Join(errs, trash.Remove(root, name))
-			unlock()
+// empty removes everything in one of the store's folders, except what is locked.
+func (s *Store) empty(folder string) error {
+	root := filepath.Join(s.config.Folder, folder)
+	entries, errs := os.ReadDir(root)
+	for _, e := range entries {
+		name := filepath.Join(root, e.Name())
+		unlock, idle := tryLock(name)
+		if !idle {
+			continue // a pull is writing there
 		}
+		errs = errors.Join(errs, trash.Remove(root, name))
+		unlock()
 	}
 	return errs
 }
