@@ -54,6 +54,8 @@ type Launcher struct {
 	looking   turns
 	searching turns
 	visiting  turns
+	dialing   turns
+	entering  turns
 	recalling turns
 	tailing   turns
 	placing   turn.Lines // by container; see inSandbox

@@ -36,14 +36,31 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 // isn't charged to any container.
 const visitsAtOnce = 64
 
-func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Probed {
-	if r := c.recorded(); r.Guest && runsCommand(p) { // wait for a turn before the timeout starts
-		done, err := l.visiting.lines.Take(c.ctx, cmp.Or(r.Principal, r.Framework), visitsAtOnce)
-		if err != nil {
-			return containerizer.Probed{ID: c.id, Index: p.Index, Outcome: containerizer.ProbeSkipped, Message: ending}
-		}
-		defer done()
+// connectionsAtOnce limits the concurrent HTTP and TCP checks of one principal. Each takes a descriptor and about 25 KB for as long as its
+// server likes.
+const connectionsAtOnce = 256
+
+// enterTurn is how long a probe can keep its turn to make a socket. If it takes longer, it's waiting for the kernel.
+const enterTurn = time.Second
+
+// takeProbeTurn waits until a probe may start. Unless it fails, the caller calls done when the probe is over.
+func (l *Launcher) takeProbeTurn(c *container, p containerizer.Probe) (done func(), err error) {
+	r := c.recorded()
+	switch owner := cmp.Or(r.Principal, r.Framework); {
+	case !runsCommand(p):
+		return l.dialing.lines.Take(c.ctx, owner, connectionsAtOnce)
+	case r.Guest:
+		return l.visiting.lines.Take(c.ctx, owner, visitsAtOnce)
 	}
+	return func() {}, nil
+}
+
+func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Probed {
+	done, err := l.takeProbeTurn(c, p) // before the timeout starts
+	if err != nil {
+		return containerizer.Probed{ID: c.id, Index: p.Index, Outcome: containerizer.ProbeSkipped, Message: ending}
+	}
+	defer done()
 	// The context has no deadline, because a connection could reach that before the context says so.
 	ctx, stop := context.WithCancel(c.ctx)
 	defer stop()
@@ -82,6 +99,12 @@ func (l *Launcher) probeNetwork(ctx context.Context, c *container, p containeriz
 	r := c.recorded()
 	if l.config.Namespaces {
 		dialer.Control = func(_, _ string, socket syscall.RawConn) error {
+			// This is most of a probe's work. Hundreds at once would starve the rest of the agent.
+			done, err := l.entering.takeBriefly(ctx, c, 1, enterTurn)
+			if err != nil {
+				return err
+			}
+			defer done()
 			if err := moveSocket(socket, &r); err != nil {
 				return fmt.Errorf("%w: %w", errNoProbe, err)
 			}

@@ -1,12 +1,16 @@
 package launcher
 
 import (
+	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	goruntime "runtime"
+	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -58,5 +62,63 @@ func TestProbeWithoutPorts(t *testing.T) {
 	p.IPv6 = true
 	if got := l.probe(c, p); got.Outcome != containerizer.ProbeFailed {
 		t.Errorf("without IPv6: %+v", got)
+	}
+}
+
+// A principal can have thousands of checks whose servers never answer.
+func TestNetworkProbesTakeTurns(t *testing.T) {
+	t.Parallel()
+	server, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	p := containerizer.Probe{Kind: containerizer.ProbeHTTP, Port: netip.MustParseAddrPort(server.Addr().String()).Port()}
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	l := &Launcher{}
+	for range 2 * connectionsAtOnce {
+		probes.Go(func() { l.probe(&container{ctx: ctx, record: record{Principal: "mallory"}}, p) })
+	}
+	// sendsRequest accepts the next connection, and reports whether it's that of an HTTP probe.
+	sendsRequest := func() bool {
+		conn, err := server.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		n, _ := conn.Read(make([]byte, 1))
+		return n > 0
+	}
+	for range connectionsAtOnce {
+		sendsRequest()
+	}
+	other := containerizer.Probe{Kind: containerizer.ProbeTCP, Port: p.Port}
+	if got := l.probe(&container{ctx: ctx, record: record{Principal: "shop"}}, other); got.Outcome != containerizer.ProbeAnswered {
+		t.Fatalf("another principal's probe: %+v", got)
+	}
+	if sendsRequest() {
+		t.Errorf("more than %d probes of one principal have connected", connectionsAtOnce)
+	}
+}
+
+// Making a socket in a container's network is most of a probe's work, so a principal's probes do that one at a time.
+func TestSocketsTakeTurns(t *testing.T) {
+	t.Parallel()
+	l := &Launcher{config: Config{Namespaces: true}}
+	done, err := l.entering.lines.Take(t.Context(), "mallory", 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer done()
+	// These containers have no process, so a probe that gets its turn is skipped.
+	for principal, timeout := range map[string]time.Duration{"mallory": 50 * time.Millisecond, "shop": 0} {
+		p := containerizer.Probe{Kind: containerizer.ProbeTCP, Port: 1, Timeout: timeout}
+		got := l.probe(&container{ctx: t.Context(), record: record{Principal: principal}}, p)
+		if waited := got.Outcome == containerizer.ProbeTimedOut; waited != (principal == "mallory") {
+			t.Errorf("%s: %+v", principal, got)
+		}
 	}
 }
