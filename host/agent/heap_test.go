@@ -148,6 +148,11 @@ func (h *hoarder) counted() int {
 	for _, n := range h.a.memory {
 		size += n
 	}
+	for _, f := range h.a.frameworks {
+		for _, t := range f.tasks {
+			size -= t.overhead() // there is no containerizer here
+		}
+	}
 	for _, m := range h.queued {
 		size += proto.Size(m)
 	}

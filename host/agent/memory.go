@@ -9,14 +9,23 @@ import (
 )
 
 const (
-	// MaxPrincipalBytes limits the memory for the descriptions of one principal's frameworks and tasks. That's enough for
-	// thousands of ordinary tasks.
+	// MaxPrincipalBytes limits the memory for one principal's frameworks and tasks. That's enough for about 4,000 ordinary tasks.
 	MaxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20
 	// removalBytes estimates the memory for a sandbox that waits to be removed.
 	removalBytes = 8 << 10
+	// containerBytes estimates the memory for a task's container, most of which is in the containerizer.
+	containerBytes = 8 << 10
 )
+
+// overhead estimates the memory that a task takes besides its description and updates, until the agent forgets it.
+func (t *task) overhead() int {
+	if t.ofCustomExecutor() {
+		return 0
+	}
+	return containerBytes
+}
 
 // sizeOf estimates the memory that a task's description takes. The agent keeps it encoded, and much of it decoded as well.
 func sizeOf(info []byte) int {
@@ -57,8 +66,8 @@ func (a *Agent) lacks(f *framework, more int) string {
 	case a.lacking != "":
 		return a.lacking
 	case room < 0:
-		return fmt.Sprintf("this principal's task descriptions and open requests would take more than %d MiB of the agent's memory; "+
-			"pass large data by URI", MaxPrincipalBytes>>20)
+		return fmt.Sprintf("this principal's tasks and open requests would take more than %d MiB of the agent's memory; "+
+			"use other agents, or pass large data by URI", MaxPrincipalBytes>>20)
 	case excess > room/removalBytes:
 		return fmt.Sprintf("%d sandboxes of this principal wait to be deleted; try again later", excess)
 	}

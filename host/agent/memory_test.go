@@ -55,6 +55,33 @@ func TestLargeTasks(t *testing.T) {
 	}
 }
 
+// A container takes much more of the agent's memory than a tiny task's description does.
+func TestContainersCount(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	tiny := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
+	r.run("first", tiny)
+	const room = 100 << 10
+	r.a.chargePrincipal("", MaxPrincipalBytes-room-r.a.memory[""])
+	launched := 0
+	for i := range 50 {
+		if r.say(runMessage("f1", fmt.Sprint(i), tiny)); r.a.task("f1", fmt.Sprint(i)).container() == nil {
+			break
+		}
+		launched++
+	}
+	if launched == 0 || launched > room/containerBytes {
+		t.Fatalf("%d containers fit into %d bytes", launched, room)
+	}
+	r.ack(fmt.Sprint(launched))
+	r.exited(r.a.task("f1", "0").container().id, 0)
+	for r.a.task("f1", "0") != nil {
+		r.ack("0")
+	}
+	r.launch("again", tiny)
+}
+
 // An image or a server can make the message of a tiny task long, and its framework needn't acknowledge it.
 func TestLongMessages(t *testing.T) {
 	t.Parallel()

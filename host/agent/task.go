@@ -85,7 +85,7 @@ func (f *framework) sortedTasks() []*task {
 // addTask adds a task to an executor.
 func (a *Agent) addTask(e *executor, t *task) {
 	t.executor, t.size = e, sizeOf(t.info)+2*secret.Size(t.secrets)
-	a.charge(e.framework, t.size)
+	a.charge(e.framework, t.size+t.overhead())
 	e.tasks = append(e.tasks, t)
 	e.framework.tasks[t.id] = t
 	a.counts.tasks[t.state]++
@@ -167,7 +167,7 @@ func (a *Agent) forget(t *task) {
 	a.cancelTimer(t.timer(TimerUpdate))
 	a.eraseTask(f.id, t.id, t.stream.dropped, len(t.stream.statuses))
 	delete(f.tasks, t.id)
-	a.charge(f, -t.size)
+	a.charge(f, -t.size-t.overhead())
 	e.tasks = slices.DeleteFunc(e.tasks, func(other *task) bool { return other == t })
 	seen := t.snapshot()
 	e.completed, e.forgotten = append(e.completed, seen), append(e.forgotten, seen)
