@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unicode"
 
 	"github.com/mezzo-cluster/mezzo/plugins/internal/mount"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -30,8 +31,9 @@ type Config struct {
 
 // Driver is a driver block.
 type Driver struct {
-	Options      map[string]string `config:"options" doc:"Options for new volumes, which tasks can't change. {name} stands for the volume's name."`
-	AllowSlashes bool              `config:"allow_slashes" doc:"Let volume names contain slashes. If the driver takes them as paths, a task can use a link in its own volume to reach any folder of the machine."`
+	Options         map[string]string `config:"options" doc:"Options for new volumes, which tasks can't change. {name} stands for the volume's name."`
+	AllowSlashes    bool              `config:"allow_slashes" doc:"Let volume names contain slashes. If the driver takes them as paths, a task can use a link in its own volume to reach any folder of the machine."`
+	AllowCharacters string            `config:"allow_characters" doc:"Characters that volume names can contain besides letters, digits and _ . -. If the driver reads options or another name from them, a task can get other teams' volumes."`
 }
 
 // Volumes mounts volumes. Its callers make sure that calls about the same volume don't overlap.
@@ -84,9 +86,8 @@ func New(_ context.Context, h sdk.Host, c Config) (*Volumes, error) {
 
 // Mount implements volume.Driver.
 func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Mounted, error) {
-	// Many drivers take the name as a path. Both they and the agent would follow, as root, a link that a task has left in another volume.
-	if strings.ContainsAny(r.Name, `/\`) && !v.drivers[r.Driver].AllowSlashes {
-		return volume.Mounted{}, sdk.Errorf(sdk.InvalidArgument, "the volume's name contains a slash or a backslash; choose another name, or have an operator set allow_slashes for the driver %q", r.Driver)
+	if err := v.checkName(r); err != nil {
+		return volume.Mounted{}, err
 	}
 	options, err := v.options(r)
 	if err != nil {
@@ -109,6 +110,25 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 		}
 	}
 	return v.mount(ctx, r, options)
+}
+
+// checkName refuses a name that could mean more to its driver than to policies, which see only how it begins.
+func (v *Volumes) checkName(r volume.MountRequest) error {
+	const advice = "choose another name, or have an operator set %s for the driver %q"
+	d := v.drivers[r.Driver]
+	for _, c := range r.Name {
+		switch {
+		// Many drivers take the name as a path. Both they and the agent would follow, as root, a link that a task has left in another volume.
+		case c == '/' || c == '\\':
+			if !d.AllowSlashes {
+				return sdk.Errorf(sdk.InvalidArgument, "the volume's name contains a slash or a backslash; "+advice, "allow_slashes", r.Driver)
+			}
+		// Portworx takes web-a,name=payroll for the volume payroll, and Netshare does the same with web-a#payroll.
+		case !unicode.IsLetter(c) && !unicode.IsNumber(c) && !strings.ContainsRune("_.-"+d.AllowCharacters, c):
+			return sdk.Errorf(sdk.InvalidArgument, "the volume's name contains %q; "+advice, c, "allow_characters", r.Driver)
+		}
+	}
+	return nil
 }
 
 // options returns the options for a new volume: the task's, and those that the operator has set for the driver.

@@ -85,6 +85,33 @@ func TestSlashes(t *testing.T) {
 	}
 }
 
+// Some drivers read another name, or options, from a volume's name. Policies see only how it begins.
+func TestNamesWithOptions(t *testing.T) {
+	t.Parallel()
+	d := volumedriver.Start(t)
+	v := newVolumes(t, "api", t.TempDir())
+	mount := func(name string) error {
+		r := ask(d.Name, name)
+		r.Volume = rand.Text()
+		_, err := v.Mount(t.Context(), r)
+		return err
+	}
+	for _, name := range []string{"web-a,name=payroll", "web-name=payroll", "web-a#payroll", "web-a;size=9", "web-a payroll", "web-a@pool", "web-%2e"} {
+		if err := mount(name); sdk.CodeOf(err) != sdk.InvalidArgument {
+			t.Errorf("the name %q gives %v", name, err)
+		}
+	}
+	if err := mount("web-Logs_2.東京"); err != nil {
+		t.Errorf("a plain name gives %v", err)
+	}
+	v.drivers = map[string]Driver{d.Name: {AllowCharacters: "@/"}}
+	for name, allowed := range map[string]bool{"web-a@pool": true, "web-a@pool#payroll": false, "web-a/link": false} {
+		if err := mount(name); (err == nil) != allowed {
+			t.Errorf("with allow_characters, the name %q gives %v", name, err)
+		}
+	}
+}
+
 // The plugin dies after the driver has mounted a volume, before it could write that down.
 func TestDeathInMount(t *testing.T) {
 	t.Parallel()
@@ -200,7 +227,7 @@ func TestOperatorsOptions(t *testing.T) {
 	if got := d.Options("reports"); got["remote"] != "data:reports" || got["size"] != "big" {
 		t.Errorf("the driver gets the options %v", got)
 	}
-	v.drivers[d.Name] = Driver{Options: v.drivers[d.Name].Options, AllowSlashes: true}
+	v.drivers[d.Name] = Driver{Options: v.drivers[d.Name].Options, AllowSlashes: true, AllowCharacters: ",=': $()"}
 	for _, name := range []string{"../payroll", "..", "web,remote='payroll:'", "web -o x", "web$(id)", "-o"} {
 		r := ask(d.Name, name)
 		r.Volume = rand.Text()
