@@ -2,6 +2,7 @@
 package wirecheck
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"unicode/utf8"
@@ -25,16 +26,17 @@ const (
 // Check checks a protobuf message before it is decoded, and returns the number of messages and items of lists in it. It
 // refuses a message with more of them than any call needs. It also refuses text that isn't UTF-8, which protobuf's decoder
 // accepts in Mesos's messages: JSON can't hold such text, and sending it on to an agent or a plugin would break the
-// connection. And it refuses nested groups; see errGroups. Malformed messages are left to the decoder.
+// connection. And it refuses nested groups; see errGroups. Like Mesos, it refuses an unknown value in a required enum: most
+// libraries couldn't decode a response that has it. Malformed messages are left to the decoder.
 func Check(body []byte, of protoreflect.MessageDescriptor) (messages int, err error) {
 	c := checker{left: maxMessages}
 	if err = c.fields(body, of, maxDepth); c.left < 0 {
 		err = fmt.Errorf("More than %d messages", maxMessages) //nolint:staticcheck // clients see it
 	}
-	return maxMessages - c.left, err
+	return maxMessages - c.left, cmp.Or(err, c.unknown)
 }
 
-// Limit is like Check with another limit on messages and items of lists.
+// Limit is like Check with another limit on messages and items of lists. It accepts unknown values of enums, which agents may report.
 func Limit(most int, body []byte, of protoreflect.MessageDescriptor) error {
 	_, err := Count(most, body, of)
 	return err
@@ -61,6 +63,8 @@ type checker struct {
 	controls *int // nil unless they are counted
 	runs     int  // in the current item; see maxRuns
 	seen     int  // fields so far
+	// unknown is the error for the first unknown value in a required enum.
+	unknown error
 }
 
 func (c *checker) countControls(text []byte) {
@@ -121,12 +125,26 @@ func (c *checker) fields(b []byte, of protoreflect.MessageDescriptor, depth int)
 				return err
 			}
 		}
+		if f != nil && kind == protowire.VarintType && f.Cardinality() == protoreflect.Required {
+			c.checkEnum(b, f)
+		}
 		if err := c.count(numbers(f, n)); err != nil {
 			return err
 		}
 		b = b[n:]
 	}
 	return nil
+}
+
+// checkEnum notes if a field is an enum, and b begins with a value that it doesn't have.
+func (c *checker) checkEnum(b []byte, f protoreflect.FieldDescriptor) {
+	if f.Enum() == nil || c.unknown != nil {
+		return
+	}
+	value, _ := protowire.ConsumeVarint(b)
+	if number := protoreflect.EnumNumber(value); f.Enum().Values().ByNumber(number) == nil { //nolint:gosec // as a decoder does
+		c.unknown = fmt.Errorf("the required field '%s.%s' has the unknown value %d", f.Parent().Name(), f.Name(), number)
+	}
 }
 
 // numbers returns how many numbers a value of n bytes may have if its field is a list of numbers, and 0 otherwise.

@@ -44,6 +44,30 @@ func TestPackedRunsAreLimited(t *testing.T) {
 	}
 }
 
+// Most protobuf libraries take an unknown value for a missing field. If that field is required, they can't read any response that has it.
+func TestUnknownValuesOfEnums(t *testing.T) {
+	t.Parallel()
+	of := (&mesos.TaskInfo{}).ProtoReflect().Descriptor()
+	for name, one := range map[string]struct {
+		body  []byte
+		valid bool
+	}{
+		"known container.type":         {message(9, 8, 2), true},
+		"unknown container.type":       {message(9, 8, 99), false},
+		"unknown after a known one":    {message(9, 8, 2, 8, 99), false},
+		"unknown discovery.visibility": {message(11, 8, 99), false},
+		"unknown mode of a volume":     {message(9, message(2, 24, 99)...), false},
+		"unknown optional check.type":  {message(13, 8, 99), true},
+	} {
+		if _, err := Check(one.body, of); (err == nil) != one.valid {
+			t.Errorf("%s: Check returns %v", name, err)
+		}
+		if err := Limit(maxMessages, one.body, of); err != nil { // agents must be able to report the tasks that they have
+			t.Errorf("%s: Limit returns %v", name, err)
+		}
+	}
+}
+
 func TestNestedGroupsAreRefused(t *testing.T) {
 	t.Parallel()
 	const start, end, notText = "\x7b", "\x7c", "\x0a\x01\xff" // groups in field 15, and invalid UTF-8 in field 1
