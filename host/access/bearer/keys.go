@@ -34,8 +34,10 @@ const (
 	minSharedKey = 32
 	// minRSABits is the size of the smallest key that RS256 allows.
 	minRSABits = 2048
-	// maxKeys limits the work for a forged token.
-	maxKeys = 32
+	// maxRSABits is the size of the largest key, as in crypto/tls. A tenant can run an issuer, and a huge key would hold up everybody's tokens.
+	maxRSABits = 8192
+	// maxKeys limits the work for a forged token, and keysPerTurn how long other tokens wait for it.
+	maxKeys, keysPerTurn = 32, 4
 	// maxHeaderParts limits the fields and list items in a token's header. One with a key and certificates has about 20.
 	maxHeaderParts = 32
 )
@@ -95,9 +97,8 @@ func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
 	}
 	set := &jose.JSONWebKeySet{}
 	for _, text := range all.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(text) == nil && strong(key.Public().Key) { // a kind that we don't know must not spoil the others
-			set.Keys = append(set.Keys, key.Public())
+		if key, err := publicKey(text); err == nil && usable(key.Key) { // a kind that we don't know must not spoil the others
+			set.Keys = append(set.Keys, key)
 		}
 	}
 	if len(set.Keys) == 0 || len(set.Keys) > maxKeys {
@@ -106,11 +107,31 @@ func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
 	return set, nil
 }
 
-// strong reports whether key is a public key whose signatures can't be forged.
-func strong(key any) bool {
+// publicKey parses only the public fields of a JWK. The library would validate a private key; see checkHeader.
+func publicKey(text []byte) (key jose.JSONWebKey, err error) {
+	var public struct {
+		Type      string `json:"kty"`
+		Use       string `json:"use"`
+		Algorithm string `json:"alg"`
+		Curve     string `json:"crv"`
+		N         string `json:"n,omitempty"`
+		E         string `json:"e,omitempty"`
+		X         string `json:"x,omitempty"`
+		Y         string `json:"y,omitempty"`
+	}
+	if err := exactjson.Unmarshal(text, &public); err != nil {
+		return key, err
+	}
+	text, _ = json.Marshal(public) // it has only strings
+	err = key.UnmarshalJSON(text)
+	return key.Public(), err
+}
+
+// usable reports whether key is a public key whose signatures can't be forged, and are quick to check.
+func usable(key any) bool {
 	switch key := key.(type) {
 	case *rsa.PublicKey:
-		return key.N.BitLen() >= minRSABits
+		return key.N.BitLen() >= minRSABits && key.N.BitLen() <= maxRSABits
 	case ed25519.PublicKey:
 		return len(bytes.Trim(key, "\x00")) > 0 // the library fills an empty one with zeros
 	}
@@ -144,12 +165,12 @@ func partsIn(text []byte) int {
 }
 
 // signedBy reports whether a token has the signature of one of the keys.
-func signedBy(set *jose.JSONWebKeySet, token string) bool {
+func signedBy(keys []jose.JSONWebKey, token string) bool {
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{
 		jose.HS256, jose.HS384, jose.HS512, jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
 		jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 	})
-	return err == nil && slices.ContainsFunc(set.Keys, func(key jose.JSONWebKey) bool {
+	return err == nil && slices.ContainsFunc(keys, func(key jose.JSONWebKey) bool {
 		if key.Use != "" && key.Use != "sig" || key.Algorithm != "" && key.Algorithm != signed.Signatures[0].Header.Algorithm {
 			return false
 		}
@@ -173,9 +194,11 @@ func (k *Keys) verify(ctx context.Context, turns *Turns, from sender, token stri
 			break
 		}
 		tried = set
-		signed := false
-		if err := turns.inTurn(ctx, from, func() error { signed = signedBy(set, token); return nil }); err != nil || signed {
-			return err
+		for keys := range slices.Chunk(set.Keys, keysPerTurn) {
+			signed := false
+			if err := turns.inTurn(ctx, from, func() error { signed = signedBy(keys, token); return nil }); err != nil || signed {
+				return err
+			}
 		}
 	}
 	return errors.New("the token isn't signed with a trusted key")

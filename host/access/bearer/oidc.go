@@ -45,7 +45,7 @@ type Client struct {
 // NewProvider returns the provider at tokens.Issuer, without connecting. tokens.Audience is the client ID.
 func NewProvider(tokens JWT, c Client, log *slog.Logger) (*Provider, error) {
 	tokens.ownTokensOnly = true
-	p := &Provider{JWT: tokens, client: c, reading: newClient(c.Roots), exchanging: newClient(c.Roots)}
+	p := &Provider{JWT: tokens, client: c, reading: newClient(c.Roots, maxDocument), exchanging: newClient(c.Roots, maxTokenResponse)}
 	p.Keys = &Keys{log: log.With("issuer", p.Issuer), read: p.discover}
 	return p, checkURL(p.Issuer)
 }

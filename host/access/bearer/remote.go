@@ -1,6 +1,7 @@
 package bearer
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -15,8 +16,13 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// maxDocument limits what is read from an issuer, in bytes.
-const maxDocument = 1 << 20
+// These limit an issuer's responses, in bytes. A tenant can run an issuer. Headers and responses with tokens are decoded into maps, which can take
+// 50 times as much memory.
+const (
+	maxDocument       = 1 << 20
+	maxTokenResponse  = 128 << 10
+	maxResponseHeader = 64 << 10
+)
 
 // maxConnections limits the connections of each HTTP client to an issuer.
 const maxConnections = 8
@@ -24,7 +30,7 @@ const maxConnections = 8
 // KeyURL returns the public keys at a JWKS URL. They're fetched when the first token arrives. If roots is nil, the machine's
 // CAs are trusted.
 func KeyURL(address string, roots *x509.CertPool, log *slog.Logger) (*Keys, error) {
-	client := newClient(roots)
+	client := newClient(roots, maxDocument)
 	read := func(ctx context.Context) (*jose.JSONWebKeySet, error) { return fetchKeys(ctx, client, address) }
 	return &Keys{log: log, read: read}, checkURL(address)
 }
@@ -38,16 +44,40 @@ func checkURL(address string) error {
 	return nil
 }
 
-// newClient returns a client that follows no redirects: they could lead away from TLS.
-func newClient(roots *x509.CertPool) *http.Client {
+// newClient returns a client that follows no redirects: they could lead away from TLS. maxBody limits its responses, in bytes.
+func newClient(roots *x509.CertPool, maxBody int64) *http.Client {
 	return &http.Client{
 		Timeout:       readTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
+		Transport: limitedTransport{maxBody, &http.Transport{
 			Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, MaxConnsPerHost: maxConnections,
-			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-		},
+			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, MaxResponseHeaderBytes: maxResponseHeader,
+		}},
 	}
+}
+
+// limitedTransport refuses responses with a long body.
+type limitedTransport struct {
+	maxBody int64
+	next    http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, t.maxBody+1))
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(body)) > t.maxBody {
+		return nil, fmt.Errorf("the response is longer than %d KiB", t.maxBody>>10)
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
 }
 
 func fetchKeys(ctx context.Context, client *http.Client, address string) (*jose.JSONWebKeySet, error) {
@@ -71,5 +101,5 @@ func fetch(ctx context.Context, client *http.Client, address string) ([]byte, er
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("get %s: status %d", address, resp.StatusCode)
 	}
-	return io.ReadAll(io.LimitReader(resp.Body, maxDocument))
+	return io.ReadAll(resp.Body)
 }
