@@ -45,9 +45,10 @@ deny contains "a rule for admin matches an executor that doesn't run as root; ma
 	admin
 }
 
+# Go through the listed groups, not the subject's. A token can have a thousand, and that would take seconds with many teams.
 in_one_of(groups) if {
-	some group in input.subject.groups
-	group in groups
+	some group in groups
+	group in input.subject.groups
 }
 
 # People in a team's viewer_groups may see its frameworks, its tasks and their files.
