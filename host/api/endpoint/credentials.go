@@ -47,10 +47,12 @@ func whileValid(w http.ResponseWriter, r *http.Request, who access.Principal) (_
 		return r, func() {}
 	}
 	ctx, cancel := context.WithCancel(r.Context())
+	// A client can end ctx by shutting down its side of the connection, and still read the response.
+	serving, served := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if !outlives(ctx, who) {
+		if !outlives(serving, who) {
 			return
 		}
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(lastWords)) // for a handler that waits in Write
@@ -58,6 +60,7 @@ func whileValid(w http.ResponseWriter, r *http.Request, who access.Principal) (_
 	}()
 	return r.WithContext(ctx), func() {
 		cancel()
+		served()
 		<-done
 	}
 }
