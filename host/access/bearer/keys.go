@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,8 +35,8 @@ const (
 	minRSABits = 2048
 	// maxRSABits is the size of the largest key, as in crypto/tls. A tenant can run an issuer, and a huge key would hold up everybody's tokens.
 	maxRSABits = 8192
-	// maxKeys limits the work for a forged token, and keysPerTurn how long other tokens wait for it.
-	maxKeys, keysPerTurn = 32, 4
+	// maxKeys limits the work for a forged token.
+	maxKeys = 32
 	// maxHeaderParts limits the fields and list items in a token's header. One with a key and certificates has about 20.
 	maxHeaderParts = 32
 )
@@ -164,19 +163,17 @@ func partsIn(text []byte) int {
 	return bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
 }
 
-// signedBy reports whether a token has the signature of one of the keys.
-func signedBy(keys []jose.JSONWebKey, token string) bool {
+// signedBy reports whether a token has a key's signature.
+func signedBy(key jose.JSONWebKey, token string) bool {
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{
 		jose.HS256, jose.HS384, jose.HS512, jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
 		jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 	})
-	return err == nil && slices.ContainsFunc(keys, func(key jose.JSONWebKey) bool {
-		if key.Use != "" && key.Use != "sig" || key.Algorithm != "" && key.Algorithm != signed.Signatures[0].Header.Algorithm {
-			return false
-		}
-		_, err := signed.Verify(key.Key)
-		return err == nil
-	})
+	if err != nil || key.Use != "" && key.Use != "sig" || key.Algorithm != "" && key.Algorithm != signed.Signatures[0].Header.Algorithm {
+		return false
+	}
+	_, err = signed.Verify(key.Key)
+	return err == nil
 }
 
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
@@ -194,9 +191,9 @@ func (k *Keys) verify(ctx context.Context, turns *Turns, from sender, token stri
 			break
 		}
 		tried = set
-		for keys := range slices.Chunk(set.Keys, keysPerTurn) {
+		for _, key := range set.Keys { // one in each turn, because a large key takes milliseconds
 			signed := false
-			if err := turns.inTurn(ctx, from, func() error { signed = signedBy(keys, token); return nil }); err != nil || signed {
+			if err := turns.inTurn(ctx, from, func() error { signed = signedBy(key, token); return nil }); err != nil || signed {
 				return err
 			}
 		}
