@@ -19,9 +19,9 @@ const (
 	containerBytes = 8 << 10
 )
 
-// overhead estimates the memory that a task takes besides its description and updates, until the agent forgets it.
+// overhead estimates the memory that a task takes besides its description and updates. Its container is destroyed when it ends.
 func (t *task) overhead() int {
-	if t.ofCustomExecutor() {
+	if t.ofCustomExecutor() || terminal(t.state) {
 		return 0
 	}
 	return containerBytes

@@ -82,6 +82,24 @@ func TestContainersCount(t *testing.T) {
 	r.launch("again", tiny)
 }
 
+// Tasks that were refused or have ended have no container. They must not keep others out while they wait for acknowledgements.
+func TestEndedTasksHaveNoContainers(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	tiny := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
+	const each = 10
+	for i := range each {
+		r.say(runMessage("f1", fmt.Sprint("refused", i), with(func(ti *mesos.TaskInfo) { ti.Resources[0].Scalar.Value = proto.Float64(1e6) })))
+		r.exited(r.run(fmt.Sprint("ended", i), tiny), 0)
+	}
+	before := r.a.memory[""]
+	r.start()
+	if after := r.a.memory[""]; len(r.a.frameworks["f1"].tasks) != 2*each || max(before, after) >= each*containerBytes {
+		t.Errorf("%d tasks count as %d bytes, and as %d after a restart", len(r.a.frameworks["f1"].tasks), before, after)
+	}
+}
+
 // An image or a server can make the message of a tiny task long, and its framework needn't acknowledge it.
 func TestLongMessages(t *testing.T) {
 	t.Parallel()
@@ -98,15 +116,17 @@ func TestLongMessages(t *testing.T) {
 	for _, c := range containers {
 		r.container(containerizer.Failed{ID: c, Message: strings.Repeat("x", 64<<10)})
 	}
-	if first, last := len(r.lastUpdate("0").GetMessage()), len(r.lastUpdate("999").GetMessage()); first < maxStatusMessage || last > 1000 {
-		t.Errorf("the first message has %d bytes and the last one %d; want only the last one to be short", first, last)
+	// Each end frees a container's memory, so at the limit, long and short messages alternate.
+	if first, excess := len(r.lastUpdate("0").GetMessage()), r.a.memory[""]-MaxPrincipalBytes; first < maxStatusMessage || excess > maxStatusMessage {
+		t.Errorf("the first message has %d bytes, and the principal is %d bytes over its limit", first, excess)
 	}
 	if kept := r.a.task("f1", "0").own.end.failed.Message; kept != "" {
 		t.Errorf("the container keeps %d bytes of the message", len(kept))
 	}
 	refuses := func(id string) {
 		t.Helper()
-		if r.say(runMessage("f1", id, tiny)); r.a.task("f1", id).container() != nil {
+		small := with(func(ti *mesos.TaskInfo) { ti.Data = make([]byte, maxStatusMessage) })
+		if r.say(runMessage("f1", id, tiny, small)); r.a.task("f1", id).container() != nil {
 			t.Errorf("task %s was launched, though the principal's memory is full", id)
 		}
 	}

@@ -98,7 +98,9 @@ func (a *Agent) setState(t *task, s mesos.TaskState) {
 	if !terminal(t.state) {
 		a.counts.tasks[t.state]--
 	}
+	before := t.overhead()
 	t.state = s
+	a.charge(t.framework(), t.overhead()-before)
 	a.counts.tasks[s]++
 	a.touch(t.executor)
 }
