@@ -20,33 +20,25 @@ func TestRecoverySparesReusedProcessIDs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	for _, tt := range []struct {
-		id     string
-		record record
-		want   syscall.Signal
-	}{
-		{"task", record{Boot: l.boot}, syscall.SIGTERM},
-		{"rebooted", record{Boot: "earlier"}, syscall.SIGTERM},
-		{"session", record{Boot: l.boot, Debug: true}, syscall.SIGTERM},
-	} {
+	for id, r := range map[string]record{"task": {Boot: l.boot}, "rebooted": {Boot: "earlier"}, "session": {Boot: l.boot, Debug: true}} {
 		other := exec.Command("sleep", "300")
 		other.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		if err := other.Start(); err != nil {
 			t.Fatal(err)
 		}
 		status := initproto.AppendRecord(initproto.AppendRecord(nil, initproto.Released, 0), initproto.Spawned, uint32(other.Process.Pid))
-		if err := os.WriteFile(l.statusFile(tt.id), status, 0o600); err != nil {
+		if err := os.WriteFile(l.statusFile(id), status, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c, err := l.restore(tt.id, tt.record)
+		c, err := l.restore(id, r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.runtime.exit(c)
 		_ = other.Process.Signal(syscall.SIGTERM)
 		_ = other.Wait()
-		if got, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || got.Signal() != tt.want {
-			t.Errorf("%s: the process ended with %v, want %v", tt.id, other.ProcessState, tt.want)
+		if got, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || got.Signal() != syscall.SIGTERM {
+			t.Errorf("%s: the process ended with %v, want it spared", id, other.ProcessState)
 		}
 	}
 }
