@@ -183,7 +183,7 @@ const maxResources = 128 << 10
 
 func (s *Subscription) readResources(list []*mesos.Resource) (resource.Resources, error) {
 	tooMany := fmt.Errorf("the descriptions of the resources take more than %d bytes", maxResources)
-	// Don't apply the limit for operations. A tenant's labels could exceed it, and all of the provider's disks would be lost.
+	// Limit bytes, not conversion.Parts. A tenant's labels could exceed conversion.MaxParts, and then none of the provider's disks would be offered.
 	if proto.Size(&mesos.Offer_Operation_Reserve{Resources: list}) > maxResources {
 		return resource.Resources{}, tooMany
 	}
