@@ -59,6 +59,9 @@ func (p *puller) appc(ctx context.Context) (*image.Image, error) {
 	for _, v := range m.App.Environment {
 		out.Env = append(out.Env, v.Name+"="+v.Value)
 	}
+	if err := out.CheckSize(); err != nil { // the agent checks it, too, but only after it has decoded it
+		return nil, err
+	}
 	out.Layers = withoutRepeats(layers)
 	return out, nil
 }
