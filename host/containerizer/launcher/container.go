@@ -54,12 +54,12 @@ type container struct {
 	isolating, isolated chan struct{}
 	// launched is closed when the container leaves the phase launching, gone when it reaches ended, and told once that's emitted.
 	launched, gone, told chan struct{}
+	attached             *attachments
 	parent               *container          // nil for a root
 	children             map[*container]bool // whose end hasn't been emitted; guarded by the launcher's mu
 
 	mu        sync.Mutex
 	failure   error // why it didn't start
-	attached  attachments
 	size      launchSize
 	phase     phase
 	runtime   runtime // nil until it's chosen
@@ -74,7 +74,7 @@ type container struct {
 }
 
 func (l *Launcher) newContainer(id string, r record) *container {
-	c := &container{id: id, file: l.statusFile(id), plain: !l.config.Namespaces || r.SharedPID || r.Debug, record: r}
+	c := &container{id: id, file: l.statusFile(id), plain: !l.config.Namespaces || r.SharedPID || r.Debug, record: r, attached: &attachments{}}
 	c.isolating, c.isolated = make(chan struct{}), make(chan struct{})
 	c.launched, c.gone, c.told = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	c.ctx, c.cancel = context.WithCancelCause(l.ctx)
@@ -179,9 +179,7 @@ func (c *container) end() {
 		close(c.gone)
 	}
 	c.phase = ended
-	for _, pipe := range c.attached.pipes {
-		pipe.Finish()
-	}
+	c.attached.finishPipes()
 }
 
 // release closes the process, whether it runs or not.
@@ -237,7 +235,7 @@ func (c *container) forIsolator(instance string, i *isolatorState) isolator.Cont
 func (l *Launcher) run(c *container) {
 	err := l.launch(c)
 	tracing.End(c.span, err)
-	c.forgetSecrets()
+	c.trimSpec()
 	switch {
 	case l.ctx.Err() != nil:
 		c.release()

@@ -32,14 +32,14 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	if err != nil {
 		return nil, err
 	}
-	if c.useInput(true) {
+	if c.attached.useInput(true) {
 		return nil, containerizer.ErrAttached
 	}
 	in := &input{runtime: l.own, c: c}
 	ctx, stop := context.WithTimeout(ctx, controlPatience)
 	defer stop()
 	if err := l.converseInTurn(ctx, c, in.open); err != nil {
-		c.useInput(false)
+		c.attached.useInput(false)
 		if ctx.Err() != nil || errors.Is(err, syscall.EMFILE) || errors.Is(err, errOlder) {
 			return nil, fmt.Errorf("open the container's input: %w", err)
 		}
@@ -74,7 +74,7 @@ func (in *input) open(conn *conversation) error {
 
 // Write writes to the command, and wakes those who wait for its output.
 func (in *input) Write(b []byte) (int, error) {
-	defer in.c.noteInput()
+	defer in.c.attached.noteInput()
 	return in.file.Write(b)
 }
 
@@ -114,7 +114,7 @@ func (in *input) Close() error {
 	in.once.Do(func() {
 		in.stop()
 		_ = in.file.Close() // it may be closed already
-		in.c.useInput(false)
+		in.c.attached.useInput(false)
 	})
 	return nil
 }

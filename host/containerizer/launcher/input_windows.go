@@ -29,7 +29,7 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	if err != nil {
 		return nil, err
 	}
-	if c.useInput(true) {
+	if c.attached.useInput(true) {
 		return nil, containerizer.ErrAttached
 	}
 	if c.recorded().Launcher != "" {
@@ -37,7 +37,7 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	}
 	pipe, err := c.copyInput()
 	if err != nil {
-		c.useInput(false)
+		c.attached.useInput(false)
 		return nil, containerizer.ErrNoInput
 	}
 	return &input{File: os.NewFile(uintptr(pipe), "the command's input"), launcher: l, c: c}, nil
@@ -96,7 +96,7 @@ func (in *input) Resize(size containerizer.Terminal) error {
 func (in *input) Close() error {
 	in.once.Do(func() {
 		closeFiles(in.File)
-		in.c.useInput(false)
+		in.c.attached.useInput(false)
 	})
 	return nil
 }
@@ -112,12 +112,12 @@ type pluginInput struct {
 func (l *Launcher) openPluginInput(opening context.Context, c *container) (containerizer.Input, error) {
 	i, attacher, err := launcherOf[isolator.Attacher](l, c)
 	if err != nil {
-		c.useInput(false)
+		c.attached.useInput(false)
 		return nil, err
 	}
 	known := c.forIsolator(l.config.Instance, i)
 	if err := attacher.Input(opening, isolator.InputRequest{Container: known}); err != nil {
-		if c.useInput(false); sdk.CodeOf(err) == sdk.NotFound {
+		if c.attached.useInput(false); sdk.CodeOf(err) == sdk.NotFound {
 			return nil, containerizer.ErrNoInput
 		}
 		return nil, fmt.Errorf("open the container's input: %w", err)
@@ -125,13 +125,13 @@ func (l *Launcher) openPluginInput(opening context.Context, c *container) (conta
 	ctx, cancel := context.WithCancel(c.ctx)
 	return &pluginInput{
 		send: func(data []byte, end bool) error {
-			defer c.noteInput()
+			defer c.attached.noteInput()
 			return attacher.Input(ctx, isolator.InputRequest{Container: known, Data: data, End: end})
 		},
 		resize: func(size containerizer.Terminal) error { return l.resize(ctx, c, "", size) },
 		detach: sync.OnceFunc(func() {
 			cancel()
-			c.useInput(false)
+			c.attached.useInput(false)
 		}),
 	}, nil
 }

@@ -68,8 +68,8 @@ type Launcher struct {
 	mu         sync.Mutex
 	closed     bool // written with both
 	containers map[string]*container
-	lingering  map[string]*container // see linger
-	users      *os.File              // see userMapping
+	lingering  map[string]*attachments // see linger
+	users      *os.File                // see userMapping
 }
 
 var _ containerizer.Containerizer = (*Launcher)(nil)
@@ -90,7 +90,7 @@ func New(c Config) (*Launcher, error) {
 		folder:     filepath.Join(c.RuntimeDir, c.Instance),
 		events:     make(chan containerizer.Event, eventBuffer),
 		containers: map[string]*container{},
-		lingering:  map[string]*container{},
+		lingering:  map[string]*attachments{},
 	}
 	var err error
 	if l.devices, err = findDevices(c.AllowedDevices); err != nil {

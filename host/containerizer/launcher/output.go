@@ -1,11 +1,11 @@
 package launcher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -13,8 +13,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// attachments is what clients use of a container's streams.
+// attachments is what clients use of a container's streams. It can outlive the container, so it must not refer to it: that would keep the
+// container and all those above it in memory, and nobody is charged for them any more.
 type attachments struct {
+	mu            sync.Mutex      // taken after the container's
 	pipes         []*drain.Reader // stdout and stderr of a debug container
 	output, input bool            // a client has the pipes, or the input
 	typed         chan struct{}   // closed at the next input; nil if nobody waits for that
@@ -29,8 +31,8 @@ func streamsOf(s *containerizer.Spec) initproto.Streams {
 
 // preparePipes leads a debug container's output to the agent.
 func preparePipes(_ context.Context, c *container, plan *merged) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.attached.mu.Lock()
+	defer c.attached.mu.Unlock()
 	for _, theirs := range []**os.File{&plan.stdout, &plan.stderr} {
 		r, w, err := outputPair()
 		if err != nil {
@@ -42,42 +44,69 @@ func preparePipes(_ context.Context, c *container, plan *merged) error {
 }
 
 // takePipes returns a debug container's output, but only once.
-func (c *container) takePipes() []*drain.Reader {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.attached.output {
-		return nil
+func (a *attachments) takePipes() (containerizer.Output, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.output || a.pipes == nil {
+		return containerizer.Output{}, containerizer.ErrAttached
 	}
-	c.attached.output = true
-	return c.attached.pipes
+	a.output = true
+	return containerizer.Output{Stdout: a.pipes[0], Stderr: a.pipes[1]}, nil
+}
+
+// finishPipes lets the pipes end after what the command has written.
+func (a *attachments) finishPipes() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, pipe := range a.pipes {
+		pipe.Finish()
+	}
+}
+
+// dropPipes closes the pipes, unless a client has them.
+func (a *attachments) dropPipes() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.output {
+		return
+	}
+	a.output = true
+	for _, pipe := range a.pipes {
+		_ = pipe.Close()
+	}
 }
 
 // lingerTime is how long a debug container's output waits for a client that is slower than the whole command.
 const lingerTime = 10 * time.Second
 
-// linger keeps a forgotten debug container for a while if nobody has its output. The caller holds l.mu.
+// linger keeps the output of a forgotten debug container for a while. One that never started has none, and a client can launch thousands
+// of those in that time. The caller holds l.mu.
 func (l *Launcher) linger(c *container) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.record.Debug || c.attached.output {
+	id, a := c.id, c.attached
+	if !c.record.Debug || c.failure != nil || a.hasClient() {
+		a.dropPipes()
 		return
 	}
-	l.lingering[c.id] = c
+	l.lingering[id] = a
 	time.AfterFunc(lingerTime, func() {
-		for _, pipe := range c.takePipes() {
-			_ = pipe.Close()
-		}
+		a.dropPipes()
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		delete(l.lingering, c.id)
+		delete(l.lingering, id)
 	})
+}
+
+func (a *attachments) hasClient() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.output
 }
 
 // attachable returns a container once it has started.
 func (l *Launcher) attachable(ctx context.Context, id string) (*container, error) {
-	l.mu.Lock()
-	c := cmp.Or(l.containers[id], l.lingering[id])
-	l.mu.Unlock()
+	c := l.find(id)
 	if c == nil {
 		return nil, containerizer.ErrUnknownContainer
 	}
@@ -86,19 +115,22 @@ func (l *Launcher) attachable(ctx context.Context, id string) (*container, error
 
 // Output returns what a command writes; see containerizer.Attacher.
 func (l *Launcher) Output(ctx context.Context, id string, replay bool) (containerizer.Output, error) {
-	if c := l.find(id); c != nil && !c.reached(running) {
+	l.mu.Lock()
+	c, left := l.containers[id], l.lingering[id]
+	l.mu.Unlock()
+	switch {
+	case c == nil && left != nil:
+		return left.takePipes()
+	case c == nil:
+		return containerizer.Output{}, containerizer.ErrUnknownContainer
+	case !c.reached(running):
 		replay = true // or it would miss what the command writes first
 	}
-	c, err := l.attachable(ctx, id)
-	if err != nil {
+	if err := c.awaitStart(ctx); err != nil {
 		return containerizer.Output{}, err
 	}
 	if c.record.Debug {
-		pipes := c.takePipes()
-		if pipes == nil {
-			return containerizer.Output{}, containerizer.ErrAttached
-		}
-		return containerizer.Output{Stdout: pipes[0], Stderr: pipes[1]}, nil
+		return c.attached.takePipes()
 	}
 	stdout, err := l.openTail(c, "stdout", replay)
 	if err != nil {
@@ -112,28 +144,28 @@ func (l *Launcher) Output(ctx context.Context, id string, replay bool) (containe
 }
 
 // useInput notes whether a client has the input, and reports whether one had it before.
-func (c *container) useInput(used bool) (was bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	was, c.attached.input = c.attached.input, used
+func (a *attachments) useInput(used bool) (was bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	was, a.input = a.input, used
 	return was
 }
 
 // nextInput returns a channel that is closed when a client has written to the command.
-func (c *container) nextInput() <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.attached.typed == nil {
-		c.attached.typed = make(chan struct{})
+func (a *attachments) nextInput() <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.typed == nil {
+		a.typed = make(chan struct{})
 	}
-	return c.attached.typed
+	return a.typed
 }
 
 // noteInput wakes those who wait for nextInput.
-func (c *container) noteInput() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if a := &c.attached; a.typed != nil {
+func (a *attachments) noteInput() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.typed != nil {
 		close(a.typed)
 		a.typed = nil
 	}

@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"unsafe"
 	"weak"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
@@ -29,6 +32,25 @@ func TestSecretsAreForgotten(t *testing.T) {
 	}
 	next[containerizer.Failed](r) // this launcher mounts nothing; it keeps the container until Destroy
 	r.eventually("the secret is gone", func() bool {
+		runtime.GC()
+		return kept.Value() == nil
+	})
+}
+
+// The same goes for the large parts of a task's description, once the task has ended.
+func TestLargePartsAreForgotten(t *testing.T) {
+	t.Parallel()
+	r, text := newRig(t, newFake("a")), strings.Repeat("x", 1<<20)
+	kept := weak.Make(unsafe.StringData(text))
+	err := r.l.Launch(t.Context(), containerizer.Spec{
+		ID: "c", Sandbox: "invalid", Labels: map[string]string{"a": text}, URIs: []containerizer.URI{{Value: text}}, Hostname: text,
+		Networks: []isolator.Network{{Name: text}}, Linux: containerizer.Linux{SeccompProfile: text},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	next[containerizer.Failed](r)
+	r.eventually("the text is gone", func() bool {
 		runtime.GC()
 		return kept.Value() == nil
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
@@ -59,10 +60,13 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 	return nil
 }
 
-// forgetSecrets drops the parts of the Spec that can have secrets, or whatever an image has added. Only the launch needs them.
-func (c *container) forgetSecrets() {
+// trimSpec drops the parts of the Spec that can be large or have secrets. Only the launch needs them. A timer or a slow clean-up can keep
+// the container in memory after its task has ended, and nobody is charged for it then.
+func (c *container) trimSpec() {
 	s := &c.spec
 	s.Command, s.Probes, s.Volumes, s.LocalVolumes = containerizer.Command{}, nil, nil, nil
+	s.Labels, s.URIs, s.Rlimits, s.Networks, s.Hostname, s.Linux = nil, nil, nil, nil, "", containerizer.Linux{}
+	s.Resources, s.Limits = resource.Resources{}, nil
 	if s.Image != nil || len(s.ImageVolumes) > 0 {
 		s.Image, s.ImageVolumes = &containerizer.Image{}, nil // removeImageFiles has to know that there was one
 	}

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,24 +24,28 @@ const (
 // tailTurn is how long a principal's other tails wait for the one that is reading. A longer read is stuck in a file system.
 const tailTurn = time.Second
 
-// tail follows a file in the sandbox, also across rotations.
+// tail follows a file in the sandbox, also across rotations. A client can keep it for any time, so it must not refer to the container.
 type tail struct {
-	c     *container
-	path  string
-	turns *turns
-	ctx   context.Context //nolint:containedctx // ended by Close
-	stop  context.CancelFunc
+	owner    string
+	attached *attachments
+	gone     <-chan struct{} // closed when the container has ended
+	path     string
+	turns    *turns
+	ctx      context.Context //nolint:containedctx // ended by Close
+	stop     context.CancelFunc
 
 	mu   sync.Mutex
 	file *os.File // nil as long as there has been none
 }
 
 func (l *Launcher) openTail(c *container, name string, replay bool) (*tail, error) {
-	sandbox := c.recorded().Heritage.Sandbox
-	if sandbox == "" {
+	r := c.recorded()
+	if r.Heritage.Sandbox == "" {
 		return nil, errOlder
 	}
-	t := &tail{c: c, path: filepath.Join(sandbox, name), turns: &l.tailing}
+	t := &tail{
+		owner: cmp.Or(r.Principal, r.Framework), attached: c.attached, gone: c.gone, path: filepath.Join(r.Heritage.Sandbox, name), turns: &l.tailing,
+	}
 	var err error
 	if t.file, err = logship.Open(t.path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("open the container's output: %w", err)
@@ -60,7 +65,7 @@ func (t *tail) Read(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for pause := firstLook; t.ctx.Err() == nil; pause = min(pause+pause/2, lastLook) {
-		over, typed := t.c.reached(ended), t.c.nextInput()
+		over, typed := t.over(), t.attached.nextInput()
 		if n, err := t.readInTurn(b); over || !errors.Is(err, io.EOF) {
 			return n, err
 		}
@@ -68,17 +73,26 @@ func (t *tail) Read(b []byte) (int, error) {
 		case <-typed:
 			pause = firstLook
 		case <-time.After(pause):
-		case <-t.c.gone:
+		case <-t.gone:
 		case <-t.ctx.Done():
 		}
 	}
 	return 0, os.ErrClosed
 }
 
+func (t *tail) over() bool {
+	select {
+	case <-t.gone:
+		return true
+	default:
+		return false
+	}
+}
+
 // readInTurn lets a principal's tails read one at a time, after the agent's other work. A task can make each read open a hundred
 // rotated files, and its principal can have hundreds of tails.
 func (t *tail) readInTurn(b []byte) (int, error) {
-	done, err := t.turns.takeBriefly(t.ctx, t.c, 1, tailTurn)
+	done, err := t.turns.takeBrieflyFor(t.ctx, t.owner, 1, tailTurn)
 	if err != nil {
 		return 0, os.ErrClosed
 	}
