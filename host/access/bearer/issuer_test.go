@@ -29,6 +29,7 @@ func TestSlowKeys(t *testing.T) {
 		"too large": {rsaKey(8200, ""), false},
 		// The library would refuse this one, after a check that takes cubic time.
 		"private fields aren't read": {rsaKey(2048, `,"d":"Aw","p":"Aw","q":"Aw"`), true},
+		"among thousands":            {`{"keys":[` + strings.Repeat("0,", 20_000) + rsaKey(2048, "") + `]}`, false},
 		"shared":                     {`{"kty":"oct","k":"` + strings.Repeat("A", 64) + `"}`, false},
 	} {
 		if _, err := publicKeys([]byte(c.key)); (err == nil) != c.used {

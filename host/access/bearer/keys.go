@@ -37,6 +37,8 @@ const (
 	maxRSABits = 8192
 	// maxKeys limits the work for a forged token.
 	maxKeys = 32
+	// maxSetParts limits the fields and list items in a JWKS. Each key is parsed separately, even a useless one of two bytes.
+	maxSetParts = 10_000
 	// maxHeaderParts limits the fields and list items in a token's header. One with a key and certificates has about 20.
 	maxHeaderParts = 32
 )
@@ -85,6 +87,9 @@ func keysIn(path string, log *slog.Logger, parse func([]byte) (*jose.JSONWebKeyS
 
 // publicKeys parses a JWKS. It leaves out shared keys: whoever can read the set could sign with them.
 func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
+	if partsIn(data) > maxSetParts {
+		return nil, fmt.Errorf("the JWKS has more than %d fields and list items", maxSetParts)
+	}
 	var all struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
