@@ -91,3 +91,23 @@ func TestLongResponses(t *testing.T) {
 		}
 	}
 }
+
+// Each browser that begins a sign-in gets a copy of the provider's URL, and strangers can leave thousands of those unread.
+func TestLongURLs(t *testing.T) {
+	t.Parallel()
+	_, public := newKey()
+	for length, valid := range map[int]bool{1000: true, 100_000: false} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprintf(w, `{"issuer":"%s","authorization_endpoint":"%[1]s/%s","token_endpoint":"%[1]s","jwks_uri":"%[1]s","keys":[%[3]s]}`,
+				"http://"+r.Host, strings.Repeat("x", length), public)
+		}))
+		t.Cleanup(server.Close)
+		p, err := NewProvider(JWT{Issuer: server.URL}, Client{}, quiet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.discover(t.Context()); (err == nil) != valid || len(fmt.Sprint(err)) > 1000 {
+			t.Errorf("a path of %d bytes gives %.1000v", length, err)
+		}
+	}
+}

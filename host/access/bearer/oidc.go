@@ -66,7 +66,7 @@ func (p *Provider) discover(ctx context.Context) (*jose.JSONWebKeySet, error) {
 		return nil, fmt.Errorf("parse the provider's configuration: %w", err)
 	}
 	if found.Issuer != p.Issuer {
-		return nil, fmt.Errorf("the provider calls itself %q; set issuer to exactly that", found.Issuer)
+		return nil, fmt.Errorf("the provider calls itself %.300q; set issuer to exactly that", found.Issuer)
 	}
 	if err := errors.Join(checkURL(found.Authorize), checkURL(found.Token), checkURL(found.Keys)); err != nil {
 		return nil, fmt.Errorf("check the provider's endpoints: %w", err)

@@ -24,6 +24,9 @@ const (
 	maxResponseHeader = 64 << 10
 )
 
+// maxURL limits an issuer's URLs, in bytes. Anybody can make the master copy one into a redirect.
+const maxURL = 2048
+
 // maxConnections limits the connections of each HTTP client to an issuer.
 const maxConnections = 8
 
@@ -35,8 +38,11 @@ func KeyURL(address string, roots *x509.CertPool, log *slog.Logger) (*Keys, erro
 	return &Keys{log: log, read: read}, checkURL(address)
 }
 
-// checkURL refuses addresses at which others on the network could answer.
+// checkURL refuses addresses at which others on the network could answer, and very long ones.
 func checkURL(address string) error {
+	if len(address) > maxURL {
+		return fmt.Errorf("the URL that begins with %.80q is longer than %d bytes", address, maxURL)
+	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && (u.Scheme != "http" || !net.ParseIP(u.Hostname()).IsLoopback()) {
 		return fmt.Errorf("%q must be a URL without credentials that begins with https://, or with http:// and a loopback address", address)
