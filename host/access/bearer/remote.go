@@ -10,25 +10,32 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 )
 
 // These limit an issuer's responses, in bytes. A tenant can run an issuer. Headers and responses with tokens are decoded into maps, which can take
-// 50 times as much memory.
+// 50 times as much memory. Certificates can take even more.
 const (
 	maxDocument       = 1 << 20
 	maxTokenResponse  = 128 << 10
 	maxResponseHeader = 64 << 10
+	maxHandshake      = 32 << 10
 )
 
 // maxURL limits an issuer's URLs, in bytes. Anybody can make the master copy one into a redirect.
 const maxURL = 2048
 
-// maxConnections limits the connections of each HTTP client to an issuer.
-const maxConnections = 8
+const (
+	// maxConnections limits the connections of each HTTP client to an issuer.
+	maxConnections = 8
+	// maxIdle limits a client's unused connections to all servers, because an issuer can keep naming new ones.
+	maxIdle = 2
+)
 
 // KeyURL returns the public keys at a JWKS URL. They're fetched when the first token arrives. If roots is nil, the machine's
 // CAs are trusted.
@@ -56,9 +63,48 @@ func newClient(roots *x509.CertPool, maxBody int64) *http.Client {
 		Timeout:       readTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: limitedTransport{maxBody, &http.Transport{
-			Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, MaxConnsPerHost: maxConnections,
+			Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, MaxConnsPerHost: maxConnections, MaxIdleConns: maxIdle,
+			DialContext: dial, TLSHandshakeTimeout: readTimeout, // Go keeps connecting after a request has timed out
 			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, MaxResponseHeaderBytes: maxResponseHeader,
 		}},
+	}
+}
+
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: readTimeout}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return &limitedConn{Conn: conn}, nil
+}
+
+// limitedConn reads up to maxHandshake bytes before its first request.
+type limitedConn struct {
+	net.Conn
+
+	read  int
+	inUse atomic.Bool
+}
+
+// Read implements net.Conn.
+func (c *limitedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.inUse.Load() {
+		return n, err
+	}
+	if c.read += n; c.read > maxHandshake {
+		return 0, fmt.Errorf("the server's TLS handshake is longer than %d KiB", maxHandshake>>10)
+	}
+	return n, err
+}
+
+// markInUse lifts the limit of the limitedConn below conn. With a proxy, there can be two layers of TLS.
+func markInUse(conn net.Conn) {
+	switch conn := conn.(type) {
+	case *tls.Conn:
+		markInUse(conn.NetConn())
+	case *limitedConn:
+		conn.inUse.Store(true)
 	}
 }
 
@@ -70,7 +116,8 @@ type limitedTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := t.next.RoundTrip(r)
+	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { markInUse(got.Conn) }}
+	resp, err := t.next.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
 	if err != nil {
 		return nil, err
 	}
