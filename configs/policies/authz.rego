@@ -45,7 +45,7 @@ deny contains "a rule for admin matches an executor that doesn't run as root; ma
 	admin
 }
 
-# Go through the listed groups, not the subject's. A token can have a thousand, and that would take seconds with many teams.
+# Loop over the listed groups, not the subject's. A token can have a thousand groups, and looping over them for each team would take seconds.
 in_one_of(groups) if {
 	some group in groups
 	group in input.subject.groups

@@ -18,7 +18,7 @@ func rsaKey(bits int, more string) string {
 	return fmt.Sprintf(`{"kty":"RSA","e":"AQAB","n":%q%s}`, base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{0xff}, bits/8)), more)
 }
 
-// The tokens of all issuers share their turns, so one issuer's keys must not take long.
+// All issuers' tokens wait in the same line, so no issuer's keys may be slow to check.
 func TestSlowKeys(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -112,7 +112,7 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 	return v.mount(ctx, r, options)
 }
 
-// checkName refuses a name that could mean more to its driver than to policies, which see only how it begins.
+// checkName refuses a name that could mean more to its driver than to policies, which check only its prefix.
 func (v *Volumes) checkName(r volume.MountRequest) error {
 	const advice = "choose another name, or have an operator set %s for the driver %q"
 	d := v.drivers[r.Driver]
@@ -123,7 +123,7 @@ func (v *Volumes) checkName(r volume.MountRequest) error {
 			if !d.AllowSlashes {
 				return sdk.Errorf(sdk.InvalidArgument, "the volume's name contains a slash or a backslash; "+advice, "allow_slashes", r.Driver)
 			}
-		// Portworx takes web-a,name=payroll for the volume payroll, and Netshare does the same with web-a#payroll.
+		// Portworx reads web-a,name=payroll as the volume payroll, and Netshare does the same with web-a#payroll.
 		case !unicode.IsLetter(c) && !unicode.IsNumber(c) && !strings.ContainsRune("_.-"+d.AllowCharacters, c):
 			return sdk.Errorf(sdk.InvalidArgument, "the volume's name contains %q; "+advice, c, "allow_characters", r.Driver)
 		}

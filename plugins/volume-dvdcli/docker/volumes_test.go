@@ -85,7 +85,7 @@ func TestSlashes(t *testing.T) {
 	}
 }
 
-// Some drivers read another name, or options, from a volume's name. Policies see only how it begins.
+// Some drivers read another name, or options, from a volume's name. Policies check only its prefix.
 func TestNamesWithOptions(t *testing.T) {
 	t.Parallel()
 	d := volumedriver.Start(t)
