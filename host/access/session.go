@@ -13,7 +13,7 @@ const (
 	// maxOwnSessions is how many sessions a principal can have. Another one ends its oldest.
 	maxOwnSessions = 64
 	maxSessions    = 10_000
-	// keptSessions is how many of a principal's sessions never end to make room for others.
+	// keptSessions is how many sessions a principal can keep when others need room.
 	keptSessions = 2
 )
 
@@ -65,7 +65,7 @@ func (s *Sessions) Begin(who Principal) (string, Principal, error) {
 }
 
 // makeRoom ends the oldest session of the principal that has the most, so that a few principals can't lock out all others. It
-// returns false if nobody has more than keptSessions.
+// returns false if every principal has keptSessions or fewer.
 func (s *Sessions) makeRoom() bool {
 	var most []*session
 	for _, own := range s.byName {

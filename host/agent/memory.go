@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// MaxPrincipalBytes limits the memory for one principal's frameworks and tasks. That's enough for about 4,000 ordinary tasks.
+	// MaxPrincipalBytes limits the memory for one principal's frameworks and tasks. That's enough for about 3,800 ordinary tasks.
 	MaxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20
@@ -19,7 +19,7 @@ const (
 	containerBytes = 8 << 10
 )
 
-// overhead estimates the memory that a task takes besides its description and updates. Its container is destroyed when it ends.
+// overhead estimates the memory that a task takes besides its description and updates. An ended task has no container.
 func (t *task) overhead() int {
 	if t.ofCustomExecutor() || terminal(t.state) {
 		return 0

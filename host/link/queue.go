@@ -21,8 +21,8 @@ type queue[T any] struct {
 	unsized  int          // items whose size doesn't count
 	keys     map[any]bool // of the items that have one
 	finished bool
-	// sending is the release function of the last item that was popped, or nil. That item still takes memory while it's being written, and a
-	// slow reader can make that last a long time.
+	// sending releases the item that was popped last, and is nil if there is none. That item takes memory until it has been written,
+	// which can take a long time with a slow reader.
 	sending func()
 	// shared counts the bytes of all queues that have a limit together. It may be nil.
 	shared *atomic.Int64

@@ -180,8 +180,8 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	return nil
 }
 
-// checkParts checks an operation as its agent gets it, which can be larger than the call's. If the agent refused it, it would also drop the
-// operations of others that are on their way.
+// checkParts checks the size of an operation after roles have been added to it. If the agent refused it, it would also drop other
+// frameworks' pending operations.
 func checkParts(op *mesos.Offer_Operation) error {
 	most := conversion.MaxParts
 	if op.GetType() == mesos.Offer_Operation_CREATE_DISK {

@@ -26,8 +26,8 @@ const (
 // Check checks a protobuf message before it is decoded, and returns the number of messages and items of lists in it. It
 // refuses a message with more of them than any call needs. It also refuses text that isn't UTF-8, which protobuf's decoder
 // accepts in Mesos's messages: JSON can't hold such text, and sending it on to an agent or a plugin would break the
-// connection. And it refuses nested groups; see errGroups. Like Mesos, it refuses an unknown value in a required enum: most
-// libraries couldn't decode a response that has it. Malformed messages are left to the decoder.
+// connection. And it refuses nested groups; see errGroups. Like Mesos, it refuses an unknown value in a required enum, because
+// most clients can't decode a response that contains one. Malformed messages are left to the decoder.
 func Check(body []byte, of protoreflect.MessageDescriptor) (messages int, err error) {
 	c := checker{left: maxMessages}
 	if err = c.fields(body, of, maxDepth); c.left < 0 {
@@ -136,7 +136,7 @@ func (c *checker) fields(b []byte, of protoreflect.MessageDescriptor, depth int)
 	return nil
 }
 
-// checkEnum notes if a field is an enum, and b begins with a value that it doesn't have.
+// checkEnum records an error if f is an enum and b begins with an unknown value.
 func (c *checker) checkEnum(b []byte, f protoreflect.FieldDescriptor) {
 	if f.Enum() == nil || c.unknown != nil {
 		return

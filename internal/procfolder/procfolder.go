@@ -12,7 +12,7 @@ const maxThreads = 8
 
 // Of returns the folder of one of a process's running threads, or /proc/PID if it finds none.
 //
-// /proc/PID describes the first thread. After that has exited, it shows no descriptors, memory or cgroups of version 1, although the
+// /proc/PID describes the first thread. After that has exited, it shows no descriptors, memory or version 1 cgroups, although the
 // other threads can still use them.
 func Of(pid int) string {
 	process := "/proc/" + strconv.Itoa(pid)

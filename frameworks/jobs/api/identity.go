@@ -112,8 +112,8 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 // errForgotten means that credentials must be checked like new ones.
 var errForgotten = errors.New("the credentials are no longer remembered")
 
-// recheck asks the master about a principal's remembered credentials, one at a time. Each check needs a new connection, and a token
-// has many spellings. Hundreds of checks at once would delay those of others, and make the master seem down.
+// recheck asks the master about a principal's remembered credentials, one at a time. Each check needs a new connection, and the same
+// token can be written in many ways. Hundreds of checks at once would delay other clients, and make the master seem down.
 func (s *Server) recheck(ctx context.Context, principal, credentials string) (identity, error) {
 	outages := s.outages.Load()
 	done, err := s.rechecking.Take(ctx, principal, 1)
@@ -184,8 +184,8 @@ func (s *Server) remember(credentials string, who identity) (identity, error) {
 	return who, nil
 }
 
-// makeRoom forgets the least recently used credentials of the principal that has the most. A tenant can spell its credentials in any
-// number of ways. If those pushed out the credentials of others, they would be locked out during the next outage.
+// makeRoom forgets the least recently used credentials of the principal that has the most. A tenant can write its credentials in any
+// number of ways. If those pushed other tenants out of the cache, these tenants would be locked out during the next outage.
 func (s *Server) makeRoom() {
 	counts, most := map[string]int{}, 0
 	var oldest [sha256.Size]byte

@@ -13,7 +13,7 @@ import (
 	other "github.com/golang-jwt/jwt/v5"
 )
 
-// rsaKey returns a JWK with a modulus of that size, and more fields.
+// rsaKey returns a JWK with a modulus of the given size and the given extra fields.
 func rsaKey(bits int, more string) string {
 	return fmt.Sprintf(`{"kty":"RSA","e":"AQAB","n":%q%s}`, base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{0xff}, bits/8)), more)
 }

@@ -131,7 +131,7 @@ func publicKey(text []byte) (key jose.JSONWebKey, err error) {
 	return key.Public(), err
 }
 
-// usable reports whether key is a public key whose signatures can't be forged, and are quick to check.
+// usable reports whether key is a public key that is large enough to be secure, and small enough to check quickly.
 func usable(key any) bool {
 	switch key := key.(type) {
 	case *rsa.PublicKey:

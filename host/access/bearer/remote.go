@@ -45,7 +45,7 @@ func KeyURL(address string, roots *x509.CertPool, log *slog.Logger) (*Keys, erro
 	return &Keys{log: log, read: read}, checkURL(address)
 }
 
-// checkURL refuses addresses at which others on the network could answer, and very long ones.
+// checkURL refuses a URL if it's very long, or if others on the network could forge its responses.
 func checkURL(address string) error {
 	if len(address) > maxURL {
 		return fmt.Errorf("the URL that begins with %.80q is longer than %d bytes", address, maxURL)

@@ -166,7 +166,7 @@ func (l *Launcher) removeImageFiles(c *container) error {
 		return nil
 	}
 	if l.images.HasFiles(c.id) { // don't wait if there are no files: failed launches could pile up here without limit
-		done, err := l.removing.lines.Take(l.ctx, cmp.Or(c.record.Principal, c.record.Framework), removalsAtOnce)
+		done, err := l.removing.lines.Take(l.ctx, c.record.tenant(), removalsAtOnce)
 		if err != nil {
 			return err
 		}

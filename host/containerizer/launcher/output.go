@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// attachments is what clients use of a container's streams. It can outlive the container, so it must not refer to it: that would keep the
-// container and all those above it in memory, and nobody is charged for them any more.
+// attachments tracks how clients use a container's streams. It can outlive the container, so it must not refer to it. That would keep the
+// container and its ancestors in memory, and nobody is charged for them any more.
 type attachments struct {
 	mu            sync.Mutex      // taken after the container's
 	pipes         []*drain.Reader // stdout and stderr of a debug container
@@ -54,7 +54,7 @@ func (a *attachments) takePipes() (containerizer.Output, error) {
 	return containerizer.Output{Stdout: a.pipes[0], Stderr: a.pipes[1]}, nil
 }
 
-// finishPipes lets the pipes end after what the command has written.
+// finishPipes makes each pipe end once the command's output has been read.
 func (a *attachments) finishPipes() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -79,8 +79,8 @@ func (a *attachments) dropPipes() {
 // lingerTime is how long a debug container's output waits for a client that is slower than the whole command.
 const lingerTime = 10 * time.Second
 
-// linger keeps the output of a forgotten debug container for a while. One that never started has none, and a client can launch thousands
-// of those in that time. The caller holds l.mu.
+// linger keeps the output of a forgotten debug container for a while. It skips containers that never started: they have no
+// output, and a client can launch thousands of them in that time. The caller holds l.mu.
 func (l *Launcher) linger(c *container) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

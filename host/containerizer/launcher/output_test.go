@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 )
 
-// endedSession returns a session that has written "hi" and ended, with an error if it didn't start.
+// endedSession returns a session that has written "hi" and ended. Pass an error to mark it as one that never started.
 func endedSession(t *testing.T, l *Launcher, failure error) *container {
 	t.Helper()
 	c, plan := l.newContainer("session", record{Debug: true}), newMerged()
@@ -29,7 +29,7 @@ func endedSession(t *testing.T, l *Launcher, failure error) *container {
 	return c
 }
 
-// Nobody is charged for a container that has ended. So output that nobody reads must not keep it in memory, or those above it.
+// Nobody is charged for a container that has ended. So output that nobody reads must not keep it or its ancestors in memory.
 func TestUnreadOutputKeepsNoContainer(t *testing.T) {
 	t.Parallel()
 	l, err := New(Config{Instance: "test", RuntimeDir: t.TempDir(), InitPath: "/bin/sh", FetchPath: "/bin/sh"})
@@ -64,7 +64,7 @@ func TestUnreadOutputKeepsNoContainer(t *testing.T) {
 	}
 }
 
-// A client can launch thousands of sessions that fail, while each would wait for a reader.
+// A client can launch thousands of sessions that fail. They must not wait for a reader.
 func TestFailedSessionLeavesNothing(t *testing.T) {
 	t.Parallel()
 	l, err := New(Config{Instance: "test", RuntimeDir: t.TempDir(), InitPath: "/bin/sh", FetchPath: "/bin/sh"})

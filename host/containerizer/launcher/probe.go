@@ -1,7 +1,6 @@
 package launcher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,21 +35,21 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 // isn't charged to any container.
 const visitsAtOnce = 64
 
-// connectionsAtOnce limits the concurrent HTTP and TCP checks of one principal. Each takes a descriptor and about 25 KB for as long as its
-// server likes.
+// connectionsAtOnce limits the concurrent HTTP and TCP checks of one principal. Each one holds a descriptor and about 25 KB until its
+// server answers or it times out.
 const connectionsAtOnce = 256
 
 // enterTurn is how long a probe can keep its turn to make a socket. If it takes longer, it's waiting for the kernel.
 const enterTurn = time.Second
 
-// takeProbeTurn waits until a probe may start. Unless it fails, the caller calls done when the probe is over.
+// takeProbeTurn waits until a probe may start. If it succeeds, call done when the probe is over.
 func (l *Launcher) takeProbeTurn(c *container, p containerizer.Probe) (done func(), err error) {
 	r := c.recorded()
-	switch owner := cmp.Or(r.Principal, r.Framework); {
+	switch {
 	case !runsCommand(p):
-		return l.dialing.lines.Take(c.ctx, owner, connectionsAtOnce)
+		return l.dialing.lines.Take(c.ctx, r.tenant(), connectionsAtOnce)
 	case r.Guest:
-		return l.visiting.lines.Take(c.ctx, owner, visitsAtOnce)
+		return l.visiting.lines.Take(c.ctx, r.tenant(), visitsAtOnce)
 	}
 	return func() {}, nil
 }
@@ -111,7 +110,7 @@ func (l *Launcher) probeNetwork(ctx context.Context, c *container, p containeriz
 			return nil
 		}
 	}
-	return l.probing.Run(ctx, cmp.Or(r.Principal, r.Framework), func(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
+	return l.probing.Run(ctx, r.tenant(), func(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
 		if own, ok := windowsAddress(c.recorded().Networks); ok {
 			address = netip.AddrPortFrom(own, address.Port())
 		}

@@ -82,7 +82,7 @@ func TestNetworkProbesTakeTurns(t *testing.T) {
 	for range 2 * connectionsAtOnce {
 		probes.Go(func() { l.probe(&container{ctx: ctx, record: record{Principal: "mallory"}}, p) })
 	}
-	// sendsRequest accepts the next connection, and reports whether it's that of an HTTP probe.
+	// sendsRequest accepts the next connection, and reports whether it comes from an HTTP probe.
 	sendsRequest := func() bool {
 		conn, err := server.Accept()
 		if err != nil {

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -156,3 +157,6 @@ func (l *Launcher) save(c *container) error {
 	}
 	return nil
 }
+
+// tenant returns whose limits the container counts toward: its principal, or its framework if it has no principal.
+func (r *record) tenant() string { return cmp.Or(r.Principal, r.Framework) }

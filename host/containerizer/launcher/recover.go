@@ -1,7 +1,6 @@
 package launcher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +37,7 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 	l.mu.Lock()
 	for _, c := range found {
 		l.containers[c.id] = c
-		l.volumes.hold(c.id, cmp.Or(c.record.Principal, c.record.Framework), c.record.Volumes)
+		l.volumes.hold(c.id, c.record.tenant(), c.record.Volumes)
 		l.holdImages(c)
 	}
 	l.rebuildTrees(found)

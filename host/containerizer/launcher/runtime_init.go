@@ -146,7 +146,7 @@ func (l *initRuntime) settled(ctx context.Context, c *container) bool {
 
 func (l *initRuntime) exit(c *container) containerizer.Exited {
 	s, _ := readStatus(c.file)
-	// If mezzo-init ended while the agent was down, the ID may be another process's by now. On Linux, the command has died with mezzo-init.
+	// If mezzo-init ended while the agent was down, another process may have the ID by now. On Linux, the command has died with mezzo-init.
 	// Elsewhere it keeps running, so we take the risk. That's not needed after a reboot, or for a session, whose processes end with its parent container.
 	stale := c.process == nil && (goruntime.GOOS == "linux" || c.record.Boot != l.boot || c.record.Debug)
 	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain && !stale {

@@ -38,7 +38,7 @@ func TestRecoverySparesReusedProcessIDs(t *testing.T) {
 		_ = other.Process.Signal(syscall.SIGTERM)
 		_ = other.Wait()
 		if got, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || got.Signal() != syscall.SIGTERM {
-			t.Errorf("%s: the process ended with %v, want it spared", id, other.ProcessState)
+			t.Errorf("%s: the agent killed an unrelated process: %v", id, other.ProcessState)
 		}
 	}
 }
@@ -60,6 +60,6 @@ func TestKillingSparesReusedProcessIDs(t *testing.T) {
 	_ = other.Process.Signal(syscall.SIGTERM)
 	_ = other.Wait()
 	if got, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || got.Signal() != syscall.SIGTERM {
-		t.Errorf("the process ended with %v, want it spared", other.ProcessState)
+		t.Errorf("the agent killed an unrelated process: %v", other.ProcessState)
 	}
 }

@@ -1,7 +1,6 @@
 package launcher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,9 +23,9 @@ const (
 // tailTurn is how long a principal's other tails wait for the one that is reading. A longer read is stuck in a file system.
 const tailTurn = time.Second
 
-// tail follows a file in the sandbox, also across rotations. A client can keep it for any time, so it must not refer to the container.
+// tail follows a file in the sandbox, even across rotations. A client can keep it open indefinitely, so it must not refer to the container.
 type tail struct {
-	owner    string
+	tenant   string
 	attached *attachments
 	gone     <-chan struct{} // closed when the container has ended
 	path     string
@@ -44,7 +43,7 @@ func (l *Launcher) openTail(c *container, name string, replay bool) (*tail, erro
 		return nil, errOlder
 	}
 	t := &tail{
-		owner: cmp.Or(r.Principal, r.Framework), attached: c.attached, gone: c.gone, path: filepath.Join(r.Heritage.Sandbox, name), turns: &l.tailing,
+		tenant: r.tenant(), attached: c.attached, gone: c.gone, path: filepath.Join(r.Heritage.Sandbox, name), turns: &l.tailing,
 	}
 	var err error
 	if t.file, err = logship.Open(t.path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -92,7 +91,7 @@ func (t *tail) over() bool {
 // readInTurn lets a principal's tails read one at a time, after the agent's other work. A task can make each read open a hundred
 // rotated files, and its principal can have hundreds of tails.
 func (t *tail) readInTurn(b []byte) (int, error) {
-	done, err := t.turns.takeBrieflyFor(t.ctx, t.owner, 1, tailTurn)
+	done, err := t.turns.takeBrieflyFor(t.ctx, t.tenant, 1, tailTurn)
 	if err != nil {
 		return 0, os.ErrClosed
 	}

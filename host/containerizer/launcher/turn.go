@@ -72,12 +72,12 @@ func (l *Launcher) takeExitTurn(c *container) (done func()) {
 // takeBriefly is like take, but the turn ends after patience at the latest. It also works for recovered containers, and done
 // is never nil.
 func (t *turns) takeBriefly(ctx context.Context, c *container, atOnce int, patience time.Duration) (done func(), err error) {
-	return t.takeBrieflyFor(ctx, cmp.Or(c.record.Principal, c.record.Framework), atOnce, patience)
+	return t.takeBrieflyFor(ctx, c.record.tenant(), atOnce, patience)
 }
 
-// takeBrieflyFor is like takeBriefly, for a principal or a framework that has none.
-func (t *turns) takeBrieflyFor(ctx context.Context, owner string, atOnce int, patience time.Duration) (done func(), err error) {
-	leave, err := t.lines.Take(ctx, owner, atOnce)
+// takeBrieflyFor is like takeBriefly, for callers that have only the container's tenant.
+func (t *turns) takeBrieflyFor(ctx context.Context, tenant string, atOnce int, patience time.Duration) (done func(), err error) {
+	leave, err := t.lines.Take(ctx, tenant, atOnce)
 	if err != nil {
 		return func() {}, err
 	}

@@ -1,7 +1,6 @@
 package launcher
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -191,7 +190,7 @@ func (l *Launcher) claimVolumes(c *container) error {
 	if err := checkVolumeRecord(ids); err != nil {
 		return err
 	}
-	if err := l.volumes.admit(c.id, cmp.Or(c.record.Principal, c.record.Framework), ids); err != nil {
+	if err := l.volumes.admit(c.id, c.record.tenant(), ids); err != nil {
 		return err
 	}
 	c.mu.Lock()

@@ -112,7 +112,7 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 	return v.mount(ctx, r, options)
 }
 
-// checkName refuses a name that could mean more to its driver than to policies, which check only its prefix.
+// checkName refuses a name that the driver might read as a path, as options or as another name. Policies check only its prefix.
 func (v *Volumes) checkName(r volume.MountRequest) error {
 	const advice = "choose another name, or have an operator set %s for the driver %q"
 	d := v.drivers[r.Driver]
