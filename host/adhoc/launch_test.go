@@ -106,16 +106,6 @@ func TestLaunchesInARootTakeTurns(t *testing.T) {
 	})
 }
 
-// An image can make the reason for a failure long, and a principal can have a thousand containers that keep theirs.
-func TestLongFailure(t *testing.T) {
-	t.Parallel()
-	l := newLife()
-	l.advance(containerizer.Failed{Message: strings.Repeat("x", 64<<10)})
-	if n := len(l.End().Failure); n > maxFailure+100 {
-		t.Errorf("the container keeps %d bytes", n)
-	}
-}
-
 // A client that has seen a container's end can't kill it any more, even if it isn't cleaned up yet.
 func TestKillAfterTheEnd(t *testing.T) {
 	t.Parallel()

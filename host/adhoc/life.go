@@ -4,11 +4,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
-
-// maxFailure limits the text of End.Failure, in bytes. An image can make it long.
-const maxFailure = 8 << 10
 
 // End is how a container ended. It's part of the records.
 type End struct {
@@ -55,7 +51,7 @@ func (l *Life) advance(event containerizer.Event) {
 			l.end.Limitation = &e.Limitation
 		}
 	case containerizer.Failed:
-		l.end.At, l.end.Failure = time.Now(), "Failed to launch container: "+excerpt.Of(e.Message, maxFailure)
+		l.end.At, l.end.Failure = time.Now(), "Failed to launch container: "+e.Message
 		l.ended.reach()
 	case containerizer.Exited:
 		if l.end.At = time.Now(); e.Known {

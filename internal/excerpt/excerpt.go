@@ -15,6 +15,14 @@ func Of(text string, most int) string {
 	return strings.ToValidUTF8(text[:most], "") + "..."
 }
 
+// Ends is like Of, but leaves out the middle. Use it for errors, whose reason comes last.
+func Ends(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	return Of(text, most/2) + strings.ToValidUTF8(text[len(text)-most/2:], "")
+}
+
 // maxListed is how many items List shows.
 const maxListed = 5
 

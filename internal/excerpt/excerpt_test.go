@@ -10,3 +10,12 @@ func TestOf(t *testing.T) {
 		}
 	}
 }
+
+func TestEnds(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{"": "", "abcd": "abcd", "abcde": "ab...de", "aéxéb": "a...b"} {
+		if got := Ends(text, 4); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}

@@ -178,7 +178,7 @@ func (c *container) end() {
 	if c.phase < ended {
 		close(c.gone)
 	}
-	c.phase = ended
+	c.phase, c.waiting = ended, ""
 	c.attached.finishPipes()
 }
 
@@ -233,7 +233,7 @@ func (c *container) forIsolator(instance string, i *isolatorState) isolator.Cont
 
 // run takes a new container through its life.
 func (l *Launcher) run(c *container) {
-	err := l.launch(c)
+	err := shorten(l.launch(c))
 	tracing.End(c.span, err)
 	c.trimSpec()
 	switch {

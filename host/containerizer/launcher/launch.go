@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
 // launch runs the stages, starts the container's first process and releases its command. After an error, cleanUp
@@ -137,6 +138,21 @@ func cause(c *container, err error) error {
 		return context.Cause(c.ctx)
 	}
 	return err
+}
+
+// maxFailure limits the text of a launch's error, in bytes.
+const maxFailure = 8 << 10
+
+// shorten limits the error of a launch. It can quote anything from the task or its image, and every nested container gets a copy.
+func shorten(err error) error {
+	if err == nil || len(err.Error()) <= maxFailure {
+		return err
+	}
+	short := errors.New(excerpt.Ends(err.Error(), maxFailure))
+	if reasonOf(err) == containerizer.FetchFailed {
+		return &fetchError{short}
+	}
+	return short
 }
 
 // reasonOf returns the reason that the agent reports for a launch that ended with err.
