@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// MaxPrincipalBytes limits the memory for one principal's frameworks and tasks. That's enough for about 3,800 ordinary tasks.
+	// MaxPrincipalBytes limits the memory for one principal's frameworks and tasks. That's enough for 3,500 to 5,000 ordinary tasks.
 	MaxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20

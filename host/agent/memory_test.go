@@ -82,6 +82,26 @@ func TestContainersCount(t *testing.T) {
 	r.launch("again", tiny)
 }
 
+// The docs say that a principal can run 3,500 to 5,000 ordinary tasks on an agent.
+func TestOrdinaryTasksFit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.run("first")
+	fit := func(id string, options ...taskOption) int {
+		before := r.a.memory[""]
+		r.run(id, options...)
+		return MaxPrincipalBytes / (r.a.memory[""] - before)
+	}
+	plain, checked := fit("plain"), fit("checked", with(func(ti *mesos.TaskInfo) {
+		ti.Check = &mesos.CheckInfo{Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckInfo_Http{Port: proto.Uint32(80)}}
+		ti.HealthCheck = &mesos.HealthCheck{Type: mesos.HealthCheck_HTTP.Enum(), Http: &mesos.HealthCheck_HTTPCheckInfo{Port: proto.Uint32(80)}}
+	}))
+	if plain < 5000 || plain > 5500 || checked < 3500 {
+		t.Errorf("%d plain tasks fit, and %d with checks; if that's intended, update the docs", plain, checked)
+	}
+}
+
 // Tasks that were refused or have ended have no container. They must not keep others out while they wait for acknowledgements.
 func TestEndedTasksHaveNoContainers(t *testing.T) {
 	t.Parallel()
