@@ -2,8 +2,11 @@ package agent
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 func TestRefusedTasksDontFloodTheLog(t *testing.T) {
@@ -29,5 +32,22 @@ func TestRefusedTasksDontFloodTheLog(t *testing.T) {
 	r.now.Mono += time.Minute
 	if n := refuse(1); n != 1 {
 		t.Errorf("a minute later, %d lines were logged, want 1", n)
+	}
+}
+
+func TestFailedResizesDontFloodTheLog(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor()
+	r.report(c, 0, mesos.TaskState_TASK_FINISHED, nil)
+	for range 100 { // as if the principal's other executors had failed, too
+		r.a.refusals.Take(r.now.Mono, r.a.containers[c].executor.framework.principal, nil)
+	}
+	for _, want := range []bool{false, true} {
+		logged := slices.ContainsFunc(r.a.Step(r.now, Resized{Container: c, Err: "no"}), func(e Effect) bool { _, ok := e.(Log); return ok })
+		if logged != want {
+			t.Errorf("logged = %t, want %t", logged, want)
+		}
+		r.pass(time.Minute)
 	}
 }

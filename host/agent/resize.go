@@ -241,7 +241,7 @@ func (a *Agent) resized(ev Resized) {
 	if ev.Err == "" {
 		return
 	}
-	a.log(slog.LevelWarn, "container not resized", slog.String("container", c.id), slog.String("error", ev.Err))
+	a.complain(slog.LevelWarn, e.framework.principal, "container not resized", slog.String("container", c.id), slog.String("error", ev.Err))
 	e.sized, e.attempted = sizing{}, e.sized.resources
 	wait := resizeRetry
 	if ev.Overdrawn {

@@ -97,9 +97,7 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	s.forget(p)
 	s.mu.Unlock()
 	close(p.done)
-	if p.err != nil {
-		log.Warn("image not pulled", "error", p.err)
-	} else {
+	if p.err == nil { // callers log failures, because they can limit the lines of each tenant
 		s.config.Counts.Pulls.Add(time.Since(began))
 		log.Info("image pulled", "digest", p.image.Digest)
 		s.settleLater(p.image)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"sync"
 	"syscall"
@@ -241,7 +242,7 @@ func (l *Launcher) run(c *container) {
 		c.release()
 		return // the next Recover continues
 	case err != nil:
-		l.log(c).Info("container did not start", "error", err)
+		l.complain(c, "container did not start", slog.Any("error", err))
 		l.fail(c, err)
 		return
 	}

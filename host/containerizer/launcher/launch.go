@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
@@ -170,4 +171,14 @@ func reasonOf(err error) containerizer.Reason {
 
 func (l *Launcher) log(c *container) *slog.Logger {
 	return l.config.Logger.With("container", c.id)
+}
+
+// complain logs a line that a tenant can cause any number of times, unless the container's principal has caused too many.
+func (l *Launcher) complain(c *container, msg string, attrs ...slog.Attr) {
+	l.mu.Lock()
+	attrs, ok := l.complaints.Take(time.Since(l.began), c.recorded().Principal, attrs)
+	l.mu.Unlock()
+	if ok {
+		l.log(c).LogAttrs(l.ctx, slog.LevelInfo, msg, attrs...)
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/probe"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -26,6 +27,7 @@ type Launcher struct {
 	config    Config
 	folder    string
 	boot      string
+	began     time.Time
 	null      *os.File
 	program   *os.File // holds the copy of mezzo-init in memory
 	events    chan containerizer.Event
@@ -70,6 +72,7 @@ type Launcher struct {
 	containers map[string]*container
 	lingering  map[string]*attachments // see linger
 	users      *os.File                // see userMapping
+	complaints work.Complaints
 }
 
 var _ containerizer.Containerizer = (*Launcher)(nil)
@@ -87,6 +90,7 @@ func New(c Config) (*Launcher, error) {
 	}
 	l := &Launcher{
 		config:     c,
+		began:      time.Now(),
 		folder:     filepath.Join(c.RuntimeDir, c.Instance),
 		events:     make(chan containerizer.Event, eventBuffer),
 		containers: map[string]*container{},
