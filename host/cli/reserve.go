@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -67,7 +69,10 @@ func newUnreserve(o *Options) *cobra.Command {
 		Long: `Removes reservations that were made with 'mezzo reserve' or by a framework, but not those in an
 agent's configuration. Without RESOURCES, it removes all of the role's reservations on the agent.
 Resources that came from an ancestor role's reservation go back to that role. If tasks are using any
-of the resources, nothing is unreserved.`,
+of the resources, nothing is unreserved.
+
+Reservations with very many labels or port ranges are removed in several steps, with one line of
+output for each. If a step fails, the earlier ones stay in effect.`,
 		Example: "  mezzo unreserve db-1.example --role eng/db\n  mezzo unreserve S7 'cpus:1' --role web",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			var want *resource.Resources
@@ -78,11 +83,20 @@ of the resources, nothing is unreserved.`,
 				}
 				want = &all
 			}
-			return o.operate(cmd, names[0], func(a *master.Response_GetAgents_Agent) (*master.Call, string, error) {
+			return o.onAgent(cmd, names[0], func(c *client.Client, a *master.Response_GetAgents_Agent) error {
 				all, err := reservedOn(a, role, want, resource.Resources.DynamicallyReserved)
-				return &master.Call{
-					Type: master.Call_UNRESERVE_RESOURCES.Enum(), UnreserveResources: &master.Call_UnreserveResources{AgentId: a.GetAgentInfo().GetId(), Resources: refined(all)},
-				}, fmt.Sprintf("%s no longer reserved for %s", amounts(all), role), err
+				if err != nil {
+					return err
+				}
+				for _, part := range splitToFit(all) {
+					call := &master.Call{
+						Type: master.Call_UNRESERVE_RESOURCES.Enum(), UnreserveResources: &master.Call_UnreserveResources{AgentId: a.GetAgentInfo().GetId(), Resources: refined(part)},
+					}
+					if err := changeResources(cmd, c, a, call, fmt.Sprintf("%s no longer reserved for %s", amounts(part), role)); err != nil {
+						return err
+					}
+				}
+				return nil
 			})
 		},
 	}
@@ -91,8 +105,38 @@ of the resources, nothing is unreserved.`,
 	return cmd
 }
 
+// splitToFit halves resources until each part fits into an operation. Even one resource can be too large, because reservations of
+// ports with the same labels add up.
+func splitToFit(all resource.Resources) []resource.Resources {
+	if conversion.Parts(refined(all)) <= conversion.MaxParts {
+		return []resource.Resources{all}
+	}
+	list := slices.Collect(all.All())
+	if r := list[0]; len(list) == 1 {
+		if len(r.Ranges) < 2 {
+			return []resource.Resources{all} // the master says what is wrong
+		}
+		list = append(list, r)
+		list[0].Ranges, list[1].Ranges = r.Ranges[:len(r.Ranges)/2], r.Ranges[len(r.Ranges)/2:]
+	}
+	first, _ := resource.New(list[:len(list)/2]...) // parts of valid resources are valid
+	second, _ := resource.New(list[len(list)/2:]...)
+	return append(splitToFit(first), splitToFit(second)...)
+}
+
 // operate finds an agent and makes a call about it. make returns the call, and what to print if it succeeds.
 func (o *Options) operate(cmd *cobra.Command, agent string, make func(*master.Response_GetAgents_Agent) (*master.Call, string, error)) error {
+	return o.onAgent(cmd, agent, func(c *client.Client, a *master.Response_GetAgents_Agent) error {
+		call, done, err := make(a)
+		if err != nil {
+			return err
+		}
+		return changeResources(cmd, c, a, call, done)
+	})
+}
+
+// onAgent finds an agent, and calls do with it.
+func (o *Options) onAgent(cmd *cobra.Command, agent string, do func(*client.Client, *master.Response_GetAgents_Agent) error) error {
 	c, err := o.Client()
 	if err != nil {
 		return err
@@ -102,10 +146,11 @@ func (o *Options) operate(cmd *cobra.Command, agent string, make func(*master.Re
 	if err != nil {
 		return err
 	}
-	call, done, err := make(a)
-	if err != nil {
-		return err
-	}
+	return do(c, a)
+}
+
+// changeResources makes a call about an agent, and prints done if it succeeds.
+func changeResources(cmd *cobra.Command, c *client.Client, a *master.Response_GetAgents_Agent, call *master.Call, done string) error {
 	host := a.GetAgentInfo().GetHostname()
 	if _, err := c.Operator(cmd.Context(), call); err != nil {
 		return fmt.Errorf("change the resources of %s: %w", host, err)

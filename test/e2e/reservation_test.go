@@ -99,6 +99,10 @@ func TestReserveAndKillEverything(t *testing.T) {
 	}
 	host := doc.Slaves[0].Hostname
 	f.MustSend(&scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()})
+	var labels []string // one reservation with these fits into a call, but two don't
+	for i := range 600 {
+		labels = append(labels, fmt.Sprint(i, "="))
+	}
 	for _, one := range []struct {
 		args   []string
 		status int
@@ -106,6 +110,9 @@ func TestReserveAndKillEverything(t *testing.T) {
 	}{
 		{[]string{"unreserve", host, "--role", "eng"}, 0, host + ": cpus:1, mem:64 no longer reserved for eng"},
 		{[]string{"unreserve", host, "--role", "eng"}, 1, host + " has nothing that is reserved for role eng"},
+		{[]string{"reserve", host, "cpus:1", "--role", "big", "--label", strings.Join(labels, ",")}, 0, "reserved for big"},
+		{[]string{"reserve", host, "mem:64", "--role", "big", "--label", strings.Join(labels, ",")}, 0, "reserved for big"},
+		{[]string{"unreserve", host, "--role", "big"}, 0, "cpus:1 no longer reserved for big\n" + host + ": mem:64 no longer reserved for big"},
 		{[]string{"reserve", host, "cpus:1.5", "--role", "ops", "--label", "for=tests"}, 0, host + ": cpus:1.5 reserved for ops"},
 		{[]string{"reserve", host, "cpus:100", "--role", "ops"}, 1, "does not contain cpus:100"},
 		{[]string{"unreserve", host, "cpus:2", "--role", "ops"}, 1, "less than that reserved for role ops: cpus:1.5"},
@@ -115,7 +122,7 @@ func TestReserveAndKillEverything(t *testing.T) {
 		{[]string{"run", "--cpus", "4", "--role", "ops", "--", "echo used all"}, 0, "used all"},
 	} {
 		if r := c.Mezzo(one.args...); r.Status != one.status || !strings.Contains(r.Stdout+r.Stderr, one.want) {
-			t.Errorf("%v: want %d %q: %s", one.args, one.status, one.want, r)
+			t.Errorf("%.40v: want %d %q: %s", one.args, one.status, one.want, r)
 		}
 	}
 }
