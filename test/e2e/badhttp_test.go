@@ -17,6 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -72,7 +74,37 @@ func TestRefusedRequests(t *testing.T) {
 			t.Errorf("%s: Allow is %q", name, r.Header.Get("Allow"))
 		}
 	}
+	checkUnknownEnums(t, c)
 	checkNoFrameworks(t, c)
+}
+
+// checkUnknownEnums checks that the master and the agent refuse a protobuf call with an unknown value in a required enum.
+func checkUnknownEnums(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	container := &mesos.ContainerInfo{Type: mesos.ContainerInfo_Type(99).Enum()}
+	task := &mesos.TaskInfo{Name: new("t"), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")}, Container: container}
+	for _, one := range []struct {
+		address, path string
+		call          proto.Message
+	}{
+		{c.Address, cluster.SchedulerPath, &scheduler.Call{
+			Type: scheduler.Call_ACCEPT.Enum(), FrameworkId: &mesos.FrameworkID{Value: new("f")},
+			Accept: &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{cluster.Launch(task)}},
+		}},
+		{c.Agents[0].Address, "/api/v1", &agent.Call{
+			Type:            agent.Call_LAUNCH_CONTAINER.Enum(),
+			LaunchContainer: &agent.Call_LaunchContainer{ContainerId: &mesos.ContainerID{Value: new("c")}, Container: container},
+		}},
+	} {
+		body, err := proto.Marshal(one.call)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := askAs(t, http.MethodPost, one.address, one.path, typeProtobuf, string(body))
+		if r.Status != http.StatusBadRequest || !strings.Contains(r.Body, "'ContainerInfo.type' has the unknown value 99") {
+			t.Errorf("unknown container.type at %s: %d %.200q", one.path, r.Status, r.Body)
+		}
+	}
 }
 
 // askAs is ask, with a Host header where there is one.
