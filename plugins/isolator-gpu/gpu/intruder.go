@@ -67,6 +67,9 @@ func cgroupNames(process string) ([]string, error) {
 
 // placeOf is like cgroupNames, but if the process seems to be in no container, it returns the names of the closest ancestor that is in one.
 // With cgroups version 1, a process appears in the top cgroups once its first thread begins to exit, although its other threads keep running.
+//
+// procfolder.Of can't replace this: a process that keeps starting and ending threads can make it choose one that is exiting, and would
+// then pass for a program outside of containers. holders uses procfolder.Of anyway, because only a running thread shows the descriptors.
 func (l *ledger) placeOf(pid int) ([]string, error) {
 	names, err := cgroupNames(fmt.Sprint("/proc/", pid))
 	for err == nil && pid > 1 && !l.knowsAny(names) {
