@@ -5,22 +5,41 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/procfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // namespaceFiles are the names in /proc that differ from those of OCI.
 var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace: "net", isolator.MountNamespace: "mnt"}
 
+// namespaceFolder returns the folder in /proc that shows a container's namespaces. A guest's process is its command, whose first thread
+// may have exited.
+//
+// It never chooses another thread of mezzo-init, because those can be outside of the container. A guest runs mezzo-init until its
+// command has started, and can lose its first thread a moment before the others if it's killed.
+func namespaceFolder(r *record) string {
+	if r.Guest {
+		thread := procfolder.Of(r.Pid)
+		if program, err := os.Readlink(thread + "/exe"); err == nil && !strings.Contains(filepath.Base(program), initName) {
+			return thread
+		}
+	}
+	return fmt.Sprint("/proc/", r.Pid)
+}
+
 // openNamespaces returns namespaces of a running container. Their paths are valid until closeNamespaces is called.
 func (m *merged) openNamespaces(c *container, kinds ...isolator.NamespaceType) ([]initproto.Namespace, error) {
 	r := c.recorded()
+	folder := namespaceFolder(&r)
 	var all []initproto.Namespace
 	for _, kind := range kinds {
-		f, err := openUnpolled(fmt.Sprintf("/proc/%d/ns/%s", r.Pid, cmp.Or(namespaceFiles[kind], string(kind))), os.O_RDONLY, 0)
+		f, err := openUnpolled(folder+"/ns/"+cmp.Or(namespaceFiles[kind], string(kind)), os.O_RDONLY, 0)
 		if err == nil {
 			m.namespaces = append(m.namespaces, f)
 		}

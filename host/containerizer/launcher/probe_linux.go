@@ -13,19 +13,17 @@ import (
 
 const agentNetwork = "/proc/self/ns/net"
 
-func networkOf(pid int) string { return fmt.Sprintf("/proc/%d/ns/net", pid) }
-
 // hasOwnNetwork reports whether a process is known to be in another network namespace than the agent.
 func hasOwnNetwork(pid int) bool {
 	ours, err1 := os.Stat(agentNetwork)
-	theirs, err2 := os.Stat(networkOf(pid))
+	theirs, err2 := os.Stat(fmt.Sprintf("/proc/%d/ns/net", pid))
 	return err1 == nil && err2 == nil && !os.SameFile(ours, theirs)
 }
 
 // moveSocket replaces a new TCP socket by one in a container's network namespace. A socket stays where it was made, so
 // no thread has to wait there.
 func moveSocket(socket syscall.RawConn, r *record) error {
-	namespace, err := os.Open(cmp.Or(r.JoinedNetwork, networkOf(r.Pid)))
+	namespace, err := os.Open(cmp.Or(r.JoinedNetwork, namespaceFolder(r)+"/ns/net"))
 	if err != nil {
 		return err
 	}

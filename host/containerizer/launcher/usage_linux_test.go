@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// A process keeps its memory after its first thread has exited.
-func TestUsageWithoutFirstThread(t *testing.T) {
-	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", `import ctypes, threading, time
+// withoutFirstThread starts a process that uses 16 MiB, and returns its ID once its first thread has exited.
+func withoutFirstThread(t *testing.T, python string) int {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), python, "-c", `import ctypes, threading, time
 memory = b"x" * (16 << 20)
 def stay():
     while "zombie" not in open("/proc/self/status").read():
@@ -25,7 +25,14 @@ ctypes.CDLL(None).pthread_exit(0)`)
 	if _, err := output.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	if got := *treeUsage(cmd.Process.Pid, nil).MemRSSBytes; got < 16<<20 || got > 128<<20 {
+	return cmd.Process.Pid
+}
+
+// A process keeps its memory after its first thread has exited.
+func TestUsageWithoutFirstThread(t *testing.T) {
+	t.Parallel()
+	pid := withoutFirstThread(t, "/usr/bin/python3")
+	if got := *treeUsage(pid, nil).MemRSSBytes; got < 16<<20 || got > 128<<20 {
 		t.Errorf("it uses %d bytes, want a little more than 16 MiB", got)
 	}
 }

@@ -3,6 +3,7 @@
 package linux_test
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -152,5 +153,34 @@ func TestSessionSparesTheNextOwnerOfItsID(t *testing.T) {
 	in.Close()
 	if status, _ := io.ReadAll(out); string(status) != "0\n" {
 		t.Errorf("the other process has the wait status %s", status)
+	}
+}
+
+// A guest is its command's process, which can keep running after its first thread has exited.
+func TestEnterGuestWithoutFirstThread(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.launch(r.group("group"))
+	r.launch(r.nested("group", "task", `exec /usr/bin/python3 -Sc '
+import ctypes, socket, threading, time
+server = socket.create_server(("127.0.0.1", 0))
+def stay():
+	while "zombie" not in open("/proc/self/status").read(): time.sleep(0.01)
+	with open("port", "w") as f: print(server.getsockname()[1], file=f)
+	time.sleep(1000)
+threading.Thread(target=stay).start()
+ctypes.CDLL(None).pthread_exit(0)'`))
+	check := containerizer.Probe{Kind: containerizer.ProbeTCP}
+	until(t, "the end of the first thread", func() bool {
+		b, _ := os.ReadFile(r.sandbox("task") + "/port")
+		_, err := fmt.Sscanf(string(b), "%d\n", &check.Port)
+		return err == nil
+	})
+	r.c.Probe(t.Context(), "task", check)
+	if e := want[containerizer.Probed](r, "task"); e.Outcome != containerizer.ProbeAnswered {
+		t.Errorf("the check: %+v", e)
+	}
+	if got := r.exec(debug("task", "session", "cat port")); got != fmt.Sprintln(check.Port) {
+		t.Errorf("the session prints %q, want %d", got, check.Port)
 	}
 }
