@@ -1,6 +1,6 @@
 // Package image keeps the images of containers on disk, and makes root filesystems from them. Layers are stored unpacked, by
 // the digest of their content, and shared between images and containers. Package pull fetches them, in a process of its own.
-// This package may import the SDK's plain types, x/sys, host/fetcher/memory, host/timing and host/trash.
+// This package may import the SDK's plain types, x/sys, host/fetcher/memory, host/timing, host/trash and internal/jsonhead.
 package image
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
-// Image is an image in the store.
+// Image is an image in the store. Name, Digest and Layers must come first, because a store that opens reads no further.
 type Image struct {
 	Name   string `json:"name"`   // as a task gave it
 	Digest string `json:"digest"` // of its manifest, or of its configuration if it came from an archive

@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/host/timing"
 	"github.com/mezzo-cluster/mezzo/host/trash"
+	"github.com/mezzo-cluster/mezzo/internal/jsonhead"
 )
 
 // Config configures a store.
@@ -145,7 +146,8 @@ func (s *Store) usesOverlay(folder string) (bool, error) {
 	return s.overlay, nil
 }
 
-// load reads the descriptions of all images. It removes those that can't be read or lack a layer: they are pulled again.
+// load reads the descriptions of all images. It removes those that can't be read or lack a layer: they are pulled again. It skips their
+// configurations, because everybody waits for the agent, and a tenant can make those take seconds to decode.
 func (s *Store) load() error {
 	folder := filepath.Join(s.config.Folder, imagesFolder)
 	entries, err := os.ReadDir(folder)
@@ -155,10 +157,7 @@ func (s *Store) load() error {
 	for _, e := range entries {
 		name := filepath.Join(folder, e.Name())
 		image := &Image{}
-		b, err := os.ReadFile(name)
-		if err == nil {
-			err = json.Unmarshal(b, image)
-		}
+		_, err := jsonhead.Read(name, map[string]any{"name": &image.Name, "digest": &image.Digest, "layers": &image.Layers})
 		switch {
 		case err != nil:
 		case filepath.Ext(name) != ".json":
@@ -173,7 +172,7 @@ func (s *Store) load() error {
 			}
 			continue
 		}
-		s.images[strings.TrimSuffix(e.Name(), ".json")] = image.Brief()
+		s.images[strings.TrimSuffix(e.Name(), ".json")] = image
 	}
 	return nil
 }

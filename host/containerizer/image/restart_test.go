@@ -1,0 +1,47 @@
+//go:build linux
+
+package image_test
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
+)
+
+// Everybody waits while an agent starts, and a tenant can leave a thousand large configurations in the store. The test counts allocations, so
+// it doesn't run in parallel.
+func TestStartSkipsConfigurations(t *testing.T) {
+	const images = 20
+	folder, layer, labels := t.TempDir(), "sha256:"+strings.Repeat("0", 64), map[string]string{}
+	for i := range 2000 {
+		labels[strconv.Itoa(i)] = strings.Repeat("x", 100)
+	}
+	s := open(t, folder, func(c *image.Config) {
+		c.Pull = func(_ context.Context, job image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(&image.Image{Name: job.Name, Digest: layer, Layers: []string{layer}, Labels: labels})
+		}
+	})
+	if err := os.Mkdir(image.LayerFolder(folder, layer), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for i := range images {
+		mustPull(t, s, strconv.Itoa(i))
+	}
+	s.Close()
+	s.Settle()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	s = open(t, folder)
+	runtime.ReadMemStats(&after)
+	if n := (after.TotalAlloc - before.TotalAlloc) / images; n > 50<<10 {
+		t.Errorf("opening the store allocated %d bytes for each image", n)
+	}
+	if i := s.Cached("container", image.Request{Name: "0"}); i == nil || len(i.Labels) != len(labels) {
+		t.Error("the image or its labels are lost")
+	}
+}
