@@ -62,7 +62,9 @@ func (j *job) run(ctx context.Context) {
 
 // turn sends the next piece of each stream. If there is none and the container has ended, it tells the logger.
 func (j *job) turn(ctx context.Context) (more bool, err error) {
-	j.calls <- struct{}{}
+	if !j.takeSlot() {
+		return false, nil
+	}
 	defer func() { <-j.calls }()
 	buffer := j.buffers.Get().(*[logger.MaxData]byte)
 	defer j.buffers.Put(buffer)
@@ -88,15 +90,32 @@ func (j *job) turn(ctx context.Context) (more bool, err error) {
 	return more, nil
 }
 
+// takeSlot waits for one of the principal's slots. It gives up once the container has ended and its sandbox is gone. A tenant can block all
+// of its slots by keeping its files locked, and nobody is charged for the jobs that would pile up.
+func (j *job) takeSlot() bool {
+	for {
+		select {
+		case j.calls <- struct{}{}:
+			return true
+		case <-j.end:
+			j.end = nil
+		case <-time.After(failingPause):
+			if j.end == nil && j.sandboxGone() {
+				return false
+			}
+		}
+	}
+}
+
 // withLabels calls f with the whole record. If somebody has removed the file, the labels are lost. The caller holds a slot.
 func (j *job) withLabels(f func(record) error) error {
 	r := j.record
 	if j.labeled {
-		saved, err := load(j.path(r))
+		labels, err := loadLabels(j.path(r))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		r.Container.Labels = saved.Container.Labels
+		r.Container.Labels = labels
 	}
 	return f(r)
 }
@@ -109,10 +128,9 @@ func (j *job) sandboxGone() bool {
 
 // checkpoint records the positions. If that fails, it's tried again later.
 func (j *job) checkpoint() {
-	if j.Streams == j.saved {
+	if j.Streams == j.saved || !j.takeSlot() {
 		return
 	}
-	j.calls <- struct{}{}
 	defer func() { <-j.calls }()
 	if j.withLabels(j.save) == nil {
 		j.saved, j.savedAt = j.Streams, time.Now()

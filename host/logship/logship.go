@@ -1,7 +1,7 @@
 // Package logship sends the output of containers to logger plugins. It reads the files stdout and stderr in the sandboxes, so
 // containers never wait for a logger, and it records how far it has come, so the next agent continues there.
 //
-// It imports the SDK and internal/plainfile.
+// It imports the SDK, internal/jsonhead and internal/plainfile.
 package logship
 
 import (
@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/mezzo-cluster/mezzo/internal/jsonhead"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
@@ -60,7 +61,7 @@ func (s *Shipper) Follow(ctx context.Context, c logger.Container, principal, san
 	if err := s.save(r); err != nil {
 		return fmt.Errorf("record the container for a logger: %w", err)
 	}
-	s.start(ctx, s.newJob(r))
+	s.start(ctx, s.newJob(r, len(c.Labels) > 0))
 	return nil
 }
 
@@ -79,13 +80,13 @@ func (s *Shipper) Recover(ctx context.Context) (ids []string) {
 	}
 	for _, e := range entries {
 		path := filepath.Join(s.folder, e.Name())
-		r, err := load(path)
+		r, labeled, err := loadBrief(path)
 		if err != nil || path != s.path(r) {
 			s.log.Warn("unfinished record of a logger removed", "file", path, "error", errors.Join(err, os.Remove(path)))
 			continue
 		}
 		ids = append(ids, r.Container.ID)
-		defer s.start(ctx, s.newJob(r)) // once the unfinished files are gone
+		defer s.start(ctx, s.newJob(r, labeled)) // once the unfinished files are gone
 	}
 	return ids
 }
@@ -93,8 +94,8 @@ func (s *Shipper) Recover(ctx context.Context) (ids []string) {
 // Wait returns when all work has stopped. End the contexts first.
 func (s *Shipper) Wait() { s.running.Wait() }
 
-func (s *Shipper) newJob(r record) *job {
-	j := &job{Shipper: s, record: r, labeled: len(r.Container.Labels) > 0, saved: r.Streams, end: make(chan struct{})}
+func (s *Shipper) newJob(r record, labeled bool) *job {
+	j := &job{Shipper: s, record: r, labeled: labeled, saved: r.Streams, end: make(chan struct{})}
 	slots, _ := s.slots.LoadOrStore(r.Principal, make(chan struct{}, maxCalls))
 	j.Container.Labels, j.calls = nil, slots.(chan struct{})
 	return j
@@ -115,17 +116,36 @@ type record struct {
 
 func (s *Shipper) path(r record) string { return filepath.Join(s.folder, r.Container.ID+".json") }
 
-func load(path string) (r record, err error) {
+// stored is a record in its file. The labels come last, so that loadBrief can skip them. Earlier releases kept them in Container.
+type stored struct {
+	record
+	Labels map[string]string `json:"labels,omitempty"`
+}
+
+// loadBrief reads a record, but doesn't decode its labels. Everybody waits for an agent that starts, and a tenant can leave thousands of
+// records with thousands of labels each.
+func loadBrief(path string) (r record, labeled bool, err error) {
+	more, err := jsonhead.Read(path, map[string]any{"container": &r.Container, "principal": &r.Principal, "sandbox": &r.Sandbox, "streams": &r.Streams})
+	return r, more || len(r.Container.Labels) > 0, err
+}
+
+func loadLabels(path string) (map[string]string, error) {
+	var r stored
 	data, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(data, &r)
 	}
-	return r, err
+	if r.Labels == nil {
+		return r.Container.Labels, err
+	}
+	return r.Labels, err
 }
 
 // save writes a record. Like the output itself, it survives the agent, but perhaps not the machine.
 func (s *Shipper) save(r record) error {
-	data, err := json.Marshal(r)
+	labels := r.Container.Labels
+	r.Container.Labels = nil
+	data, err := json.Marshal(stored{r, labels})
 	next := s.path(r) + ".new"
 	if err = cmp.Or(err, os.MkdirAll(s.folder, 0o700), os.WriteFile(next, data, 0o600)); err != nil {
 		return err
