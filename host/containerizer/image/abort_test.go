@@ -111,3 +111,39 @@ func TestAppcPullsDontWait(t *testing.T) {
 	}
 	pulls.Wait()
 }
+
+// The agent limits how many requests of a tenant aren't done. Deleting can be slower than unpacking, so that has to include the deletion.
+func TestDoneAfterLeftovers(t *testing.T) {
+	t.Parallel()
+	h, folder := newHub(t), t.TempDir()
+	name, reached := h.push("app", "a"), make(chan struct{})
+	h.answer(func(_ http.ResponseWriter, r *http.Request) bool {
+		layer := r.Method == http.MethodGet && h.isLayer(path.Base(r.URL.Path))
+		if layer {
+			close(reached)
+			<-r.Context().Done()
+		}
+		return layer
+	})
+	unfinished := func() int {
+		found, _ := filepath.Glob(filepath.Join(folder, "staging", "*", "*", image.Content))
+		return len(found)
+	}
+	s, left := open(t, folder), make(chan int, 2)
+	request := image.Request{Name: name, Done: func() { left <- unfinished() }}
+	first, kill := withCancel(t)
+	go s.Pull(first, "first", request, func(string) {}) //nolint:errcheck // it's killed
+	<-reached
+	killed, killSecond := withCancel(t)
+	killSecond(errors.New("killed"))
+	_, err := s.Pull(killed, "second", request, func(string) {})
+	mustFail(t, "the second pull", err, "killed")
+	if n := <-left; n != 1 {
+		t.Errorf("a request that only waited was done with %d unfinished layers, want 1", n)
+	}
+	kill(errors.New("killed"))
+	if n := <-left; n != 0 {
+		t.Errorf("the request that started the pull was done with %d unfinished layers", n)
+	}
+	checkLeftovers(t, s, folder)
+}

@@ -2,7 +2,10 @@
 
 package image
 
-import "errors"
+import (
+	"errors"
+	"os"
+)
 
 var errLinux = errors.New("images need Linux")
 
@@ -11,5 +14,8 @@ func tryOverlay(string) error { return errLinux }
 func syncDisk(string) error { return errLinux }
 
 func freeShare(string) (float64, error) { return 0, errLinux }
+
+// Lock returns an error.
+func Lock(string, bool) (*os.File, error) { return nil, errLinux }
 
 func tryLock(string) (unlock func(), idle bool) { return func() {}, true }

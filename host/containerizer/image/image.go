@@ -4,10 +4,13 @@
 package image
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -55,6 +58,7 @@ func (i *Image) CheckSize() error {
 // Job is what the agent sends to mezzo-fetch, as JSON, to have an image pulled. mezzo-fetch answers with Updates.
 type Job struct {
 	Folder  string // the store's
+	Staging string // the pull's own folder, from NewStaging
 	Boot    string // the machine's boot ID
 	Name    string
 	Sources Sources
@@ -155,8 +159,20 @@ func TrimOrigins(layer string) error {
 	return nil
 }
 
-// StagingFolder returns the folder in which a layer from a registry, archive or folder is unpacked. Whoever has locked it with flock(2) may
-// write there.
+// NewStaging makes a folder in which one pull unpacks its layers. The store removes it once nobody has it locked.
+func NewStaging(store string) (folder string, lock *os.File, err error) {
+	for {
+		folder = StagingFolder(store, rand.Text(), "")
+		if err := os.Mkdir(folder, 0o700); err != nil {
+			return "", nil, err
+		}
+		if lock, err = Lock(folder, false); !errors.Is(err, fs.ErrNotExist) { // retry if the store has just removed it
+			return folder, lock, err
+		}
+	}
+}
+
+// StagingFolder returns the folder that a pull locks while it fetches a layer from a registry, archive or folder.
 func StagingFolder(store, origin, digest string) string {
 	return filepath.Join(store, stagingFolder, shortName(origin+" "+digest))
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/host/trash"
 )
 
 // pullKey identifies a pull. Requests with the same pullKey share one.
@@ -34,7 +36,13 @@ type pull struct {
 // Pull returns the image for a container after asking its registry for it. progress gets lines for people. A container waits for
 // one image at a time.
 func (s *Store) Pull(ctx context.Context, container string, r Request, progress func(string)) (*Image, error) {
-	p := s.join(container, r)
+	if r.Done == nil {
+		r.Done = func() {}
+	}
+	p, started := s.join(container, r)
+	if !started {
+		defer r.Done()
+	}
 	defer s.leave(container, p)
 	p.listen(container, progress)
 	defer p.listen(container, nil)
@@ -50,19 +58,19 @@ func (s *Store) Pull(ctx context.Context, container string, r Request, progress 
 }
 
 // join returns the pull for a request, which it starts if there is none.
-func (s *Store) join(container string, r Request) *pull {
+func (s *Store) join(container string, r Request) (p *pull, started bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := pullKey{r.key(), r.Memory}
-	p := s.pulls[key]
-	if p == nil {
+	p = s.pulls[key]
+	if started = p == nil; started {
 		ctx, cancel := context.WithCancel(context.Background())
 		p = &pull{key: key, cancel: cancel, done: make(chan struct{}), waiting: map[string]bool{}, listeners: map[string]func(string){}}
 		s.pulls[key] = p
 		s.group.Go(func() { s.run(ctx, p, r) })
 	}
 	p.waiting[container] = true
-	return p
+	return p, started
 }
 
 // leave ends a container's wait.
@@ -86,13 +94,16 @@ func (s *Store) forget(p *pull) {
 // run pulls an image and tells those who wait for it.
 func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	log, began := s.config.Log.With("image", fmt.Sprintf("%.256s", r.Name)), time.Now()
-	p.err = s.config.Pull(ctx, Job{
-		Folder: s.config.Folder, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc, DockerConfig: r.DockerConfig,
-		Memory: r.Memory,
-	}, func(line string) {
-		log.Debug("pulling image", "progress", line)
-		p.report(line)
-	}, func(i *Image) error { return s.deliver(p, i) })
+	staging, lock, err := NewStaging(s.config.Folder)
+	if p.err = err; err == nil {
+		p.err = s.config.Pull(ctx, Job{
+			Folder: s.config.Folder, Staging: staging, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc,
+			DockerConfig: r.DockerConfig, Memory: r.Memory,
+		}, func(line string) {
+			log.Debug("pulling image", "progress", line)
+			p.report(line)
+		}, func(i *Image) error { return s.deliver(p, i) })
+	}
 	s.mu.Lock()
 	s.forget(p)
 	s.mu.Unlock()
@@ -102,6 +113,13 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 		log.Info("image pulled", "digest", p.image.Digest)
 		s.settleLater(p.image)
 	}
+	// Deleting can be slower than unpacking. So the request isn't done yet, or a tenant could pile up deletions by failing pull after pull. The
+	// lock keeps other pulls from taking over this work.
+	if err == nil {
+		_ = trash.Remove(filepath.Dir(staging), staging) // if it fails, empty tries again and reports that
+		_ = lock.Close()
+	}
+	r.Done()
 	// Leave removedFolder to Watch. It can have 50,000 entries, and every pull that ends meanwhile would keep a list of them in memory.
 	if err := s.empty(stagingFolder); err != nil {
 		log.Warn("could not remove what a pull has left", "error", err)

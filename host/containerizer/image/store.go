@@ -61,6 +61,9 @@ type Request struct {
 	// Memory is how much memory the pull may use. Only requests with the same limit share a pull, because a pull can outlive the request that
 	// started it.
 	Memory memory.Limit
+	// Done, if set, is called once the request causes no more work. If it started a pull, that can be long after Pull has returned, because the
+	// store still has to delete what the pull has left.
+	Done func()
 }
 
 // key identifies the images that a request may use. An image that was pulled with a task's credentials is only for tasks that

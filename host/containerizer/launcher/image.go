@@ -97,16 +97,17 @@ func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer
 	return found, err
 }
 
-// awaitPull waits for the principal's turn, and then for the image.
+// awaitPull waits for the principal's turn, and then for the image. The turn lasts until the pull's leftovers are deleted.
 func (l *Launcher) awaitPull(ctx context.Context, c *container, want image.Request, log io.Writer) (*image.Image, error) {
 	done, err := l.pulling.take(ctx, &c.spec, pullsAtOnce)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
 	if found := l.images.Cached(c.id, want); found != nil {
+		done()
 		return found, nil // another task has pulled it meanwhile
 	}
+	want.Done = done
 	return l.images.Pull(ctx, c.id, want, func(line string) {
 		c.wait(line)
 		_, _ = fmt.Fprintln(log, line)

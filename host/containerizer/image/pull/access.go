@@ -102,6 +102,20 @@ func (p *puller) hold(digest string) bool {
 	return err == nil
 }
 
+// holdStaging keeps the store from removing the pull's staging folder, even if the agent dies first.
+func (p *puller) holdStaging() (err error) {
+	var lock *os.File
+	if p.job.Staging == "" { // the agent is from an earlier release
+		p.job.Staging, lock, err = image.NewStaging(p.job.Folder)
+	} else {
+		lock, err = image.Lock(p.job.Staging, false)
+	}
+	if err == nil {
+		p.keep(lock)
+	}
+	return err
+}
+
 func (p *puller) keep(lock *os.File) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

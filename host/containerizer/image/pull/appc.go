@@ -128,12 +128,7 @@ func (p *puller) addressOf(name string, labels map[string]string) (string, error
 
 // fetchACI downloads and unpacks an image, and returns its manifest and its ID.
 func (p *puller) fetchACI(ctx context.Context, address string) (*aciManifest, string, error) {
-	staging, lock, err := p.ownFolder() // every pull has to download it, so waiting for others would gain nothing
-	if err != nil {
-		return nil, "", err
-	}
-	defer lock.Close() //nolint:errcheck // it's only a lock
-	fresh, err := freshLayer(staging)
+	fresh, err := p.freshLayer() // every pull has to download it, so waiting for others would gain nothing
 	if err != nil {
 		return nil, "", err
 	}

@@ -27,12 +27,9 @@ func TestOnlyTheServerSeesAppcCredentials(t *testing.T) {
 	defer server.Close()
 	var shown string
 	p := &puller{report: func(line string) { shown += line }, job: image.Job{
-		Folder: t.TempDir(), Name: "app", Appc: &image.Appc{},
+		Folder: t.TempDir(), Staging: t.TempDir(), Name: "app", Appc: &image.Appc{},
 		Sources: image.Sources{StallTimeout: time.Hour, AppcPrefix: strings.Replace(server.URL, "//", "//me:hunter2@", 1) + "/"},
 	}}
-	if err := os.Mkdir(filepath.Join(p.job.Folder, "staging"), 0o700); err != nil {
-		t.Fatal(err)
-	}
 	_, err := p.appc(t.Context())
 	if shown += fmt.Sprint(err); strings.Contains(shown, "hunter2") || !strings.Contains(shown, "teapot") || !strings.Contains(shown, server.URL) {
 		t.Errorf("the task's owner sees: %s", shown)

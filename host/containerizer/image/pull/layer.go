@@ -3,7 +3,6 @@
 package pull
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -29,15 +28,15 @@ func (p *puller) layer(found *source, digest string) error {
 		return err
 	}
 	// Only pulls of the same blob wait for each other. A hostile image could otherwise pass off a huge blob as this layer.
-	staging, lock, err := p.awaitFolder(image.StagingFolder(p.job.Folder, found.origin+" "+blob, digest))
+	lock, err := awaitOthers(image.StagingFolder(p.job.Folder, found.origin+" "+blob, digest))
 	if err != nil {
 		return err
 	}
-	defer lock.Close() //nolint:errcheck // it's only a lock
+	defer lock.Close() //nolint:errcheck // it's only a lock, and closing nil is harmless
 	if p.use(found, digest) {
 		return nil // another pull has fetched it; the store removes the folder
 	}
-	fresh, err := freshLayer(staging)
+	fresh, err := p.freshLayer()
 	if err != nil {
 		return err
 	}
@@ -50,10 +49,13 @@ func (p *puller) layer(found *source, digest string) error {
 	return found.remember(image.LayerFolder(p.job.Folder, digest), digest)
 }
 
-// freshLayer creates a layer's folder in a locked staging folder, with an empty folder for the content.
-func freshLayer(staging string) (string, error) {
-	fresh := filepath.Join(staging, "layer")
-	return fresh, errors.Join(os.Mkdir(fresh, 0o700), os.Mkdir(filepath.Join(fresh, image.Content), 0o755))
+// freshLayer creates a layer's folder in the pull's staging folder, with an empty folder for the content.
+func (p *puller) freshLayer() (string, error) {
+	fresh, err := os.MkdirTemp(p.job.Staging, "")
+	if err != nil {
+		return "", err
+	}
+	return fresh, os.Mkdir(filepath.Join(fresh, image.Content), 0o755)
 }
 
 // add moves an unpacked layer into the store, unless it has the layer, and keeps it there.
@@ -84,37 +86,23 @@ func (p *puller) add(fresh, digest string) error {
 	}
 }
 
-// awaitFolder waits until no other pull uses the shared staging folder, and returns it empty and locked. If an earlier pull gave up there, it
-// returns a new folder instead, so the remaining pulls don't wait for each other. Otherwise, a tenant could stall them by aborting pull after pull.
-func (p *puller) awaitFolder(shared string) (string, *os.File, error) {
+// awaitOthers waits until no other pull has locked a shared folder. The first pull to get there returns with the lock. Later ones return nil, so
+// they don't wait for each other. Otherwise, a tenant could stall them by aborting pull after pull.
+func awaitOthers(shared string) (*os.File, error) {
 	if err := os.Mkdir(shared, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return "", nil, err
+		return nil, err
 	}
 	lock, err := image.Lock(shared, true) // processes that die give up their locks
-	if errors.Is(err, fs.ErrNotExist) {   // the store has removed what was left
-		return p.ownFolder()
-	}
-	if err != nil {
-		return "", nil, err
-	}
-	if left, err := os.ReadDir(shared); err != nil || len(left) > 0 {
+	if err == nil {
+		if err = os.Mkdir(filepath.Join(shared, "taken"), 0o700); err == nil {
+			return lock, nil
+		}
 		_ = lock.Close() // the store removes the folder
-		return p.ownFolder()
 	}
-	return shared, lock, nil
-}
-
-// ownFolder makes and locks a staging folder that no other pull waits for.
-func (p *puller) ownFolder() (string, *os.File, error) {
-	for {
-		name := image.StagingFolder(p.job.Folder, rand.Text(), "")
-		if err := os.Mkdir(name, 0o700); err != nil {
-			return "", nil, err
-		}
-		if lock, err := image.Lock(name, true); !errors.Is(err, fs.ErrNotExist) { // retry if the store has just removed it
-			return name, lock, err
-		}
+	if errors.Is(err, fs.ErrExist) || errors.Is(err, fs.ErrNotExist) { // another pull was first, and the store may have cleaned up after it
+		err = nil
 	}
+	return nil, err
 }
 
 // unpack unpacks a layer into an empty folder and checks its digest.

@@ -33,6 +33,9 @@ func Pull(ctx context.Context, job image.Job, report func(string), deliver func(
 	brief := func(line string) { report(excerpt.Of(line, 1024)) } // a task or a server may have written part of it
 	p := &puller{job: job, report: brief, room: unpack.NewRoom(job.Sources.MaxBytes, job.Sources.MaxFiles)}
 	defer p.release()
+	if err := p.holdStaging(); err != nil {
+		return err
+	}
 	done := make(chan struct{})
 	defer close(done)
 	go p.progress(done)
