@@ -70,8 +70,16 @@ func (s *Store) settle(layers map[string]bool) {
 	}
 }
 
-// dropDamaged removes the layers that may not have reached the disk before the machine's last restart.
+// checkedName is the store's file with the boot during which dropDamaged last finished.
+const checkedName = "checked"
+
+// dropDamaged removes the layers that may not have reached the disk before the machine's last restart. It does so once per boot, because
+// everybody waits for the agent, and a tenant can leave any number of layers.
 func (s *Store) dropDamaged() error {
+	checked := filepath.Join(s.config.Folder, checkedName)
+	if boot, err := os.ReadFile(checked); err == nil && string(boot) == s.config.Boot {
+		return nil
+	}
 	root := filepath.Join(s.config.Folder, layersFolder)
 	entries, err := os.ReadDir(root)
 	if err != nil {
@@ -95,5 +103,6 @@ func (s *Store) dropDamaged() error {
 			return err
 		}
 	}
+	_ = os.WriteFile(checked, []byte(s.config.Boot), 0o600) // if the disk is full, the next agent checks again
 	return nil
 }

@@ -45,3 +45,32 @@ func TestStartSkipsConfigurations(t *testing.T) {
 		t.Error("the image or its labels are lost")
 	}
 }
+
+// A tenant can also leave 50,000 layers. Only the first agent after a reboot has to look at each of them.
+func TestRestartSkipsLayers(t *testing.T) {
+	folder, many := t.TempDir(), &image.Image{Name: "many"}
+	s := open(t, folder, func(c *image.Config) {
+		c.Pull = func(_ context.Context, _ image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(many)
+		}
+	})
+	for i := range 500 {
+		many.Layers = append(many.Layers, strconv.Itoa(i))
+		if err := os.Mkdir(image.LayerFolder(folder, strconv.Itoa(i)), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mustPull(t, s, "many")
+	s.Close()
+	s.Settle()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	s = open(t, folder)
+	runtime.ReadMemStats(&after)
+	if n := (after.Mallocs - before.Mallocs) / 500; n > 6 {
+		t.Errorf("opening the store made %d allocations for each layer", n)
+	}
+	if s.Cached("container", image.Request{Name: "many"}) == nil {
+		t.Error("the image is lost")
+	}
+}

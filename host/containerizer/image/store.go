@@ -157,6 +157,11 @@ func (s *Store) load() error {
 	if err != nil {
 		return fmt.Errorf("read images: %w", err)
 	}
+	layers, err := s.listLayers()
+	if err != nil {
+		return fmt.Errorf("read layers: %w", err)
+	}
+	missing := func(digest string) bool { return !layers[shortName(digest)] }
 	for _, e := range entries {
 		name := filepath.Join(folder, e.Name())
 		image := &Image{}
@@ -165,7 +170,7 @@ func (s *Store) load() error {
 		case err != nil:
 		case filepath.Ext(name) != ".json":
 			err = errors.New("it was being written when the agent ended")
-		case !s.complete(image):
+		case len(image.Layers) == 0 || slices.ContainsFunc(image.Layers, missing):
 			err = errors.New("it lacks layers")
 		}
 		if err != nil {
@@ -178,6 +183,16 @@ func (s *Store) load() error {
 		s.images[strings.TrimSuffix(e.Name(), ".json")] = image
 	}
 	return nil
+}
+
+// listLayers returns the names of all layers' folders. That's much faster than looking up each one.
+func (s *Store) listLayers() (map[string]bool, error) {
+	entries, err := os.ReadDir(filepath.Join(s.config.Folder, layersFolder))
+	names := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		names[e.Name()] = true
+	}
+	return names, err
 }
 
 func (s *Store) complete(i *Image) bool {
