@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -139,15 +141,36 @@ func (f folder) kill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	holder.killSession(ctx, holder.pid)
+	f.killSession(ctx, holder, holder.pid)
 	first, err := f.process(firstFile)
 	if err != nil {
 		return err
 	}
 	if first != holder {
-		first.killSession(ctx, 0)
+		f.killSession(ctx, first, 0)
 	}
 	return f.letGo()
+}
+
+// killSession kills the session of the holder or of the first process, unless its ID may be another session's by now.
+func (f folder) killSession(ctx context.Context, leader process, spared int) {
+	if leader.alive() || f.mayHaveMembers(leader) {
+		leader.killSession(ctx, spared)
+	}
+}
+
+// mayHaveMembers reports whether processes of the container may be left in the session of a leader that has ended.
+func (f folder) mayHaveMembers(leader process) bool {
+	if f.status().Known { // the holder has waited for all of them
+		return false
+	}
+	first, err := f.process(firstFile)
+	if err != nil || first == leader {
+		return true
+	}
+	// The container has outlived its holder, maybe for days. Only a member keeps the kernel from reusing the session's ID.
+	session, _ := unix.Getsid(first.pid)
+	return session == leader.pid && first.alive()
 }
 
 // status returns the exit status of a container that has ended.

@@ -107,7 +107,8 @@ func (k *Keeper) Wait(ctx context.Context, r isolator.WaitRequest) (isolator.Exi
 	return f.status(), nil
 }
 
-// Signal sends a signal to the command. SIGKILL ends everything in the container.
+// Signal sends a signal to the command. SIGKILL ends everything in the container. Other signals go through the holder, so Signal returns an
+// error if the holder has ended, and for those that it can't catch: SIGSTOP, and 32 to 34.
 func (k *Keeper) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	f, first, err := k.launched(r.Container)
 	if err != nil {
@@ -117,10 +118,17 @@ func (k *Keeper) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	if err != nil || !holder.alive() && !first.alive() {
 		return sdk.Errorf(sdk.NotFound, "container %s isn't running", r.Container.ID)
 	}
-	if s := syscall.Signal(r.Signal); s != syscall.SIGKILL {
-		return syscall.Kill(holder.pid, s) // the holder passes it on
+	switch s := syscall.Signal(r.Signal); s {
+	case syscall.SIGKILL:
+		return f.kill(ctx)
+	case syscall.SIGSTOP, 32, 33, 34: // Go leaves the last three to C libraries
+		return sdk.Errorf(sdk.InvalidArgument, "the signal %d can't be passed on to the command", s)
+	default:
+		if err := holder.signal(s); err != nil {
+			return fmt.Errorf("signal the holder of container %s: %w", r.Container.ID, err)
+		}
+		return nil
 	}
-	return f.kill(ctx)
 }
 
 // Kill kills everything in the container and waits for its end. The container's folder stays until Cleanup.
@@ -134,7 +142,7 @@ func (k *Keeper) Kill(ctx context.Context, c isolator.Container) error {
 		if err != nil {
 			continue
 		}
-		p.killSession(ctx, 0)
+		f.killSession(ctx, p, 0)
 		if err := p.ended(ctx); err != nil {
 			return fmt.Errorf("end container %s: %w", c.ID, err)
 		}

@@ -38,6 +38,16 @@ func (p process) alive() bool {
 	return started == p.started && !procstat.Ended(state)
 }
 
+// signal sends a signal to the process, but never to a later one with the same ID.
+func (p process) signal(s syscall.Signal) error {
+	found, _ := os.FindProcess(p.pid) // first, because it holds on to the process; it never fails on Linux
+	defer found.Release()             //nolint:errcheck // it only closes a descriptor
+	if !p.alive() {
+		return os.ErrProcessDone
+	}
+	return found.Signal(s)
+}
+
 // ended waits until the process has ended.
 func (p process) ended(ctx context.Context) error {
 	pause, exited := 10*time.Millisecond, make(chan struct{}, 1)

@@ -1,0 +1,111 @@
+//go:build linux
+
+package keeper
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// A tenant can ask for any signal. None may stop or kill the holder, which has to report the container's end.
+func TestHolderSurvivesSignals(t *testing.T) {
+	t.Parallel()
+	k, dir := holding(t, t.TempDir(), `trap "" $(seq 8) $(seq 10 18) $(seq 20 31) $(seq 34 64); touch ready; exec sleep 1000`)
+	if err := k.Start(t.Context(), isolator.StartRequest{Container: container}); err != nil {
+		t.Fatal(err)
+	}
+	for _, err := os.Stat(filepath.Join(dir, "ready")); err != nil; _, err = os.Stat(filepath.Join(dir, "ready")) {
+		time.Sleep(time.Millisecond)
+	}
+	for s := 1; s <= 64; s++ {
+		if s == int(syscall.SIGKILL) {
+			continue
+		}
+		err := k.Signal(t.Context(), isolator.SignalRequest{Container: container, Signal: s})
+		if refused := s == int(syscall.SIGSTOP) || s >= 32 && s <= 34; refused != (err != nil) || refused && sdk.CodeOf(err) != sdk.InvalidArgument {
+			t.Fatalf("signal %d: %v", s, err)
+		}
+	}
+	if err := k.Signal(t.Context(), isolator.SignalRequest{Container: container, Signal: int(syscall.SIGKILL)}); err != nil {
+		t.Fatal(err)
+	}
+	got, err := k.Wait(t.Context(), isolator.WaitRequest{Container: container})
+	if want := (isolator.ExitStatus{Signal: 9, Known: true}); err != nil || got != want {
+		t.Errorf("Wait returns %+v, %v, want %+v", got, err, want)
+	}
+}
+
+// echoing starts a shell command in a new session. The command must leave cat running, with descriptor 3 as its input. answers
+// reports whether cat still answers.
+func echoing(t *testing.T, line string) (cmd *exec.Cmd, answers func() bool) {
+	t.Helper()
+	theirs, input, _ := os.Pipe()
+	output, theirOutput, _ := os.Pipe()
+	cmd = exec.CommandContext(t.Context(), "sh", "-c", line)
+	cmd.ExtraFiles, cmd.Stdout, cmd.SysProcAttr = []*os.File{theirs}, theirOutput, &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = theirs.Close(), theirOutput.Close()
+	t.Cleanup(func() {
+		_ = input.Close()
+		_, _ = io.Copy(io.Discard, output) // until cat has exited
+		_, _ = output.Close(), cmd.Wait()
+	})
+	return cmd, func() bool {
+		_, _ = input.WriteString("x")
+		_, err := output.Read(make([]byte, 1))
+		return err == nil
+	}
+}
+
+// A container can outlive its holder by any time, and its clean-up can be late. Meanwhile, the kernel gives their IDs to other processes.
+func TestReusedIDsAreLeftAlone(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		file, status string // which process has ended, and what the holder has recorded
+		daemon       bool   // the other process has exited, but its session remains
+	}{
+		"a process has the holder's ID":        {holderFile, noStatus, false},
+		"a session has the holder's ID":        {holderFile, noStatus, true},
+		"a session has the first process's ID": {firstFile, "0 0 true", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			other, answers := echoing(t, map[bool]string{false: "exec cat <&3", true: "cat <&3 &"}[c.daemon])
+			if c.daemon {
+				_ = other.Wait()
+			}
+			own, ownAnswers := echoing(t, "exec cat <&3")
+			k := New(t.TempDir())
+			f, _ := k.folder(container)
+			running, _ := processOf(own.Process.Pid)
+			files := map[string]string{holderFile: running.String(), firstFile: running.String(), statusFile: c.status}
+			files[c.file] = fmt.Sprintln(other.Process.Pid, 1)
+			_ = k.Claim(container)
+			for name, text := range files {
+				if err := f.write(name, text); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+				_ = k.Signal(t.Context(), isolator.SignalRequest{Container: container, Signal: int(s)})
+			}
+			if err := k.Cleanup(t.Context(), isolator.CleanupRequest{Container: container}); err != nil || ownAnswers() {
+				t.Errorf("the container wasn't cleaned up: %v", err)
+			}
+			if !answers() {
+				t.Error("the other process was killed")
+			}
+		})
+	}
+}
