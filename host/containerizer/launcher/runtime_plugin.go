@@ -222,7 +222,14 @@ func (p *pluginProcess) number() int { return p.pid }
 
 func (p *pluginProcess) close() { p.once.Do(func() { close(p.closed) }) }
 
+// signal queues a signal. Callers hold the container's mu.
 func (p *pluginProcess) signal(s syscall.Signal) error {
+	if s == syscall.SIGKILL && len(p.signals) == maxSignals { // nobody repeats it, so it replaces the oldest signal
+		select {
+		case <-p.signals:
+		default:
+		}
+	}
 	select {
 	case p.signals <- s:
 		return nil
