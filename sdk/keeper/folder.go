@@ -46,10 +46,11 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	if err := syscall.Mkfifo(f.path(startFile), 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("make the named pipe: %w", err)
 	}
-	plan, err := encode(r)
+	plan, err := pipeWith(r)
 	if err != nil {
 		return err
 	}
+	defer plan.Close()
 	answers, theirs, err := os.Pipe()
 	if err != nil {
 		return err
@@ -71,7 +72,10 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	if err != nil {
 		return err
 	}
-	go func() { _ = cmd.Wait() }() // its files say how it ended
+	go func() {
+		_ = holder.ended(context.Background()) // unlike Wait, it needs no thread
+		_ = cmd.Wait()                         // its files say how it ended
+	}()
 	stop := context.AfterFunc(ctx, func() { holder.killSession(context.WithoutCancel(ctx), 0) })
 	defer stop()
 	answer, _ := io.ReadAll(io.LimitReader(answers, 64<<10))
@@ -85,6 +89,23 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	default:
 		return sdk.Errorf(sdk.FailedPrecondition, "%s", text)
 	}
+}
+
+// pipeWith returns a pipe from which a runner can be read. With a buffer as its input, an exec.Cmd would keep that until the holder ends.
+func pipeWith(r Runner) (*os.File, error) {
+	plan, err := encode(r)
+	if err != nil {
+		return nil, err
+	}
+	out, in, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		defer in.Close()
+		_, _ = plan.WriteTo(in) // if this fails, so does the holder
+	}()
+	return out, nil
 }
 
 // encode returns a runner as JSON. Escaping HTML would make some text six times as long.
@@ -106,11 +127,10 @@ func (f folder) process(name string) (p process, err error) {
 
 // until waits until the holder has written a file, or has ended.
 func (f folder) until(ctx context.Context, holder process, name string) error {
-	look := time.NewTicker(time.Millisecond)
-	defer look.Stop()
-	for !f.has(name) && holder.alive() {
+	const longest = 50 * time.Millisecond // a holder with a tiny share of the CPUs can take seconds
+	for pause := time.Millisecond; !f.has(name) && holder.alive(); pause = min(pause+pause/4, longest) {
 		select {
-		case <-look.C:
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -217,5 +218,25 @@ func TestFullDisk(t *testing.T) {
 	got, err := k.Wait(t.Context(), isolator.WaitRequest{Container: container})
 	if want := (isolator.ExitStatus{Signal: 9, Known: true}); err != nil || got != want {
 		t.Errorf("Wait returns %+v, %v, want %+v", got, err, want)
+	}
+}
+
+// A tenant can run thousands of containers, and their images can have long variables. No task is charged for the plugin's memory.
+func TestRunningContainersTakeLittle(t *testing.T) { //nolint:paralleltest // it measures the whole process
+	const containers, size = 40, 256 << 10
+	measure := func() (heap int64, waiting int) {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // this one empties the pools
+		runtime.ReadMemStats(&m)
+		stacks := make([]byte, 1<<20)
+		return int64(m.HeapAlloc), strings.Count(string(stacks[:runtime.Stack(stacks, true)]), " [syscall")
+	}
+	before, _ := measure()
+	for range containers {
+		holding(t, t.TempDir(), strings.Repeat(" ", size))
+	}
+	if after, waiting := measure(); after-before > containers*size/4 || waiting > containers/4 {
+		t.Errorf("%d containers take %d bytes, and keep %d threads waiting", containers, after-before, waiting)
 	}
 }
