@@ -62,6 +62,16 @@ func (l *Launcher) launch(c *container) error {
 	if err := l.findVolumes(c, plan); err != nil {
 		return cause(c, err)
 	}
+	return l.start(c, plan)
+}
+
+// start starts the container's first process and releases its command.
+func (l *Launcher) start(c *container, plan *merged) error {
+	done, err := l.takePluginStartTurn(c, plan)
+	if err != nil {
+		return cause(c, err)
+	}
+	defer done()
 	ctx, stop := l.withTimeout(c.ctx)
 	defer stop()
 	defer l.spares.postpone()()

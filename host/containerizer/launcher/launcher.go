@@ -41,6 +41,8 @@ type Launcher struct {
 	spares    spares
 	backings  backings
 	launching turns
+	creating  turns // see takePluginStartTurn
+	stopping  turns // see takePluginEndTurn
 	signaling turns
 	ending    turns
 	reporting turns

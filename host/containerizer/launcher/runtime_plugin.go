@@ -255,10 +255,15 @@ func (p *pluginProcess) sendSignals() {
 		case <-ctx.Done():
 			return
 		case s := <-p.signals:
+			done := p.runtime.launcher.takePluginEndTurn(ctx, p.c)
 			err := i.call(ctx, func(ctx context.Context) error {
 				return i.Launcher.Signal(ctx, isolator.SignalRequest{Container: p.runtime.known(p.c), Signal: int(s)})
 			})
-			if err == nil || ctx.Err() != nil || sdk.CodeOf(err) == sdk.NotFound {
+			select { // most commands end now, and their exits would otherwise all compete with other tasks at once
+			case <-p.c.gone:
+			case <-time.After(pluginSignalPause):
+			}
+			if done(); err == nil || ctx.Err() != nil || sdk.CodeOf(err) == sdk.NotFound {
 				continue
 			}
 			p.runtime.launcher.log(p.c).Error("signal not delivered", "signal", s.String(), "error", i.named(err))

@@ -404,27 +404,6 @@ func TestPluginSignals(t *testing.T) {
 	next[containerizer.Cleaned](r)
 }
 
-// A tenant can fill the queue of signals while the plugin is down. That must not keep its container alive.
-func TestPluginGetsKillDespiteFullQueue(t *testing.T) {
-	t.Parallel()
-	f := newFake("one")
-	r := newRig(t, f)
-	r.launch("c1")
-	next[containerizer.Started](r)
-	f.answering("Signal", sdk.Errorf(sdk.Unavailable, "restarting"))
-	send := func() error { return r.l.Kill(t.Context(), "c1", syscall.SIGHUP) }
-	_ = send()
-	r.eventually("the first signal has left the queue", func() bool { return f.noted("one.Signal c1 1") })
-	for send() == nil {
-	}
-	r.l.Destroy(t.Context(), "c1")
-	f.answering("Signal", nil)
-	if e := next[containerizer.Exited](r); e.WaitStatus != 9 {
-		t.Errorf("got %+v", e)
-	}
-	next[containerizer.Cleaned](r)
-}
-
 // A container continues after a restart of the launcher. Its end is reported again after every restart until the
 // container is destroyed.
 func TestPluginRecovers(t *testing.T) {

@@ -45,6 +45,36 @@ func (l *Launcher) takeEndTurn(c *container) (done func()) {
 	return done
 }
 
+const (
+	// pluginCallsAtOnce is how many containers of one principal a plugin starts at a time, and how many it signals or cleans up. For each, it may
+	// run programs outside of the task's cgroups, and those take the CPUs from other tenants' containers and from the plugin itself.
+	pluginCallsAtOnce = 4
+	// pluginStartTurn and pluginEndTurn are how long a container keeps such a turn. They're long, or slow containers would pile up.
+	pluginStartTurn, pluginEndTurn = 10 * time.Second, time.Second
+	// pluginSignalPause is how long a container keeps its turn after a signal. It's short because the others' grace periods are running.
+	pluginSignalPause = 25 * time.Millisecond
+)
+
+// takePluginStartTurn waits until a plugin may start the container, if one has claimed it. Tenants don't share agents on Windows, where a start
+// can take minutes.
+func (l *Launcher) takePluginStartTurn(c *container, plan *merged) (done func(), err error) {
+	if plan.launcher == "" || onWindows {
+		return func() {}, nil
+	}
+	defer c.wait("")
+	c.wait("the principal's other launches")
+	return l.creating.takeBriefly(c.ctx, c, pluginCallsAtOnce, pluginStartTurn)
+}
+
+// takePluginEndTurn waits until the plugin that has started the container may signal it or clean it up, or ctx ends.
+func (l *Launcher) takePluginEndTurn(ctx context.Context, c *container) (done func()) {
+	if c.recorded().Launcher == "" || onWindows {
+		return func() {}
+	}
+	done, _ = l.stopping.takeBriefly(ctx, c, pluginCallsAtOnce, pluginEndTurn)
+	return done
+}
+
 // takeReportTurn waits until the container's end may be reported, or the launcher is closed. The turn lasts until the agent dismisses the
 // container. The agent handles events in order, so otherwise everybody would wait behind the ends of thousands of containers.
 func (l *Launcher) takeReportTurn(c *container) {

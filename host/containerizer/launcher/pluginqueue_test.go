@@ -1,0 +1,66 @@
+//go:build linux
+
+package launcher_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// For each container, a plugin may run programs that no task pays for. So it gets only a few calls at a time for one principal.
+func TestPluginCallsTakeTurns(t *testing.T) {
+	t.Parallel()
+	const containers, atOnce = 8, 4
+	f := newFake("one")
+	r := newRig(t, f)
+	// limited makes a method fail, which keeps its calls in progress, and counts the containers that get so far.
+	limited := func(method string, begin func(id string)) {
+		t.Helper()
+		f.answering(method, sdk.Errorf(sdk.Unavailable, "busy"))
+		for n := range containers {
+			begin(fmt.Sprint("c", n))
+		}
+		calls := func() []string {
+			return slices.DeleteFunc(f.called(), func(call string) bool { return !strings.HasPrefix(call, "one."+method) })
+		}
+		r.eventually("calls are repeated", func() bool { return len(calls()) >= 2*containers })
+		if first := slices.Compact(slices.Sorted(slices.Values(calls()[:2*containers]))); len(first) > atOnce {
+			t.Errorf("in progress: %v; want at most %d calls", first, atOnce)
+		}
+		f.answering(method, nil)
+	}
+	limited("Launch", r.launch)
+	for range containers {
+		next[containerizer.Started](r)
+	}
+	limited("Signal", func(id string) { _ = r.l.Kill(t.Context(), id, syscall.SIGTERM) })
+	limited("Cleanup", func(id string) { f.end(id) <- isolator.ExitStatus{} })
+}
+
+// A tenant can fill the queue of signals while the plugin is down. That must not keep its container alive.
+func TestPluginGetsKillDespiteFullQueue(t *testing.T) {
+	t.Parallel()
+	f := newFake("one")
+	r := newRig(t, f)
+	r.launch("c1")
+	next[containerizer.Started](r)
+	f.answering("Signal", sdk.Errorf(sdk.Unavailable, "restarting"))
+	send := func() error { return r.l.Kill(t.Context(), "c1", syscall.SIGHUP) }
+	_ = send()
+	r.eventually("the first signal has left the queue", func() bool { return f.noted("one.Signal c1 1") })
+	for send() == nil {
+	}
+	r.l.Destroy(t.Context(), "c1")
+	f.answering("Signal", nil)
+	if e := next[containerizer.Exited](r); e.WaitStatus != 9 {
+		t.Errorf("got %+v", e)
+	}
+	next[containerizer.Cleaned](r)
+}
