@@ -55,12 +55,18 @@ func TestPluginGetsKillDespiteFullQueue(t *testing.T) {
 	send := func() error { return r.l.Kill(t.Context(), "c1", syscall.SIGHUP) }
 	_ = send()
 	r.eventually("the first signal has left the queue", func() bool { return f.noted("one.Signal c1 1") })
+	for range 32 {
+		_ = r.l.Kill(t.Context(), "c1", syscall.SIGINT)
+	}
 	for send() == nil {
 	}
 	r.l.Destroy(t.Context(), "c1")
 	f.answering("Signal", nil)
 	if e := next[containerizer.Exited](r); e.WaitStatus != 9 {
 		t.Errorf("got %+v", e)
+	}
+	if f.noted("one.Signal c1 2") {
+		t.Error("SIGKILL waited for the whole queue")
 	}
 	next[containerizer.Cleaned](r)
 }

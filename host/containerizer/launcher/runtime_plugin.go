@@ -224,7 +224,7 @@ func (p *pluginProcess) close() { p.once.Do(func() { close(p.closed) }) }
 
 // signal queues a signal. Callers hold the container's mu.
 func (p *pluginProcess) signal(s syscall.Signal) error {
-	if s == syscall.SIGKILL && len(p.signals) == maxSignals { // nobody repeats it, so it replaces the oldest signal
+	for s == syscall.SIGKILL && len(p.signals) > 1 { // a tenant's signals must neither crowd it out nor delay it
 		select {
 		case <-p.signals:
 		default:
