@@ -158,7 +158,8 @@ func StatusOf(s syscall.WaitStatus) isolator.ExitStatus {
 
 // Signal sends a signal to the command's process group.
 func (c *Command) Signal(s syscall.Signal) {
-	if c.cmd.Process != nil {
+	// Wait can take long after the command has ended, and another process group may reuse the ID by then.
+	if c.cmd.Process != nil && c.cmd.Process.Signal(syscall.Signal(0)) == nil {
 		_ = syscall.Kill(-c.cmd.Process.Pid, s) // fails if it has ended
 	}
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The files in a folder. Processes are stored with ID and start time.
+// The files in a folder. Processes are stored with ID, start time and boot ID.
 const (
 	holderFile  = "holder"  // the holder, which writes it first of all
 	firstFile   = "first"   // the container's first process; written when the container exists
@@ -91,7 +91,7 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	}
 }
 
-// pipeWith returns a pipe from which a runner can be read. With a buffer as its input, an exec.Cmd would keep that until the holder ends.
+// pipeWith returns a pipe that contains the runner. If the holder's input were a buffer, exec.Cmd would keep it in memory until the holder ends.
 func pipeWith(r Runner) (*os.File, error) {
 	plan, err := encode(r)
 	if err != nil {
@@ -119,10 +119,13 @@ func encode(r Runner) (*bytes.Buffer, error) {
 // process returns the process that a file names, or an error if there is no such file yet.
 func (f folder) process(name string) (p process, err error) {
 	text, err := os.ReadFile(f.path(name))
-	if err == nil {
-		_, err = fmt.Sscan(string(text), &p.pid, &p.started)
+	if err != nil {
+		return p, err
 	}
-	return p, err
+	if n, err := fmt.Sscan(string(text), &p.pid, &p.started, &p.boot); n < 2 { // the boot ID is optional
+		return p, err
+	}
+	return p, nil
 }
 
 // until waits until the holder has written a file, or has ended.
@@ -172,7 +175,7 @@ func (f folder) kill(ctx context.Context) error {
 	return f.letGo()
 }
 
-// killSession kills the session of the holder or of the first process, unless its ID may be another session's by now.
+// killSession kills the session of the holder or of the first process, unless another session may have reused its ID.
 func (f folder) killSession(ctx context.Context, leader process, spared int) {
 	if leader.alive() || f.mayHaveMembers(leader) {
 		leader.killSession(ctx, spared)

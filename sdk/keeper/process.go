@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -16,31 +18,44 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/internal/procstat"
 )
 
-// process identifies a process. It has the start time because process IDs are reused.
+// process identifies a process. It has the start time because process IDs are reused, and the boot ID because start times count from boot.
 type process struct {
 	pid     int
 	started string // as the kernel writes it
+	boot    string // empty if it's unknown, as with holders of earlier releases
 }
+
+// bootID returns an ID that changes when the machine reboots, or "" if it can't be read.
+var bootID = sync.OnceValue(func() string {
+	text, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return strings.TrimSpace(string(text))
+})
 
 func processOf(pid int) (process, error) {
 	_, _, started := procstat.Read(pid)
 	if started == "" {
 		return process{}, fmt.Errorf("there is no process %d", pid)
 	}
-	return process{pid, started}, nil
+	return process{pid, started, bootID()}, nil
 }
 
 // String returns the process as it's stored in files.
-func (p process) String() string { return fmt.Sprintln(p.pid, p.started) }
+func (p process) String() string { return fmt.Sprintln(p.pid, p.started, p.boot) }
+
+// rebooted reports whether the machine has rebooted since the process started.
+func (p process) rebooted() bool { return p.boot != "" && bootID() != "" && p.boot != bootID() }
 
 func (p process) alive() bool {
+	if p.rebooted() {
+		return false
+	}
 	state, _, started := procstat.Read(p.pid)
 	return started == p.started && !procstat.Ended(state)
 }
 
 // signal sends a signal to the process, but never to a later one with the same ID.
 func (p process) signal(s syscall.Signal) error {
-	found, _ := os.FindProcess(p.pid) // first, because it holds on to the process; it never fails on Linux
+	found, _ := os.FindProcess(p.pid) // before the check, so that both are about the same process; it never fails on Linux
 	defer found.Release()             //nolint:errcheck // it only closes a descriptor
 	if !p.alive() {
 		return os.ErrProcessDone
@@ -83,7 +98,7 @@ func readable(fd uintptr) bool {
 // killSession kills all processes of the session that p leads, except for spared. It repeats this until none are left, or ctx
 // ends. The kernel doesn't reuse a session's ID while the session has members.
 func (p process) killSession(ctx context.Context, spared int) {
-	for {
+	for !p.rebooted() {
 		if _, _, started := procstat.Read(p.pid); started != "" && started != p.started {
 			return
 		}
@@ -101,7 +116,7 @@ func (p process) killSession(ctx context.Context, spared int) {
 			}
 			_ = syscall.Kill(pid, syscall.SIGKILL) // even if it looks dead, because only its first thread may have exited
 			if !procstat.Ended(state) {
-				killed = append(killed, process{pid, started})
+				killed = append(killed, process{pid: pid, started: started})
 			}
 		}
 		if len(killed) == 0 {

@@ -3,11 +3,13 @@
 package keeper
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -107,5 +109,73 @@ func TestReusedIDsAreLeftAlone(t *testing.T) {
 				t.Error("the other process was killed")
 			}
 		})
+	}
+}
+
+// After a reboot, a process can have both the ID and the start time of a holder, and any session can have its ID.
+func TestEarlierBootIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	for name, line := range map[string]string{"process": "exec cat <&3", "session": "cat <&3 &"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			other, answers := echoing(t, line)
+			same, _ := processOf(other.Process.Pid)
+			if name == "session" {
+				_ = other.Wait()
+			}
+			k := New(t.TempDir())
+			f, _ := k.folder(container)
+			text := fmt.Sprintln(same.pid, same.started, "an-earlier-boot")
+			if err := errors.Join(k.Claim(container), f.write(holderFile, text), f.write(firstFile, text), f.write(statusFile, noStatus)); err != nil {
+				t.Fatal(err)
+			}
+			if err := k.Signal(t.Context(), isolator.SignalRequest{Container: container, Signal: int(syscall.SIGTERM)}); sdk.CodeOf(err) != sdk.NotFound {
+				t.Errorf("Signal returns %v", err)
+			}
+			if err := k.Cleanup(t.Context(), isolator.CleanupRequest{Container: container}); err != nil {
+				t.Error(err)
+			}
+			if !answers() {
+				t.Error("the other process was killed")
+			}
+		})
+	}
+}
+
+// If a holder is killed, Cleanup kills its command. A holder of an earlier release hasn't recorded the boot ID.
+func TestCommandOfKilledHolder(t *testing.T) {
+	t.Parallel()
+	for _, earlierRelease := range []bool{false, true} {
+		own, answers := echoing(t, "cat <&3 &")
+		holder, _ := processOf(own.Process.Pid)
+		_ = own.Wait()
+		text := holder.String()
+		if len(strings.Fields(text)) != 3 {
+			t.Errorf("%q has no boot ID", text)
+		}
+		if earlierRelease {
+			text = fmt.Sprintln(holder.pid, holder.started)
+		}
+		k := New(t.TempDir())
+		f, _ := k.folder(container)
+		err := errors.Join(k.Claim(container), f.write(holderFile, text), f.write(firstFile, text), f.write(statusFile, noStatus),
+			k.Cleanup(t.Context(), isolator.CleanupRequest{Container: container}))
+		if err != nil || answers() {
+			t.Errorf("with the holder %q, the command wasn't killed: %v", text, err)
+		}
+	}
+}
+
+// A task's leftovers can keep the holder running long after the command has ended. By then, another process group can have the command's ID.
+func TestEndedCommandGetsNoSignals(t *testing.T) {
+	t.Parallel()
+	c := &Command{cmd: exec.CommandContext(t.Context(), "true")}
+	if err := c.cmd.Run(); err != nil {
+		t.Fatal(err)
+	}
+	other, answers := echoing(t, "exec cat <&3")
+	c.cmd.Process.Pid = other.Process.Pid
+	if c.Signal(syscall.SIGTERM); !answers() {
+		t.Error("the other process was killed")
 	}
 }
