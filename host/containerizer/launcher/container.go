@@ -319,7 +319,7 @@ const isolatorPatience = 3 * time.Second
 // isolators still hold them.
 func (l *Launcher) cleanUpInBackground(c *container, patience time.Duration) <-chan error {
 	if patience > 0 {
-		defer l.takePluginEndTurn(l.ctx, c)()
+		defer l.cleaning.takePluginEndTurn(l.ctx, c)()
 		defer l.takeEndTurn(c)()
 	}
 	cleaned, reportable := make(chan error, 1), make(chan struct{})

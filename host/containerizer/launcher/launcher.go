@@ -42,7 +42,8 @@ type Launcher struct {
 	backings  backings
 	launching turns
 	creating  turns // see takePluginStartTurn
-	stopping  turns // see takePluginEndTurn
+	stopping  turns // for signals to plugins' containers; see takePluginEndTurn
+	cleaning  turns // for their clean-ups
 	signaling turns
 	ending    turns
 	reporting turns

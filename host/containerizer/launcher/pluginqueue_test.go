@@ -20,7 +20,7 @@ func TestPluginCallsTakeTurns(t *testing.T) {
 	const containers, atOnce = 8, 4
 	f := newFake("one")
 	r := newRig(t, f)
-	// limited makes a method fail, which keeps its calls in progress, and counts the containers that get so far.
+	// limited makes a method fail, which keeps its calls in progress, and counts the containers that reach it.
 	limited := func(method string, begin func(id string)) {
 		t.Helper()
 		f.answering(method, sdk.Errorf(sdk.Unavailable, "busy"))
@@ -69,4 +69,31 @@ func TestPluginGetsKillDespiteFullQueue(t *testing.T) {
 		t.Error("SIGKILL waited for the whole queue")
 	}
 	next[containerizer.Cleaned](r)
+}
+
+// A container's grace period runs while its SIGTERM waits. Slow clean-ups of other containers must not use it up.
+func TestPluginSignalDoesntWaitForCleanups(t *testing.T) {
+	t.Parallel()
+	const ended = 16
+	f := newFake("one")
+	r := newRig(t, f)
+	for n := range ended + 1 {
+		r.launch(fmt.Sprint("c", n))
+		next[containerizer.Started](r)
+	}
+	cleaning := func() int {
+		calls := slices.DeleteFunc(f.called(), func(call string) bool { return !strings.HasPrefix(call, "one.Cleanup") })
+		return len(slices.Compact(slices.Sorted(slices.Values(calls))))
+	}
+	f.answering("Cleanup", sdk.Errorf(sdk.Unavailable, "busy"))
+	defer f.answering("Cleanup", nil)
+	for n := range ended {
+		f.end(fmt.Sprint("c", n+1)) <- isolator.ExitStatus{}
+	}
+	r.eventually("clean-ups have begun", func() bool { return cleaning() >= 4 })
+	_ = r.l.Kill(t.Context(), "c0", syscall.SIGTERM)
+	r.eventually("the plugin has the signal", func() bool { return f.noted("one.Signal c0 15") })
+	if cleaning() >= ended {
+		t.Error("SIGTERM waited for the clean-ups")
+	}
 }

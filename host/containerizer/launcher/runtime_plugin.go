@@ -224,7 +224,7 @@ func (p *pluginProcess) close() { p.once.Do(func() { close(p.closed) }) }
 
 // signal queues a signal. Callers hold the container's mu.
 func (p *pluginProcess) signal(s syscall.Signal) error {
-	for s == syscall.SIGKILL && len(p.signals) > 1 { // a tenant's signals must neither crowd it out nor delay it
+	for s == syscall.SIGKILL && len(p.signals) > 1 { // drop all but the latest, so that SIGKILL fits and isn't delayed
 		select {
 		case <-p.signals:
 		default:
@@ -255,7 +255,7 @@ func (p *pluginProcess) sendSignals() {
 		case <-ctx.Done():
 			return
 		case s := <-p.signals:
-			done := p.runtime.launcher.takePluginEndTurn(ctx, p.c)
+			done := p.runtime.launcher.stopping.takePluginEndTurn(ctx, p.c)
 			err := i.call(ctx, func(ctx context.Context) error {
 				return i.Launcher.Signal(ctx, isolator.SignalRequest{Container: p.runtime.known(p.c), Signal: int(s)})
 			})

@@ -46,10 +46,10 @@ func (l *Launcher) takeEndTurn(c *container) (done func()) {
 }
 
 const (
-	// pluginCallsAtOnce is how many containers of one principal a plugin starts at a time, and how many it signals or cleans up. For each, it may
-	// run programs outside of the task's cgroups, and those take the CPUs from other tenants' containers and from the plugin itself.
+	// pluginCallsAtOnce is how many containers of one principal a plugin starts at a time. Signals and clean-ups each have the same limit.
+	// These calls may run programs outside the task's cgroups, which take CPU time from other tenants' containers and from the plugin itself.
 	pluginCallsAtOnce = 4
-	// pluginStartTurn and pluginEndTurn are how long a container keeps such a turn. They're long, or slow containers would pile up.
+	// pluginStartTurn and pluginEndTurn are how long a container keeps such a turn. With shorter turns, slow calls would pile up.
 	pluginStartTurn, pluginEndTurn = 10 * time.Second, time.Second
 	// pluginSignalPause is how long a container keeps its turn after a signal. It's short because the others' grace periods are running.
 	pluginSignalPause = 25 * time.Millisecond
@@ -66,12 +66,13 @@ func (l *Launcher) takePluginStartTurn(c *container, plan *merged) (done func(),
 	return l.creating.takeBriefly(c.ctx, c, pluginCallsAtOnce, pluginStartTurn)
 }
 
-// takePluginEndTurn waits until the plugin that has started the container may signal it or clean it up, or ctx ends.
-func (l *Launcher) takePluginEndTurn(ctx context.Context, c *container) (done func()) {
+// takePluginEndTurn waits until the plugin that started the container may signal it or clean it up, or ctx ends. Signals and clean-ups
+// have separate turns, so that slow clean-ups don't use up other containers' grace periods.
+func (t *turns) takePluginEndTurn(ctx context.Context, c *container) (done func()) {
 	if c.recorded().Launcher == "" || onWindows {
 		return func() {}
 	}
-	done, _ = l.stopping.takeBriefly(ctx, c, pluginCallsAtOnce, pluginEndTurn)
+	done, _ = t.takeBriefly(ctx, c, pluginCallsAtOnce, pluginEndTurn)
 	return done
 }
 
