@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -45,17 +46,57 @@ func (r Recovered) Validate() error {
 			return err
 		}
 	}
-	for id, e := range r.Contents.Executors {
-		if _, err := readExecutor(id, r.Contents); len(e.Info) > 0 && err != nil {
+	all := &recordReader{Contents: r.Contents}
+	for _, id := range sortedExecutors(r.Contents) {
+		if _, err := all.readExecutor(id); len(all.Executors[id].Info) > 0 && err != nil {
 			return err
 		}
 	}
-	for _, t := range r.Contents.Tasks {
-		if _, err := readTask(t, r.Contents); err != nil {
+	for _, t := range all.Tasks {
+		if _, err := all.readTask(t); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// recordReader decodes the records of tasks and executors. Everybody waits for an agent that starts, so it avoids work that a tenant can
+// multiply.
+type recordReader struct {
+	record.Contents
+	lastID string
+	last   *mesos.FrameworkInfo
+}
+
+// readFramework decodes a framework's description, unless the last call has. So read tasks and executors sorted by framework.
+func (all *recordReader) readFramework(id string) (_ *mesos.FrameworkInfo, err error) {
+	if all.last == nil || all.lastID != id {
+		all.lastID = id
+		all.last, err = decode[mesos.FrameworkInfo]("framework", id, all.Frameworks[id].Info)
+	}
+	return all.last, err
+}
+
+// skimStatus decodes only the task ID, state, time and UUID of a status, because a tenant's executors can leave millions of labels in
+// statuses. It also returns the encoded status without its data.
+func skimStatus(task string, encoded []byte) (_ *mesos.TaskStatus, withoutData []byte, err error) {
+	const taskID, state, data, timestamp, uuid = 1, 2, 3, 6, 11 // field numbers
+	var needed []byte
+	withoutData = encoded
+	fields := protofield.Scan(encoded)
+	for fields.Next() {
+		switch fields.Number {
+		case taskID, state, timestamp, uuid:
+			needed = append(needed, fields.Whole...)
+		case data:
+			withoutData = slices.Concat(encoded[:len(encoded)-len(fields.Rest())-len(fields.Whole)], fields.Rest())
+		}
+	}
+	if err := fields.Err(); err != nil {
+		return nil, nil, fmt.Errorf("decode status of task %q: %w", task, err)
+	}
+	status, err := decode[mesos.TaskStatus]("status of task", task, needed)
+	return status, withoutData, err
 }
 
 // recordedTask is what the records say about a task.
@@ -64,18 +105,17 @@ type recordedTask struct {
 	framework *mesos.FrameworkInfo
 	info      *mesos.TaskInfo
 	container *record.Container // nil if the task was refused
-	last      *mesos.TaskStatus // nil if there were no updates
+	last      *mesos.TaskStatus // from skimStatus; nil if there were no updates
 	stream    stream
 }
 
 // readTask decodes the records of a task, its framework and its executor.
-func readTask(c record.TaskContents, all record.Contents) (_ *recordedTask, err error) {
+func (all *recordReader) readTask(c record.TaskContents) (_ *recordedTask, err error) {
 	t := &recordedTask{TaskContents: c}
-	f, known := all.Frameworks[c.Framework]
-	if !known {
+	if _, known := all.Frameworks[c.Framework]; !known {
 		return nil, fmt.Errorf("task %q: framework %q is not recorded", c.ID, c.Framework)
 	}
-	if t.framework, err = decode[mesos.FrameworkInfo]("framework", c.Framework, f.Info); err != nil {
+	if t.framework, err = all.readFramework(c.Framework); err != nil {
 		return nil, err
 	}
 	if t.info, err = decode[mesos.TaskInfo]("task", c.ID, c.Info); err != nil {
@@ -96,11 +136,12 @@ func readTask(c record.TaskContents, all record.Contents) (_ *recordedTask, err 
 		t.container = &written
 	}
 	for i, u := range c.Updates {
-		if t.last, err = decode[mesos.TaskStatus]("status of task", c.ID, u.Status); err != nil {
+		var kept []byte
+		if t.last, kept, err = skimStatus(c.ID, u.Status); err != nil {
 			return nil, err
 		}
 		t.stream.uuids = append(t.stream.uuids, t.last.GetUuid())
-		t.stream.statuses = append(t.stream.statuses, withoutData(t.last, u.Status))
+		t.stream.statuses = append(t.stream.statuses, kept)
 		if i >= c.Acknowledged {
 			t.stream.waiting = append(t.stream.waiting, update{state: t.last.GetState(), uuid: t.last.GetUuid(), status: u.Status})
 		}
@@ -112,11 +153,12 @@ func readTask(c record.TaskContents, all record.Contents) (_ *recordedTask, err 
 func (a *Agent) recover(rec Recovered) {
 	a.counts.recoveryErrors = int64(rec.Errors)
 	a.counts.recoverySeconds = rec.Took.Seconds()
-	executors := a.recoverExecutors(rec)
+	all := &recordReader{Contents: rec.Contents}
+	executors := a.recoverExecutors(rec, all)
 	var tasks []*task
 	var dropped []record.TaskContents
 	for _, c := range rec.Contents.Tasks {
-		t, err := readTask(c, rec.Contents)
+		t, err := all.readTask(c)
 		switch {
 		case err != nil:
 			a.counts.recoveryErrors++
@@ -204,9 +246,10 @@ func (a *Agent) recoverTask(r *recordedTask, frameworkInfo []byte) *task {
 }
 
 func (a *Agent) recoverContainer(t *task, r *recordedTask) {
-	c := &container{
-		id: r.container.ID, executor: t.executor, task: t, directory: r.container.Directory, phase: phaseLaunching,
-		pid: int(r.last.GetContainerStatus().GetExecutorPid()),
+	c := &container{id: r.container.ID, executor: t.executor, task: t, directory: r.container.Directory, phase: phaseLaunching}
+	if n := len(t.stream.statuses); n > 0 {
+		last, _ := decode[mesos.TaskStatus]("status of task", t.id, t.stream.statuses[n-1]) // the agent has encoded it
+		c.pid = int(last.GetContainerStatus().GetExecutorPid())
 	}
 	if terminal(t.state) {
 		c.phase, c.end.at = phaseOver, statusTime(r.last)

@@ -21,7 +21,7 @@ type recordedExecutor struct {
 	info      *mesos.ExecutorInfo
 }
 
-func readExecutor(id record.ExecutorID, all record.Contents) (r recordedExecutor, err error) {
+func (all *recordReader) readExecutor(id record.ExecutorID) (r recordedExecutor, err error) {
 	r.Executor = all.Executors[id]
 	if _, known := all.Containers[r.Container]; !known && r.Container != "" {
 		return r, fmt.Errorf("executor %q: container %q is not recorded", id.ID, r.Container)
@@ -29,7 +29,7 @@ func readExecutor(id record.ExecutorID, all record.Contents) (r recordedExecutor
 	if r.info, err = decode[mesos.ExecutorInfo]("executor", id.ID, r.Info); err != nil {
 		return r, err
 	}
-	r.framework, err = decode[mesos.FrameworkInfo]("framework", id.Framework, all.Frameworks[id.Framework].Info)
+	r.framework, err = all.readFramework(id.Framework)
 	return r, err
 }
 
@@ -40,12 +40,12 @@ func sortedExecutors(all record.Contents) []record.ExecutorID {
 }
 
 // recoverExecutors adds the recorded custom and default executors that the agent continues with.
-func (a *Agent) recoverExecutors(rec Recovered) (kept []*executor) {
+func (a *Agent) recoverExecutors(rec Recovered, all *recordReader) (kept []*executor) {
 	for _, id := range sortedExecutors(rec.Contents) {
 		if len(rec.Contents.Executors[id].Info) == 0 {
 			continue
 		}
-		switch r, err := readExecutor(id, rec.Contents); {
+		switch r, err := all.readExecutor(id); {
 		case err != nil:
 			a.counts.recoveryErrors++
 			a.onStart = append(a.onStart, func() { a.log(slog.LevelError, "could not recover executor", slog.Any("error", err)) })
