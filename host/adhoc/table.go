@@ -45,8 +45,9 @@ type Container struct {
 	// Private means that a client other than the executor launched it, so the executor's token can't reach it.
 	Private bool `json:"private,omitempty"`
 	// Sandbox is empty for a session.
-	Sandbox   string             `json:"sandbox"`
-	Resources resource.Resources `json:"resources"`
+	Sandbox string `json:"sandbox"`
+	// Resources are empty if it had ended before the agent restarted.
+	Resources resource.Resources `json:"-"`
 	// Input is set if it was launched with a standard input.
 	Input bool `json:"input,omitempty"`
 	// ID is the containerizer's. Unlike the name, it's never used again.
@@ -71,7 +72,9 @@ func (c *Container) Session() bool { return c.Sandbox == "" }
 // record is what the next agent needs to know about a container.
 type record struct {
 	*Container
-	Ended *End `json:"end,omitempty"`
+	// Holds has the container's resources until it has ended. Decoding those of all ended containers could delay a restart by a second.
+	Holds resource.Resources `json:"resources,omitzero"`
+	Ended *End               `json:"end,omitempty"`
 }
 
 // Table has the containers that clients have launched. It is safe for concurrent use.
@@ -123,6 +126,7 @@ func (t *Table) recover(id string, data []byte, started bool) error {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return fmt.Errorf("decode record: %w", err)
 	}
+	c.Resources = r.Holds
 	t.byName[c.Name], t.byID[id] = c, c
 	if r.Ended == nil && !started {
 		c.advance(containerizer.Failed{Message: "the agent was restarted"})
@@ -142,7 +146,11 @@ func (t *Table) save(c *Container) error {
 	if c.Session() {
 		return nil
 	}
-	data, err := json.Marshal(record{c, c.End()})
+	r := record{Container: c, Ended: c.End()}
+	if r.Ended == nil {
+		r.Holds = c.Resources
+	}
+	data, err := json.Marshal(r)
 	if err == nil {
 		err = t.config.Store.Put(c.ID, data)
 	}
