@@ -278,6 +278,10 @@ func (l *Launcher) limited(c *container, reached containerizer.Limitation) {
 	c.kill()
 }
 
+// maxLimitationRanges is how many port ranges a limitation keeps. A container can listen on thousands of ports, and the agent keeps and
+// records the limitation long after the container's end.
+const maxLimitationRanges = 32
+
 // limitation converts an isolator's limitation for the agent.
 func limitation(name string, l isolator.Limitation) containerizer.Limitation {
 	out := containerizer.Limitation{Isolator: name, Message: l.Message}
@@ -290,7 +294,8 @@ func limitation(name string, l isolator.Limitation) containerizer.Limitation {
 	for r := range l.Resources.All() {
 		if out.Resource == "" || r.Name == out.Resource {
 			if r.Kind != resource.KindSet {
-				out.Resource, out.Amount, out.Ranges = r.Name, r.Scalar, r.Ranges
+				out.Resource, out.Amount = r.Name, r.Scalar
+				out.Ranges = slices.Clone(r.Ranges[:min(len(r.Ranges), maxLimitationRanges)])
 			}
 			break
 		}
