@@ -187,9 +187,13 @@ type lastUse struct {
 	at  time.Time
 }
 
+// keptPerName is how many descriptions a name in keep protects, besides the one for the agent's own credentials. A tenant can make up any
+// number of credentials.
+const keptPerName = 10
+
 // unused returns the images that may be removed, least recently used first. Each set of credentials has its own description of an
-// image. A running container protects only one of those: the most recently used one that isn't protected yet. There can be many
-// images, so unused doesn't hold mu during disk operations.
+// image. A running container protects only one of those: the most recently used one that isn't protected yet. A name in keep protects
+// the next few. There can be many images, so unused doesn't hold mu during disk operations.
 func (s *Store) unused(keep []string) []lastUse {
 	s.mu.Lock()
 	images, inUse := maps.Clone(s.images), slices.Concat(slices.Collect(maps.Values(s.users))...)
@@ -199,9 +203,14 @@ func (s *Store) unused(keep []string) []lastUse {
 	for _, i := range inUse {
 		uses[named{i.Name, i.Digest}]++
 	}
+	kept := map[string]int{}
+	for _, name := range keep {
+		kept[name] = keptPerName
+		delete(images, Request{Name: name}.key())
+	}
 	var all, free []lastUse
 	for key, i := range images {
-		if info, err := os.Stat(s.description(key)); err == nil && !slices.Contains(keep, i.Name) {
+		if info, err := os.Stat(s.description(key)); err == nil {
 			all = append(all, lastUse{i, key, info.ModTime()})
 		}
 	}
@@ -209,6 +218,8 @@ func (s *Store) unused(keep []string) []lastUse {
 	for _, u := range all {
 		if use := (named{u.Name, u.Digest}); uses[use] > 0 {
 			uses[use]--
+		} else if kept[u.Name] > 0 {
+			kept[u.Name]--
 		} else if uses[named{"", u.Digest}] == 0 { // earlier releases recorded no names
 			free = append(free, u)
 		}

@@ -278,6 +278,36 @@ func TestManyCredentials(t *testing.T) {
 	}
 }
 
+// A name in Keep protects only a few descriptions, or a tenant could fill the store for good by making up credentials.
+func TestManyCredentialsForKeptImage(t *testing.T) {
+	t.Parallel()
+	folder, layer := t.TempDir(), "sha256:"+strings.Repeat("0", 64)
+	s := open(t, folder, func(c *image.Config) {
+		c.Keep = []string{"kept"}
+		c.Pull = func(_ context.Context, job image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(&image.Image{Name: job.Name, Digest: layer, Layers: []string{layer}})
+		}
+	})
+	if err := os.Mkdir(image.LayerFolder(folder, layer), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 50 { // the first pull uses the agent's credentials
+		_, err := s.Pull(t.Context(), "c", image.Request{Name: "kept", DockerConfig: strings.Repeat(" ", i)}, func(string) {})
+		if err = errors.Join(err, s.Remove("c")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Prune(nil); err != nil {
+		t.Fatal(err)
+	}
+	if kept, _ := os.ReadDir(filepath.Join(folder, "images")); len(kept) != 11 {
+		t.Errorf("one name keeps %d images, want 11", len(kept))
+	}
+	if s.Cached("c", image.Request{Name: "kept"}) == nil {
+		t.Error("the image that was pulled with the agent's credentials is gone")
+	}
+}
+
 // Each disk sync ties up a thread, so pulls that finish during one share the next sync.
 func TestPullsShareTheWaitForTheDisk(t *testing.T) {
 	t.Parallel()
