@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -58,6 +59,8 @@ type container struct {
 	attached             *attachments
 	parent               *container          // nil for a root
 	children             map[*container]bool // whose end hasn't been emitted; guarded by the launcher's mu
+	// addedMounts is how many persistent volumes this agent has mounted in the running container, minus those that it has unmounted.
+	addedMounts atomic.Int64
 
 	mu        sync.Mutex
 	failure   error // why it didn't start

@@ -12,6 +12,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
+// maxStrays is how many more mounts than volumes an executor may get. It can move a mount away by renaming a folder above it, and each update
+// then mounts the volume again. Once a namespace has fs.mount-max mounts, the machine's own mounts fail, because they can't reach it.
+const maxStrays = 64
+
 // mountInto mounts a volume in a running container, unless it's there already. mezzo-init may no longer have the rights for that.
 func (l *Launcher) mountInto(c *container, a attachment) error {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, a.Source, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
@@ -37,7 +41,14 @@ func (l *Launcher) mountInto(c *container, a attachment) error {
 		if err := errors.Join(unix.Fstat(target, &there), unix.Fstat(tree, &volume)); err != nil || there.Dev == volume.Dev && there.Ino == volume.Ino {
 			return err
 		}
-		return unix.MoveMount(tree, "", target, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH)
+		if c.addedMounts.Load() >= int64(len(c.recorded().Persistent)+maxStrays) {
+			return errors.New("the executor has moved too many volumes away from their paths: use a new executor")
+		}
+		if err := unix.MoveMount(tree, "", target, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH); err != nil {
+			return err
+		}
+		c.addedMounts.Add(1)
+		return nil
 	})
 }
 
@@ -48,7 +59,9 @@ func unmountFrom(c *container, a attachment) error {
 		if err := unix.Fchdir(parent); err != nil {
 			return err
 		}
-		if err := unix.Unmount(filepath.Base(a.Path), unix.UMOUNT_NOFOLLOW); !errors.Is(err, unix.EINVAL) { // it isn't mounted
+		if err := unix.Unmount(filepath.Base(a.Path), unix.UMOUNT_NOFOLLOW); err == nil {
+			c.addedMounts.Add(-1)
+		} else if !errors.Is(err, unix.EINVAL) { // it isn't mounted
 			return err
 		}
 		return nil
