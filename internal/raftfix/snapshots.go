@@ -18,6 +18,7 @@ type Snapshots struct {
 
 	log   raft.LogStore
 	index atomic.Uint64
+	size  atomic.Int64
 	mu    sync.Mutex // for settle
 }
 
@@ -37,6 +38,9 @@ func OpenSnapshots(dir string, db raft.LogStore, log *slog.Logger) (*Snapshots, 
 // Index returns the last index that a snapshot covers.
 func (s *Snapshots) Index() uint64 { return s.index.Load() }
 
+// Size returns the size of the latest snapshot in bytes, or 0.
+func (s *Snapshots) Size() int64 { return s.size.Load() }
+
 // Create implements raft.SnapshotStore.
 func (s *Snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(v, index, term, c, at, t)
@@ -53,6 +57,7 @@ func (s *Snapshots) settle() error {
 	}
 	latest, entry := all[0], raft.Log{}
 	s.index.Store(latest.Index)
+	s.size.Store(latest.Size)
 	if s.log.GetLog(latest.Index, &entry) == nil && entry.Term == latest.Term {
 		return nil
 	}

@@ -159,9 +159,14 @@ func Merge[T string | []byte](old, changes map[string]T) map[string]T {
 	if len(changes) == 0 {
 		return old
 	}
-	merged := map[string]T{}
-	maps.Copy(merged, old)
-	maps.Copy(merged, changes)
-	maps.DeleteFunc(merged, func(_ string, v T) bool { return len(v) == 0 })
+	merged := maps.Clone(old) // much faster than adding each item, and a restart repeats this for every entry of the log
+	if merged == nil {
+		merged = map[string]T{}
+	}
+	for name, value := range changes {
+		if merged[name] = value; len(value) == 0 {
+			delete(merged, name)
+		}
+	}
 	return merged
 }

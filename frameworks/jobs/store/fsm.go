@@ -22,6 +22,10 @@ const format = 3
 // A snapshot is taken after snapshotBytes. Small entries count smallWeight times, because the database keeps them mapped.
 const snapshotBytes, smallWeight = 64 << 20, 8
 
+// After a restart, all teams wait while the log is replayed. So a snapshot is also taken when the log's replayCost exceeds leastCost, and half
+// the size of the last snapshot. Without the second condition, a team could make a large store write snapshots nonstop.
+const leastCost = 16 << 20
+
 // record is an entry of the log, a snapshot or a backup.
 type record struct {
 	Format int `json:"mezzo_jobs"`
@@ -93,15 +97,17 @@ type fsm struct {
 	// broken is set, and sent to failed, if an entry can't be read. Later entries would then apply to the wrong state.
 	broken error
 	failed chan error
-	// grown is signaled whenever the log has gained another snapshotBytes.
-	grown chan struct{}
-	bytes int
+	// grown signals that a snapshot is due. bytes and cost are what the log has gained since the last signal.
+	grown       chan struct{}
+	bytes, cost int
+	// snapshotSize returns the size of the latest snapshot.
+	snapshotSize func() int64
 	// own holds the records that this scheduler is committing, keyed by the address of their encoding's first byte.
 	own sync.Map
 }
 
 func newFSM() *fsm {
-	f := &fsm{failed: make(chan error, 1), grown: make(chan struct{}, 1)}
+	f := &fsm{failed: make(chan error, 1), grown: make(chan struct{}, 1), snapshotSize: func() int64 { return 0 }}
 	f.current.Store(new(content).with(record{}))
 	return f
 }
@@ -125,16 +131,41 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if f.broken != nil || r.Term != l.Term {
 		return ErrNotLeader
 	}
+	close(f.current.Swap(f.current.Load().with(r)).outdated)
+	f.count(l.Data)
+	return nil
+}
+
+// count adds an entry to what the log has gained, and signals if a snapshot is due.
+func (f *fsm) count(data []byte) {
 	weight := 1
-	if len(l.Data) <= largeEntry {
+	if len(data) <= largeEntry {
 		weight = smallWeight
 	}
-	if f.bytes += weight * len(l.Data); f.bytes > snapshotBytes && len(f.grown) == 0 {
-		f.bytes = 0
+	f.bytes += weight * len(data)
+	f.cost += replayCost(data)
+	if due := f.bytes > snapshotBytes || int64(f.cost) > max(leastCost, f.snapshotSize()/2); due && len(f.grown) == 0 {
+		f.bytes, f.cost = 0, 0
 		f.grown <- struct{}{}
 	}
-	close(f.current.Swap(f.current.Load().with(r)).outdated)
-	return nil
+}
+
+// replayCost estimates how long it takes to decode and apply an entry. A byte of plain text costs 1.
+func replayCost(data []byte) int {
+	// Even a tiny entry can copy a team's secrets, or a job's list of instances.
+	const perEntry, perValue = 4 << 10, 64
+	cost, quoted := perEntry+len(data), false
+	for n := 0; n < len(data); n++ {
+		switch c := data[n]; {
+		case c == '\\':
+			n++
+		case c == '"':
+			quoted = !quoted
+		case c == ',' && !quoted:
+			cost += perValue
+		}
+	}
+	return cost
 }
 
 // read returns the record in an entry. On the leader, that is the original: a decoded copy would double the memory for each team.

@@ -54,6 +54,7 @@ func Open(o Options) (*Store, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{folder: f, fsm: newFSM(), stop: stop}
+	s.snapshotSize = f.snapshots.Size
 	if len(o.Peers) == 0 {
 		err = s.startAlone()
 	} else {
@@ -66,7 +67,7 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// compact keeps the log from filling the disk. Raft only counts its entries.
+// compact keeps the log from filling the disk, and quick to replay. Raft only counts its entries.
 func (s *Store) compact(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
