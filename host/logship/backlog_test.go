@@ -88,3 +88,27 @@ func TestRemovedContainersStopWaiting(t *testing.T) {
 		}
 	})
 }
+
+// Containers get their slots in the order in which they asked, however long they wait. Otherwise, the output of some might never be sent.
+func TestWaitingContainersKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	sandbox := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		slots, served := make(chan struct{}, 1), make(chan int, 2)
+		slots <- struct{}{}
+		for i := range cap(served) {
+			j := &job{record: record{Sandbox: sandbox}, calls: slots}
+			go func() {
+				j.takeSlot()
+				served <- i
+			}()
+			time.Sleep(failingPause * 2 / 3) // so only the first one has checked its sandbox
+		}
+		for want := range cap(served) {
+			<-slots
+			if got := <-served; got != want {
+				t.Errorf("container %d got the slot of container %d", got, want)
+			}
+		}
+	})
+}

@@ -90,21 +90,43 @@ func (j *job) turn(ctx context.Context) (more bool, err error) {
 	return more, nil
 }
 
-// takeSlot waits for one of the principal's slots. It gives up once the container has ended and its sandbox is gone. A tenant can block all
-// of its slots by keeping its files locked, and nobody is charged for the jobs that would pile up.
+// takeSlot waits for one of the principal's slots. It gives up once the container has ended and its sandbox is gone. Otherwise, a tenant
+// could block all of its slots by keeping its files locked, and pile up jobs that count toward no limit.
 func (j *job) takeSlot() bool {
-	for {
-		select {
-		case j.calls <- struct{}{}:
-			return true
-		case <-j.end:
-			j.end = nil
-		case <-time.After(failingPause):
-			if j.end == nil && j.sandboxGone() {
-				return false
-			}
-		}
+	select {
+	case j.calls <- struct{}{}:
+		return true
+	default:
 	}
+	waiting, stop := context.WithCancel(context.Background())
+	defer stop()
+	j.stopWhenGone(waiting, stop, j.end)
+	select { // only once: each new attempt would go to the back of the queue
+	case j.calls <- struct{}{}:
+		return true
+	case <-waiting.Done():
+		j.end = nil
+		return false
+	}
+}
+
+// stopWhenGone calls stop once end is nil or closed, and the sandbox is gone. It checks in the background until ctx ends. Timers take less
+// memory than a second goroutine for each waiting job.
+func (j *job) stopWhenGone(ctx context.Context, stop func(), end <-chan struct{}) {
+	time.AfterFunc(failingPause, func() {
+		select {
+		case <-end:
+			end = nil
+		default:
+		}
+		switch {
+		case ctx.Err() != nil:
+		case end == nil && j.sandboxGone():
+			stop()
+		default:
+			j.stopWhenGone(ctx, stop, end)
+		}
+	})
 }
 
 // withLabels calls f with the whole record. If somebody has removed the file, the labels are lost. The caller holds a slot.
