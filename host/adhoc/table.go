@@ -46,7 +46,7 @@ type Container struct {
 	Private bool `json:"private,omitempty"`
 	// Sandbox is empty for a session.
 	Sandbox string `json:"sandbox"`
-	// Resources are empty if it had ended before the agent restarted.
+	// Resources is empty if the container ended before the agent restarted.
 	Resources resource.Resources `json:"-"`
 	// Input is set if it was launched with a standard input.
 	Input bool `json:"input,omitempty"`
@@ -72,7 +72,7 @@ func (c *Container) Session() bool { return c.Sandbox == "" }
 // record is what the next agent needs to know about a container.
 type record struct {
 	*Container
-	// Holds has the container's resources until it has ended. Decoding those of all ended containers could delay a restart by a second.
+	// Holds is the container's resources, or empty once it has ended. Decoding those of all ended containers could delay a restart by a second.
 	Holds resource.Resources `json:"resources,omitzero"`
 	Ended *End               `json:"end,omitempty"`
 }

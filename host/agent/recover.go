@@ -68,7 +68,7 @@ type recordReader struct {
 	last   *mesos.FrameworkInfo
 }
 
-// readFramework decodes a framework's description, unless the last call has. So read tasks and executors sorted by framework.
+// readFramework decodes a framework's description. It caches only the last one, so callers should go through the records by framework.
 func (all *recordReader) readFramework(id string) (_ *mesos.FrameworkInfo, err error) {
 	if all.last == nil || all.lastID != id {
 		all.lastID = id
@@ -248,7 +248,7 @@ func (a *Agent) recoverTask(r *recordedTask, frameworkInfo []byte) *task {
 func (a *Agent) recoverContainer(t *task, r *recordedTask) {
 	c := &container{id: r.container.ID, executor: t.executor, task: t, directory: r.container.Directory, phase: phaseLaunching}
 	if n := len(t.stream.statuses); n > 0 {
-		last, _ := decode[mesos.TaskStatus]("status of task", t.id, t.stream.statuses[n-1]) // the agent has encoded it
+		last, _ := decode[mesos.TaskStatus]("status of task", t.id, t.stream.statuses[n-1]) // can't fail: the agent wrote it
 		c.pid = int(last.GetContainerStatus().GetExecutorPid())
 	}
 	if terminal(t.state) {

@@ -55,7 +55,7 @@ func (p process) alive() bool {
 
 // signal sends a signal to the process, but never to a later one with the same ID.
 func (p process) signal(s syscall.Signal) error {
-	found, _ := os.FindProcess(p.pid) // before the check, so that both are about the same process; it never fails on Linux
+	found, _ := os.FindProcess(p.pid) // open it first, so the check and the signal reach the same process; never fails on Linux
 	defer found.Release()             //nolint:errcheck // it only closes a descriptor
 	if !p.alive() {
 		return os.ErrProcessDone

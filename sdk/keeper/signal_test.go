@@ -70,7 +70,7 @@ func echoing(t *testing.T, line string) (cmd *exec.Cmd, answers func() bool) {
 	}
 }
 
-// A container can outlive its holder by any time, and its clean-up can be late. Meanwhile, the kernel gives their IDs to other processes.
+// A container can outlive its holder for any length of time, and its clean-up can be late. Meanwhile, the kernel gives their IDs to other processes.
 func TestReusedIDsAreLeftAlone(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -22,7 +22,7 @@ const format = 3
 // A snapshot is taken after snapshotBytes. Small entries count smallWeight times, because the database keeps them mapped.
 const snapshotBytes, smallWeight = 64 << 20, 8
 
-// After a restart, all teams wait while the log is replayed. So a snapshot is also taken when the log's replayCost exceeds leastCost, and half
+// After a restart, all teams wait while the log is replayed. So a snapshot is also taken when the log's replayCost exceeds both leastCost and half
 // the size of the last snapshot. Without the second condition, a team could make a large store write snapshots nonstop.
 const leastCost = 16 << 20
 

@@ -67,7 +67,7 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// compact keeps the log from filling the disk, and quick to replay. Raft only counts its entries.
+// compact takes snapshots, so that the log doesn't fill the disk or get slow to replay. Raft itself only counts entries.
 func (s *Store) compact(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {

@@ -278,7 +278,7 @@ func TestManyCredentials(t *testing.T) {
 	}
 }
 
-// A name in Keep protects only a few descriptions, or a tenant could fill the store for good by making up credentials.
+// A name in Keep protects only a few descriptions. Otherwise, a tenant could fill the store permanently by making up credentials.
 func TestManyCredentialsForKeptImage(t *testing.T) {
 	t.Parallel()
 	folder, layer := t.TempDir(), "sha256:"+strings.Repeat("0", 64)

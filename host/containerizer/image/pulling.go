@@ -113,8 +113,8 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 		log.Info("image pulled", "digest", p.image.Digest)
 		s.settleLater(p.image)
 	}
-	// Deleting can be slower than unpacking. So the request isn't done yet, or a tenant could pile up deletions by failing pull after pull. The
-	// lock keeps other pulls from taking over this work.
+	// Deleting can be slower than unpacking. So the request isn't done until the files are gone. Otherwise, a tenant could pile up deletions by
+	// failing pull after pull. The lock keeps other pulls from taking over this work.
 	if err == nil {
 		_ = trash.Remove(filepath.Dir(staging), staging) // if it fails, empty tries again and reports that
 		_ = lock.Close()

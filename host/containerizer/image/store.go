@@ -37,7 +37,7 @@ type Config struct {
 	// Headroom is the share of the disk that should be free. If less is, images that no container uses are removed, those that
 	// were used least recently first.
 	Headroom float64
-	// Keep names images that are never removed; but see keptPerName.
+	// Keep names images that are never removed. For images that tasks pull with their own credentials, keptPerName limits this.
 	Keep []string
 	// Pull fetches an image in a separate process. It keeps the image's layers in the store until deliver has returned.
 	Pull func(ctx context.Context, job Job, progress func(string), deliver func(*Image) error) error

@@ -13,7 +13,7 @@ import (
 )
 
 // maxStrays is how many more mounts than volumes an executor may get. It can move a mount away by renaming a folder above it, and each update
-// then mounts the volume again. Once a namespace has fs.mount-max mounts, the machine's own mounts fail, because they can't reach it.
+// then mounts the volume again. Once a namespace has fs.mount-max mounts, the machine's own mounts fail, because they can't propagate there.
 const maxStrays = 64
 
 // mountInto mounts a volume in a running container, unless it's there already. mezzo-init may no longer have the rights for that.
