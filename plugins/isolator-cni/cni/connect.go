@@ -15,6 +15,7 @@ import (
 	"github.com/containernetworking/cni/libcni"
 	"github.com/containernetworking/cni/pkg/types"
 	current "github.com/containernetworking/cni/pkg/types/100"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -22,6 +23,9 @@ import (
 
 // noNetwork is the network of containers that have only a loopback interface. It needs no configuration.
 const noNetwork = "none"
+
+// maxAsked is how many addresses a container can ask for in one network. Thousands would make its record slow to read.
+const maxAsked = 100
 
 // plan returns the connections that a container needs, from the networks' present configurations.
 func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
@@ -37,6 +41,9 @@ func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
 			}
 			return []connection{{Network: noNetwork}}, nil
 		}
+		if len(a.Addresses) > maxAsked {
+			return nil, sdk.Errorf(sdk.InvalidArgument, "the task asks for %d addresses in network %q, and the limit is %d", len(a.Addresses), a.Name, maxAsked)
+		}
 		n, err := findNetwork(i.config.ConfigDir, a.Name)
 		if err != nil {
 			return nil, err
@@ -50,13 +57,16 @@ func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
 				return nil, sdk.Errorf(sdk.FailedPrecondition, "use network configuration %s: %w", n.file, err)
 			}
 		}
-		config, err := n.forTask(a)
-		if err != nil {
+		c := connection{Network: a.Name, Interface: "eth" + strconv.Itoa(len(out)), Capabilities: capabilities(a), size: n.size()}
+		if c.Config, err = n.forTask(a); err != nil {
 			return nil, sdk.Errorf(sdk.FailedPrecondition, "use network configuration %s: %w", n.file, err)
 		}
-		out = append(out, connection{
-			Network: a.Name, Interface: "eth" + strconv.Itoa(len(out)), Config: config, Capabilities: capabilities(a), size: n.size(),
-		})
+		if len(a.Groups)+len(a.Labels)+len(a.Addresses) > 0 {
+			if c.Info, err = proto.Marshal(networkInfo(a)); err != nil {
+				return nil, sdk.Errorf(sdk.InvalidArgument, "encode network_info: %w", err)
+			}
+		}
+		out = append(out, c)
 	}
 	return out, nil
 }
@@ -94,13 +104,13 @@ func (i *Isolator) connect(ctx context.Context, c isolator.Container, r *record,
 	if to.Network == noNetwork {
 		return types.DNS{}, nil
 	}
-	list, err := libcni.NetworkConfFromBytes(to.Config)
-	if err != nil {
-		return types.DNS{}, sdk.Errorf(sdk.FailedPrecondition, "connect to network %q: %w", to.Network, err)
-	}
 	lib, args := i.cniFor(c, r, *to)
 	var answer types.Result
-	err = i.runner.inSlot(ctx, queue{principal: r.Principal}, func() (err error) {
+	err := i.runner.inSlot(ctx, queue{principal: r.Principal}, func() error {
+		list, err := to.list()
+		if err != nil {
+			return err
+		}
 		answer, err = lib.AddNetworkList(ctx, list, args)
 		return err
 	})
@@ -181,18 +191,19 @@ func (i *Isolator) disconnect(ctx context.Context, c isolator.Container, r *reco
 	if from.Network == noNetwork {
 		return nil
 	}
-	list, err := libcni.NetworkConfFromBytes(from.Config)
-	if err == nil {
-		lib, args := i.cniFor(c, r, from)
-		err = i.runner.inSlot(ctx, queue{principal: r.Principal, disconnecting: true}, func() error {
-			return i.deleting.Do(ctx, c.ID, 1, func() error {
-				if err := lib.DelNetworkList(ctx, list, args); err != nil {
-					return err
-				}
-				return i.endFlows(ctx, c, from)
-			})
+	lib, args := i.cniFor(c, r, from)
+	err := i.runner.inSlot(ctx, queue{principal: r.Principal, disconnecting: true}, func() error {
+		list, err := from.list()
+		if err != nil {
+			return err
+		}
+		return i.deleting.Do(ctx, c.ID, 1, func() error {
+			if err := lib.DelNetworkList(ctx, list, args); err != nil {
+				return err
+			}
+			return i.endFlows(ctx, c, from)
 		})
-	}
+	})
 	if err != nil {
 		return sdk.Errorf(codeOf(err), "disconnect from network %q: %w", from.Network, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/containernetworking/cni/libcni"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -109,15 +110,37 @@ func (n *network) mapsPorts() bool {
 	})
 }
 
-// forTask returns the network's configuration with what the task asked for in args, where Mesos's CNI plugins look for it. The
-// result is complete: it doesn't depend on any file.
+// forTask returns the network's configuration for a connection. The result is complete: it doesn't depend on any file. Of what the task
+// asked for, it has only the name and the port mappings; see connection.Info.
 func (n *network) forTask(asked isolator.Network) (json.RawMessage, error) {
-	info, err := mesosjson.Marshal(networkInfo(asked))
+	return withInfo(n.list, networkInfo(isolator.Network{Name: asked.Name, Ports: asked.Ports}))
+}
+
+// list returns the configuration for the connection's CNI plugins. It can take a megabyte, so call it only in a slot.
+func (c connection) list() (*libcni.NetworkConfigList, error) {
+	list, err := libcni.NetworkConfFromBytes(c.Config)
+	if err != nil || len(c.Info) == 0 {
+		return list, err
+	}
+	var info mesos.NetworkInfo
+	if err := proto.Unmarshal(c.Info, &info); err != nil {
+		return nil, fmt.Errorf("decode network_info: %w", err)
+	}
+	config, err := withInfo(list, &info)
+	if err != nil {
+		return nil, err
+	}
+	return libcni.NetworkConfFromBytes(config)
+}
+
+// withInfo returns a network's configuration with a network_info in args, where Mesos's CNI plugins look for it.
+func withInfo(list *libcni.NetworkConfigList, asked *mesos.NetworkInfo) (json.RawMessage, error) {
+	info, err := mesosjson.Marshal(asked)
 	if err != nil {
 		return nil, fmt.Errorf("encode network_info: %w", err)
 	}
 	var plugins []json.RawMessage
-	for _, p := range n.list.Plugins {
+	for _, p := range list.Plugins {
 		var config struct {
 			Args map[string]any `json:"args"`
 		}
@@ -135,7 +158,7 @@ func (n *network) forTask(asked isolator.Network) (json.RawMessage, error) {
 		plugins = append(plugins, p.Bytes)
 	}
 	return json.Marshal(map[string]any{
-		"name": n.list.Name, "cniVersion": n.list.CNIVersion, "plugins": plugins, "loadOnlyInlinedPlugins": true,
+		"name": list.Name, "cniVersion": list.CNIVersion, "plugins": plugins, "loadOnlyInlinedPlugins": true,
 	})
 }
 

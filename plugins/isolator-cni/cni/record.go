@@ -31,7 +31,10 @@ type record struct {
 type connection struct {
 	Network   string          `json:"network"`
 	Interface string          `json:"interface"`
-	Config    json.RawMessage `json:"config"` // for the CNI plugins
+	Config    json.RawMessage `json:"config"` // for the CNI plugins; see list
+	// Info is the task's network_info as protobuf, if Config lacks a part of it. In Config, it would be repeated for each CNI plugin, and JSON
+	// can make it six times as long. Every waiting container has its record in memory, and all launches wait while Recover reads the records.
+	Info []byte `json:"info,omitempty"`
 	// Capabilities are arguments for CNI plugins that have the capability.
 	Capabilities map[string]any `json:"capabilities,omitempty"`
 	Addresses    []string       `json:"addresses,omitempty"` // without prefix lengths
