@@ -73,9 +73,11 @@ func TestMovedVolumesDoNotPileUp(t *testing.T) {
 	r.launch(spec)
 	const rounds = 70
 	for range rounds {
-		if err := errors.Join(r.c.Update(t.Context(), "e", volume, nil, nil), r.c.Update(t.Context(), "e", resource.Resources{}, nil, nil)); err != nil {
+		if err := r.c.Update(t.Context(), "e", volume, nil, nil); err != nil {
 			t.Fatal(err)
 		}
+		// A process that is being started has a copy of the mount's descriptor, which makes it busy for a moment. The agent tries again, too.
+		until(t, "the volume is unmounted", func() bool { return r.c.Update(t.Context(), "e", resource.Resources{}, nil, nil) == nil })
 	}
 	for i := range rounds {
 		if err := r.c.Update(t.Context(), "e", volume, nil, nil); err != nil {
