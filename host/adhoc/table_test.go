@@ -18,7 +18,7 @@ func (s mapStore) Put(id string, data []byte) error {
 	return nil
 }
 
-// Everybody waits for an agent that starts, and decoding the resources of an owner's ended containers could take a second.
+// Decoding the resources of ended containers could delay an agent's restart by a second, so they aren't recorded.
 func TestOnlyRunningContainersRecoverResources(t *testing.T) {
 	t.Parallel()
 	ports, err := resource.Parse("ports:[1-2,4-5]", "*")

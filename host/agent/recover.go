@@ -60,15 +60,15 @@ func (r Recovered) Validate() error {
 	return nil
 }
 
-// recordReader decodes the records of tasks and executors. Everybody waits for an agent that starts, so it avoids work that a tenant can
-// multiply.
+// recordReader decodes the records of tasks and executors. It decodes as little as possible, because the agent serves nobody until
+// it has recovered.
 type recordReader struct {
 	record.Contents
 	lastID string
 	last   *mesos.FrameworkInfo
 }
 
-// readFramework decodes a framework's description. It caches only the last one, so callers should go through the records by framework.
+// readFramework decodes a framework's description. It caches only the last one, so sort the records by framework first.
 func (all *recordReader) readFramework(id string) (_ *mesos.FrameworkInfo, err error) {
 	if all.last == nil || all.lastID != id {
 		all.lastID = id
@@ -77,26 +77,26 @@ func (all *recordReader) readFramework(id string) (_ *mesos.FrameworkInfo, err e
 	return all.last, err
 }
 
-// skimStatus decodes only the task ID, state, time and UUID of a status, because a tenant's executors can leave millions of labels in
-// statuses. It also returns the encoded status without its data.
-func skimStatus(task string, encoded []byte) (_ *mesos.TaskStatus, withoutData []byte, err error) {
+// skimStatus decodes only a status's task ID, state, time and UUID. The rest can have thousands of labels, which are slow to decode.
+// It also returns the encoded status without its data.
+func skimStatus(task string, encoded []byte) (_ *mesos.TaskStatus, kept []byte, err error) {
 	const taskID, state, data, timestamp, uuid = 1, 2, 3, 6, 11 // field numbers
 	var needed []byte
-	withoutData = encoded
+	kept = encoded
 	fields := protofield.Scan(encoded)
 	for fields.Next() {
 		switch fields.Number {
 		case taskID, state, timestamp, uuid:
 			needed = append(needed, fields.Whole...)
 		case data:
-			withoutData = slices.Concat(encoded[:len(encoded)-len(fields.Rest())-len(fields.Whole)], fields.Rest())
+			kept = slices.Concat(encoded[:len(encoded)-len(fields.Rest())-len(fields.Whole)], fields.Rest())
 		}
 	}
 	if err := fields.Err(); err != nil {
 		return nil, nil, fmt.Errorf("decode status of task %q: %w", task, err)
 	}
 	status, err := decode[mesos.TaskStatus]("status of task", task, needed)
-	return status, withoutData, err
+	return status, kept, err
 }
 
 // recordedTask is what the records say about a task.

@@ -10,7 +10,7 @@ import (
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
-// Everybody waits for an agent that starts. A tenant can have thousands of tasks that share a framework's labels, and 16 statuses with
+// Labels must not slow down a restart. A tenant can have thousands of tasks that share a framework's labels, and 16 statuses with
 // labels for each task.
 func TestRecoverySkipsLabels(t *testing.T) { //nolint:paralleltest // it counts allocations
 	labels := &mesos.Labels{}

@@ -392,7 +392,7 @@ const (
 )
 
 // Failed reports that no process of the container is running and none will be. If an isolator is down, it can take long
-// until Cleaned follows. Message completes the sentence "Failed to launch container: ", in at most about 8 KiB.
+// until Cleaned follows. Message completes the sentence "Failed to launch container: ". It's cut to about 8 KiB.
 type Failed struct {
 	ID      string
 	Reason  Reason

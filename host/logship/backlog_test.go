@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
-// Everybody waits while an agent starts, and a tenant can leave thousands of containers whose output isn't sent yet. The test counts
+// A tenant can leave thousands of containers with unsent output. Their labels must not slow down a restart. The test counts
 // allocations, so it isn't parallel.
 func TestRecoverSkipsLabels(t *testing.T) {
 	const containers = 20
@@ -107,7 +107,7 @@ func TestWaitingContainersKeepTheirOrder(t *testing.T) {
 		for want := range cap(served) {
 			<-slots
 			if got := <-served; got != want {
-				t.Errorf("container %d got the slot of container %d", got, want)
+				t.Errorf("container %d was served, but container %d was next", got, want)
 			}
 		}
 	})

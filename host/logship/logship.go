@@ -122,8 +122,8 @@ type stored struct {
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
-// loadBrief reads a record, but doesn't decode its labels. Everybody waits for an agent that starts, and a tenant can leave thousands of
-// records with thousands of labels each.
+// loadBrief reads a record, but doesn't decode its labels. A tenant can leave thousands of records with thousands of labels each,
+// which would slow down the agent's restart.
 func loadBrief(path string) (r record, labeled bool, err error) {
 	more, err := jsonhead.Read(path, map[string]any{"container": &r.Container, "principal": &r.Principal, "sandbox": &r.Sandbox, "streams": &r.Streams})
 	return r, more || len(r.Container.Labels) > 0, err

@@ -191,7 +191,7 @@ func (f folder) mayHaveMembers(leader process) bool {
 	if err != nil || first == leader {
 		return true
 	}
-	// The container has outlived its holder, maybe for days. Only a member keeps the kernel from reusing the session's ID.
+	// The container has outlived its holder, maybe for days. The kernel can reuse a session's ID once the session is empty.
 	session, _ := unix.Getsid(first.pid)
 	return session == leader.pid && first.alive()
 }

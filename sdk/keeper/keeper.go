@@ -108,7 +108,7 @@ func (k *Keeper) Wait(ctx context.Context, r isolator.WaitRequest) (isolator.Exi
 }
 
 // Signal sends a signal to the command. SIGKILL ends everything in the container. Other signals go through the holder, so Signal returns an
-// error if the holder has ended or can't catch the signal: SIGSTOP, and 32 to 34.
+// error if the holder has ended. It also refuses SIGSTOP and the signals 32 to 34, which the holder can't catch.
 func (k *Keeper) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	f, first, err := k.launched(r.Container)
 	if err != nil {

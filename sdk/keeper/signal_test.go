@@ -25,8 +25,12 @@ func TestHolderSurvivesSignals(t *testing.T) {
 	if err := k.Start(t.Context(), isolator.StartRequest{Container: container}); err != nil {
 		t.Fatal(err)
 	}
-	for _, err := os.Stat(filepath.Join(dir, "ready")); err != nil; _, err = os.Stat(filepath.Join(dir, "ready")) {
-		time.Sleep(time.Millisecond)
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		if _, err := os.Stat(filepath.Join(dir, "ready")); err == nil {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatalf("the command didn't get ready: %v", err)
+		}
 	}
 	for s := 1; s <= 64; s++ {
 		if s == int(syscall.SIGKILL) {

@@ -112,7 +112,7 @@ func TestAppcPullsDontWait(t *testing.T) {
 	pulls.Wait()
 }
 
-// The agent limits how many requests of a tenant aren't done. Deleting can be slower than unpacking, so that has to include the deletion.
+// A failed pull counts toward the tenant's limit until its files are deleted, because deleting can be slower than unpacking.
 func TestDoneAfterLeftovers(t *testing.T) {
 	t.Parallel()
 	h, folder := newHub(t), t.TempDir()

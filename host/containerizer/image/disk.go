@@ -70,11 +70,11 @@ func (s *Store) settle(layers map[string]bool) {
 	}
 }
 
-// checkedName is the store's file with the boot during which dropDamaged last finished.
+// checkedName is the file in which dropDamaged records the boot ID when it finishes.
 const checkedName = "checked"
 
 // dropDamaged removes the layers that may not have reached the disk before the machine's last restart. It does so once per boot, because
-// everybody waits for the agent, and a tenant can leave any number of layers.
+// a tenant can leave enough layers to slow down every restart.
 func (s *Store) dropDamaged() error {
 	checked := filepath.Join(s.config.Folder, checkedName)
 	if boot, err := os.ReadFile(checked); err == nil && string(boot) == s.config.Boot {

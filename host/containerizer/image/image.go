@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
-// Image is an image in the store. Name, Digest and Layers must come first, because a store that opens reads no further.
+// Image is an image in the store. Name, Digest and Layers must come first, because Store.load reads only those.
 type Image struct {
 	Name   string `json:"name"`   // as a task gave it
 	Digest string `json:"digest"` // of its manifest, or of its configuration if it came from an archive

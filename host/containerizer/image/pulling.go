@@ -113,8 +113,8 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 		log.Info("image pulled", "digest", p.image.Digest)
 		s.settleLater(p.image)
 	}
-	// Deleting can be slower than unpacking. So the request isn't done until the files are gone. Otherwise, a tenant could pile up deletions by
-	// failing pull after pull. The lock keeps other pulls from taking over this work.
+	// Delete the files before calling Done. Deleting can be slower than unpacking, so a tenant whose pulls keep failing could otherwise
+	// build up a backlog. Other pulls skip the folder while it's locked.
 	if err == nil {
 		_ = trash.Remove(filepath.Dir(staging), staging) // if it fails, empty tries again and reports that
 		_ = lock.Close()

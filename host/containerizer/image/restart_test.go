@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 )
 
-// Everybody waits while an agent starts, and a tenant can leave a thousand large configurations in the store. The test counts allocations, so
+// A tenant can leave a thousand large configurations in the store. They must not slow down a restart. The test counts allocations, so
 // it doesn't run in parallel.
 func TestStartSkipsConfigurations(t *testing.T) {
 	const images = 20
@@ -32,12 +32,7 @@ func TestStartSkipsConfigurations(t *testing.T) {
 	for i := range images {
 		mustPull(t, s, strconv.Itoa(i))
 	}
-	s.Close()
-	s.Settle()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	s = open(t, folder)
-	runtime.ReadMemStats(&after)
+	s, before, after := reopen(t, s, folder)
 	if n := (after.TotalAlloc - before.TotalAlloc) / images; n > 50<<10 {
 		t.Errorf("opening the store allocated %d bytes for each image", n)
 	}
@@ -61,16 +56,22 @@ func TestRestartSkipsLayers(t *testing.T) {
 		}
 	}
 	mustPull(t, s, "many")
-	s.Close()
-	s.Settle()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	s = open(t, folder)
-	runtime.ReadMemStats(&after)
+	s, before, after := reopen(t, s, folder)
 	if n := (after.Mallocs - before.Mallocs) / 500; n > 6 {
 		t.Errorf("opening the store made %d allocations for each layer", n)
 	}
 	if s.Cached("container", image.Request{Name: "many"}) == nil {
 		t.Error("the image is lost")
 	}
+}
+
+// reopen closes a store and opens it again. It returns the memory statistics from before and after the opening.
+func reopen(t *testing.T, old *image.Store, folder string) (s *image.Store, before, after runtime.MemStats) {
+	t.Helper()
+	old.Close()
+	old.Settle()
+	runtime.ReadMemStats(&before)
+	s = open(t, folder)
+	runtime.ReadMemStats(&after)
+	return s, before, after
 }

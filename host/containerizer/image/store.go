@@ -150,7 +150,7 @@ func (s *Store) usesOverlay(folder string) (bool, error) {
 }
 
 // load reads the descriptions of all images. It removes those that can't be read or lack a layer: they are pulled again. It skips their
-// configurations, because everybody waits for the agent, and a tenant can make those take seconds to decode.
+// configurations, because decoding large ones could delay the agent's restart by seconds.
 func (s *Store) load() error {
 	folder := filepath.Join(s.config.Folder, imagesFolder)
 	entries, err := os.ReadDir(folder)

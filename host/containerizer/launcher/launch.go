@@ -183,7 +183,7 @@ func (l *Launcher) log(c *container) *slog.Logger {
 	return l.config.Logger.With("container", c.id)
 }
 
-// complain logs a line that a tenant can cause any number of times, unless the container's principal has caused too many.
+// complain logs a line about a container, with a rate limit for each principal. Use it for lines that tenants can trigger.
 func (l *Launcher) complain(c *container, msg string, attrs ...slog.Attr) {
 	l.mu.Lock()
 	attrs, ok := l.complaints.Take(time.Since(l.began), c.recorded().Principal, attrs)

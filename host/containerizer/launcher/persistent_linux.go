@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// maxStrays is how many more mounts than volumes an executor may get. It can move a mount away by renaming a folder above it, and each update
+// maxStrays limits an executor's leftover mounts. The executor can move a mount away by renaming a folder above it, and each update
 // then mounts the volume again. Once a namespace has fs.mount-max mounts, the machine's own mounts fail, because they can't propagate there.
 const maxStrays = 64
 

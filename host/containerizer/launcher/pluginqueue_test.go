@@ -44,7 +44,7 @@ func TestPluginCallsTakeTurns(t *testing.T) {
 	limited("Cleanup", func(id string) { f.end(id) <- isolator.ExitStatus{} })
 }
 
-// A tenant can fill the queue of signals while the plugin is down. That must not keep its container alive.
+// SIGKILL must get through, even if a tenant has filled the signal queue while the plugin was down.
 func TestPluginGetsKillDespiteFullQueue(t *testing.T) {
 	t.Parallel()
 	f := newFake("one")

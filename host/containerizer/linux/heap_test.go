@@ -19,7 +19,7 @@ import (
 const (
 	// paddingBytes is just below what Linux allows for one argument or variable.
 	paddingBytes = 120 << 10
-	// keptBytes is how much a parent and its children may keep in total. Most of it is room for noise.
+	// keptBytes limits the heap's growth for a parent and its children. It allows for noise, but not for a copy of the padding.
 	keptBytes = paddingBytes * 3 / 4
 )
 
@@ -102,7 +102,7 @@ func liveHeap() int {
 // pad appends text to one place in a value. It creates what is missing on the way there.
 type pad func(v reflect.Value, text string)
 
-// texts lists the places in a type that can hold text.
+// texts returns a pad for each string and byte slice in a type, by its path.
 func texts(name string, t reflect.Type) map[string]pad {
 	all := map[string]pad{}
 	inside := func(name string, t reflect.Type, enter func(v reflect.Value, text string, inner pad)) {

@@ -64,7 +64,7 @@ func TestFailedIsolatorDoesNotStopAnUpdate(t *testing.T) {
 	}
 }
 
-// An executor can't collect mounts by moving its volume away again and again. One that leaves it in place can get it any number of times.
+// An executor can't collect mounts by moving its volume away again and again. A volume that stays in place can be remounted any number of times.
 func TestMovedVolumesDoNotPileUp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(c *launcher.Config) { c.Persistent = &persistent.Store{WorkDir: t.TempDir()} })

@@ -110,13 +110,13 @@ func (n *network) mapsPorts() bool {
 	})
 }
 
-// forTask returns the network's configuration for a connection. The result is complete: it doesn't depend on any file. Of what the task
-// asked for, it has only the name and the port mappings; see connection.Info.
+// forTask returns the network's configuration for a connection. The result is complete: it doesn't depend on any file. It includes
+// the task's port mappings. The rest of the task's network_info is in connection.Info.
 func (n *network) forTask(asked isolator.Network) (json.RawMessage, error) {
 	return withInfo(n.list, networkInfo(isolator.Network{Name: asked.Name, Ports: asked.Ports}))
 }
 
-// list returns the configuration for the connection's CNI plugins. It can take a megabyte, so call it only in a slot.
+// list returns the configuration for the connection's CNI plugins. The result can take a megabyte of memory, so call list only inside inSlot.
 func (c connection) list() (*libcni.NetworkConfigList, error) {
 	list, err := libcni.NetworkConfFromBytes(c.Config)
 	if err != nil || len(c.Info) == 0 {
