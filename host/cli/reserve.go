@@ -68,11 +68,12 @@ func newUnreserve(o *Options) *cobra.Command {
 		Use: "unreserve AGENT [RESOURCES]", Short: "Remove a reservation from an agent", GroupID: "work", Args: Args(cobra.RangeArgs(1, 2)),
 		Long: `Removes reservations that were made with 'mezzo reserve' or by a framework, but not those in an
 agent's configuration. Without RESOURCES, it removes all of the role's reservations on the agent.
-Resources that came from an ancestor role's reservation go back to that role. If tasks are using any
-of the resources, nothing is unreserved.
+Resources that came from an ancestor role's reservation go back to that role. You can't unreserve
+resources that tasks are using.
 
-Reservations with very many labels or port ranges are removed in several steps, with one line of
-output for each. If a step fails, the earlier ones stay in effect.`,
+Each resource provider's disks are unreserved in a separate step, and reservations with very many
+labels or port ranges take several. Each step prints one line. If a step fails, for example because
+a task is using its resources, the earlier ones stay in effect.`,
 		Example: "  mezzo unreserve db-1.example --role eng/db\n  mezzo unreserve S7 'cpus:1' --role web",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			var want *resource.Resources
@@ -105,13 +106,17 @@ output for each. If a step fails, the earlier ones stay in effect.`,
 	return cmd
 }
 
-// splitToFit halves resources until each part fits into an operation. Even one resource can be too large, because reservations of
-// ports with the same labels add up.
+// splitToFit splits resources until each part fits into an operation, which has a limited size and only one provider. Even one resource
+// can be too large, because reservations of ports with the same labels add up.
 func splitToFit(all resource.Resources) []resource.Resources {
+	list := slices.Collect(all.All())
+	if slices.ContainsFunc(list, func(r resource.Resource) bool { return r.Provider != list[0].Provider }) {
+		same := conversion.OfProvider(all, list[0].Provider)
+		return append(splitToFit(same), splitToFit(all.Minus(same))...)
+	}
 	if conversion.Parts(refined(all)) <= conversion.MaxParts {
 		return []resource.Resources{all}
 	}
-	list := slices.Collect(all.All())
 	if r := list[0]; len(list) == 1 {
 		if len(r.Ranges) < 2 {
 			return []resource.Resources{all} // the master says what is wrong

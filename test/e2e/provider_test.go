@@ -192,6 +192,20 @@ func TestExistingVolumeHasOneProvider(t *testing.T) {
 	})
 }
 
+// An operation can't mix a provider's resources with the agent's own, but one command can.
+func TestUnreserveAcrossProviders(t *testing.T) {
+	t.Parallel()
+	site, _ := withDriver(t, cluster.Site{})
+	c := cluster.Start(t, site)
+	mustSay(t, c.Mezzo("providers", "add", "S0", "tmp", csidriver.Name), 0)
+	f, id := storing(t, c), onlyProvider(t, c)
+	f.MustOperate(f.OfferWith(providedDisk(id, rawDisk, "", "fast", 99)), cluster.Reserve(providedDisk(id, rawDisk, "", "fast", 10, dbRole)))
+	f.Disconnect()
+	mustSay(t, c.Mezzo("reserve", "S0", "cpus:1", "--role", dbRole), 0)
+	mustSay(t, c.Mezzo("unreserve", "S0", "--role", dbRole), 0)
+	mustSay(t, c.Mezzo("unreserve", "S0", "--role", dbRole), 1, "has nothing that is reserved")
+}
+
 // Operators manage reservations, volumes and providers. With the shipped policies, teams can't touch them or see the providers.
 func TestStorageCommands(t *testing.T) {
 	t.Parallel()
