@@ -87,6 +87,7 @@ func TestViewers(t *testing.T) {
 	p.run("shrinking permissions", s.shrinking)
 	admin.visit("/tasks", "cart", "checkout")
 	p.run("other ways to sign in", s.otherWays)
+	p.run("reasons for a failed sign-in", s.reasons)
 	admin.run("authorizer down", s.authorizerDown)
 }
 
@@ -173,6 +174,17 @@ func (s *tenants) otherWays(p *page) {
 	s.provider.QueueUser(&mockoidc.MockUser{Subject: "web"})
 	p.until("(document.querySelector('.signin a').click(), true)")
 	p.shows("sso:web", "1 agent")
+}
+
+// Anybody can send a link to the sign-in page, so the page must not show text from its address.
+func (s *tenants) reasons(signedIn *page) {
+	p := signedIn.b.open(signedIn.t, "http://"+s.Address+"/?signin_error=call+555-0100")
+	p.shows("Continue with")
+	if text := p.text(); strings.Contains(text, "failed") {
+		p.t.Errorf("the page shows: %s", text)
+	}
+	p.do("Page.navigate", fields{"url": "http://" + s.Address + "/auth/oidc/callback?state=x&error=call+555-0100"})
+	p.shows("Signing in failed: this sign-in took too long")
 }
 
 func (s *tenants) authorizerDown(p *page) {

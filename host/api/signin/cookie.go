@@ -18,6 +18,8 @@ var (
 	sessionCookie = cookie{origin.SessionCookie, http.SameSiteStrictMode}
 	// attemptCookie has to come along when a provider sends the browser back.
 	attemptCookie = cookie{origin.SessionCookie + "-attempt", http.SameSiteLaxMode}
+	// errorCookie says why the last single sign-on has failed. In the page's address, anybody could make up a reason and send it as a link.
+	errorCookie = cookie{origin.SessionCookie + "-error", http.SameSiteStrictMode}
 )
 
 // name contains the port, because all ports of a host share their cookies. With the prefix __Host-, other hosts in the domain

@@ -22,8 +22,8 @@ const (
 	callbackPath = "/auth/oidc/callback"
 	// attemptTime is how long people may take at their provider.
 	attemptTime = 10 * time.Minute
-	// maxNext limits the page to return to, which must fit into a cookie.
-	maxNext = 1000
+	// maxNext limits the page to return to, and maxError the reason for a failure. Each must fit into a cookie.
+	maxNext, maxError = 1000, 300
 )
 
 // Provider is an OpenID Connect provider that people can sign in with.
@@ -54,18 +54,25 @@ func (a *API) callbackURL(r *http.Request, p Provider) string {
 	return u.String()
 }
 
-// redirecting sends the browser where step says, or to the first page with step's error.
+// redirecting sends the browser where step says, or else to the first page, which gets step's error from /auth/session.
 func redirecting(step func(http.ResponseWriter, *http.Request) (string, error)) endpoint.Handler {
 	return func(w http.ResponseWriter, r *http.Request, _ access.Principal) error {
 		to, err := step(w, r)
 		if err != nil {
-			to = "/?signin_error=" + url.QueryEscape(excerpt.Of(err.Error(), 300))
+			errorCookie.set(w, r, url.QueryEscape(excerpt.Of(err.Error(), maxError)), attemptTime)
+			to = "/?signin_error"
 		}
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("Location", to)
 		endpoint.Empty(w, http.StatusSeeOther)
 		return nil
 	}
+}
+
+// keptError returns the error that redirecting has put into the cookie, or "".
+func keptError(r *http.Request) string {
+	text, _ := url.QueryUnescape(errorCookie.get(r))
+	return excerpt.Of(text, maxError)
 }
 
 func (a *API) provider(number string) (Provider, error) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/access/bearer"
 )
 
@@ -91,5 +92,24 @@ func TestOtherSitesCantBeginASignIn(t *testing.T) {
 		if _, err := a.start(w, r); (err == nil) != allowed || (w.Header().Get("Set-Cookie") != "") != allowed {
 			t.Errorf("from %q: error %v, header %v", site, err, w.Header())
 		}
+	}
+}
+
+// Only the browser whose sign-in has failed learns why. The address doesn't have the reason, because anybody can make up a link.
+func TestReasonForAFailure(t *testing.T) {
+	t.Parallel()
+	a := withProvider(t, func(string) {})
+	a.config.Authenticator = access.Chain{}
+	failed, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, callbackPath+"?state=x&error=n%C3%B6%3B+%22no%22", nil)
+	r.AddCookie(&http.Cookie{Name: attemptCookie.name(r), Value: "provider=0&state=x"})
+	if err := redirecting(a.callback)(failed, r, access.Anonymous); err != nil || failed.Header().Get("Location") != "/?signin_error" {
+		t.Fatalf("error %v, header %v", err, failed.Header())
+	}
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/auth/session", nil)
+	for _, c := range failed.Result().Cookies() {
+		r.AddCookie(c)
+	}
+	if err := a.session(w, r, access.Anonymous); err != nil || !strings.Contains(w.Body.String(), `"signin_error":" refused: nö; \"no\" "`) {
+		t.Errorf("got %s, %v", w.Body, err)
 	}
 }

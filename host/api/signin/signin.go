@@ -73,7 +73,7 @@ func (a *API) session(w http.ResponseWriter, r *http.Request, _ access.Principal
 		return a.signIn(w, r)
 	}
 	who, err := a.Authenticate(r)
-	a.describe(w, who, err)
+	a.describe(w, r, who, err)
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return endpoint.Unauthorized(r, endpoint.SessionChallenge, err)
 	}
-	a.describe(w, who, nil)
+	a.describe(w, r, who, nil)
 	return nil
 }
 
@@ -129,8 +129,10 @@ type description struct {
 	Claims     map[string]string `json:"claims,omitempty"`
 	Expires    time.Time         `json:"expires,omitzero"`
 	// Problem is why the client isn't signed in. Unavailable is set if that's because its credentials can't be checked now.
-	Problem     string   `json:"problem,omitempty"`
-	Unavailable bool     `json:"unavailable,omitempty"`
+	Problem     string `json:"problem,omitempty"`
+	Unavailable bool   `json:"unavailable,omitempty"`
+	// SignInError is why this browser's last single sign-on has failed.
+	SignInError string   `json:"signin_error,omitempty"`
 	Methods     []method `json:"methods"`
 }
 
@@ -140,13 +142,14 @@ type method struct {
 	URL  string `json:"url,omitempty"`
 }
 
-func (a *API) describe(w http.ResponseWriter, who access.Principal, problem error) {
+func (a *API) describe(w http.ResponseWriter, r *http.Request, who access.Principal, problem error) {
 	d := description{
 		Required: problem != nil || !who.IsAnonymous(), SignedIn: !who.IsAnonymous(), CanSignOut: who.Ended != nil,
 		Principal: who.Name, Groups: append([]string{}, who.Groups...), Claims: who.Claims, Expires: who.Expires, Methods: []method{},
 	}
 	if problem != nil {
 		d.Problem, d.Unavailable = problem.Error(), errors.Is(problem, access.ErrCantAuthenticate)
+		d.SignInError = keptError(r)
 	}
 	for i, p := range a.config.Providers {
 		d.Methods = append(d.Methods, method{"oidc", p.Name, startURL(i)})

@@ -34,7 +34,9 @@ function Method({ method: { type, name, url }, fail }) {
 
 export function SignIn({ logo }) {
   const { data, error } = usePoll(session, 5000); // the viewer may sign in on another tab
-  const [refusal, set] = useState(new URLSearchParams(location.search).get('signin_error')?.slice(0, 300));
+  const [failure, set] = useState();
+  // Anybody can send a link, so the address only says whether to show the master's reason.
+  const refusal = failure ?? (new URLSearchParams(location.search).has('signin_error') ? data?.signin_error : undefined);
   useEffect(() => {
     document.title = 'Sign in · Mezzo';
     if (data && (data.signed_in || !data.required)) enter();
