@@ -78,11 +78,38 @@ func (i *Isolator) admit(tenant string, c claim) *account {
 
 // readmit adds a container that was started before the plugin.
 func (i *Isolator) readmit(g group, h handle) {
-	if a := i.admit(h.Tenant, claim{g, h.Memory, count(i.hierarchy.memory(g), "cpu.weight"), count(i.hierarchy.memory(g), "memory.low")}); a != nil {
+	folder := i.hierarchy.memory(g)
+	if a := i.admit(h.Tenant, claim{g, requestIn(folder, h.Memory), count(folder, "cpu.weight"), count(folder, "memory.low")}); a != nil {
 		i.accounts.mu.Lock()
 		defer i.accounts.mu.Unlock()
 		i.startAudit(a)
 	}
+}
+
+// requestIn returns how much memory the container in a cgroup requests now. The handle knows only the request at its start, and an executor
+// may have started with a large task that has ended since.
+func requestIn(folder string, atStart int64) int64 {
+	for _, name := range []string{"memory.low", "memory.soft_limit_in_bytes"} {
+		if n := bounded(number(folder, name)); n != nil && *n > minMemory {
+			return int64(*n) //nolint:gosec // bounded
+		} else if n != nil {
+			return min(atStart, minMemory) // smaller requests were rounded up
+		}
+	}
+	if n := bounded(number(folder, "memory.limit_in_bytes")); n != nil { // see requestMemory
+		return min(atStart, int64(*n)) //nolint:gosec // bounded
+	}
+	return atStart
+}
+
+// requested returns how much memory a container requests, or 0 if it has no tenant.
+func (i *Isolator) requested(g group) int64 {
+	i.accounts.mu.Lock()
+	defer i.accounts.mu.Unlock()
+	if a := i.accounts.byContainer[g.path()]; a != nil {
+		return a.running[g.path()].memory
+	}
+	return 0
 }
 
 // settle notes a container's claim, and passes it on to the tenant's cgroup.

@@ -290,7 +290,6 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 	if err != nil || h.Owner != "" {
 		return err
 	}
-	i.resize(g, memoryOf(r.Resources))
 	set := i.settingsOf(r.Resources, r.Limits)
 	if err = i.hierarchy.apply(g, set, false); sdk.CodeOf(err) == sdk.ResourceExhausted {
 		set.memory = unlimited // it has more than its request

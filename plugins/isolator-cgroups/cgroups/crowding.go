@@ -21,13 +21,12 @@ const crowdingInterval = 250 * time.Millisecond
 type member struct {
 	group   group
 	tenant  string
-	memory  int64                    // requested, in bytes; guarded by the isolator's mu
 	evicted chan isolator.Limitation // has room for the only value
 }
 
 // enroll counts a container toward its tenant until drop is called.
 func (i *Isolator) enroll(g group, h handle) *member {
-	m := &member{group: g, tenant: h.Tenant, memory: h.Memory, evicted: make(chan isolator.Limitation, 1)}
+	m := &member{group: g, tenant: h.Tenant, evicted: make(chan isolator.Limitation, 1)}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.members[g.parent()] == nil {
@@ -50,17 +49,6 @@ func (i *Isolator) evict(m *member, why isolator.Limitation) {
 	select {
 	case m.evicted <- why:
 	default:
-	}
-}
-
-// resize notes a container's new request for memory.
-func (i *Isolator) resize(g group, memory int64) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	for m := range i.members[g.parent()] {
-		if m.group == g {
-			m.memory = memory
-		}
 	}
 }
 
@@ -102,13 +90,14 @@ func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 	var all []counted
 	i.mu.Lock()
 	for m := range i.members[parent] {
-		all = append(all, counted{member: m, share: shareOf(limit, m.memory, i.machine)})
+		all = append(all, counted{member: m})
 	}
 	i.mu.Unlock()
 	excess := map[string]int64{}
 	for n, c := range all {
+		all[n].share = shareOf(limit, i.requested(c.group), i.machine)
 		all[n].used = count(i.hierarchy.pids(i.hierarchy.place(c.group)), "pids.current")
-		excess[c.tenant] += all[n].used - c.share
+		excess[c.tenant] += all[n].used - all[n].share
 	}
 	slices.SortFunc(all, func(a, b counted) int { return cmp.Compare(b.used-b.share, a.used-a.share) })
 	for _, c := range all {

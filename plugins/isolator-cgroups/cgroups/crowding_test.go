@@ -57,3 +57,31 @@ func TestCrowding(t *testing.T) {
 		}
 	}
 }
+
+// An executor's share depends on what it requests now, even if it shrank before it was watched, or before the plugin restarted.
+func TestCrowdingAfterShrinking(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []bool{false, true} {
+		r := newFixture(t)
+		c := r.shrunk("mallory")
+		if restart {
+			r.recover(c.Container)
+		}
+		c.run("for n in $(seq 9); do sleep 1000 & done; exec sleep 1000")
+		until(t, "the processes run", func() bool { return read(fmt.Sprint("/proc/", c.command.Process.Pid), "comm") == "sleep" })
+		watch, parent := c.watch(t.Context()), group{root: r.config.Root, instance: r.instance}.parent()
+		until(t, "it's watched", func() bool {
+			r.i.mu.Lock()
+			defer r.i.mu.Unlock()
+			return len(r.i.members[parent]) == 1
+		})
+		r.i.makeRoom(parent, 12, 1)
+		r.i.mu.Lock()
+		spared := len(r.i.members[parent]) > 0
+		r.i.mu.Unlock()
+		if spared {
+			t.Fatalf("restart %v: the container has kept the share of its ended task", restart)
+		}
+		receive(t, watch)
+	}
+}

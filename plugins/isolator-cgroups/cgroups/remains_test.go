@@ -205,3 +205,33 @@ func TestAccountsAreRemoved(t *testing.T) {
 		t.Errorf("left: %v", left)
 	}
 }
+
+// shrunk prepares a container that requests all of the machine's memory at first, and then 4 MB.
+func (r *fixture) shrunk(principal string) *confined {
+	r.t.Helper()
+	c := r.prepareFor(principal, principal+"-shrinks", resource.Scalar(r.i.machine>>20*1000))
+	c.request(4_000)
+	return c
+}
+
+func (c *confined) request(mem resource.Scalar) {
+	t := c.r.t
+	t.Helper()
+	if err := c.r.i.Update(t.Context(), isolator.UpdateRequest{Container: c.Container, Resources: given(t, 1000, mem, false)}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// After a restart, the room for remains comes from what containers request now, not from what they requested at their start.
+func TestRecoverRequests(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	shrunk, grown, tiny := r.shrunk("mallory"), r.prepareFor("shop", "grows", 4_000), r.prepareFor("db", "tiny", 4_000)
+	grown.request(128_000)
+	r.recover(shrunk.Container, grown.Container, tiny.Container)
+	for c, want := range map[*confined]int64{shrunk: minMemory, grown: 128 << 20, tiny: 4 << 20} {
+		if got := r.i.claims(r.i.accounts.byContainer[group{root: r.config.Root, instance: r.instance, id: c.ID}.path()])[0].memory; got != want {
+			t.Errorf("container %s counts as %d MB, want %d", c.ID, got>>20, want>>20)
+		}
+	}
+}
