@@ -153,8 +153,8 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		h := handle{Folders: append([]string{s.Sandbox}, s.ImageWrites...), Limit: limitOf(s.Resources)}
 		h.Tenant = fmt.Sprintf("%x", sha256.Sum256([]byte(cmp.Or(s.Principal, s.Framework))))
 		i.share(&h, s)
-		if i.tooManyRemains(h.Root) {
-			return isolator.Plan{}, sdk.Errorf(sdk.ResourceExhausted, "%d ended containers below %s still have sandboxes: remove some, or lower gc_delay", maxRemains, h.Root)
+		if err := i.checkRemains(h.Root); err != nil {
+			return isolator.Plan{}, err
 		}
 		if i.config.Method == methodXFS {
 			if err := i.startProject(ctx, &h); err != nil {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -21,8 +22,9 @@ type remains struct {
 	Paid     uint64 `json:"paid,omitempty"` // in bytes
 }
 
-// maxRemains is how many of them a root can have before it gets no more nested containers.
-const maxRemains = 20000
+// How many of them a root and a tenant can have before they get no more nested containers. They're forgotten only when they're measured, and a
+// root without a limit can keep that from happening.
+const maxRemains, maxRemainsPerTenant = 20_000, 100_000
 
 // leave notes the remains of a container that has ended, and forgets those that count against it.
 func (i *Isolator) leave(ended isolator.Container, c *container) error {
@@ -55,11 +57,27 @@ func (i *Isolator) remainsOf(root *container) map[string]remains {
 	return maps.Clone(root.remains)
 }
 
-func (i *Isolator) tooManyRemains(root string) bool {
+// checkRemains returns an error if a root can't have another nested container.
+func (i *Isolator) checkRemains(id string) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	c := i.containers[root]
-	return c != nil && len(c.remains) >= maxRemains
+	root := i.containers[id]
+	if root == nil {
+		return nil
+	}
+	if len(root.remains) >= maxRemains {
+		return sdk.Errorf(sdk.ResourceExhausted, "%d ended containers below %s still have sandboxes: remove some, or lower gc_delay", maxRemains, id)
+	}
+	all := 0
+	for _, c := range i.containers {
+		if len(c.remains) > 0 && c.tenant() == root.tenant() {
+			all += len(c.remains)
+		}
+	}
+	if all >= maxRemainsPerTenant {
+		return sdk.Errorf(sdk.ResourceExhausted, "the principal's executors on this agent have %d ended containers: restart some of those executors", all)
+	}
+	return nil
 }
 
 // recoverRemains lists the records, and reads them in the background: a tenant can have tens of thousands, and all launches wait for Recover.

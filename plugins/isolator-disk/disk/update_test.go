@@ -6,9 +6,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -106,5 +108,33 @@ func TestCleanupWithoutRecord(t *testing.T) {
 	}
 	if i.find("child") != nil || len(i.remainsOf(i.find(root.ID))) != 1 {
 		t.Error("the container isn't among those that have ended")
+	}
+}
+
+// A root without a limit can keep its ended containers from being forgotten. More roots don't give a tenant room for more of them.
+func TestRemainsOfTenant(t *testing.T) {
+	t.Parallel()
+	i := newIsolator(t, Config{})
+	prepare := func(principal, id, parent string) error {
+		s := specOf(t, t.TempDir(), 0)
+		s.Principal, s.Container.ID, s.Container.Parent = principal, id, parent
+		_, err := i.Prepare(t.Context(), s)
+		return err
+	}
+	const roots = 10
+	for n := range roots {
+		id := strconv.Itoa(n)
+		if err := prepare("mallory", id, ""); err != nil {
+			t.Fatal(err)
+		}
+		for ended := range maxRemainsPerTenant / roots {
+			i.addRemains(i.find(id), strconv.Itoa(ended), remains{})
+		}
+	}
+	if err := errors.Join(prepare("mallory", "new", ""), prepare("shop", "other", ""), prepare("shop", "other.child", "other")); err != nil {
+		t.Fatal(err)
+	}
+	if err := prepare("mallory", "new.child", "new"); sdk.CodeOf(err) != sdk.ResourceExhausted {
+		t.Errorf("got %v", err)
 	}
 }
