@@ -90,26 +90,28 @@ func (i *Isolator) readmit(g group, h handle) {
 // may have started with a large task that has ended since.
 func requestIn(folder string, atStart int64) int64 {
 	for _, name := range []string{"memory.low", "memory.soft_limit_in_bytes"} {
-		if n := bounded(number(folder, name)); n != nil && *n > minMemory {
+		switch n := bounded(number(folder, name)); {
+		case n == nil:
+		case *n > minMemory:
 			return int64(*n) //nolint:gosec // bounded
-		} else if n != nil {
+		default:
 			return min(atStart, minMemory) // smaller requests were rounded up
 		}
 	}
-	if n := bounded(number(folder, "memory.limit_in_bytes")); n != nil { // see requestMemory
+	if n := bounded(number(folder, "memory.limit_in_bytes")); n != nil { // the kernel has no soft limits; see requestMemory
 		return min(atStart, int64(*n)) //nolint:gosec // bounded
 	}
 	return atStart
 }
 
-// requested returns how much memory a container requests, or 0 if it has no tenant.
-func (i *Isolator) requested(g group) int64 {
+// requested returns how much memory a container requests now.
+func (i *Isolator) requested(m *member) int64 {
 	i.accounts.mu.Lock()
 	defer i.accounts.mu.Unlock()
-	if a := i.accounts.byContainer[g.path()]; a != nil {
-		return a.running[g.path()].memory
+	if a := i.accounts.byContainer[m.group.path()]; a != nil {
+		return a.running[m.group.path()].memory
 	}
-	return 0
+	return requestIn(i.hierarchy.memory(m.group), m.atStart) // another process of this plugin may have prepared it, during a reload
 }
 
 // settle notes a container's claim, and passes it on to the tenant's cgroup.

@@ -21,12 +21,13 @@ const crowdingInterval = 250 * time.Millisecond
 type member struct {
 	group   group
 	tenant  string
+	atStart int64                    // how many bytes of memory it requested at its start
 	evicted chan isolator.Limitation // has room for the only value
 }
 
 // enroll counts a container toward its tenant until drop is called.
 func (i *Isolator) enroll(g group, h handle) *member {
-	m := &member{group: g, tenant: h.Tenant, evicted: make(chan isolator.Limitation, 1)}
+	m := &member{group: g, tenant: h.Tenant, atStart: h.Memory, evicted: make(chan isolator.Limitation, 1)}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.members[g.parent()] == nil {
@@ -95,7 +96,7 @@ func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 	i.mu.Unlock()
 	excess := map[string]int64{}
 	for n, c := range all {
-		all[n].share = shareOf(limit, i.requested(c.group), i.machine)
+		all[n].share = shareOf(limit, i.requested(c.member), i.machine)
 		all[n].used = count(i.hierarchy.pids(i.hierarchy.place(c.group)), "pids.current")
 		excess[c.tenant] += all[n].used - all[n].share
 	}

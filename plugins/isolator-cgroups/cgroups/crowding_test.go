@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // The machine keeps a quarter of its IDs, even if each process of the containers keeps three in use.
@@ -67,21 +68,39 @@ func TestCrowdingAfterShrinking(t *testing.T) {
 		if restart {
 			r.recover(c.Container)
 		}
-		c.run("for n in $(seq 9); do sleep 1000 & done; exec sleep 1000")
-		until(t, "the processes run", func() bool { return read(fmt.Sprint("/proc/", c.command.Process.Pid), "comm") == "sleep" })
-		watch, parent := c.watch(t.Context()), group{root: r.config.Root, instance: r.instance}.parent()
-		until(t, "it's watched", func() bool {
-			r.i.mu.Lock()
-			defer r.i.mu.Unlock()
-			return len(r.i.members[parent]) == 1
-		})
-		r.i.makeRoom(parent, 12, 1)
-		r.i.mu.Lock()
-		spared := len(r.i.members[parent]) > 0
-		r.i.mu.Unlock()
-		if spared {
-			t.Fatalf("restart %v: the container has kept the share of its ended task", restart)
+		if !r.crowd(c) {
+			t.Errorf("restart %v: the container has kept the share of its ended task", restart)
 		}
-		receive(t, watch)
 	}
+}
+
+// During a reload, the old process of the plugin can prepare a container that the new one hasn't been told about. It still has its share.
+func TestCrowdingAfterReload(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	c := r.prepareFor("shop", "large", resource.Scalar(r.i.machine>>20*1000))
+	r.restart()
+	if r.crowd(c) {
+		t.Error("the container was ended, although it's within its share")
+	}
+}
+
+// crowd has a container use 10 of 12 processes, and reports whether the isolator ends it for that.
+func (r *fixture) crowd(c *confined) bool {
+	t := r.t
+	t.Helper()
+	c.run("for n in $(seq 9); do sleep 1000 & done; exec sleep 1000")
+	until(t, "the processes run", func() bool { return read(fmt.Sprint("/proc/", c.command.Process.Pid), "comm") == "sleep" })
+	watch, parent := c.watch(t.Context()), group{root: r.config.Root, instance: r.instance}.parent()
+	watched := func() bool {
+		r.i.mu.Lock()
+		defer r.i.mu.Unlock()
+		return len(r.i.members[parent]) > 0
+	}
+	until(t, "it's watched", watched)
+	if r.i.makeRoom(parent, 12, 1); watched() {
+		return false
+	}
+	_, ended := receive(t, watch)
+	return ended
 }

@@ -229,7 +229,11 @@ func TestRecoverRequests(t *testing.T) {
 	shrunk, grown, tiny := r.shrunk("mallory"), r.prepareFor("shop", "grows", 4_000), r.prepareFor("db", "tiny", 4_000)
 	grown.request(128_000)
 	r.recover(shrunk.Container, grown.Container, tiny.Container)
-	for c, want := range map[*confined]int64{shrunk: minMemory, grown: 128 << 20, tiny: 4 << 20} {
+	wanted := map[*confined]int64{shrunk: minMemory, grown: 128 << 20, tiny: 4 << 20}
+	if !hasSoftLimits(t) { // a hard limit can be above the request, so it doesn't prove growth
+		wanted[grown] = 4 << 20
+	}
+	for c, want := range wanted {
 		if got := r.i.claims(r.i.accounts.byContainer[group{root: r.config.Root, instance: r.instance, id: c.ID}.path()])[0].memory; got != want {
 			t.Errorf("container %s counts as %d MB, want %d", c.ID, got>>20, want>>20)
 		}
