@@ -145,7 +145,7 @@ func (h *separate) apply(g group, s settings, fresh bool) error {
 			return err
 		}
 	}
-	if err := h.applyMemory(h.folder(g, "memory"), s, fresh); err != nil {
+	if err := h.applyMemory(h.folder(g, "memory"), s); err != nil {
 		return err
 	}
 	if s.pids == 0 {
@@ -177,7 +177,7 @@ func allowUsual(folder string) error {
 const initThreadsV1 = 1
 
 // applyMemory sets the memory limits.
-func (h *separate) applyMemory(folder string, s settings, fresh bool) error {
+func (h *separate) applyMemory(folder string, s settings) error {
 	if err := requestMemory(folder, s.request); err != nil {
 		return err
 	}
@@ -195,10 +195,7 @@ func (h *separate) applyMemory(folder string, s settings, fresh bool) error {
 			return err
 		}
 	}
-	if fresh {
-		return limitBuffers(folder, s.request)
-	}
-	return nil
+	return limitBuffers(folder, s)
 }
 
 // requestMemory sets the soft limit: when the machine runs low on memory, the kernel first takes from containers that have more. Linux 7
@@ -213,9 +210,17 @@ func requestMemory(folder string, request int64) error {
 
 // limitBuffers limits the buffers of a container's network connections. In version 1, they don't count as memory. The machine has a limit
 // for all of them together, and if one container used that up, the others' connections would stall.
-func limitBuffers(folder string, request int64) error {
-	const share, least = 16, 16 << 20
-	err := write(folder, "memory.kmem.tcp.limit_in_bytes", max(request/share, least))
+func limitBuffers(folder string, s settings) error {
+	const name, share, least = "memory.kmem.tcp.limit_in_bytes", 16, 16 << 20
+	err := write(folder, name, max(s.request/share, least))
+	if errors.Is(err, unix.EBUSY) { // it has more right now, so it keeps its old limit, up to the size of its request
+		if count(folder, name) <= s.request {
+			return nil
+		}
+		if err = write(folder, name, s.request); errors.Is(err, unix.EBUSY) {
+			return usesMore(s)
+		}
+	}
 	if sdk.CodeOf(err) == sdk.NotFound { // not every kernel has it
 		return nil
 	}

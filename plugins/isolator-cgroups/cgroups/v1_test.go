@@ -77,6 +77,10 @@ func TestV1Files(t *testing.T) {
 	})
 	update(500, 128000, map[string]resource.Limit{"mem": resource.Infinite()})
 	check(map[string]string{"memory.soft_limit_in_bytes": "134217728", "memory.limit_in_bytes": "9223372036854771712"})
+	update(500, 1024_000, nil)
+	check(map[string]string{"memory.kmem.tcp.limit_in_bytes": "67108864"})
+	update(500, 512_000, nil)
+	check(map[string]string{"memory.kmem.tcp.limit_in_bytes": "33554432"})
 }
 
 func TestV1Swap(t *testing.T) {
