@@ -6,10 +6,12 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
 // The kernel charges the agent for what it has written to a Unix socket until the client reads it or hangs up, even if the agent has closed
-// its end. Nothing can discard that data. So the agent keeps such connections to watch them, and takes no new ones while a principal has too many.
+// its end. The agent can't discard that data. So it keeps watching such connections, and accepts no new ones while a principal has too many.
 const (
 	// sendBuffer limits how much a connection can have unread. The kernel doubles it.
 	sendBuffer = 16 << 10
@@ -125,14 +127,14 @@ func (c *keyedConn) Close() error {
 	err := net.ErrClosed
 	c.closing.Do(func() {
 		_, _ = c.CloseWrite(), c.CloseRead() // first, so that nothing is written after the check
-		if !hasUnread(c.UnixConn) {
+		if !initproto.HasUnread(c.UnixConn) {
 			err = c.UnixConn.Close()
 			return
 		}
 		err = nil
 		c.of.addUnread(c.key, 1)
 		go func() {
-			c.of.waitWhile(func() bool { return hasUnread(c.UnixConn) })
+			c.of.waitWhile(func() bool { return initproto.HasUnread(c.UnixConn) })
 			_ = c.UnixConn.Close()
 			c.of.addUnread(c.key, -1)
 		}()

@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
@@ -82,7 +80,7 @@ func relayConnection(client, agent *os.File) {
 		both.Wait()
 		_ = agent.Close()
 		// The kernel charges this process for unread data, even after a close. So the connection counts until the data is gone.
-		for pause := time.Millisecond; hasUnread(client); pause = min(2*pause, time.Second) {
+		for pause := time.Millisecond; initproto.HasUnread(client); pause = min(2*pause, time.Second) {
 			time.Sleep(pause)
 		}
 	}
@@ -109,17 +107,6 @@ func pass(to, from *os.File) {
 			return
 		}
 	}
-}
-
-// hasUnread reports whether a client has left more than a short response unread.
-func hasUnread(client *os.File) (has bool) {
-	if raw, err := client.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			n, err := unix.IoctlGetUint32(int(fd), unix.SIOCOUTQ) //nolint:gosec // a descriptor
-			has = err == nil && n > initproto.FreeUnread
-		})
-	}
-	return has
 }
 
 func shutDown(socket *os.File, how int) {

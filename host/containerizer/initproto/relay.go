@@ -6,7 +6,4 @@ const (
 	RelayArg = "relay"
 	// RelayFD is the relay's listening socket, in blocking mode.
 	RelayFD = 3
-	// FreeUnread is how many bytes of the kernel's memory a client can leave unread in a closed connection before that counts toward a
-	// limit. It's enough for a short response, and less than the client pays for its socket.
-	FreeUnread = 2 << 10
 )
