@@ -22,8 +22,8 @@ type remains struct {
 	Paid     uint64 `json:"paid,omitempty"` // in bytes
 }
 
-// How many of them a root and a tenant can have before they get no more nested containers. They're forgotten only when they're measured, and a
-// root without a limit can keep that from happening.
+// A root or a tenant with this many remains gets no more nested containers. Remains are forgotten only when a measurement finds them deleted, and
+// a root without a limit can make its measurements take forever.
 const maxRemains, maxRemainsPerTenant = 20_000, 100_000
 
 // leave notes the remains of a container that has ended, and forgets those that count against it.
