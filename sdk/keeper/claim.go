@@ -6,13 +6,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // Keeper implements the isolator methods that don't depend on how it starts containers. It's safe for concurrent use.
-type Keeper struct{ dir string }
+type Keeper struct {
+	dir      string
+	children sync.Map // the IDs of the holders that this process has yet to reap, by folder
+}
 
 // New returns a keeper that stores its files in dataDir, the plugin's data folder.
 func New(dataDir string) *Keeper { return &Keeper{dir: filepath.Join(dataDir, "containers")} }

@@ -29,6 +29,7 @@ const (
 	firstFile   = "first"   // the container's first process; written when the container exists
 	startFile   = "start"   // a named pipe: a byte in it starts the command. The holder then removes it
 	startedFile = "started" // exists if the command was started
+	signalsFile = "signals" // its length is how many signals the holder has passed on; holders of earlier releases don't write it
 	failedFile  = "failed"  // why the command couldn't be started
 	killedFile  = "killed"  // exists if the container was killed
 	statusFile  = "status"  // the exit status, or noStatus
@@ -36,7 +37,7 @@ const (
 
 // launch starts a holder and waits until it has created the container. It passes the runner through a pipe and not in a file,
 // because the environment may contain secrets.
-func (f folder) launch(ctx context.Context, r Runner) error {
+func (k *Keeper) launch(ctx context.Context, f folder, r Runner) error {
 	if last, err := f.process(holderFile); err == nil {
 		last.killSession(ctx, 0) // it has ended, but what it started may be running
 	}
@@ -72,16 +73,17 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	if err != nil {
 		return err
 	}
-	go func() {
-		_ = holder.ended(context.Background()) // unlike Wait, it needs no thread
-		_ = cmd.Wait()                         // its files say how it ended
-	}()
+	_ = cmd.Process.Release() // it only closes a descriptor
 	stop := context.AfterFunc(ctx, func() { holder.killSession(context.WithoutCancel(ctx), 0) })
 	defer stop()
 	answer, _ := io.ReadAll(io.LimitReader(answers, 64<<10))
-	switch text := strings.TrimSpace(string(answer)); {
-	case text == held:
+	text := strings.TrimSpace(string(answer))
+	if text == held {
+		k.children.Store(f, holder.pid)
 		return nil
+	}
+	go reap(holder.pid)
+	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case text == other:
@@ -91,7 +93,21 @@ func (f folder) launch(ctx context.Context, r Runner) error {
 	}
 }
 
-// pipeWith returns a pipe that contains the runner. If the holder's input were a buffer, exec.Cmd would keep it in memory until the holder ends.
+// holderEnded reaps the holder of a container, if this process has started it. A goroutine that waits for each holder would take
+// too much memory.
+func (k *Keeper) holderEnded(f folder) {
+	if pid, ok := k.children.LoadAndDelete(f); ok {
+		go reap(pid.(int)) //nolint:forcetypeassert // launch has stored it
+	}
+}
+
+// reap waits for a holder that is ending. Its files say how it ended.
+func reap(pid int) {
+	p, _ := os.FindProcess(pid) // never fails on Linux
+	_, _ = p.Wait()
+}
+
+// pipeWith returns a pipe that contains the runner.
 func pipeWith(r Runner) (*os.File, error) {
 	plan, err := encode(r)
 	if err != nil {
@@ -130,14 +146,35 @@ func (f folder) process(name string) (p process, err error) {
 
 // until waits until the holder has written a file, or has ended.
 func (f folder) until(ctx context.Context, holder process, name string) error {
+	return await(ctx, holder, func() bool { return f.has(name) })
+}
+
+// await waits until the holder has done something, or has ended.
+func await(ctx context.Context, holder process, done func() bool) error {
 	const longest = 50 * time.Millisecond // a holder with a tiny share of the CPUs can take seconds
-	for pause := time.Millisecond; !f.has(name) && holder.alive(); pause = min(pause+pause/4, longest) {
+	for pause := time.Millisecond; !done() && holder.alive(); pause = min(pause+pause/4, longest) {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+	return nil
+}
+
+// signal has the holder pass on a signal, and waits up to a second for that. The agent signals only a few containers at a time.
+// Without the wait, hundreds of holders could be at work at once, and they would hold kernel locks that other tenants' launches need.
+func (f folder) signal(ctx context.Context, holder process, s syscall.Signal) error {
+	before, _ := os.Stat(f.path(signalsFile))
+	if err := holder.signal(s); err != nil || before == nil || forHolder(s) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = await(ctx, holder, func() bool { // the signal is on its way in any case
+		now, err := os.Stat(f.path(signalsFile))
+		return err != nil || now.Size() > before.Size()
+	})
 	return nil
 }
 

@@ -127,17 +127,29 @@ func (f folder) run(r Runner, signals <-chan os.Signal) (isolator.ExitStatus, er
 	if failed != nil {
 		return killed, nil
 	}
+	_ = os.WriteFile(f.path(signalsFile), nil, 0o600) // without it, Signal just doesn't wait
 	if err := f.write(startedFile, ""); err != nil {
 		return killed, err
 	}
-	go func() {
-		for s := range signals {
-			if s != syscall.SIGCHLD && s != syscall.SIGURG && s != syscall.SIGPIPE { // these are meant for the holder
-				r.Signal(s.(syscall.Signal))
-			}
-		}
-	}()
+	go f.passOn(r, signals)
 	return r.Wait(), nil
+}
+
+// passOn passes signals on to the command, and counts them.
+func (f folder) passOn(r Runner, signals <-chan os.Signal) {
+	var count int64
+	for s := range signals {
+		if !forHolder(s) {
+			r.Signal(s.(syscall.Signal))
+			count++
+			_ = os.Truncate(f.path(signalsFile), count) // unlike a write, this works on a full disk
+		}
+	}
+}
+
+// forHolder reports whether a signal is meant for the holder itself, or for its Go runtime.
+func forHolder(s os.Signal) bool {
+	return s == syscall.SIGCHLD || s == syscall.SIGURG || s == syscall.SIGPIPE || s == syscall.SIGPROF
 }
 
 // noStatus reserves space for the exit status before the command starts, because another task may fill the disk while it runs.

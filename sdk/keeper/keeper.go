@@ -61,7 +61,7 @@ func (k *Keeper) Hold(ctx context.Context, c isolator.Container, r Runner) (pid 
 			}
 			continue
 		}
-		if err := f.launch(ctx, r); err != nil && !errors.Is(err, errOther) {
+		if err := k.launch(ctx, f, r); err != nil && !errors.Is(err, errOther) {
 			return 0, err
 		}
 	}
@@ -104,11 +104,13 @@ func (k *Keeper) Wait(ctx context.Context, r isolator.WaitRequest) (isolator.Exi
 			return isolator.ExitStatus{}, err
 		}
 	}
+	k.holderEnded(f)
 	return f.status(), nil
 }
 
 // Signal sends a signal to the command. SIGKILL ends everything in the container. Other signals go through the holder, so Signal returns an
-// error if the holder has ended. It also refuses SIGSTOP and the signals 32 to 34, which the holder can't catch.
+// error if the holder has ended, and waits up to a second for it otherwise. It
+// also refuses SIGSTOP and the signals 32 to 34, which the holder can't catch.
 func (k *Keeper) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	f, first, err := k.launched(r.Container)
 	if err != nil {
@@ -124,7 +126,7 @@ func (k *Keeper) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	case syscall.SIGSTOP, 32, 33, 34: // Go leaves the last three to C libraries
 		return sdk.Errorf(sdk.InvalidArgument, "the signal %d can't be passed on to the command", s)
 	default:
-		if err := holder.signal(s); err != nil {
+		if err := f.signal(ctx, holder, s); err != nil {
 			return fmt.Errorf("signal the holder of container %s: %w", r.Container.ID, err)
 		}
 		return nil
@@ -147,6 +149,7 @@ func (k *Keeper) Kill(ctx context.Context, c isolator.Container) error {
 			return fmt.Errorf("end container %s: %w", c.ID, err)
 		}
 	}
+	k.holderEnded(f)
 	return nil
 }
 

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 type runner struct {
 	Command
 	CreateError, StartError string
+	SlowSignals             string // a file that Signal writes, after a pause
 }
 
 func (r *runner) HolderCgroups() []string { return r.Cgroups }
@@ -53,10 +54,19 @@ func (r *runner) Start() error {
 	return r.Command.Start()
 }
 
+func (r *runner) Signal(s syscall.Signal) {
+	if r.SlowSignals == "" {
+		r.Command.Signal(s)
+		return
+	}
+	time.Sleep(20 * time.Millisecond)
+	_ = os.WriteFile(r.SlowSignals, []byte(s.String()), 0o600)
+}
+
 var container = isolator.Container{ID: "c", Instance: "agent"}
 
 // holding returns a keeper with a container that is ready to run a shell command, and the container's work directory.
-func holding(t *testing.T, data, line string) (*Keeper, string) {
+func holding(t *testing.T, data, line string, changes ...func(*runner)) (*Keeper, string) {
 	t.Helper()
 	k, dir := New(data), t.TempDir()
 	for _, name := range []string{"stdout", "stderr"} {
@@ -67,7 +77,11 @@ func holding(t *testing.T, data, line string) (*Keeper, string) {
 	if err := k.Claim(container); err != nil {
 		t.Fatal(err)
 	}
-	pid, err := k.Hold(t.Context(), container, &runner{Command: Command{Path: "/bin/sh", Args: []string{"sh", "-c", line}, Dir: dir}})
+	r := &runner{Command: Command{Path: "/bin/sh", Args: []string{"sh", "-c", line}, Dir: dir}}
+	for _, change := range changes {
+		change(r)
+	}
+	pid, err := k.Hold(t.Context(), container, r)
 	if err != nil || syscall.Kill(pid, 0) != nil {
 		t.Fatalf("Hold returns process %d, %v", pid, err)
 	}

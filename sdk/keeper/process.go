@@ -4,6 +4,7 @@ package keeper
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -63,31 +64,34 @@ func (p process) signal(s syscall.Signal) error {
 	return found.Signal(s)
 }
 
-// ended waits until the process has ended.
+// ended waits until the process has ended. It starts no goroutine, because a plugin waits for thousands of containers.
 func (p process) ended(ctx context.Context) error {
-	pause, exited := 10*time.Millisecond, make(chan struct{}, 1)
 	if pidfd, err := unix.PidfdOpen(p.pid, 0); err == nil {
-		_ = unix.SetNonblock(pidfd, true) // so that waiting needs no thread
-		f := os.NewFile(uintptr(pidfd), "pidfd")
-		defer f.Close() //nolint:errcheck // only polled
-		if raw, err := f.SyscallConn(); err == nil {
-			pause = 5 * time.Second // the pidfd doesn't become readable while one of the process's threads is stuck in the kernel
-			go func() {
-				_ = raw.Read(readable)
-				exited <- struct{}{}
-			}()
-		}
+		p.poll(ctx, pidfd)
 	}
 	for p.alive() {
 		select {
-		case <-exited:
-			pause = 10 * time.Millisecond
-		case <-time.After(pause):
+		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+// poll waits until the process or ctx has ended, and closes the process's pidfd. It returns early if it can't poll.
+func (p process) poll(ctx context.Context, pidfd int) {
+	_ = unix.SetNonblock(pidfd, true) // so that waiting needs no thread
+	f := os.NewFile(uintptr(pidfd), "pidfd")
+	defer f.Close() //nolint:errcheck // only polled
+	defer context.AfterFunc(ctx, func() { _ = f.Close() })()
+	raw, err := f.SyscallConn()
+	const pause = 5 * time.Second // the pidfd doesn't become readable while one of the process's threads is stuck in the kernel
+	for err == nil && p.alive() && f.SetReadDeadline(time.Now().Add(pause)) == nil {
+		if !errors.Is(raw.Read(readable), os.ErrDeadlineExceeded) {
+			return
+		}
+	}
 }
 
 func readable(fd uintptr) bool {

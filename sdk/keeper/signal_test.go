@@ -50,6 +50,39 @@ func TestHolderSurvivesSignals(t *testing.T) {
 	}
 }
 
+// The agent limits how many calls of Signal are in progress. That only limits the holders' work if Signal waits for it.
+func TestSignalWaitsForHolder(t *testing.T) {
+	t.Parallel()
+	passed := filepath.Join(t.TempDir(), "passed")
+	k, _ := holding(t, t.TempDir(), "exec sleep 1000", func(r *runner) { r.SlowSignals = passed })
+	if err := k.Start(t.Context(), isolator.StartRequest{Container: container}); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGUSR1} {
+		err := k.Signal(t.Context(), isolator.SignalRequest{Container: container, Signal: int(s)})
+		if got, _ := os.ReadFile(passed); err != nil || string(got) != s.String() {
+			t.Errorf("Signal returns %v for %q when the holder has passed on %q", err, s, got)
+		}
+	}
+}
+
+// A holder doesn't stay a zombie, even if nobody calls Wait.
+func TestHolderIsReaped(t *testing.T) {
+	t.Parallel()
+	k, _ := holding(t, t.TempDir(), "true")
+	_, holder, err := k.launched(container)
+	if err := errors.Join(err, k.Cleanup(t.Context(), isolator.CleanupRequest{Container: container})); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		if now, _ := processOf(holder.pid); now != holder {
+			return
+		} else if time.Now().After(deadline) {
+			t.Fatal("the holder still exists")
+		}
+	}
+}
+
 // echoing starts a shell command in a new session. The command must leave cat running, with descriptor 3 as its input. answers
 // reports whether cat still answers.
 func echoing(t *testing.T, line string) (cmd *exec.Cmd, answers func() bool) {

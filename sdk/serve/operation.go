@@ -170,6 +170,8 @@ func (o *operations) end(key string, op *operation) {
 		delete(o.all, key)
 		return
 	}
+	// Keep only the answer. The context holds on to the whole gRPC stream, which takes several KB.
+	o.all[key] = &operation{done: op.done, resp: op.resp, err: op.err}
 	o.order = append(o.order, key)
 	o.bytes += op.size()
 	for len(o.order) > maxOperations || (o.bytes > maxOperationBytes && len(o.order) > 1) {

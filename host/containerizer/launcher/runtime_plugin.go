@@ -256,12 +256,13 @@ func (p *pluginProcess) sendSignals() {
 			return
 		case s := <-p.signals:
 			done := p.runtime.launcher.stopping.takePluginEndTurn(ctx, p.c)
+			pause := time.After(pluginSignalPause)
 			err := i.call(ctx, func(ctx context.Context) error {
 				return i.Launcher.Signal(ctx, isolator.SignalRequest{Container: p.runtime.known(p.c), Signal: int(s)})
 			})
 			select { // most commands end now, and their exits would otherwise all compete with other tasks at once
 			case <-p.c.gone:
-			case <-time.After(pluginSignalPause):
+			case <-pause:
 			}
 			if done(); err == nil || ctx.Err() != nil || sdk.CodeOf(err) == sdk.NotFound {
 				continue

@@ -51,7 +51,7 @@ const (
 	pluginCallsAtOnce = 4
 	// pluginStartTurn and pluginEndTurn are how long a container keeps such a turn. With shorter turns, slow calls would pile up.
 	pluginStartTurn, pluginEndTurn = 10 * time.Second, time.Second
-	// pluginSignalPause is how long a container keeps its turn after a signal. It's short because the others' grace periods are running.
+	// pluginSignalPause is the shortest turn for a signal, unless the container ends. It's short because the others' grace periods are running.
 	pluginSignalPause = 25 * time.Millisecond
 )
 

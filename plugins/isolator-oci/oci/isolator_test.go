@@ -18,12 +18,16 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
-// TestMain also runs holders and first processes, which are started from the test's program.
+// TestMain also runs holders, first processes and the plugin, which are started from the test's program.
 func TestMain(m *testing.M) {
 	Main()
+	if os.Getenv(handshake.CookieKey) != "" {
+		serveMeasured()
+	}
 	leak.Contain()
 	if os.Getenv("MEZZO_TEST_CGROUP2") != "" {
 		if err := leaveTopCgroup(); err != nil {
