@@ -62,8 +62,10 @@ type agentDaemon struct {
 	folders   *persistent.Store
 	runs      *runstore.Store
 	boot      string
-	contents  record.Contents
+	contents  record.Contents // only until the agent has recovered
 	unread    int
+	// hadContainers is true if the previous agent has recorded any.
+	hadContainers bool
 
 	listener   net.Listener
 	ports      *keptPorts
@@ -144,7 +146,7 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 		a.Log.Warn("ignored unreadable part of the saved state", "error", e)
 		a.unread++
 	}
-	a.contents = contents
+	a.contents, a.hadContainers = contents, len(contents.Checkpoints) > 0
 	return a, nil
 }
 
@@ -152,7 +154,7 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 func (a *agentDaemon) pluginSettings(kinds []string, local bool) pluginSettings {
 	return pluginSettings{
 		kinds: kinds, dir: a.conf.PluginDir, dataDir: a.conf.WorkDir, local: local,
-		recovering: len(a.contents.Checkpoints) > 0,
+		recovering: a.hadContainers,
 		sockets:    filepath.Join(a.runtimeDir(), a.durable.Instance()+".plugins"),
 	}
 }

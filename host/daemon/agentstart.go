@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
+	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
@@ -78,6 +79,7 @@ func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 	if len(found) > 0 {
 		a.Log.Info("containers recovered", "containers", len(found), "seconds", time.Since(began).Seconds())
 	}
+	a.contents = record.Contents{} // otherwise the records would stay in memory after their tasks are gone
 	return agent.New(conf, rec, now()), nil
 }
 

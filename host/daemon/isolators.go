@@ -50,7 +50,7 @@ func (a *agentDaemon) openIsolators(ctx context.Context) error {
 		a.isolators = append(a.isolators, i)
 	}
 	for _, i := range a.isolators {
-		if err := i.Hold(ctx, func(f pluginisolator.Facts) error { return a.judge(i, f) }); err != nil && i.known && len(a.contents.Checkpoints) == 0 {
+		if err := i.Hold(ctx, func(f pluginisolator.Facts) error { return a.judge(i, f) }); err != nil && i.known && !a.hadContainers {
 			return fmt.Errorf("isolator %q: %w", i.name, err)
 		}
 	}
@@ -59,7 +59,7 @@ func (a *agentDaemon) openIsolators(ctx context.Context) error {
 
 // ask gets an isolator's facts. before are the saved facts; told is whether there are any.
 func (a *agentDaemon) ask(ctx context.Context, i *agentIsolator, before savedFacts, told bool) error {
-	recovering := len(a.contents.Checkpoints) > 0
+	recovering := a.hadContainers
 	facts, err := i.Facts(ctx)
 	switch {
 	case err == nil:

@@ -45,7 +45,7 @@ func (a *agentDaemon) closeSockets() {
 		return
 	}
 	a.executors.web.stop()
-	if s := a.State(); s != nil || len(a.contents.Checkpoints) == 0 {
+	if s := a.State(); s != nil || !a.hadContainers {
 		for range 2 { // the first sweep skips recently requested sockets
 			a.executors.sockets.Sweep(executorPrincipals(s))
 		}

@@ -1,10 +1,12 @@
 package runstore
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 )
@@ -50,6 +52,25 @@ func nextFrame(b []byte) (payload, rest []byte, err error) {
 		return nil, nil, errCorrupt
 	}
 	return b[:n], b[n:], nil
+}
+
+// copyFrame adds the next frame of a file to b, or as much as nextFrame needs to see what's wrong with it.
+func copyFrame(b *bytes.Buffer, in io.Reader) error {
+	start := b.Len()
+	if err := copyUpTo(b, in, frameHeader); err != nil {
+		return err
+	}
+	head := b.Bytes()[start:]
+	if _, _, err := nextFrame(head); len(head) < frameHeader || !errors.Is(err, errCut) {
+		return nil
+	}
+	return copyUpTo(b, in, int64(binary.LittleEndian.Uint32(head)))
+}
+
+// copyUpTo adds n bytes to b, or fewer at the end of the file.
+func copyUpTo(b *bytes.Buffer, in io.Reader, n int64) error {
+	_, err := b.ReadFrom(io.LimitReader(in, n))
+	return err
 }
 
 // An operation in a batch is one of these bytes, the key, and for a put the value. The lengths are varints.

@@ -1,6 +1,7 @@
 package runstore
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 
@@ -21,7 +22,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("mezzorun"), true)
 	f.Fuzz(func(t *testing.T, data []byte, whole bool) {
 		r := reader{opts: strict, out: Recovered{Values: map[string][]byte{}}}
-		if err := r.parse("file", data, whole); err != nil {
+		if err := r.parse("file", bytes.NewReader(data), whole); err != nil {
 			return
 		}
 		for _, err := range r.out.Errors {

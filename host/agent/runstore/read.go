@@ -1,9 +1,12 @@
 package runstore
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -131,16 +134,22 @@ type reader struct {
 // file reads a file as far as possible. It returns an error only if the store must not be opened, even if Strict is
 // off.
 func (r *reader) file(path string, whole bool) error {
-	data, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return r.parse(path, data, whole)
+	defer f.Close() //nolint:errcheck // only read
+	return r.parse(path, bufio.NewReader(f), whole)
 }
 
 // parse reads the contents of a file. If whole is set, the end can't be missing, as it can at the end of a log.
-func (r *reader) parse(path string, data []byte, whole bool) error {
-	h, rest, err := readHeader(data)
+// It keeps only one frame in memory, because the files can be three times as large as the values.
+func (r *reader) parse(path string, in io.Reader, whole bool) error {
+	var data bytes.Buffer
+	if err := cmp.Or(copyUpTo(&data, in, int64(len(magic))), copyFrame(&data, in)); err != nil {
+		return err
+	}
+	h, _, err := readHeader(data.Bytes())
 	switch {
 	case errors.Is(err, record.ErrNewerFormat):
 		return fmt.Errorf("read %s: %w", path, err)
@@ -153,20 +162,22 @@ func (r *reader) parse(path string, data []byte, whole bool) error {
 		return fmt.Errorf("read %s: it belongs to the work directory with instance %s, and this one has %s", path, h.Instance, r.opts.Instance)
 	}
 	r.boot = h.Boot
-	for len(rest) > 0 {
-		payload, after, err := nextFrame(rest)
+	for offset := data.Len(); ; offset += data.Len() {
+		data.Reset()
+		if err := copyFrame(&data, in); err != nil || data.Len() == 0 {
+			return err
+		}
+		payload, _, err := nextFrame(data.Bytes())
 		if err == nil {
 			err = eachOp(payload, r.apply)
 		}
 		if err != nil {
 			if !errors.Is(err, errCut) || whole {
-				r.bad(path, len(data)-len(rest), err)
+				r.bad(path, offset, err)
 			}
 			return nil // the start of the next record is unknown
 		}
-		rest = after
 	}
-	return nil
 }
 
 func (r *reader) bad(path string, offset int, err error) {
@@ -178,5 +189,5 @@ func (r *reader) apply(op record.Op) {
 		delete(r.out.Values, op.Key)
 		return
 	}
-	r.out.Values[op.Key] = op.Value
+	r.out.Values[op.Key] = bytes.Clone(op.Value) // the next frame overwrites it
 }

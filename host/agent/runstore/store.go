@@ -1,7 +1,6 @@
 package runstore
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -86,8 +85,7 @@ func Open(dir string, opts Options) (*Store, Recovered, error) {
 	}
 	s := &Store{opts: opts, dir: dir, number: f.last(), live: make(map[string][]byte, len(rec.Values))}
 	for k, v := range rec.Values {
-		rec.Values[k] = bytes.Clone(v) // so that the file's contents can be freed
-		s.keep(record.Op{Key: k, Value: rec.Values[k]})
+		s.keep(record.Op{Key: k, Value: v})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
