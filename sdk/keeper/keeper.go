@@ -108,9 +108,8 @@ func (k *Keeper) Wait(ctx context.Context, r isolator.WaitRequest) (isolator.Exi
 	return f.status(), nil
 }
 
-// Signal sends a signal to the command. SIGKILL ends everything in the container. Other signals go through the holder, so Signal returns an
-// error if the holder has ended, and waits up to a second for it otherwise. It
-// also refuses SIGSTOP and the signals 32 to 34, which the holder can't catch.
+// Signal sends a signal to the command. SIGKILL ends everything in the container. Other signals go through the holder: Signal waits up to a
+// second for it, or returns an error if it has ended. It refuses SIGSTOP and the signals 32 to 34, which the holder can't catch.
 func (k *Keeper) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	f, first, err := k.launched(r.Container)
 	if err != nil {
