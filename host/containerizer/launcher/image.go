@@ -51,6 +51,9 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if c.spec.Command, err = imageCommand(c.spec.Command, found, want.LikeDocker); err != nil && !c.spec.Idle {
 		return err
 	}
+	if err := l.layers.add(c, true, found); err != nil {
+		return fmt.Errorf("use image %q: %w", want.Name, err)
+	}
 	c.mu.Lock()
 	c.record.Image = found.Brief()
 	c.mu.Unlock()
@@ -173,7 +176,11 @@ func (l *Launcher) removeImageFiles(c *container) error {
 		}
 		defer done()
 	}
-	return l.images.Remove(c.id)
+	if err := l.images.Remove(c.id); err != nil {
+		return err
+	}
+	l.layers.remove(c)
+	return nil
 }
 
 // holdImages keeps the images of a container that an earlier agent started.
@@ -184,6 +191,7 @@ func (l *Launcher) holdImages(c *container) {
 	}
 	if l.images != nil && len(used) > 0 {
 		l.images.Hold(c.id, used...)
+		_ = l.layers.add(c, false, used...) // it can't fail without a limit
 	}
 }
 

@@ -31,6 +31,9 @@ func (l *Launcher) prepareImageVolumes(ctx context.Context, c *container, plan *
 		}
 		all = append(all, found.Brief())
 	}
+	if err := l.layers.add(c, true, all...); err != nil {
+		return fmt.Errorf("mount images: %w", err)
+	}
 	c.mu.Lock()
 	c.record.VolumeImages = all
 	c.mu.Unlock()

@@ -36,6 +36,7 @@ type Launcher struct {
 	volumes   *volumes
 	shippers  shippers
 	images    *image.Store // nil if containers can't have images
+	layers    layersInUse
 	devices   []isolator.Device
 	own       *initRuntime
 	spares    spares

@@ -1,0 +1,64 @@
+//go:build linux
+
+package launcher
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
+)
+
+// A principal's containers can mount only so many layers, as roots or as volumes. Those of an earlier agent count, too.
+func TestLayersInUseAreLimited(t *testing.T) {
+	t.Parallel()
+	tall := &image.Image{Name: "tall", Layers: slices.Repeat([]string{"sha256:" + strings.Repeat("a", 64)}, 500)}
+	folder := t.TempDir()
+	store, err := image.New(image.Config{
+		Folder: folder, Backend: "overlay", Log: slog.New(slog.DiscardHandler),
+		Pull: func(_ context.Context, _ image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(tall)
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.MkdirAll(filepath.Join(image.LayerFolder(folder, tall.Layers[0]), image.Content), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := store.Pull(t.Context(), "first", image.Request{Name: tall.Name}, func(string) {}); err != nil {
+		t.Fatal(err)
+	}
+	l := &Launcher{images: store, ctx: t.Context(), config: Config{Store: forgetful{}}}
+	launch := func(id, principal string, prepare func(context.Context, *container, *merged) error, fits bool) *container {
+		t.Helper()
+		c, want := l.newContainer(id, record{Principal: principal}), containerizer.Image{Name: tall.Name}
+		c.spec = containerizer.Spec{Principal: principal, Idle: true, Image: &want, ImageVolumes: []containerizer.ImageVolume{{Image: want, Path: "/v"}}}
+		if err := prepare(t.Context(), c, &merged{}); (err == nil) != fits || !fits && !strings.Contains(err.Error(), "layers in all") {
+			t.Fatalf("%s: the error is %v", id, err)
+		}
+		return c
+	}
+	for n := range mostLayersInUse/len(tall.Layers) - 2 {
+		l.holdImages(l.newContainer(fmt.Sprint("old", n), record{Principal: "mallory", Image: tall}))
+	}
+	root := launch("root", "mallory", l.prepareImage, true)
+	launch("volume", "mallory", l.prepareImageVolumes, true)
+	refused := launch("refused-root", "mallory", l.prepareImage, false)
+	launch("refused-volume", "mallory", l.prepareImageVolumes, false)
+	launch("other-tenant", "shop", l.prepareImage, true)
+	for _, c := range []*container{refused, root, root} {
+		if err := l.removeImageFiles(c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	launch("after-an-end", "mallory", l.prepareImage, true)
+	launch("full-again", "mallory", l.prepareImage, false)
+}
