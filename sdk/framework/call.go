@@ -21,6 +21,18 @@ func (f *Framework) Send(call *scheduler.Call) {
 	}
 }
 
+// Unsent returns how many calls the master hasn't taken yet, and how many tasks they launch. Acknowledgements don't count. Offers keep coming
+// while calls wait, for example because the principal is at its limits. So use it to keep waiting calls from filling your memory.
+func (f *Framework) Unsent() (calls, tasks int) {
+	f.calls.each(func(call *scheduler.Call) {
+		calls++
+		for _, op := range call.GetAccept().GetOperations() {
+			tasks += len(tasksOf(op))
+		}
+	})
+	return calls, tasks
+}
+
 // Accept applies operations to offers of one agent. Without operations, it declines offers of any agents. What isn't used won't
 // be offered again for the time of refuse, or until Revive.
 func (f *Framework) Accept(offers []*mesos.OfferID, refuse time.Duration, ops ...*mesos.Offer_Operation) {

@@ -34,6 +34,15 @@ func (q *queue[T]) all() []T {
 	return q.items
 }
 
+// each calls do for each item. Anybody may call it, but do must not use the queue.
+func (q *queue[T]) each(do func(T)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, item := range q.items {
+		do(item)
+	}
+}
+
 // wait returns the items as soon as there are any, or ctx has ended.
 func (q *queue[T]) wait(ctx context.Context) []T {
 	for len(q.all()) == 0 && ctx.Err() == nil {

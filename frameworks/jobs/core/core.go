@@ -68,8 +68,8 @@ type Core struct {
 	offers  []*site
 	// turns has the jobs that have yet to choose from the offers.
 	turns []*entry
-	// launched is the size of the launches in the offers.
-	launched int
+	// launched is the size of the launches in the offers, and unsent that of earlier ones that the master doesn't have yet.
+	launched, unsent int
 
 	queue  []*entry // to look at
 	budget int

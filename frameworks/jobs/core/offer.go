@@ -11,7 +11,8 @@ import (
 // maxLaunches is how many tasks go into one offer. That many of the largest tasks fit into a call.
 const maxLaunches = 50
 
-// maxLaunched limits the size of the tasks for all offers at hand. Each has a copy of its job until the master has it.
+// maxLaunched limits the size of the tasks that the master doesn't have yet: those for the offers at hand, and earlier ones that wait to be
+// sent. Each has a copy of its job.
 const maxLaunched = 16 << 20
 
 // Offer is an offer of the agent's Free resources.
@@ -32,6 +33,8 @@ type Answer struct {
 type Launch struct {
 	Instance job.Instance
 	Version  *job.Version
+	// Size is about how many bytes the task's copy of the version takes.
+	Size int
 }
 
 // site is room on an agent.
@@ -85,6 +88,9 @@ func (c *Core) Offered(o Offer) {
 	c.offers = append(c.offers, &site{Answer{Offer: o.ID}, &a, o.Agent.Free})
 }
 
+// SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
+func (c *Core) SetUnsent(size int) { c.unsent = size }
+
 // Rescinded forgets an offer. If it has launches already, the master will report them as dropped.
 func (c *Core) Rescinded(offer string) {
 	c.offers = slices.DeleteFunc(c.offers, func(s *site) bool { return s.Offer == offer && len(s.Launches) == 0 })
@@ -129,7 +135,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 		if at == nil {
 			break
 		}
-		if c.launched >= maxLaunched {
+		if c.unsent+c.launched >= maxLaunched {
 			e.revived = false // it needs the offers again that are declined now
 			c.touch(e)
 			break
@@ -137,7 +143,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 		if size == 0 {
 			size = sizeOf([]*job.Version{d.version})
 		}
-		c.launch(e, d, at.site, p.need)
+		c.launch(e, d, at.site, p.need, size)
 		c.launched += size
 		p.occupy(at)
 		if c.budget--; c.budget <= 0 {
@@ -147,7 +153,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 	return true
 }
 
-func (c *Core) launch(e *entry, d *demand, s *site, n *need) {
+func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) {
 	v := d.version
 	i := &job.Instance{
 		ID: strings.ReplaceAll(e.Name, "/", "_") + "." + c.newID(), Job: e.Name, Version: v.Number, Revision: v.Revision,
@@ -163,6 +169,6 @@ func (c *Core) launch(e *entry, d *demand, s *site, n *need) {
 	}
 	c.instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.now, Job: e.Name, Instance: i}
 	d.indexes, d.peers, e.instances, e.revived = d.indexes[1:], append(d.peers, i), append(e.instances, i), false
-	s.Launches = append(s.Launches, Launch{*i, v})
+	s.Launches = append(s.Launches, Launch{*i, v, size})
 	c.touch(e)
 }

@@ -47,6 +47,9 @@ type session struct {
 	core       *core.Core
 	offers     map[string]resource.Resources
 	suppressed bool
+	// mustRevive is set while a REVIVE is due, but too many calls are waiting.
+	mustRevive bool
+	backlog    backlog
 	// updates and askers wait for the next commit.
 	updates []*mesos.TaskStatus
 	askers  []chan struct{}
@@ -106,6 +109,7 @@ func (s *session) loop(ctx context.Context) error {
 		s.core.Advance(began.UTC())
 		first()
 		s.takeWaiting()
+		s.core.SetUnsent(s.backlog.update(s.framework.Unsent()))
 		out, flooded := s.core.Step(), len(s.updates) > 4
 		took := time.Since(began)
 		if err := s.carryOut(ctx, out); err != nil {
@@ -141,7 +145,8 @@ func (s *session) takeWaiting() {
 }
 
 func (s *session) carryOut(ctx context.Context, out core.Output) error {
-	f, revive := s.framework, out.Wanting && (out.Revive || s.suppressed)
+	f := s.framework
+	revive, suppress := s.offerCalls(out)
 	if revive && len(out.Answers) == 0 {
 		f.Revive() // offers can come while the disk works
 	}
@@ -151,10 +156,9 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 			return err
 		}
 	}
-	if !out.Wanting && !s.suppressed {
+	if suppress {
 		f.Suppress()
 	}
-	s.suppressed = !out.Wanting
 	s.answer(out.Answers)
 	if revive && len(out.Answers) > 0 {
 		f.Revive() // it must undo their filters
@@ -181,6 +185,18 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 	return nil
 }
 
+// offerCalls returns whether to send REVIVE or SUPPRESS now. Every request can cause one of them, so a full backlog puts them off
+// until a later step. The list of agents causes a step about every second.
+func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
+	s.mustRevive = out.Wanting && (out.Revive || s.suppressed || s.mustRevive)
+	if s.backlog.full() {
+		return false, false
+	}
+	revive, suppress = s.mustRevive, !out.Wanting && !s.suppressed
+	s.mustRevive, s.suppressed = false, !out.Wanting
+	return revive, suppress
+}
+
 func (s *session) answer(answers []core.Answer) {
 	var declined []*mesos.OfferID
 	for _, a := range answers {
@@ -189,6 +205,7 @@ func (s *session) answer(answers []core.Answer) {
 		for _, l := range a.Launches {
 			used := pick(left, l)
 			tasks, left = append(tasks, describe(l, used, s.team.User)), left.Minus(used)
+			s.backlog.add(l)
 		}
 		if len(tasks) == 0 {
 			declined = append(declined, id)

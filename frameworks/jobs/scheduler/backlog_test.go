@@ -1,0 +1,93 @@
+package scheduler
+
+import (
+	"log/slog"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/framework"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// stuckSession runs a session whose calls are never sent. Use it in a synctest bubble.
+func stuckSession(t *testing.T) *session {
+	t.Helper()
+	team := &Team{Role: "*", Log: slog.New(slog.DiscardHandler)}
+	s := &session{
+		team: team, commit: func(string, job.Change) error { return nil }, framework: framework.New(nil, framework.Config{}),
+		inbox: make(chan func(), inboxSize), suppressed: true, core: core.New(job.NewState(), "seed"), offers: map[string]resource.Resources{},
+	}
+	team.session.Store(s)
+	go func() { _ = s.loop(t.Context()) }()
+	return s
+}
+
+func submit(t *testing.T, s *session, count int, command string) {
+	t.Helper()
+	_, err := s.team.Submit(t.Context(), job.Submission{Jobs: []job.Spec{{Name: "a", Count: &count, Task: job.Task{Command: command}}}})
+	must(t, err)
+}
+
+func TestWaitingLaunchesAreLimited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const size, limit = 60 << 10, 16 << 20
+		s := stuckSession(t)
+		submit(t, s, job.MaxCount, strings.Repeat("x", size))
+		for n := range 20 {
+			s.handlers().Event(&calls.Event{Offers: &calls.Event_Offers{Offers: []*mesos.Offer{{
+				Id: &mesos.OfferID{Value: new(strconv.Itoa(n))}, AgentId: &mesos.AgentID{Value: new("agent")},
+				Resources: []*mesos.Resource{framework.Scalar("cpus", 100), framework.Scalar("mem", 100_000)},
+			}}}})
+			synctest.Wait()
+		}
+		if _, tasks := s.framework.Unsent(); tasks*size > limit || tasks*size < limit/2 {
+			t.Errorf("%d tasks with %d MiB are waiting, want nearly %d MiB", tasks, tasks*size>>20, limit>>20)
+		}
+	})
+}
+
+func TestRequestsDoNotPileUpCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := stuckSession(t)
+		for n := range fullBacklog + 100 {
+			submit(t, s, 1-n%2, "true")
+		}
+		if waiting, _ := s.framework.Unsent(); waiting != fullBacklog {
+			t.Errorf("%d calls are waiting, want %d", waiting, fullBacklog)
+		}
+	})
+}
+
+func TestSessionCatchesUpAfterBacklog(t *testing.T) {
+	t.Parallel()
+	s := &session{}
+	s.backlog.add(core.Launch{Size: 100})
+	s.backlog.add(core.Launch{Size: 1})
+	if size := s.backlog.update(fullBacklog, 1); size != taskSize+1 {
+		t.Errorf("the last task has %d bytes", size)
+	}
+	for n, tt := range []struct {
+		waiting          int
+		out              core.Output
+		revive, suppress bool
+	}{
+		{fullBacklog, core.Output{Wanting: true, Revive: true}, false, false},
+		{0, core.Output{Wanting: true}, true, false},
+		{0, core.Output{Wanting: true}, false, false},
+		{fullBacklog, core.Output{}, false, false},
+		{0, core.Output{}, false, true},
+	} {
+		s.backlog.update(tt.waiting, 0)
+		if revive, suppress := s.offerCalls(tt.out); revive != tt.revive || suppress != tt.suppress {
+			t.Errorf("step %d: revive is %t, and suppress %t", n, revive, suppress)
+		}
+	}
+}
