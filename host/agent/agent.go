@@ -38,6 +38,8 @@ type Agent struct {
 	undeleted  map[string]int        // by principal: those, and the ones that are being removed
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
+	questions  map[string]*question  // by the id of each Authorize effect
+	askedWith  map[sharedBytes]int   // how many questions have each description of a framework
 	unpaid     map[string]int        // by principal; see countUnpaid
 	keepers    map[string]*keepers   // by principal
 	unsettled  []*executor           // see settle
@@ -90,6 +92,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 		memory:     map[string]int{}, sandboxes: map[string][]*Sandbox{}, undeleted: map[string]int{},
 		containers: map[string]*container{},
 		undecided:  map[string]*group{}, unpaid: map[string]int{}, keepers: map[string]*keepers{},
+		questions: map[string]*question{}, askedWith: map[sharedBytes]int{},
 		operations: map[string]*operation{},
 		providers:  providers{waiting: map[string]*operation{}},
 		machine:    cfg.Resources,

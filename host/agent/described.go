@@ -247,7 +247,7 @@ func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 	e.proof = first.ExecutorProof
 	c := a.addContainer(e, nil)
 	if e.allowed = !a.cfg.AuthorizeTasks; !e.allowed {
-		a.emit(Authorize{Container: c.id, Principal: f.principal, Framework: first.FrameworkInfo, Task: encode(runas.Judged(ti)), Caller: first.Caller})
+		a.authorize(c.id, f, first, encode(runas.Judged(ti)))
 	}
 	_ = secret.Give(ti, t.secrets) // it worked when the task arrived
 	e.first = runas.Executor(ti)

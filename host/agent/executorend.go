@@ -191,6 +191,7 @@ func (a *Agent) finishExecutor(e *executor, status *mesos.TaskStatus) {
 		a.endHold(e)
 		switch {
 		case c.phase == phaseAuthorizing:
+			a.abandonQuestion(c.id)
 			delete(a.containers, c.id)
 			e.container = nil
 		case !e.custom && e.stop == stopIdle && len(c.end.limitations) == 0:

@@ -95,10 +95,10 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 		a.chargeUpdates(t)
 		a.recordTask(t)
 		if a.cfg.AuthorizeTasks {
-			id := a.randomID()
-			a.undecided[id] = g
+			t.question = a.randomID()
+			a.undecided[t.question] = g
 			g.undecided++
-			a.emit(Authorize{Container: id, Principal: t.framework().principal, Framework: runs[0].FrameworkInfo, Task: t.info, Caller: runs[0].Caller})
+			a.authorize(t.question, f, runs[0], t.info)
 		}
 	})
 	a.unsettle(g.executor)

@@ -59,7 +59,8 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 	a.holdTasks(t)
 	c := a.addContainer(t.executor, t)
 	if a.cfg.AuthorizeTasks {
-		a.emit(Authorize{Container: c.id, Principal: f.principal, Framework: m.FrameworkInfo, Task: t.info, Caller: m.Caller})
+		t.question = c.id
+		a.authorize(t.question, f, m, t.info)
 		return
 	}
 	a.launch(c, ti)
@@ -126,6 +127,7 @@ func validID(id string) bool {
 
 // authorized launches or refuses a task that was waiting for the authorizer.
 func (a *Agent) authorized(e Authorized) {
+	a.forgetQuestion(e.Container)
 	if g := a.undecided[e.Container]; g != nil {
 		a.groupAuthorized(g, e)
 		return

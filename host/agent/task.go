@@ -22,6 +22,7 @@ type task struct {
 	size     int      // the memory that its principal is charged for
 	secrets  [][]byte // until the task is launched
 	proof    []byte   // of the master that launched it
+	question string   // the id of its Authorize effect, if any
 	facts    facts
 	state    mesos.TaskState
 	held     bool  // it hasn't ended, and its resources are in Agent.used
@@ -141,6 +142,7 @@ func (a *Agent) taskStarted(t *task) {
 func (a *Agent) terminate(t *task, status *mesos.TaskStatus) {
 	a.cancelTimer(t.timer(TimerKill))
 	a.cancelTimer(t.timer(TimerCompletion))
+	a.abandonQuestion(t.question)
 	a.stopChecks(t)
 	a.releaseTask(t)
 	a.update(t, status)
