@@ -225,6 +225,13 @@ func (r *rig) checkAccounts(s *State) {
 			want[a.holder] = sums{sum.present + present, sum.past + past}
 		}
 	}
+	sent := map[*sentDescription]bool{nil: true}
+	addTask := func(t *Task) {
+		if add(t.account, t.size(), 0); !sent[t.sent] {
+			sent[t.sent] = true
+			add(t.account, t.sent.size, 0)
+		}
+	}
 	for f := range s.Frameworks() {
 		if f.Recovered != (f.account.kind == aPeer) {
 			r.t.Fatalf("framework %s is paid for by %v", f.ID, f.account.holder)
@@ -232,10 +239,10 @@ func (r *rig) checkAccounts(s *State) {
 		add(f.account, sizeOf(f.Info(), f.Constraints), 0)
 	}
 	for t := range s.Tasks("") {
-		add(t.account, t.size(), 0)
+		addTask(t)
 	}
 	for t := range s.UnreachableTasks("") {
-		add(t.account, t.size(), 0)
+		addTask(t)
 	}
 	for t := range s.CompletedTasks("") {
 		add(t.account, 0, t.size())
@@ -259,7 +266,7 @@ func (r *rig) checkAccounts(s *State) {
 	for _, on := range r.m.orphans {
 		for _, o := range on.tasks {
 			if t := o.task; t != nil && t.account.kind == aPrincipal {
-				add(t.account, t.size(), 0)
+				addTask(t)
 			}
 			if e := o.executor; e != nil && e.account.kind == aPrincipal {
 				add(e.account, e.size(), 0)

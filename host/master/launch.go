@@ -69,7 +69,7 @@ func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resou
 	secrets := secret.Take(info)
 	t := &Task{
 		Framework: x.f.ID, ID: info.GetTaskId().GetValue(), Agent: x.agent.ID, Encoded: encode(info), account: x.f.account,
-		Offered: x.offered, Launched: x.m.now.Wall.UnixMilli(),
+		Offered: x.offered, Launched: x.m.now.Wall.UnixMilli(), sent: x.f.sent,
 		extra:     int32(secret.Size(secrets) + len(x.caller)), //nolint:gosec // a call's size is limited
 		Resources: x.m.intern(need), State: mesos.TaskState_TASK_STAGING, UpdateState: mesos.TaskState_TASK_STAGING,
 		acknowledged: true, // there's nothing to acknowledge yet, and an executor could choose the zero UUID

@@ -35,6 +35,7 @@ func (t *reportedTask) replaces(known *Task) bool {
 // reconcileTask reconciles a task that both know.
 func (m *Master) reconcileTask(a *Agent, f *Framework, t *Task, rt *reportedTask) {
 	t.launch = 0
+	m.launchArrived(t)
 	m.takeStatuses(f, t, rt)
 	state := forFramework(f, rt.state)
 	if last := m.decodeLatest(t); last != nil {

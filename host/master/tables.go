@@ -116,6 +116,7 @@ func (t *tables) initTasks(m *Master) {
 	byAgent := func(t *Task) place { return place{group: t.Agent} }
 	charge := func(t *Task, n int) {
 		m.chargeReported(t.account, t.size(), n)
+		m.countSent(t, n)
 		m.countInherited(t.inheritedBy, t.proven, t.launchedSize(), t.Resources, n)
 		m.launched.count(t.tenancy, t.Encoded, t.Resources, n)
 		m.countFramework(presence{t.Framework, t.Agent}, t.tenancy, t.account, n)

@@ -75,6 +75,7 @@ func (t *Task) launchedAfter(u *linkv1.StatusUpdate) bool {
 
 // takeUpdate applies an update to a task. latest is the task's latest state, which may be newer than the update.
 func (m *Master) takeUpdate(f *Framework, t *Task, status *mesos.TaskStatus, latest mesos.TaskState) {
+	m.launchArrived(t)
 	again := [16]byte(status.GetUuid()) == t.UpdateUUID
 	t.UpdateState, t.UpdateUUID, t.acknowledged = status.GetState(), [16]byte(status.GetUuid()), false
 	if !again {
