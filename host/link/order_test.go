@@ -141,3 +141,26 @@ func TestOnlyRepeatsAreMerged(t *testing.T) {
 		})
 	}
 }
+
+// Nobody is charged for a removed framework, so a tenant could leave any number of descriptions in the queue of a slow agent.
+func TestDescriptionOfRemovedFrameworkIsDropped(t *testing.T) {
+	t.Parallel()
+	update := func(id string) *linkv1.ToAgent {
+		return &linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkId: id, FrameworkInfo: []byte(id)}}}
+	}
+	runStalled(t, "stalled", func(t *testing.T, s *Server, c *conn) {
+		stale, other := update("f"), update("g")
+		removal := &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f"}}}
+		for _, msg := range []*linkv1.ToAgent{stale, other, removal} {
+			s.Send(c.id, msg)
+		}
+		if stale.GetUpdateFramework().GetFrameworkInfo() != nil {
+			t.Error("the queue keeps the description")
+		}
+		for _, want := range []*linkv1.ToAgent{other, removal, nil} {
+			if got, _ := c.next(); got != want {
+				t.Fatalf("got %v, want %v", got, want)
+			}
+		}
+	})
+}

@@ -148,6 +148,9 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 	}
 	msg.Epoch = t.epoch
 	size := proto.Size(msg)
+	if removed := msg.GetShutdownFramework(); removed != nil {
+		c.dropDescription(removed.GetFrameworkId())
+	}
 	switch {
 	case size > linkv1.MaxMessage:
 		s.log.Error("dropped a message that is too long for an agent", "conn", id, "type", fmt.Sprintf("%T", msg.Body), "bytes", size)
@@ -220,14 +223,27 @@ func (c *conn) replace(u *linkv1.UpdateFramework) bool {
 	return true
 }
 
+// dropDescription frees the queued description of a framework that was removed. The agent doesn't need it, and nobody is charged for it anymore.
+func (c *conn) dropDescription(framework string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if old := c.updates[framework]; old != nil {
+		old.FrameworkInfo = nil
+	}
+}
+
 // next returns the next message to send, or errEmpty.
 func (c *conn) next() (proto.Message, error) {
-	msg, err := c.control.pop()
-	if err != nil {
-		msg, err = c.data.pop()
+	for {
+		msg, err := c.control.pop()
+		if err != nil {
+			msg, err = c.data.pop()
+		}
+		c.dequeued(msg)
+		if u := msg.GetUpdateFramework(); u == nil || u.FrameworkInfo != nil { // see dropDescription
+			return msg, err
+		}
 	}
-	c.dequeued(msg)
-	return msg, err
 }
 
 // dequeued must be called before a message is sent. From then on, it doesn't change.
