@@ -68,7 +68,7 @@ func (e *Endpoint) acknowledgeSeveral(w http.ResponseWriter, r *http.Request, wh
 
 // sendSeveral is like send.
 func (e *Endpoint) sendSeveral(r *http.Request, c caller, stream master.StreamID, calls []*scheduler.Call) error {
-	queued := e.queues.join(c.who.Name, c.framework.ID)
+	queued := e.queues.join(c.who.Name, c.framework.ID, scheduler.Call_ACKNOWLEDGE)
 	defer queued.done()
 	for range calls {
 		if err := e.Throttles.wait(r.Context(), c.framework.Principal, scheduler.Call_ACKNOWLEDGE); err != nil {

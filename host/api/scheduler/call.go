@@ -42,6 +42,16 @@ func callerOf(who access.Principal, f *master.Framework) caller {
 	return caller{who, &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}}
 }
 
+// current returns a caller with its framework's latest description, or c if the framework is gone.
+func (e *Endpoint) current(c caller) caller {
+	if state := e.Master.State(); state != nil {
+		if f := state.Framework(c.framework.ID); f != nil && f.Principal == c.framework.Principal {
+			return callerOf(c.who, f)
+		}
+	}
+	return c
+}
+
 // maxSubscription is the maximum size of a framework's description with its suppressed roles and constraints, in bytes.
 const maxSubscription = 512 << 10
 

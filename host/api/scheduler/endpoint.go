@@ -167,7 +167,7 @@ func bindPrincipal(who access.Principal, info *mesos.FrameworkInfo) error {
 
 func (e *Endpoint) sendSubscribe(r *http.Request, who access.Principal, sub *scheduler.Call_Subscribe, id master.StreamID) error {
 	info := sub.GetFrameworkInfo()
-	queued := e.queues.join(who.Name, info.GetId().GetValue())
+	queued := e.queues.join(who.Name, info.GetId().GetValue(), scheduler.Call_SUBSCRIBE)
 	defer queued.done()
 	if err := e.Throttles.wait(r.Context(), info.GetPrincipal(), scheduler.Call_SUBSCRIBE); err != nil {
 		return err
@@ -235,7 +235,7 @@ func accepted(w http.ResponseWriter, err error) error {
 // send passes a call to the state machine and waits for the reply. Until then, the framework's next call waits. Once a
 // call has passed the rate limit, it takes effect even if the client disconnects.
 func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call *scheduler.Call) error {
-	queued := e.queues.join(c.who.Name, c.framework.ID)
+	queued := e.queues.join(c.who.Name, c.framework.ID, call.GetType())
 	defer queued.done()
 	if err := e.Throttles.wait(r.Context(), c.framework.Principal, call.GetType()); err != nil {
 		return err
@@ -244,6 +244,10 @@ func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call 
 		if err := e.awaitBroadcast(r.Context(), c.who, call.GetUpdateFramework().GetFrameworkInfo()); err != nil {
 			return err
 		}
+	}
+	if call.GetType() == scheduler.Call_ACCEPT { // policies must see the description that the tasks are launched with
+		queued.awaitUpdates()
+		c = e.current(c)
 	}
 	kind := typeOf(call)
 	event := master.Call{Framework: c.framework.ID, Stream: stream, Call: call, Principal: c.who.Name}

@@ -3,21 +3,23 @@ package scheduler
 import (
 	"context"
 	"sync"
+
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 // callQueues keeps the calls of each framework in the order in which they arrived. Each call waits for its own
 // authorization, which may take a while, but a REVIVE must never overtake the SUPPRESS before it.
 type callQueues struct {
 	mu sync.Mutex
-	// last holds the finished channel of the last call in each queue.
-	last map[queueKey]chan struct{}
+	// last holds the last call in each queue.
+	last map[queueKey]*queuedCall
 }
 
 // queueKey identifies a queue. Anybody can send a SUBSCRIBE with any framework's ID, so each principal has a queue of
 // its own for a framework: nobody's calls wait for those of a stranger.
 type queueKey struct{ principal, framework string }
 
-func newCallQueues() *callQueues { return &callQueues{last: map[queueKey]chan struct{}{}} }
+func newCallQueues() *callQueues { return &callQueues{last: map[queueKey]*queuedCall{}} }
 
 // queuedCall is a call's place in a queue.
 type queuedCall struct {
@@ -25,20 +27,27 @@ type queuedCall struct {
 	key      queueKey
 	previous <-chan struct{} // closed when all earlier calls are done; nil if there were none
 	finished chan struct{}   // closed when this call and all earlier ones are done
+	updated  <-chan struct{} // finished of the latest UPDATE_FRAMEWORK up to this call; nil if there was none
 	left     bool
 }
 
 // join adds a call to the queue of a principal's framework. The caller must call done on the result. A new framework
 // has no ID yet, so its call waits for nobody.
-func (q *callQueues) join(principal, framework string) *queuedCall {
+func (q *callQueues) join(principal, framework string, kind scheduler.Call_Type) *queuedCall {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if framework == "" {
 		return &queuedCall{queues: q, finished: make(chan struct{})}
 	}
 	key := queueKey{principal, framework}
-	call := &queuedCall{queues: q, key: key, previous: q.last[key], finished: make(chan struct{})}
-	q.last[key] = call.finished
+	call := &queuedCall{queues: q, key: key, finished: make(chan struct{})}
+	if last := q.last[key]; last != nil {
+		call.previous, call.updated = last.finished, last.updated
+	}
+	if kind == scheduler.Call_UPDATE_FRAMEWORK {
+		call.updated = call.finished
+	}
+	q.last[key] = call
 	return call
 }
 
@@ -52,6 +61,13 @@ func (c *queuedCall) wait(ctx context.Context) error {
 		return ctx.Err()
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// awaitUpdates waits until earlier UPDATE_FRAMEWORK calls are done. Such a call must not use it: it would wait for itself.
+func (c *queuedCall) awaitUpdates() {
+	if c.updated != nil {
+		<-c.updated
 	}
 }
 
@@ -79,7 +95,7 @@ func (c *queuedCall) done() {
 func (c *queuedCall) finish() {
 	c.queues.mu.Lock()
 	defer c.queues.mu.Unlock()
-	if c.queues.last[c.key] == c.finished {
+	if c.queues.last[c.key] == c {
 		delete(c.queues.last, c.key)
 	}
 	close(c.finished)

@@ -7,7 +7,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
+
+const revive = scheduler.Call_REVIVE
 
 func TestQueueKeepsTheOrderOfArrival(t *testing.T) {
 	t.Parallel()
@@ -17,7 +21,7 @@ func TestQueueKeepsTheOrderOfArrival(t *testing.T) {
 		var order []int
 		var wait sync.WaitGroup
 		for i := range 20 {
-			call := queues.join("p", "f")
+			call := queues.join("p", "f", revive)
 			wait.Go(func() {
 				defer call.done()
 				time.Sleep(time.Duration(20-i) * time.Millisecond) // later calls are authorized sooner
@@ -42,7 +46,7 @@ func TestCanceledCallDoesNotLetOthersOvertake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queues := newCallQueues()
-		first, second, third := queues.join("p", "f"), queues.join("p", "f"), queues.join("p", "f")
+		first, second, third := queues.join("p", "f", revive), queues.join("p", "f", revive), queues.join("p", "f", revive)
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		if second.wait(canceled) == nil {
@@ -71,10 +75,10 @@ func TestCanceledCallDoesNotLetOthersOvertake(t *testing.T) {
 func TestFrameworksDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	queues := newCallQueues()
-	first := queues.join("p", "f")
+	first := queues.join("p", "f", revive)
 	defer first.done()
 	for _, key := range []queueKey{{"p", "g"}, {"p", ""}, {"p", ""}, {"stranger", "f"}} {
-		call := queues.join(key.principal, key.framework)
+		call := queues.join(key.principal, key.framework, revive)
 		if err := call.wait(t.Context()); err != nil {
 			t.Error(err)
 		}

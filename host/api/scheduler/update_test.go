@@ -1,0 +1,117 @@
+package scheduler
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/change"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/clock"
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// answering is a master that handles each event at once.
+type answering struct {
+	stepped
+
+	replies *change.Replies
+}
+
+func (m *answering) Enqueue(_ context.Context, event master.Event) error {
+	m.step(event)
+	return nil
+}
+
+func (m *answering) step(event master.Event) {
+	for _, effect := range m.machine.Step(clock.Time{}, event) {
+		switch e := effect.(type) {
+		case master.Commit:
+			m.step(master.Committed{ID: e.ID})
+		case master.SetTimer:
+			if e.ID.Kind == master.TimerWork {
+				m.step(master.TimerFired{ID: e.ID})
+			}
+		case master.Reply:
+			m.replies.Reply(e)
+		}
+	}
+}
+
+// withOffer returns a master whose framework "f" holds the offer "m-O0" for the agent "m-S0".
+func withOffer() *answering {
+	m := &answering{stepped{machine: master.New(master.Config{ID: "m", Epoch: 1}, registry.NewState(), clock.Time{})}, change.NewReplies()}
+	total, _ := resource.Parse("cpus:1;mem:64", "*")
+	info, _ := proto.Marshal(&mesos.AgentInfo{Hostname: new("h"), Resources: wire.ToMesos(total, wire.Format{RefinedReservations: true})})
+	m.step(master.Started{})
+	m.step(master.AllocatorReady{Generation: 1})
+	m.step(master.AgentConnected{Conn: "c", Hello: &linkv1.Hello{Instance: "i"}})
+	register := &linkv1.Register{AgentInfo: info, Version: "1", HttpAddress: "h:5051", Last: true}
+	m.step(master.ReadAgentMessage("c", 1, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: register}}))
+	m.subscribe("f")
+	m.step(master.Allocations{Generation: 1, Batch: []allocator.Allocation{{ID: 1, Framework: "f", Role: "*", Agent: "m-S0", Resources: total}}})
+	return m
+}
+
+// slowToRegister is an authorizer that allows everything, but lets frameworks wait. It notes the framework's name in each task.
+type slowToRegister struct {
+	authorizer.Authorizer
+
+	proceed chan struct{}
+	name    any
+}
+
+func (a *slowToRegister) Authorize(_ context.Context, r authorizer.Request) (authorizer.Answer, error) {
+	if r.Action == authorizer.RegisterFramework {
+		<-a.proceed
+	} else if f, ok := r.Objects[0].Fields["framework"].(map[string]any); ok {
+		a.name = f["name"]
+	}
+	return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
+}
+
+// Tasks are launched with the description from an earlier UPDATE_FRAMEWORK, so policies must see that one.
+func TestAcceptIsAuthorizedWithEarlierUpdate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m, auth := withOffer(), &slowToRegister{proceed: make(chan struct{})}
+		e := New(Config{
+			Master: m, Changes: change.NewSender(m, access.NewAuditor(slog.New(slog.DiscardHandler)), m.replies, nil),
+			Control: access.NewControl(auth), Calls: endpoint.NewCalls(),
+		})
+		for _, call := range []string{
+			`"type": "UPDATE_FRAMEWORK", "update_framework": {"framework_info": {"id": {"value": "f"}, "user": "", "name": "new"}}`,
+			`"type": "REVIVE"`,
+			`"type": "ACCEPT", "accept": {"offer_ids": [{"value": "m-O0"}], "operations": [{"type": "LAUNCH", "launch": {"task_infos": [
+				{"name": "t", "task_id": {"value": "t"}, "agent_id": {"value": "m-S0"}}]}}]}`,
+		} {
+			r := httptest.NewRequest(http.MethodPost, Path, strings.NewReader(`{"framework_id": {"value": "f"}, `+call+`}`))
+			r.Header.Set("Content-Type", endpoint.TypeJSON)
+			r.Header.Set(streamHeader, "f")
+			go func() {
+				if err := e.Handle(httptest.NewRecorder(), r, access.Anonymous); err != nil {
+					t.Error(err)
+				}
+			}()
+			synctest.Wait()
+		}
+		close(auth.proceed)
+		if synctest.Wait(); auth.name != "new" {
+			t.Errorf("the policies saw the framework's name %q, want \"new\"", auth.name)
+		}
+	})
+}
