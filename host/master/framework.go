@@ -86,7 +86,7 @@ type Framework struct {
 	inherited   int      // memory charged to its principal while it's Recovered
 	past        string   // sorts completed frameworks
 	constraints allocatorParts
-	sent        *sentDescription // for Encoded; may be nil
+	sent        *sentDescription // for Encoded
 	// strayUpdates counts the updates of unknown tasks that agents have sent, and that the framework hasn't acknowledged.
 	strayUpdates int
 }

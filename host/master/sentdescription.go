@@ -1,19 +1,8 @@
 package master
 
-// unpaidDescription is how many bytes of its framework's description a launch isn't charged for. Most descriptions are shorter.
-const unpaidDescription = 1024
-
 // sentDescription is one version of a framework's description, as launches have it. Those may wait for a slow agent, and keep it in memory
 // after the framework has changed or gone. So it's charged once, while any task with that version has no update yet. Readers don't use it.
 type sentDescription struct{ size, tasks int }
-
-// newSentDescription returns nil if the description is too short to be charged.
-func newSentDescription(encoded []byte) *sentDescription {
-	if len(encoded) <= unpaidDescription {
-		return nil
-	}
-	return &sentDescription{size: len(encoded) - unpaidDescription}
-}
 
 // countSent counts a task toward the description that it was launched with, or subtracts it if n is -1.
 func (m *Master) countSent(t *Task, n int) {

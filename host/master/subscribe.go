@@ -130,7 +130,7 @@ func (m *Master) describe(f *Framework, info *mesos.FrameworkInfo, suppressed []
 	info.Id = &mesos.FrameworkID{Value: proto.String(f.ID)}
 	info.User, info.Checkpoint = proto.String(f.User), checkpointOf(info, f.Checkpoint)
 	f.Encoded = encode(info)
-	f.sent = newSentDescription(f.Encoded)
+	f.sent = &sentDescription{size: len(f.Encoded)}
 	f.Name, f.Principal = info.GetName(), info.GetPrincipal()
 	f.Capabilities = capabilitiesOf(info)
 	f.Roles, f.Suppressed = rolesOf(info), sortedCopy(suppressed)
