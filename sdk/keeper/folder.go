@@ -29,7 +29,7 @@ const (
 	firstFile   = "first"   // the container's first process; written when the container exists
 	startFile   = "start"   // a named pipe: a byte in it starts the command. The holder then removes it
 	startedFile = "started" // exists if the command was started
-	signalsFile = "signals" // its length is how many signals the holder has passed on; holders of earlier releases don't write it
+	signalsFile = "signals" // its length changes when the holder has passed on a signal; holders of earlier releases don't write it
 	failedFile  = "failed"  // why the command couldn't be started
 	killedFile  = "killed"  // exists if the container was killed
 	statusFile  = "status"  // the exit status, or noStatus
@@ -173,7 +173,7 @@ func (f folder) signal(ctx context.Context, holder process, s syscall.Signal) er
 	defer cancel()
 	_ = await(ctx, holder, func() bool { // the signal is on its way in any case
 		now, err := os.Stat(f.path(signalsFile))
-		return err != nil || now.Size() > before.Size()
+		return err != nil || now.Size() != before.Size()
 	})
 	return nil
 }

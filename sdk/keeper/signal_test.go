@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -63,6 +64,26 @@ func TestSignalWaitsForHolder(t *testing.T) {
 		if got, _ := os.ReadFile(passed); err != nil || string(got) != s.String() {
 			t.Errorf("Signal returns %v for %q when the holder has passed on %q", err, s, got)
 		}
+	}
+}
+
+// The holder has its command's limits. If it wrote too much, it would get SIGXFSZ and pass that on.
+func TestSignalsFitFileSizeLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 80
+	k, _ := holding(t, t.TempDir(), "exec sleep 1000", func(r *runner) {
+		r.Rlimits = []isolator.Rlimit{{Type: "RLIMIT_FSIZE", Soft: limit, Hard: limit}, {Type: "RLIMIT_CORE"}}
+	})
+	if err := k.Start(t.Context(), isolator.StartRequest{Container: container}); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range append(slices.Repeat([]syscall.Signal{syscall.SIGWINCH}, limit+1), syscall.SIGKILL) {
+		if err := k.Signal(t.Context(), isolator.SignalRequest{Container: container, Signal: int(s)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := k.Wait(t.Context(), isolator.WaitRequest{Container: container}); err != nil || got.Signal != int(syscall.SIGKILL) {
+		t.Errorf("Wait returns %+v, %v", got, err)
 	}
 }
 
