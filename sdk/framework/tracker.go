@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -103,10 +105,17 @@ func (t *tracker) send(call *scheduler.Call) {
 	}
 	if k := (key{id: call.GetKill().GetTaskId().GetValue()}); call.Kill != nil && !t.hasEnded(k) {
 		x := t.doubt(k, call.Kill.AgentId, firstQuestion)
-		x.kill, call.Kill.AgentId = call.Kill, x.agent
+		call.Kill.AgentId = x.agent
+		if proto.Equal(x.kill, call.Kill) && t.congested() {
+			return // ask repeats it later
+		}
+		x.kill = call.Kill
 	}
 	t.calls.push(call)
 }
+
+// congested reports whether so many calls are waiting that repeated ones would only pile up.
+func (t *tracker) congested() bool { return len(t.calls.all()) >= questionsPerCall }
 
 // launching starts the timeout for the updates of a call's tasks. Time in the queue doesn't count: reconciling tasks that
 // haven't been sent would only add load.
@@ -205,7 +214,7 @@ func (t *tracker) run(ctx context.Context, resumed bool) {
 		t.mu.Unlock()
 	}
 	for backoff.Sleep(ctx, questionTick) == nil {
-		if len(t.calls.all()) < questionsPerCall { // don't pile up calls that can't be sent
+		if !t.congested() {
 			t.ask(time.Now())
 		}
 	}

@@ -22,3 +22,17 @@ func TestNoQuestionsAboutWaitingLaunches(t *testing.T) {
 		t.Errorf("the calls are %v", calls.all())
 	}
 }
+
+// A scheduler may kill a task again for each of its updates, and the task decides how many there are.
+func TestRepeatedKillsDoNotPileUp(t *testing.T) {
+	t.Parallel()
+	f := New(nil, Config{})
+	for range 2 * questionsPerCall {
+		f.Kill("a", "agent")
+	}
+	f.Kill("b", "agent")
+	f.Send(&scheduler.Call{Kill: &scheduler.Call_Kill{TaskId: &mesos.TaskID{Value: new("a")}, KillPolicy: &mesos.KillPolicy{}}})
+	if calls, _ := f.Unsent(); calls != questionsPerCall+2 {
+		t.Errorf("%d calls are waiting, want %d", calls, questionsPerCall+2)
+	}
+}
