@@ -1,10 +1,16 @@
 package scheduler
 
-import "github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+import (
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+)
 
 const (
 	// fullBacklog is how many waiting calls make a backlog full.
 	fullBacklog = 1000
+	// backlogRecheck is the longest time between steps while the backlog is full. No event says that it has room again.
+	backlogRecheck = 100 * time.Millisecond
 	// taskSize and portSize estimate what a task's message takes besides the copy of its version, in bytes.
 	taskSize, portSize = 2 << 10, 640
 )

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -62,6 +63,32 @@ func TestRequestsDoNotPileUpCalls(t *testing.T) {
 		}
 		if waiting, _ := s.framework.Unsent(); waiting != fullBacklog {
 			t.Errorf("%d calls are waiting, want %d", waiting, fullBacklog)
+		}
+	})
+}
+
+// Nothing else may cause a step when the master takes the calls: listing the agents can fail, and is rare in large clusters.
+func TestPutOffReviveNeedsNoEvent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, drained := stuckSession(t), framework.New(nil, framework.Config{})
+		s.post(func() {
+			for range fullBacklog {
+				s.framework.Suppress()
+			}
+		})
+		submit(t, s, 1, "true")
+		synctest.Wait()
+		s.post(func() {
+			s.core.Subscribed("id", "")
+			s.commit = func(string, job.Change) error { // the step has seen the full backlog by then
+				s.framework = drained
+				return nil
+			}
+		})
+		time.Sleep(time.Second)
+		if waiting, _ := drained.Unsent(); waiting != 1 {
+			t.Errorf("%d calls were made, want one REVIVE", waiting)
 		}
 	})
 }

@@ -118,6 +118,9 @@ func (s *session) loop(ctx context.Context) error {
 		if out.Added >= largeStep {
 			returnMemory(ctx)
 		}
+		if recheck := began.Add(backlogRecheck); s.backlog.full() && (out.Wake.IsZero() || out.Wake.After(recheck)) {
+			out.Wake = recheck
+		}
 		if wake.Stop(); !out.Wake.IsZero() {
 			wake.Reset(time.Until(out.Wake))
 		}
@@ -186,7 +189,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 }
 
 // offerCalls returns whether to send REVIVE or SUPPRESS now. Every request can cause one of them, so a full backlog puts them off
-// until a later step. The list of agents causes a step about every second.
+// until a later step.
 func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 	s.mustRevive = out.Wanting && (out.Revive || s.suppressed || s.mustRevive)
 	if s.backlog.full() {
