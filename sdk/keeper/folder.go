@@ -162,14 +162,17 @@ func await(ctx context.Context, holder process, done func() bool) error {
 	return nil
 }
 
-// signal has the holder pass on a signal, and waits up to a second for that. The agent signals only a few containers at a time.
+// signalWait is how long signal waits for the holder.
+const signalWait = time.Second
+
+// signal has the holder pass on a signal, and waits for that. The agent signals only a few containers at a time.
 // Without the wait, hundreds of holders could be at work at once, and they would hold kernel locks that other tenants' launches need.
 func (f folder) signal(ctx context.Context, holder process, s syscall.Signal) error {
 	before, _ := os.Stat(f.path(signalsFile))
 	if err := holder.signal(s); err != nil || before == nil || forHolder(s) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, signalWait)
 	defer cancel()
 	_ = await(ctx, holder, func() bool { // the signal is on its way in any case
 		now, err := os.Stat(f.path(signalsFile))
