@@ -59,8 +59,7 @@ func (a *Agent) shutdownExecutor(m *linkv1.ShutdownExecutor) {
 func (a *Agent) recordExecutor(e *executor) {
 	f := e.framework
 	if !f.recorded {
-		f.recorded = true
-		a.write(record.FrameworkKey(f.id), record.Framework{Info: f.info}.Encode())
+		a.recordFramework(f)
 	}
 	var written record.Executor
 	if e.described != nil {

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"log/slog"
 	"time"
 
@@ -73,15 +74,26 @@ func (a *Agent) updateFramework(m *linkv1.UpdateFramework) {
 	if f == nil || f.principal != fi.GetPrincipal() {
 		return
 	}
-	a.charge(f, len(m.FrameworkInfo)-len(f.info))
-	f.describe(fi, m.FrameworkInfo)
-	a.view.touchFramework(f)
-	if f.recorded {
-		a.write(record.FrameworkKey(f.id), record.Framework{Info: f.info}.Encode())
+	// After a registration, the master sends every description that it got only a brief version of.
+	if !bytes.Equal(m.FrameworkInfo, f.info) {
+		a.charge(f, len(m.FrameworkInfo)-len(f.info))
+		f.describe(fi, m.FrameworkInfo)
+		a.view.touchFramework(f)
+		if f.recorded {
+			a.recordFramework(f)
+		}
 	}
 	if m.GetSubscribed() {
 		a.resumeUpdates(f)
 	}
+}
+
+// recordFramework writes a framework to the run store. From then on, the agent and its readers use the record's copy of the description.
+func (a *Agent) recordFramework(f *framework) {
+	value := record.Framework{Info: f.info}.Encode()
+	a.write(record.FrameworkKey(f.id), value)
+	f.info, f.recorded = record.Last(value, len(f.info)), true
+	a.view.touchFramework(f)
 }
 
 // shutdownFramework kills all tasks of a framework that was removed. Each update is sent only once, for the master,

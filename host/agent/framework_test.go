@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -27,4 +29,43 @@ func TestNewOwnerOfAnID(t *testing.T) {
 			t.Errorf("framework %v, error %v", info, err)
 		}
 	}
+}
+
+// The agent charges for a framework's description once, so its state and its records must share one copy. After a restart, the master
+// sends all large descriptions again, because the registration has only brief ones.
+func TestOneCopyOfADescription(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const n, size = 20, 256 << 10
+	named := func(letter string) taskOption {
+		return func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) { fi.Name = new(strings.Repeat(letter, size)) }
+	}
+	r := newRig(t, func(c *Config) { c.AuthorizeTasks = true }) // so readers see a framework before it's recorded
+	r.register()
+	before := liveHeap()
+	check := func(when string) {
+		r.did, r.log = nil, nil
+		if grown := liveHeap() - before; grown > n*size*3/2 || len(r.a.frameworks) != n {
+			t.Errorf("%s: %d descriptions of %d KiB take %d KiB", when, len(r.a.frameworks), size>>10, grown>>10)
+		}
+	}
+	describe := func(letter string) (written int) {
+		for i := range n {
+			info := runMessage(fmt.Sprint(i), "t", named(letter)).GetRunTask().GetFrameworkInfo()
+			r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkInfo: info}}})
+			written += len(r.did)
+		}
+		return written
+	}
+	for i := range n {
+		r.say(runMessage(fmt.Sprint(i), "t", named("a")))
+		r.step(Authorized{Container: r.a.task(fmt.Sprint(i), "t").container().id})
+	}
+	check("after the launches")
+	describe("b")
+	check("after a change")
+	r.start()
+	r.register()
+	if describe("b") > 0 {
+		t.Error("the agent records descriptions that haven't changed")
+	}
+	check("after a restart")
 }

@@ -101,7 +101,11 @@ func TestUpdatesAreSentAgainAfterSubscribe(t *testing.T) {
 	r.run("done")
 	first := r.lastUpdate("t1").GetUuid()
 	r.pass(35 * time.Second) // so that the next repeat is 40 s away
-	r.say(updateFramework("f1", false))
+	renamed := updateFramework("f1", false)
+	renamed.GetUpdateFramework().FrameworkInfo = runMessage("f1", "t1", func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) {
+		fi.Name = new("renamed")
+	}).GetRunTask().GetFrameworkInfo()
+	r.say(renamed)
 	r.expect("append")
 	r.say(updateFramework("other", true))
 	r.expect()
