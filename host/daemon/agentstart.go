@@ -65,7 +65,11 @@ func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 		return nil, fmt.Errorf("recover containers: %w", err)
 	}
 	a.resumeDeletions(ctx)
-	found = a.recoverLaunched(ctx, found)
+	return a.newMachine(conf, a.recoverLaunched(ctx, found), began)
+}
+
+// newMachine creates the state machine from the records and from the containers that were found. began is when the recovery began.
+func (a *agentDaemon) newMachine(conf agent.Config, found []containerizer.Recovered, began time.Time) (*agent.Agent, error) {
 	saved := a.durable.Agent()
 	rec := agent.Recovered{
 		AgentID: saved.ID, Reserved: saved.Reserved, Operations: saved.Operations, Contents: a.contents, Containers: found,

@@ -27,14 +27,15 @@ func (undecided) Authorize(ctx context.Context, _ authorizer.Request) (authorize
 	return authorizer.Answer{}, ctx.Err()
 }
 
+func heapMB() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc >> 20)
+}
+
 // Launches that wait for the state machine or the authorizer don't each have a copy of their framework.
 func TestWaitingLaunches(t *testing.T) { //nolint:paralleltest // it measures the heap
-	heap := func() int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc >> 20)
-	}
 	framework, _ := proto.Marshal(&mesos.FrameworkInfo{User: new(""), Name: new(""), WebuiUrl: new(string(make([]byte, 31<<10)))})
 	task, _ := proto.Marshal(&mesos.TaskInfo{Name: new(""), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")}})
 	synctest.Test(t, func(t *testing.T) {
@@ -43,7 +44,7 @@ func TestWaitingLaunches(t *testing.T) { //nolint:paralleltest // it measures th
 			loop: effect.NewLoop(machine, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName),
 			conf: &config.Agent{LaunchTimeout: time.Minute}, control: access.NewControl(undecided{}),
 		}
-		port, before := newAuthorizerPort(t.Context(), a), heap()
+		port, before := newAuthorizerPort(t.Context(), a), heapMB()
 		for range 1000 {
 			run := &linkv1.RunTask{FrameworkInfo: slices.Clone(framework), TaskInfo: task}
 			agentLink{a}.Received("c", &linkv1.ToAgent{Body: &linkv1.ToAgent_RunTask{RunTask: run}})
@@ -53,7 +54,7 @@ func TestWaitingLaunches(t *testing.T) { //nolint:paralleltest // it measures th
 		}
 		defer func() { go func() { _ = a.loop.Run(t.Context()) }() }() // the inbox waits for it
 		synctest.Wait()
-		if grown := heap() - before; grown > 10 || a.loop.Len() != 1000 {
+		if grown := heapMB() - before; grown > 10 || a.loop.Len() != 1000 {
 			t.Errorf("%d launches take %d MB", a.loop.Len(), grown)
 		}
 	})
