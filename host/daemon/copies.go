@@ -19,7 +19,7 @@ type frameworkCopies struct {
 
 // share replaces the description in a launch by an equal one that an earlier launch had.
 func (c *frameworkCopies) share(msg *linkv1.ToAgent) {
-	run := firstLaunch(msg)
+	run := msg.FirstLaunch()
 	if run == nil {
 		return
 	}

@@ -68,7 +68,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	var q *queue
-	run, framework := firstLaunch(msg), frameworkIn(msg)
+	run, framework := msg.FirstLaunch(), frameworkIn(msg)
 	switch {
 	case run == nil && framework == "":
 	case in.straight < turnWeight:
@@ -96,7 +96,7 @@ func (in *inbox) add(loop *agentLoop, msg *linkv1.ToAgent, post func()) {
 
 func weightOf(msg *linkv1.ToAgent) int {
 	switch {
-	case firstLaunch(msg) != nil, msg.GetUpdateFramework() != nil:
+	case msg.FirstLaunch() != nil, msg.GetUpdateFramework() != nil:
 		return launchWeight*max(len(msg.GetRunGroup().GetTasks()), 1) + proto.Size(msg)/bytesPerWeight
 	case msg.GetShutdownFramework() != nil:
 		return turnWeight
@@ -221,14 +221,6 @@ func (in *inbox) turn() (more bool) {
 		in.straight, in.queues, in.frameworks, in.described = 0, nil, nil, nil
 	}
 	return more
-}
-
-// firstLaunch returns the first task that a message launches, or nil.
-func firstLaunch(msg *linkv1.ToAgent) *linkv1.RunTask {
-	if group := msg.GetRunGroup().GetTasks(); len(group) > 0 {
-		return group[0]
-	}
-	return msg.GetRunTask()
 }
 
 // frameworkIn returns the ID of the framework that a message is about, unless it's a launch.

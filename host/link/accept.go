@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -92,6 +93,7 @@ func (s *Server) begin(r *receiver, who identity) error {
 func (s *Server) welcome(r *receiver, who identity, hello *linkv1.Hello, quiet time.Duration) error {
 	r.patience = patience
 	c := newConn(who.peer)
+	c.omits = slices.Contains(hello.GetCapabilities(), linkv1.OmittedDescriptions)
 	out := &sender{conn: r.conn, next: c.next, fail: c.cancel, quiet: quiet}
 	c.control.wake, c.data.wake = out.wake, out.wake
 	out.start()

@@ -1,7 +1,6 @@
 package link
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -249,7 +248,9 @@ func (c *Client) greet(r *receiver) (*linkv1.ToAgent, error) {
 	if len(c.masters) > 1 {
 		quiet, silence = failoverHeartbeat, failoverPatience
 	}
-	hello, err := appendMessage(append([]byte(preface), byte(quiet.Seconds())), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: c.agent.Hello()}})
+	own := c.agent.Hello()
+	own.Capabilities = append(own.Capabilities, linkv1.OmittedDescriptions)
+	hello, err := appendMessage(append([]byte(preface), byte(quiet.Seconds())), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: own}})
 	if err != nil {
 		return nil, fmt.Errorf("encode Hello: %w", err)
 	}
@@ -294,7 +295,7 @@ func readFromMaster(r *receiver) (*linkv1.ToAgent, error) {
 
 // receive passes messages to the agent until the connection ends, and returns why it did.
 func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error {
-	var framework []byte // thousands of tasks may wait for the agent, each with a copy of it
+	var described lastDescription
 	for {
 		msg, err := readFromMaster(r)
 		if err != nil {
@@ -304,12 +305,7 @@ func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error 
 			go c.tunnel(ctx, s.master, open.GetTicket())
 			continue
 		}
-		if run := msg.GetRunTask(); run != nil {
-			if !bytes.Equal(run.FrameworkInfo, framework) {
-				framework = run.FrameworkInfo
-			}
-			run.FrameworkInfo = framework
-		}
+		described.restore(msg)
 		c.agent.Received(s.id, msg)
 	}
 }

@@ -69,6 +69,9 @@ type conn struct {
 	cancel        context.CancelCauseFunc
 	// unsettled is the size of the messages since the last call to Settle. Only the reading goroutine uses it.
 	unsettled int
+	// omits is set if the agent has linkv1.OmittedDescriptions. Only next uses described.
+	omits     bool
+	described lastDescription
 
 	mu sync.Mutex
 	// updates are the queued descriptions of frameworks, by the framework's id. It's nil while there are none, because maps don't shrink.
@@ -240,6 +243,11 @@ func (c *conn) next() (proto.Message, error) {
 			msg, err = c.data.pop()
 		}
 		c.dequeued(msg)
+		if err != nil {
+			c.described = nil // an idle connection must not keep it in memory
+		} else if c.omits {
+			c.described.omit(msg)
+		}
 		if u := msg.GetUpdateFramework(); u == nil || u.FrameworkInfo != nil { // see dropDescription
 			return msg, err
 		}

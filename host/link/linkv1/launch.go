@@ -12,6 +12,14 @@ func Shrunk(t *mesos.TaskInfo) *mesos.TaskInfo {
 	return &mesos.TaskInfo{Name: new(t.GetTaskId().GetValue()), TaskId: t.GetTaskId(), AgentId: t.GetAgentId()}
 }
 
+// FirstLaunch returns the first task that a message launches, or nil. Only that one has the framework's description.
+func (x *ToAgent) FirstLaunch() *RunTask {
+	if group := x.GetRunGroup().GetTasks(); len(group) > 0 {
+		return group[0]
+	}
+	return x.GetRunTask()
+}
+
 // Launches returns the IDs of the tasks that a message launches, if any, and those of their framework and executor. Command tasks
 // have no executor.
 func (x *ToAgent) Launches() (framework, executor string, tasks []string) {

@@ -1813,7 +1813,7 @@ func (x *StatusUpdate) GetPrincipal() []byte {
 // RunTask launches one task.
 type RunTask struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An encoded mesos.v1.FrameworkInfo, with its id.
+	// An encoded mesos.v1.FrameworkInfo, with its id. On the wire, it can be empty; see OmittedDescriptions.
 	FrameworkInfo []byte `protobuf:"bytes,1,opt,name=framework_info,json=frameworkInfo,proto3" json:"framework_info,omitempty"`
 	// An encoded mesos.v1.TaskInfo, resources in refined format with allocation_info, and without the values of its secrets.
 	TaskInfo []byte `protobuf:"bytes,2,opt,name=task_info,json=taskInfo,proto3" json:"task_info,omitempty"`
