@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 )
 
-// lastDescription is the framework's description in a connection's latest launch. Each launch has one of up to 64 KB, so without this,
+// lastDescription is the framework's description in a connection's latest launch. Each launch has one, which can be tens of KB. Without this,
 // one ACCEPT could send hundreds of MB ahead of other tenants' messages.
 type lastDescription []byte
 

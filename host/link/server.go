@@ -143,7 +143,8 @@ func (s *Server) find(id string) (*term, *conn) {
 	return s.term, s.term.conns[id]
 }
 
-// Send queues a message for an agent, and never waits. If the connection has ended, the message is dropped.
+// Send queues a message for an agent, and never waits. If the connection has ended, the message is dropped. Send may modify msg,
+// so don't use it afterward.
 func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 	t, c := s.find(id)
 	if c == nil {

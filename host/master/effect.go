@@ -31,7 +31,8 @@ type CloseStream struct{ Stream StreamID }
 // the master about it.
 type SendAgent struct {
 	Conn ConnID
-	// Msg belongs to whoever carries out the effect, but what it points to must not be modified.
+	// Msg belongs to whoever carries out the effect, and so do its RunTasks and its UpdateFramework. Nothing else that it points to may be
+	// modified.
 	Msg *linkv1.ToAgent
 }
 

@@ -3,8 +3,8 @@ package linkv1
 // Executors is the capability in Hello of agents that can run custom executors and task groups.
 const Executors = "executors"
 
-// OmittedDescriptions is the capability in Hello of agents that accept a launch without FrameworkInfo. They use that of the previous launch on
-// the same connection.
+// OmittedDescriptions is the capability in Hello of agents that accept a launch without FrameworkInfo. They reuse the description from
+// the previous launch on the same connection.
 const OmittedDescriptions = "omitted-descriptions"
 
 // ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.
