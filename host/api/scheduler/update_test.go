@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -30,9 +31,18 @@ type answering struct {
 	stepped
 
 	replies *change.Replies
+	mu      sync.Mutex // unlike the real loop, the machine isn't safe for concurrent use
+}
+
+func (m *answering) State() *master.State {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.State()
 }
 
 func (m *answering) Enqueue(_ context.Context, event master.Event) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.step(event)
 	return nil
 }
@@ -54,7 +64,7 @@ func (m *answering) step(event master.Event) {
 
 // withOffer returns a master whose framework "f" holds the offer "m-O0" for the agent "m-S0".
 func withOffer() *answering {
-	m := &answering{stepped{machine: master.New(master.Config{ID: "m", Epoch: 1}, registry.NewState(), clock.Time{})}, change.NewReplies()}
+	m := &answering{stepped: stepped{machine: master.New(master.Config{ID: "m", Epoch: 1}, registry.NewState(), clock.Time{})}, replies: change.NewReplies()}
 	total, _ := resource.Parse("cpus:1;mem:64", "*")
 	info, _ := proto.Marshal(&mesos.AgentInfo{Hostname: new("h"), Resources: wire.ToMesos(total, wire.Format{RefinedReservations: true})})
 	m.step(master.Started{})
