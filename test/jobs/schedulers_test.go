@@ -87,6 +87,11 @@ func TestSeveralSchedulers(t *testing.T) {
 	all[0].Start()
 	u.leader()
 	u.grows(4, first)
+	founder := newUser(t, leader.Login{}, all[0])
+	cluster.Eventually(t, "the founder has caught up", func() error { // until then, it lists no endpoints
+		_, err := founder.client.Watch(t.Context(), "a", "")
+		return err
+	})
 
 	t.Log("the majority is lost")
 	all[1].Kill()
