@@ -39,7 +39,7 @@ type Agent struct {
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
 	questions  map[string]*question  // by the id of each Authorize effect
-	askedWith  map[sharedBytes]int   // how many questions have each description of a framework
+	askedWith  map[sharedBytes]int   // the number of questions that use each framework description
 	unpaid     map[string]int        // by principal; see countUnpaid
 	keepers    map[string]*keepers   // by principal
 	unsettled  []*executor           // see settle

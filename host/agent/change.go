@@ -57,7 +57,7 @@ func (v *view) record(c Change) {
 // recordFramework records that a framework is new or has changed, if so. It returns the value for Change.Framework.
 func (v *view) recordFramework(f *framework) *Framework {
 	old := f.view.recorded
-	f.view.recorded = &Framework{ID: f.id, Principal: f.principal, Info: f.info} // even if it's equal: the old one may have its own copy
+	f.view.recorded = &Framework{ID: f.id, Principal: f.principal, Info: f.info} // always replace it, to free an old copy of Info
 	if old == nil || !bytes.Equal(old.Info, f.info) {
 		v.record(Change{Framework: f.view.recorded, Added: old == nil})
 	}

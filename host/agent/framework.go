@@ -74,7 +74,7 @@ func (a *Agent) updateFramework(m *linkv1.UpdateFramework) {
 	if f == nil || f.principal != fi.GetPrincipal() {
 		return
 	}
-	// After a registration, the master sends every description that it got only a brief version of.
+	// The description is often unchanged: a registration shortens large descriptions, so the master sends them all again.
 	if !bytes.Equal(m.FrameworkInfo, f.info) {
 		a.charge(f, len(m.FrameworkInfo)-len(f.info))
 		f.describe(fi, m.FrameworkInfo)
@@ -88,7 +88,7 @@ func (a *Agent) updateFramework(m *linkv1.UpdateFramework) {
 	}
 }
 
-// recordFramework writes a framework to the run store. From then on, the agent and its readers use the record's copy of the description.
+// recordFramework writes a framework to the run store. To save memory, f.info then points into the record.
 func (a *Agent) recordFramework(f *framework) {
 	value := record.Framework{Info: f.info}.Encode()
 	a.write(record.FrameworkKey(f.id), value)

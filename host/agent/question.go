@@ -3,12 +3,12 @@ package agent
 import "github.com/mezzo-cluster/mezzo/host/link/linkv1"
 
 // question is an Authorize effect without an answer. It keeps a task and its framework's description in memory, even if the task ends or
-// the description changes. A tenant can make its questions wait until the launch timeout, so it's charged for both.
+// the description changes. A tenant can make its questions wait until the launch timeout, so the tenant is charged for both.
 type question struct {
 	principal   string
 	description sharedBytes
 	size        int  // without the description
-	charged     bool // size is charged, because the task or executor has ended
+	charged     bool // set once the task or executor has ended; size then counts toward the principal's memory
 }
 
 // sharedBytes identifies a slice's memory. Launches usually share their framework's description, which then counts once.

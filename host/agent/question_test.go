@@ -72,7 +72,7 @@ func TestUnansweredQuestionsAreCharged(t *testing.T) {
 	}
 }
 
-// A burst of launches is charged for its framework's description only once.
+// Launches that share a framework description pay for it only once.
 func TestQuestionsShareTheirDescription(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, authorizeTasks)

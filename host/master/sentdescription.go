@@ -1,7 +1,8 @@
 package master
 
-// sentDescription is one version of a framework's description, as launches have it. Those may wait for a slow agent, and keep it in memory
-// after the framework has changed or gone. So it's charged once, while any task with that version has no update yet. Readers don't use it.
+// sentDescription tracks one version of a framework's description. Launches that wait for a slow agent keep that version in memory, even
+// after the framework has changed or been removed. So the principal is charged for it once, until agents have reported on all those
+// launches. Only the state machine uses it.
 type sentDescription struct{ size, tasks int }
 
 // countSent counts a task toward the description that it was launched with, or subtracts it if n is -1.
@@ -16,7 +17,7 @@ func (m *Master) countSent(t *Task, n int) {
 	}
 }
 
-// launchArrived notes that the agent has got a task, which the caller may modify.
+// launchArrived records that the agent has received a task. It modifies t.
 func (m *Master) launchArrived(t *Task) {
 	m.countSent(t, -1)
 	t.sent = nil

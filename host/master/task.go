@@ -42,7 +42,7 @@ type Task struct {
 
 	// launch is the number of its launch on the agent's current connection, or 0 if it was launched earlier.
 	launch uint64
-	// sent is the description of its framework that the launch has. It is nil once the agent has reported on the task.
+	// sent is the framework description that was sent with the launch. It is nil once the agent has reported on the task.
 	sent *sentDescription
 	// statuses are encoded TaskStatus messages, each after its length. Fields that the Task already has are left out.
 	statuses []byte

@@ -13,7 +13,7 @@ import (
 // The kernel charges the agent for what it has written to a Unix socket until the client reads it or hangs up, even if the agent has closed
 // its end. The agent can't discard that data. So it keeps watching such connections, and accepts no new ones while a principal has too many.
 const (
-	// sendBuffer limits how much a connection can have unread. The kernel doubles it.
+	// sendBuffer limits the unread data in a connection. Linux allows twice this amount.
 	sendBuffer = 16 << 10
 	// mostUnread is how many of a principal's closed connections can have unread data before its new ones must wait.
 	mostUnread = 256
@@ -61,7 +61,7 @@ func (l *listener) feed(key string, socket *net.UnixListener) {
 	}
 }
 
-// addUnread changes how many of a socket's closed connections have unread data, and returns the new number.
+// addUnread adds n to a socket's count of closed connections with unread data, and returns the new count.
 func (l *listener) addUnread(key string, n int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -34,7 +34,7 @@ func (q *queue[T]) all() []T {
 	return q.items
 }
 
-// each calls do for each item. Anybody may call it, but do must not use the queue.
+// each calls do for each item. It's safe to call from any goroutine, but do must not use the queue.
 func (q *queue[T]) each(do func(T)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

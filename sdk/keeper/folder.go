@@ -165,8 +165,8 @@ func await(ctx context.Context, holder process, done func() bool) error {
 // signalWait is how long signal waits for the holder.
 const signalWait = time.Second
 
-// signal has the holder pass on a signal, and waits for that. The agent signals only a few containers at a time.
-// Without the wait, hundreds of holders could be at work at once, and they would hold kernel locks that other tenants' launches need.
+// signal sends a signal to the holder, and waits until the holder has forwarded it. The wait lets the agent limit how many holders are
+// busy. Hundreds of busy holders would hold kernel locks that other tenants' launches need.
 func (f folder) signal(ctx context.Context, holder process, s syscall.Signal) error {
 	before, _ := os.Stat(f.path(signalsFile))
 	if err := holder.signal(s); err != nil || before == nil || forHolder(s) {

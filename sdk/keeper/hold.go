@@ -141,7 +141,7 @@ func (f folder) passOn(r Runner, signals <-chan os.Signal) {
 	for s := range signals {
 		if !forHolder(s) {
 			r.Signal(s.(syscall.Signal))
-			count = (count + 1) % 8                     // the holder may have its command's limit on file sizes
+			count = (count + 1) % 8                     // stay small: the holder may share its command's file size limit
 			_ = os.Truncate(f.path(signalsFile), count) // unlike a write, this works on a full disk
 		}
 	}

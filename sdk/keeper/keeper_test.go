@@ -59,7 +59,7 @@ func (r *runner) Signal(s syscall.Signal) {
 		r.Command.Signal(s)
 		return
 	}
-	time.Sleep(20 * time.Millisecond)
+	time.Sleep(20 * time.Millisecond) // a slow runtime; a caller that doesn't wait returns before the write
 	_ = os.WriteFile(r.SlowSignals, []byte(s.String()), 0o600)
 }
 

@@ -26,13 +26,10 @@ func TestHolderSurvivesSignals(t *testing.T) {
 	if err := k.Start(t.Context(), isolator.StartRequest{Container: container}); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if _, err := os.Stat(filepath.Join(dir, "ready")); err == nil {
-			break
-		} else if time.Now().After(deadline) {
-			t.Fatalf("the command didn't get ready: %v", err)
-		}
-	}
+	waitUntil(t, "the command is ready", func() bool {
+		_, err := os.Stat(filepath.Join(dir, "ready"))
+		return err == nil
+	})
 	for s := 1; s <= 64; s++ {
 		if s == int(syscall.SIGKILL) {
 			continue
@@ -97,11 +94,18 @@ func TestHolderIsReaped(t *testing.T) {
 	if err := errors.Join(err, k.Cleanup(t.Context(), isolator.CleanupRequest{Container: container})); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if now, _ := processOf(holder.pid); now != holder {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatal("the holder still exists")
+	waitUntil(t, "the holder is gone", func() bool {
+		now, _ := processOf(holder.pid)
+		return now != holder
+	})
+}
+
+// waitUntil polls a condition that depends on another process, and fails the test after a minute.
+func waitUntil(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }

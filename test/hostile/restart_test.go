@@ -114,7 +114,7 @@ func (h *hoard) restart(name string) {
 	h.t.Logf("%s, %d tasks: registered after %v, a new task ran after %v and %.1fs of CPU time, agent +%d MB (+%d MB before)",
 		name, tasks, registered.Round(time.Millisecond), took.Round(time.Millisecond), cpu, grown, before)
 	if want := fmt.Sprintf("tasks=%d dropped=0", all); !strings.Contains(h.a.Output(), want) {
-		h.t.Errorf("%s: the agent didn't log that it has recovered %s", name, want)
+		h.t.Errorf("%s: the agent's log doesn't contain %q", name, want)
 	}
 	if limit := maxMemory + scaled(sandboxMemory); grown > limit {
 		h.t.Errorf("%s: the agent took %d MB more memory; the limit is %d MB", name, grown, limit)
@@ -252,7 +252,7 @@ func (h *hoard) failTasks(f *cluster.Framework, n, labels int) {
 	}
 }
 
-// leaveUpdates has executors send all the updates that can wait for each of n tasks, and end them. It stops when the agent is full.
+// leaveUpdates launches n tasks, fills each one's queue of updates, and ends them. It stops when the agent is full.
 func (h *hoard) leaveUpdates(f *cluster.Framework, labels, n int) {
 	const perExecutor = 900
 	perCall := min(40, 3000/(labels+1))
@@ -295,7 +295,7 @@ func (h *hoard) awaitStaging(f *cluster.Framework, tasks []*mesos.TaskInfo) (ref
 	return refused
 }
 
-// allUpdates returns the most updates that can wait for each task.
+// allUpdates returns enough updates to fill each task's queue.
 func allUpdates(tasks []*mesos.TaskInfo, labels int) (all []*mesos.TaskStatus) {
 	for _, task := range tasks {
 		for range 48 {

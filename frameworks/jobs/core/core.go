@@ -68,7 +68,7 @@ type Core struct {
 	offers  []*site
 	// turns has the jobs that have yet to choose from the offers.
 	turns []*entry
-	// launched is the size of the launches in the offers, and unsent that of earlier ones that the master doesn't have yet.
+	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
 
 	queue  []*entry // to look at

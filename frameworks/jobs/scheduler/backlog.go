@@ -11,7 +11,7 @@ const (
 	fullBacklog = 1000
 	// backlogRecheck is the longest time between steps while the backlog is full. No event says that it has room again.
 	backlogRecheck = 100 * time.Millisecond
-	// taskSize and portSize estimate what a task's message takes besides the copy of its version, in bytes.
+	// taskSize and portSize estimate the size of a task's message in bytes, not counting its copy of the job.
 	taskSize, portSize = 2 << 10, 640
 )
 

@@ -86,7 +86,7 @@ func TestPutOffReviveNeedsNoEvent(t *testing.T) {
 				return nil
 			}
 		})
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // on synctest's fake clock
 		if waiting, _ := drained.Unsent(); waiting != 1 {
 			t.Errorf("%d calls were made, want one REVIVE", waiting)
 		}

@@ -12,7 +12,7 @@ type Framework struct {
 	Info []byte
 }
 
-// Encode returns the value. Info is last.
+// Encode returns the value. It ends with Info, so callers can use Last.
 func (f Framework) Encode() []byte { return newWriter().bytes(1, f.Info) }
 
 func (f *Framework) fields() map[protowire.Number]any { return map[protowire.Number]any{1: &f.Info} }

@@ -54,7 +54,7 @@ func nextFrame(b []byte) (payload, rest []byte, err error) {
 	return b[:n], b[n:], nil
 }
 
-// copyFrame adds the next frame of a file to b, or as much as nextFrame needs to see what's wrong with it.
+// copyFrame appends the file's next frame to b. If the frame is damaged, it appends enough for nextFrame to report the error.
 func copyFrame(b *bytes.Buffer, in io.Reader) error {
 	start := b.Len()
 	if err := copyUpTo(b, in, frameHeader); err != nil {
@@ -67,7 +67,7 @@ func copyFrame(b *bytes.Buffer, in io.Reader) error {
 	return copyUpTo(b, in, int64(binary.LittleEndian.Uint32(head)))
 }
 
-// copyUpTo adds n bytes to b, or fewer at the end of the file.
+// copyUpTo is like io.CopyN, but reaching the end of the file isn't an error.
 func copyUpTo(b *bytes.Buffer, in io.Reader, n int64) error {
 	_, err := b.ReadFrom(io.LimitReader(in, n))
 	return err

@@ -27,7 +27,7 @@ type queuedCall struct {
 	key      queueKey
 	previous <-chan struct{} // closed when all earlier calls are done; nil if there were none
 	finished chan struct{}   // closed when this call and all earlier ones are done
-	updated  <-chan struct{} // finished of the latest UPDATE_FRAMEWORK up to this call; nil if there was none
+	updated  <-chan struct{} // closed when the latest UPDATE_FRAMEWORK so far is done; nil if there was none
 	left     bool
 }
 
@@ -64,7 +64,7 @@ func (c *queuedCall) wait(ctx context.Context) error {
 	}
 }
 
-// awaitUpdates waits until earlier UPDATE_FRAMEWORK calls are done. Such a call must not use it: it would wait for itself.
+// awaitUpdates waits until earlier UPDATE_FRAMEWORK calls are done. Don't call it for an UPDATE_FRAMEWORK, which would wait for itself.
 func (c *queuedCall) awaitUpdates() {
 	if c.updated != nil {
 		<-c.updated

@@ -77,7 +77,7 @@ func withOffer() *answering {
 	return m
 }
 
-// slowToRegister is an authorizer that allows everything, but lets frameworks wait. It notes the framework's name in each task.
+// slowToRegister is an authorizer that allows everything, but makes frameworks wait. It records the framework name that it sees with a task.
 type slowToRegister struct {
 	authorizer.Authorizer
 
@@ -94,7 +94,7 @@ func (a *slowToRegister) Authorize(_ context.Context, r authorizer.Request) (aut
 	return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
 }
 
-// Tasks are launched with the description from an earlier UPDATE_FRAMEWORK, so policies must see that one.
+// If an ACCEPT follows an UPDATE_FRAMEWORK, its tasks launch with the new description. Policies must see the new one, too.
 func TestAcceptIsAuthorizedWithEarlierUpdate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

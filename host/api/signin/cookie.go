@@ -18,7 +18,7 @@ var (
 	sessionCookie = cookie{origin.SessionCookie, http.SameSiteStrictMode}
 	// attemptCookie has to come along when a provider sends the browser back.
 	attemptCookie = cookie{origin.SessionCookie + "-attempt", http.SameSiteLaxMode}
-	// errorCookie says why the last single sign-on has failed. In the page's address, anybody could make up a reason and send it as a link.
+	// errorCookie says why the last single sign-on failed. If the reason were in the URL, anybody could send a link with a fake one.
 	errorCookie = cookie{origin.SessionCookie + "-error", http.SameSiteStrictMode}
 )
 

@@ -54,7 +54,8 @@ func (a *API) callbackURL(r *http.Request, p Provider) string {
 	return u.String()
 }
 
-// redirecting sends the browser where step says, or else to the first page, which gets step's error from /auth/session.
+// redirecting sends the browser to the URL that step returns. If step fails, the browser goes to the first page, which reads the error
+// from /auth/session.
 func redirecting(step func(http.ResponseWriter, *http.Request) (string, error)) endpoint.Handler {
 	return func(w http.ResponseWriter, r *http.Request, _ access.Principal) error {
 		to, err := step(w, r)
@@ -69,7 +70,7 @@ func redirecting(step func(http.ResponseWriter, *http.Request) (string, error)) 
 	}
 }
 
-// keptError returns the error that redirecting has put into the cookie, or "".
+// keptError returns the sign-in error from the browser's cookie, or "" if there is none.
 func keptError(r *http.Request) string {
 	text, _ := url.QueryUnescape(errorCookie.get(r))
 	return excerpt.Of(text, maxError)

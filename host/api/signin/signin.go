@@ -131,7 +131,7 @@ type description struct {
 	// Problem is why the client isn't signed in. Unavailable is set if that's because its credentials can't be checked now.
 	Problem     string `json:"problem,omitempty"`
 	Unavailable bool   `json:"unavailable,omitempty"`
-	// SignInError is why this browser's last single sign-on has failed.
+	// SignInError is why this browser's last single sign-on failed.
 	SignInError string   `json:"signin_error,omitempty"`
 	Methods     []method `json:"methods"`
 }

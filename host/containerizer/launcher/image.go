@@ -51,7 +51,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if c.spec.Command, err = imageCommand(c.spec.Command, found, want.LikeDocker); err != nil && !c.spec.Idle {
 		return err
 	}
-	if err := l.layers.add(c, true, found); err != nil {
+	if err := l.claimLayers(c, found, nil); err != nil {
 		return fmt.Errorf("use image %q: %w", want.Name, err)
 	}
 	c.mu.Lock()
@@ -179,7 +179,7 @@ func (l *Launcher) removeImageFiles(c *container) error {
 	if err := l.images.Remove(c.id); err != nil {
 		return err
 	}
-	l.layers.remove(c)
+	l.layers.set(c, 0)
 	return nil
 }
 
@@ -191,7 +191,7 @@ func (l *Launcher) holdImages(c *container) {
 	}
 	if l.images != nil && len(used) > 0 {
 		l.images.Hold(c.id, used...)
-		_ = l.layers.add(c, false, used...) // it can't fail without a limit
+		l.layers.set(c, countLayers(c.record.Image, c.record.VolumeImages))
 	}
 }
 

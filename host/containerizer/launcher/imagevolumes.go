@@ -31,7 +31,7 @@ func (l *Launcher) prepareImageVolumes(ctx context.Context, c *container, plan *
 		}
 		all = append(all, found.Brief())
 	}
-	if err := l.layers.add(c, true, all...); err != nil {
+	if err := l.claimLayers(c, c.record.Image, all); err != nil {
 		return fmt.Errorf("mount images: %w", err)
 	}
 	c.mu.Lock()

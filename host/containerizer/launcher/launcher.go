@@ -36,7 +36,7 @@ type Launcher struct {
 	volumes   *volumes
 	shippers  shippers
 	images    *image.Store // nil if containers can't have images
-	layers    layersInUse
+	layers    tally        // see claimLayers
 	devices   []isolator.Device
 	own       *initRuntime
 	spares    spares

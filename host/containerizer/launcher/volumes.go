@@ -26,9 +26,8 @@ type volumes struct {
 
 	mu  sync.Mutex
 	all map[volumeID]*volumeUse
-	// ending has the ended containers that haven't released their volumes yet. unreleased adds up their volumes, by principal.
-	ending     map[*container]bool
-	unreleased map[string]int
+
+	unreleased tally // the volumes that ended containers haven't released yet
 }
 
 // volumePlugin gets no other call before Recover, which closes ready.
@@ -69,7 +68,7 @@ type volumeUse struct {
 }
 
 func newVolumes(instance string, plugins []containerizer.VolumePlugin) *volumes {
-	v := &volumes{instance: instance, all: map[volumeID]*volumeUse{}, ending: map[*container]bool{}, unreleased: map[string]int{}}
+	v := &volumes{instance: instance, all: map[volumeID]*volumeUse{}}
 	for _, p := range plugins {
 		v.plugins = append(v.plugins, &volumePlugin{VolumePlugin: p, ready: make(chan struct{})})
 	}
@@ -116,7 +115,7 @@ const maxMounted = 1000
 func (v *volumes) admit(container, principal string, ids []volumeID) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if n := v.unreleased[principal]; n >= maxMounted {
+	if n := v.unreleased.total(principal); n >= maxMounted {
 		return fmt.Errorf("mount volumes: the principal's ended tasks still have %d volumes that wait for their drivers; try again later", n)
 	}
 	added := map[volumeID]bool{} // a task can mount a volume at several paths
@@ -267,7 +266,7 @@ func (l *Launcher) releaseVolumes(c *container) error {
 	if len(c.record.Volumes) == 0 {
 		return nil
 	}
-	l.volumes.setEnding(c, true)
+	l.volumes.unreleased.set(c, len(c.record.Volumes))
 	done, err := l.releasing.takeBriefly(l.ctx, c, endsAtOnce, releaseTurn)
 	if err != nil {
 		return err
@@ -279,25 +278,10 @@ func (l *Launcher) releaseVolumes(c *container) error {
 			errs = errors.Join(errs, fmt.Errorf("unmount %s: %w", id, err))
 		}
 	}
-	l.volumes.setEnding(c, errs != nil)
+	if errs == nil {
+		l.volumes.unreleased.set(c, 0)
+	}
 	return errs
-}
-
-// setEnding notes whether an ended container still has to release its volumes. It's idempotent.
-func (v *volumes) setEnding(c *container, ending bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.ending[c] == ending {
-		return
-	}
-	principal, n := c.record.tenant(), len(c.record.Volumes)
-	if v.ending[c] = ending; !ending {
-		delete(v.ending, c)
-		n = -n
-	}
-	if v.unreleased[principal] += n; v.unreleased[principal] == 0 {
-		delete(v.unreleased, principal)
-	}
 }
 
 // release ends a container's use of a volume, and unmounts it after the last. If that fails, release can be called again.

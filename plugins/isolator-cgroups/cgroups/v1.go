@@ -213,7 +213,7 @@ func requestMemory(folder string, request int64) error {
 func limitBuffers(folder string, s settings) error {
 	const name, share, least = "memory.kmem.tcp.limit_in_bytes", 16, 16 << 20
 	err := write(folder, name, max(s.request/share, least))
-	if errors.Is(err, unix.EBUSY) { // it has more right now, so it keeps its old limit, up to the size of its request
+	if errors.Is(err, unix.EBUSY) { // its buffers exceed the new limit, so keep the old one, but cap it at the request
 		if count(folder, name) <= s.request {
 			return nil
 		}

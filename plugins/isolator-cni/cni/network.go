@@ -116,7 +116,7 @@ func (n *network) forTask(asked isolator.Network) (json.RawMessage, error) {
 	return withInfo(n.list, networkInfo(isolator.Network{Name: asked.Name, Ports: asked.Ports}))
 }
 
-// list returns the configuration for the connection's CNI plugins. The result can take a megabyte of memory, so call list only inside inSlot.
+// list returns the configuration for the connection's CNI plugins. The result can take a megabyte of memory, so call it only from inSlot's callback.
 func (c connection) list() (*libcni.NetworkConfigList, error) {
 	list, err := libcni.NetworkConfFromBytes(c.Config)
 	if err != nil || len(c.Info) == 0 {

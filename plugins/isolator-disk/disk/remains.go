@@ -22,8 +22,8 @@ type remains struct {
 	Paid     uint64 `json:"paid,omitempty"` // in bytes
 }
 
-// A root or a tenant with this many remains gets no more nested containers. Remains are forgotten only when a measurement finds them deleted, and
-// a root without a limit can make its measurements take forever.
+// A root or a tenant with this many ended containers can't start more nested ones. An ended container is forgotten only when du finds
+// that its files are gone, and a root without a disk limit can keep du from finishing.
 const maxRemains, maxRemainsPerTenant = 20_000, 100_000
 
 // leave notes the remains of a container that has ended, and forgets those that count against it.
