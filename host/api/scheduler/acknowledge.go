@@ -60,18 +60,18 @@ func (e *Endpoint) acknowledgeSeveral(w http.ResponseWriter, r *http.Request, wh
 	for _, call := range calls {
 		e.streams.counts.call(framework.ID, call)
 	}
-	c := callerOf(who, framework)
+	c := caller{who, framework.ID, framework.Principal}
 	err = e.sendSeveral(r, c, stream, calls)
-	e.streams.counts.processed(c.framework.ID, len(calls))
+	e.streams.counts.processed(c.framework, len(calls))
 	return accepted(w, err)
 }
 
 // sendSeveral is like send.
 func (e *Endpoint) sendSeveral(r *http.Request, c caller, stream master.StreamID, calls []*scheduler.Call) error {
-	queued := e.queues.join(c.who.Name, c.framework.ID, scheduler.Call_ACKNOWLEDGE)
+	queued := e.queues.join(c.who.Name, c.framework, scheduler.Call_ACKNOWLEDGE)
 	defer queued.done()
 	for range calls {
-		if err := e.Throttles.wait(r.Context(), c.framework.Principal, scheduler.Call_ACKNOWLEDGE); err != nil {
+		if err := e.Throttles.wait(r.Context(), c.principal, scheduler.Call_ACKNOWLEDGE); err != nil {
 			return err
 		}
 	}
@@ -79,7 +79,7 @@ func (e *Endpoint) sendSeveral(r *http.Request, c caller, stream master.StreamID
 		Who: c.who, Wait: queued.wait, Queued: queued.done,
 		Authorize: func(context.Context) (change.Decision, error) { return change.Decision{}, nil },
 		Event: func(reply master.ReplyID) master.Event {
-			return master.Call{Framework: c.framework.ID, Stream: stream, Call: calls[0], More: calls[1:], Principal: c.who.Name, Reply: reply}
+			return master.Call{Framework: c.framework, Stream: stream, Call: calls[0], More: calls[1:], Principal: c.who.Name, Reply: reply}
 		},
 	})
 }

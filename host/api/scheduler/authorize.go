@@ -76,8 +76,8 @@ func (e *Endpoint) mayRegister(ctx context.Context, who access.Principal, info *
 // mayUpdate checks whether a framework may use the roles of an UPDATE_FRAMEWORK.
 func (e *Endpoint) mayUpdate(ctx context.Context, c caller, call *scheduler.Call) (denied []master.Denial, revision string, err error) {
 	info := call.GetUpdateFramework().GetFrameworkInfo()
-	if info.GetPrincipal() == "" && c.framework.Principal != "" {
-		info.Principal = proto.String(c.framework.Principal)
+	if info.GetPrincipal() == "" && c.principal != "" {
+		info.Principal = proto.String(c.principal)
 	}
 	text, revision, err := e.mayRegister(ctx, c.who, info)
 	if text != "" {
@@ -98,18 +98,20 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, call *scheduler.Call
 		return nil, "", err
 	}
 	accept := call.GetAccept()
-	offer := heldOffer(state, c, accept)
-	if offer == nil {
+	f, offer := state.Framework(c.framework), heldOffer(state, c, accept)
+	if offer == nil || f == nil || f.Principal != c.principal {
 		for op := range accept.GetOperations() {
 			denied = append(denied, master.Denial{Operation: op, Task: master.WholeCall, Reason: "The offers are not valid"})
 		}
 		return denied, "", nil
 	}
-	launch := view.LaunchObjects(state, c.framework, offer) // don't use state after this: the rest waits for plugins
+	// The rest waits for plugins, so keep only the description. The state, or a thousand suppressed roles, could differ for each call.
+	f = &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}
+	launch := view.LaunchObjects(state, f, offer)
 	if denied, err = e.decorate(ctx, c, offer, call); err != nil || !e.Control.Enabled() {
 		return denied, "", err
 	}
-	for _, q := range questions(c, offer, launch, accept) {
+	for _, q := range questions(f, offer, launch, accept) {
 		v, err := e.Control.Decide(ctx, c.who, q.Action, q.Objects...)
 		if err != nil {
 			return nil, "", err
@@ -138,10 +140,10 @@ type question struct {
 }
 
 // questions returns what the authorizer has to decide about an ACCEPT.
-func questions(c caller, offer *master.Offer, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) []question {
-	tasks, places := launches(c, launch, accept)
+func questions(f *master.Framework, offer *master.Offer, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) []question {
+	tasks, places := launches(f, launch, accept)
 	all := []question{{view.Permission{Action: authorizer.RunTask, Objects: tasks}, places}}
-	framework := view.FrameworkObject(c.framework)
+	framework := view.FrameworkObject(f)
 	for i, op := range accept.GetOperations() {
 		if op.GetType() == mesos.Offer_Operation_RESERVE && len(op.GetReserve().GetSource()) > 0 {
 			continue // the master refuses it for every framework, and it would be a question for each level of each reservation
@@ -151,7 +153,7 @@ func questions(c caller, offer *master.Offer, launch func(*mesos.TaskInfo) *acce
 			if n < 0 {
 				n, all = len(all), append(all, question{Permission: view.Permission{Action: need.Action}})
 			}
-			reason := fmt.Sprintf("Not authorized to %s as '%s'", strings.ReplaceAll(string(need.Action), "_", " "), c.framework.Principal)
+			reason := fmt.Sprintf("Not authorized to %s as '%s'", strings.ReplaceAll(string(need.Action), "_", " "), f.Principal)
 			for _, object := range need.Objects {
 				all[n].Objects = append(all[n].Objects, object)
 				all[n].places = append(all[n].places, master.Denial{Operation: i, Task: master.WholeCall, Reason: reason})
@@ -164,7 +166,7 @@ func questions(c caller, offer *master.Offer, launch func(*mesos.TaskInfo) *acce
 // heldOffer returns the first offer of an ACCEPT that the framework holds, or nil.
 func heldOffer(state *master.State, c caller, accept *scheduler.Call_Accept) *master.Offer {
 	for _, id := range accept.GetOfferIds() {
-		if o := state.Offer(id.GetValue()); o != nil && o.Framework == c.framework.ID {
+		if o := state.Offer(id.GetValue()); o != nil && o.Framework == c.framework {
 			return o
 		}
 	}
@@ -172,7 +174,7 @@ func heldOffer(state *master.State, c caller, accept *scheduler.Call_Accept) *ma
 }
 
 // launches returns an object for each task and executor that an ACCEPT launches, and a Denial to use if it is denied.
-func launches(c caller, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) (objects []access.Object, places []master.Denial) {
+func launches(f *master.Framework, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) (objects []access.Object, places []master.Denial) {
 	for op, operation := range accept.GetOperations() {
 		tasks := operation.GetLaunch().GetTaskInfos()
 		executor := (*mesos.ExecutorInfo)(nil)
@@ -186,7 +188,7 @@ func launches(c caller, launch func(*mesos.TaskInfo) *access.Task, accept *sched
 				task := launch(info)
 				objects = append(objects, task)
 				places = append(places, master.Denial{Operation: op, Task: i, Reason: fmt.Sprintf(
-					"Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(info, c.framework.User, task.AgentUser))})
+					"Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(info, f.User, task.AgentUser))})
 			}
 			ask("task", info)
 			if info.GetExecutor() != nil && (executor == nil || i == 0) {

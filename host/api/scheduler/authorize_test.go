@@ -32,7 +32,7 @@ func TestNothingIsLaunchedOnLaterOffers(t *testing.T) {
 	launch := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
 		TaskInfos: []*mesos.TaskInfo{{TaskId: &mesos.TaskID{Value: proto.String("t")}}},
 	}}
-	framework := caller{access.Principal{Name: "web"}, &master.Framework{ID: "f", Roles: []string{"a", "b"}}}
+	framework := caller{who: access.Principal{Name: "web"}, framework: "f"}
 	denied, _, err := e.mayAccept(t.Context(), framework, &scheduler.Call{Accept: &scheduler.Call_Accept{
 		OfferIds: []*mesos.OfferID{{Value: proto.String("m-O0")}}, Operations: []*mesos.Offer_Operation{launch, launch},
 	}})

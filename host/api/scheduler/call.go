@@ -29,27 +29,12 @@ type callType struct {
 	authorize func(*Endpoint, context.Context, caller, *scheduler.Call) (denied []master.Denial, revision string, err error)
 }
 
-// caller is a framework that makes a call. It must not refer to a master.State: thousands of calls can be waiting, and each would keep a
-// different old state in memory.
+// caller is a framework that makes a call. It must not refer to a master.State or to the framework's description: thousands of calls
+// can be waiting, and each would keep a different old version in memory.
 type caller struct {
-	who       access.Principal
-	framework *master.Framework
-}
-
-// callerOf returns a caller with only the framework's description. The rest, such as a thousand suppressed roles, could be different for
-// each waiting call and would add up.
-func callerOf(who access.Principal, f *master.Framework) caller {
-	return caller{who, &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}}
-}
-
-// current returns a caller with its framework's latest description, or c if the framework is gone.
-func (e *Endpoint) current(c caller) caller {
-	if state := e.Master.State(); state != nil {
-		if f := state.Framework(c.framework.ID); f != nil && f.Principal == c.framework.Principal {
-			return callerOf(c.who, f)
-		}
-	}
-	return c
+	who access.Principal
+	// framework is the framework's ID, and principal is its owner.
+	framework, principal string
 }
 
 // maxSubscription is the maximum size of a framework's description with its suppressed roles and constraints, in bytes.

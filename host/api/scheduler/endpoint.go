@@ -208,9 +208,9 @@ func (e *Endpoint) call(w http.ResponseWriter, r *http.Request, who access.Princ
 		return endpoint.Errorf(http.StatusNotImplemented, "Calls of type UNKNOWN are not implemented")
 	}
 	e.streams.counts.call(framework.ID, call)
-	c := callerOf(who, framework)
+	c := caller{who, framework.ID, framework.Principal}
 	err = e.sendTraced(r, c, stream, call)
-	e.streams.counts.processed(c.framework.ID, 1)
+	e.streams.counts.processed(c.framework, 1)
 	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
 		if err == nil {
 			endpoint.Empty(w, http.StatusOK)
@@ -235,9 +235,9 @@ func accepted(w http.ResponseWriter, err error) error {
 // send passes a call to the state machine and waits for the reply. Until then, the framework's next call waits. Once a
 // call has passed the rate limit, it takes effect even if the client disconnects.
 func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call *scheduler.Call) error {
-	queued := e.queues.join(c.who.Name, c.framework.ID, call.GetType())
+	queued := e.queues.join(c.who.Name, c.framework, call.GetType())
 	defer queued.done()
-	if err := e.Throttles.wait(r.Context(), c.framework.Principal, call.GetType()); err != nil {
+	if err := e.Throttles.wait(r.Context(), c.principal, call.GetType()); err != nil {
 		return err
 	}
 	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
@@ -247,10 +247,9 @@ func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call 
 	}
 	if call.GetType() == scheduler.Call_ACCEPT { // policies must see the description that the tasks are launched with
 		queued.awaitUpdates()
-		c = e.current(c)
 	}
 	kind := typeOf(call)
-	event := master.Call{Framework: c.framework.ID, Stream: stream, Call: call, Principal: c.who.Name}
+	event := master.Call{Framework: c.framework, Stream: stream, Call: call, Principal: c.who.Name}
 	if call.GetAccept() != nil && len(c.who.Groups)+len(c.who.Claims) > 0 {
 		event.Caller, _ = json.Marshal(access.Principal{Groups: c.who.Groups, Claims: c.who.Claims}) // only strings
 	}

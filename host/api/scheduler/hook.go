@@ -31,7 +31,7 @@ func (e *Endpoint) decorate(ctx context.Context, c caller, offer *master.Offer, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxDecorating)
 	defer cancel()
-	whose := hook.DecorateTaskRequest{Framework: c.framework.ID, Principal: c.framework.Principal, Role: offer.Role, Agent: offer.Agent}
+	whose := hook.DecorateTaskRequest{Framework: c.framework, Principal: c.principal, Role: offer.Role, Agent: offer.Agent}
 	count := 0
 	for op, operation := range call.GetAccept().GetOperations() {
 		tasks := operation.GetLaunch().GetTaskInfos()

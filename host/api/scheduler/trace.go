@@ -20,12 +20,12 @@ func (e *Endpoint) sendTraced(r *http.Request, c caller, stream master.StreamID,
 		return e.send(r, c, stream, call)
 	}
 	ctx, span := e.Tracer.Begin(r.Context(), r.Header.Get(tracing.Header), call.GetType().String(),
-		attribute.String("mezzo.framework", c.framework.ID), attribute.String("mezzo.principal", c.who.Name))
+		attribute.String("mezzo.framework", c.framework), attribute.String("mezzo.principal", c.who.Name))
 	room := maxTraced
 	for _, op := range call.GetAccept().GetOperations() {
 		for _, t := range slices.Concat(op.GetLaunch().GetTaskInfos(), op.GetLaunchGroup().GetTaskGroup().GetTasks()) {
 			if room--; room >= 0 && span.IsRecording() {
-				e.Tracer.Keep(tracing.Key{Framework: c.framework.ID, Task: t.GetTaskId().GetValue()}, span)
+				e.Tracer.Keep(tracing.Key{Framework: c.framework, Task: t.GetTaskId().GetValue()}, span)
 			}
 		}
 	}

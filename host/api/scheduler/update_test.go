@@ -5,10 +5,12 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"weak"
 
 	"google.golang.org/protobuf/proto"
 
@@ -94,34 +96,61 @@ func (a *slowToRegister) Authorize(_ context.Context, r authorizer.Request) (aut
 	return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
 }
 
+// startCalls makes calls of the framework "f", each once the earlier ones are waiting. Use it in a synctest bubble.
+func startCalls(t *testing.T, m *answering, auth authorizer.Authorizer, calls ...string) {
+	t.Helper()
+	e := New(Config{
+		Master: m, Changes: change.NewSender(m, access.NewAuditor(slog.New(slog.DiscardHandler)), m.replies, nil),
+		Control: access.NewControl(auth), Calls: endpoint.NewCalls(),
+	})
+	for _, call := range calls {
+		r := httptest.NewRequest(http.MethodPost, Path, strings.NewReader(`{"framework_id": {"value": "f"}, `+call+`}`))
+		r.Header.Set("Content-Type", endpoint.TypeJSON)
+		r.Header.Set(streamHeader, "f")
+		go func() {
+			if err := e.Handle(httptest.NewRecorder(), r, access.Anonymous); err != nil {
+				t.Error(err)
+			}
+		}()
+		synctest.Wait()
+	}
+}
+
+const (
+	renameCall = `"type": "UPDATE_FRAMEWORK", "update_framework": {"framework_info": {"id": {"value": "f"}, "user": "", "name": "new"}}`
+	reviveCall = `"type": "REVIVE"`
+	acceptCall = `"type": "ACCEPT", "accept": {"offer_ids": [{"value": "m-O0"}], "operations": [{"type": "LAUNCH", "launch": {"task_infos": [
+		{"name": "t", "task_id": {"value": "t"}, "agent_id": {"value": "m-S0"}}]}}]}`
+)
+
 // If an ACCEPT follows an UPDATE_FRAMEWORK, its tasks launch with the new description. Policies must see the new one, too.
 func TestAcceptIsAuthorizedWithEarlierUpdate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m, auth := withOffer(), &slowToRegister{proceed: make(chan struct{})}
-		e := New(Config{
-			Master: m, Changes: change.NewSender(m, access.NewAuditor(slog.New(slog.DiscardHandler)), m.replies, nil),
-			Control: access.NewControl(auth), Calls: endpoint.NewCalls(),
-		})
-		for _, call := range []string{
-			`"type": "UPDATE_FRAMEWORK", "update_framework": {"framework_info": {"id": {"value": "f"}, "user": "", "name": "new"}}`,
-			`"type": "REVIVE"`,
-			`"type": "ACCEPT", "accept": {"offer_ids": [{"value": "m-O0"}], "operations": [{"type": "LAUNCH", "launch": {"task_infos": [
-				{"name": "t", "task_id": {"value": "t"}, "agent_id": {"value": "m-S0"}}]}}]}`,
-		} {
-			r := httptest.NewRequest(http.MethodPost, Path, strings.NewReader(`{"framework_id": {"value": "f"}, `+call+`}`))
-			r.Header.Set("Content-Type", endpoint.TypeJSON)
-			r.Header.Set(streamHeader, "f")
-			go func() {
-				if err := e.Handle(httptest.NewRecorder(), r, access.Anonymous); err != nil {
-					t.Error(err)
-				}
-			}()
-			synctest.Wait()
-		}
+		auth := &slowToRegister{proceed: make(chan struct{})}
+		startCalls(t, withOffer(), auth, renameCall, reviveCall, acceptCall)
 		close(auth.proceed)
 		if synctest.Wait(); auth.name != "new" {
 			t.Errorf("the policies saw the framework's name %q, want \"new\"", auth.name)
+		}
+	})
+}
+
+func TestWaitingCallsKeepNoOldDescription(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m, auth := withOffer(), &slowToRegister{proceed: make(chan struct{})}
+		defer close(auth.proceed)
+		long := strings.Replace(renameCall, "new", strings.Repeat("x", maxName), 1)
+		startCalls(t, m, auth, long)
+		auth.proceed <- struct{}{}
+		synctest.Wait()
+		old := weak.Make(&m.State().Framework("f").Encoded[0])
+		startCalls(t, m, auth, renameCall, renameCall, reviveCall, acceptCall)
+		auth.proceed <- struct{}{}
+		synctest.Wait()
+		if runtime.GC(); old.Value() != nil {
+			t.Error("the replaced description is still in memory")
 		}
 	})
 }
