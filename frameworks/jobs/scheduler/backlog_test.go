@@ -23,6 +23,7 @@ func stuckSession(t *testing.T) *session {
 	s := &session{
 		team: team, commit: func(string, job.Change) error { return nil }, framework: framework.New(nil, framework.Config{}),
 		inbox: make(chan func(), inboxSize), suppressed: true, core: core.New(job.NewState(), "seed"), offers: map[string]resource.Resources{},
+		unwanted: map[string]bool{},
 	}
 	team.session.Store(s)
 	go func() { _ = s.loop(t.Context()) }()
@@ -63,6 +64,27 @@ func TestRequestsDoNotPileUpCalls(t *testing.T) {
 		}
 		if waiting, _ := s.framework.Unsent(); waiting != fullBacklog {
 			t.Errorf("%d calls are waiting, want %d", waiting, fullBacklog)
+		}
+	})
+}
+
+func TestReplacedOffersDoNotPileUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, drained := stuckSession(t), framework.New(nil, framework.Config{})
+		id := func(n int) *mesos.OfferID { return &mesos.OfferID{Value: new(strconv.Itoa(n))} }
+		for n := range fullBacklog + 100 {
+			s.handlers().Event(&calls.Event{Rescind: &calls.Event_Rescind{OfferId: id(n - 1)}})
+			s.handlers().Event(&calls.Event{Offers: &calls.Event_Offers{Offers: []*mesos.Offer{{Id: id(n), AgentId: &mesos.AgentID{Value: new("agent")}}}}})
+			synctest.Wait()
+		}
+		if waiting, _ := s.framework.Unsent(); waiting != fullBacklog || len(s.unwanted)+len(s.offers) != 1 {
+			t.Errorf("%d calls and %d offers are waiting, want %d and 1", waiting, len(s.unwanted)+len(s.offers), fullBacklog)
+		}
+		s.post(func() { s.framework = drained })
+		synctest.Wait()
+		if waiting, _ := drained.Unsent(); waiting != 1 {
+			t.Errorf("%d calls were made once there was room, want one DECLINE", waiting)
 		}
 	})
 }

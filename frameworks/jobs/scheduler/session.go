@@ -50,6 +50,8 @@ type session struct {
 	// mustRevive is set while a REVIVE is due, but too many calls are waiting.
 	mustRevive bool
 	backlog    backlog
+	// unwanted has the offers that haven't been declined yet, because too many calls are waiting.
+	unwanted map[string]bool
 	// updates and askers wait for the next commit.
 	updates []*mesos.TaskStatus
 	askers  []chan struct{}
@@ -65,7 +67,7 @@ func newSession(t *Team, commit store.Commit) *session {
 	}
 	return &session{
 		team: t, commit: commit, framework: f, inbox: make(chan func(), inboxSize), suppressed: true,
-		core: core.New(state, strings.ToLower(rand.Text()[:8])), offers: map[string]resource.Resources{},
+		core: core.New(state, strings.ToLower(rand.Text()[:8])), offers: map[string]resource.Resources{}, unwanted: map[string]bool{},
 	}
 }
 
@@ -150,7 +152,8 @@ func (s *session) takeWaiting() {
 func (s *session) carryOut(ctx context.Context, out core.Output) error {
 	f := s.framework
 	revive, suppress := s.offerCalls(out)
-	if revive && len(out.Answers) == 0 {
+	answering := len(out.Answers)+len(s.unwanted) > 0
+	if revive && !answering {
 		f.Revive() // offers can come while the disk works
 	}
 	if !out.Change.IsEmpty() {
@@ -163,7 +166,8 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 		f.Suppress()
 	}
 	s.answer(out.Answers)
-	if revive && len(out.Answers) > 0 {
+	s.decline()
+	if revive && answering {
 		f.Revive() // it must undo their filters
 	}
 	for _, task := range out.Kill {
@@ -201,9 +205,8 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 }
 
 func (s *session) answer(answers []core.Answer) {
-	var declined []*mesos.OfferID
 	for _, a := range answers {
-		id, left := &mesos.OfferID{Value: &a.Offer}, s.offers[a.Offer]
+		left := s.offers[a.Offer]
 		var tasks []*mesos.TaskInfo
 		for _, l := range a.Launches {
 			used := pick(left, l)
@@ -211,17 +214,30 @@ func (s *session) answer(answers []core.Answer) {
 			s.backlog.add(l)
 		}
 		if len(tasks) == 0 {
-			declined = append(declined, id)
+			s.unwanted[a.Offer] = true
 		} else {
-			s.framework.Accept([]*mesos.OfferID{id}, 0, framework.Launch(tasks...))
+			s.framework.Accept([]*mesos.OfferID{{Value: &a.Offer}}, 0, framework.Launch(tasks...))
 		}
-	}
-	for ids := range slices.Chunk(declined, 1000) {
-		s.framework.Accept(ids, refusal)
 	}
 	if len(answers) > 0 {
 		clear(s.offers)
 	}
+}
+
+// decline gives the unwanted offers back, unless the backlog is full. The master keeps replacing offers that time out, so the
+// calls would pile up without limit.
+func (s *session) decline() {
+	if s.backlog.full() {
+		return
+	}
+	var all []*mesos.OfferID
+	for id := range s.unwanted {
+		all = append(all, &mesos.OfferID{Value: &id})
+	}
+	for ids := range slices.Chunk(all, 1000) {
+		s.framework.Accept(ids, refusal)
+	}
+	clear(s.unwanted)
 }
 
 func (s *session) handlers() framework.Handlers {
@@ -234,7 +250,10 @@ func (s *session) handlers() framework.Handlers {
 		},
 		Disconnected: func(err error) {
 			s.team.report("not connected to a master: " + err.Error())
-			s.post(s.core.Disconnected)
+			s.post(func() {
+				s.core.Disconnected()
+				clear(s.unwanted)
+			})
 		},
 		Update: func(status *mesos.TaskStatus) {
 			if status.GetState() == mesos.TaskState_TASK_STARTING && status.Uuid != nil {
@@ -271,6 +290,7 @@ func (s *session) handle(e *calls.Event) {
 	}
 	if r := e.GetRescind(); r != nil {
 		s.core.Rescinded(r.GetOfferId().GetValue())
+		delete(s.unwanted, r.GetOfferId().GetValue())
 	}
 	if r := e.GetRescindInverseOffer(); r != nil {
 		s.core.Retract(r.GetInverseOfferId().GetValue())
