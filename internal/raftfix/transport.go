@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -17,12 +18,17 @@ type Transport struct {
 	snapshots *Snapshots
 	done      <-chan struct{}
 	requests  chan raft.RPC
+
+	firstCommit atomic.Uint64
 }
 
 // NewTransport wraps a transport until done is closed. Call Receive once Raft has started.
 func NewTransport(network *raft.NetworkTransport, snapshots *Snapshots, done <-chan struct{}) *Transport {
-	return &Transport{network, snapshots, done, make(chan raft.RPC)}
+	return &Transport{NetworkTransport: network, snapshots: snapshots, done: done, requests: make(chan raft.RPC)}
 }
+
+// FirstCommit returns the first commit index that a leader has sent, or 0. Raft itself only knows about entries that have arrived.
+func (t *Transport) FirstCommit() uint64 { return t.firstCommit.Load() }
 
 // SetHeartbeatHandler does nothing, so that heartbeats go through Raft's main loop. On another goroutine, they could change the term
 // while a deposed leader adds entries, which would then pass for those of its successor (hashicorp/raft#695).
@@ -47,6 +53,7 @@ func (t *Transport) Receive(r *raft.Raft) {
 			case *raft.RequestVoteRequest:
 				admitCandidate(r, &req.RPCHeader)
 			case *raft.AppendEntriesRequest:
+				t.firstCommit.CompareAndSwap(0, req.LeaderCommitIndex)
 				skipCovered(req, t.snapshots.Index())
 			}
 			t.Deliver(rpc)

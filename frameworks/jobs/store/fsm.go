@@ -94,6 +94,8 @@ func (c *content) Release() {}
 // fsm applies the log.
 type fsm struct {
 	current atomic.Pointer[content]
+	// applied is the index of the last entry that has changed current.
+	applied atomic.Uint64
 	// broken is set, and sent to failed, if an entry can't be read. Later entries would then apply to the wrong state.
 	broken error
 	failed chan error
@@ -132,6 +134,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return ErrNotLeader
 	}
 	close(f.current.Swap(f.current.Load().with(r)).outdated)
+	f.applied.Store(l.Index)
 	f.count(l.Data)
 	return nil
 }

@@ -40,10 +40,11 @@ type Store struct {
 	*folder
 	*fsm
 
-	raft     *raft.Raft
-	stop     context.CancelFunc
-	running  sync.WaitGroup
-	caughtUp atomic.Bool
+	raft      *raft.Raft
+	transport *raftfix.Transport // nil without peers
+	stop      context.CancelFunc
+	running   sync.WaitGroup
+	caughtUp  atomic.Bool
 }
 
 // Open starts to take part in elections and replication.
@@ -102,6 +103,7 @@ func (s *Store) startWithPeers(ctx context.Context) error {
 	if s.raft, err = raft.NewRaft(c, s.fsm, s.db, s.db, s.snapshots, transport); err != nil {
 		return errors.Join(err, transport.Close())
 	}
+	s.transport = transport
 	s.running.Go(links.serve)
 	s.running.Go(func() { transport.Receive(s.raft) })
 	s.running.Go(func() { s.watchPeers(ctx) })
@@ -202,10 +204,17 @@ func await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// CaughtUp reports whether the store has been up to date at some time since it was opened. Until then, it replays old changes.
+// CaughtUp reports whether the store has all changes that were committed before it was opened. Until then, it replays old changes.
 func (s *Store) CaughtUp() bool {
-	if api, _ := s.Leader(); !s.caughtUp.Load() && api != "" && s.raft.AppliedIndex() >= s.raft.LastIndex() && s.raft.Stats()["fsm_pending"] == "0" {
+	// The goal must not move. While any team keeps making changes, a follower never reaches the end of the log.
+	if api, _ := s.Leader(); !s.caughtUp.Load() && api != "" && s.transport != nil && s.hasApplied(s.transport.FirstCommit()) {
 		s.caughtUp.Store(true)
 	}
 	return s.caughtUp.Load()
+}
+
+// hasApplied reports whether an entry has been applied. It returns false for index 0.
+func (s *Store) hasApplied(index uint64) bool {
+	// The fsm doesn't see snapshots' indexes or Raft's own entries, and Raft counts an entry as soon as it's queued for the fsm.
+	return index > 0 && (s.applied.Load() >= index || s.raft.AppliedIndex() >= index && s.raft.Stats()["fsm_pending"] == "0")
 }

@@ -1,0 +1,70 @@
+package store
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/mezzo-cluster/mezzo/internal/sharedkey"
+)
+
+// startFollower returns a new store, and a function that plays its leader. That function sends the entries up to last, says which are
+// committed, and waits until the store has applied what it can.
+func startFollower(t *testing.T) (s *Store, replicate func(last, committed uint64)) {
+	listener, err := net.Listen("tcp", "127.0.55.4:0")
+	must(t, err)
+	address := listener.Addr().String()
+	listener.Close()
+	o := Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Listen: address, Address: address, Peers: []string{"leader", address}}
+	o.TLS, _ = sharedkey.TLS("test", "a test", []string{strings.Repeat("k", 32)})
+	s, err = Open(o)
+	must(t, err)
+	t.Cleanup(func() { s.Close() })
+	links := newLinks(s, listener, nil)
+	close(links.accepted) // it only dials
+	network := raft.NewNetworkTransport(links, 1, time.Minute, io.Discard)
+	t.Cleanup(func() { network.Close() })
+
+	return s, func(last, committed uint64) {
+		request := &raft.AppendEntriesRequest{Term: 1, LeaderCommitIndex: committed}
+		request.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte("leader")}
+		for n := uint64(1); n <= last; n++ {
+			const entry = `{"mezzo_jobs": %d, "term": 1, "leader": {"id": "leader", "api": "url"}, "teams": {"a": {"framework": "%d"}}}`
+			request.Entries = append(request.Entries, &raft.Log{Index: n, Term: 1, Data: fmt.Appendf(nil, entry, format, n)})
+		}
+		must(t, network.AppendEntries(raft.ServerID(s.id), s.self(), request, &raft.AppendEntriesResponse{}))
+		eventually(t, "the entries are applied", func() bool {
+			state, _ := s.State("a")
+			return state.Framework == fmt.Sprint(min(last, committed))
+		})
+	}
+}
+
+// While any team keeps making changes, a follower always has an entry that isn't committed yet.
+func TestFollowerCatchesUpWhileChangesContinue(t *testing.T) {
+	t.Parallel()
+	s, replicate := startFollower(t)
+	replicate(3, 2)
+	replicate(4, 3)
+	if !s.CaughtUp() {
+		t.Error("it has applied all committed entries, but hasn't caught up")
+	}
+}
+
+// Old entries can list instances whose ports now belong to other tenants.
+func TestFollowerWaitsForEntriesThatItMissed(t *testing.T) {
+	t.Parallel()
+	s, replicate := startFollower(t)
+	if replicate(2, 4); s.CaughtUp() {
+		t.Error("it has caught up after 2 of 4 entries")
+	}
+	if replicate(4, 4); !s.CaughtUp() {
+		t.Error("it hasn't caught up after all entries")
+	}
+}
