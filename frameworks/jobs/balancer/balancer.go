@@ -43,6 +43,8 @@ type balancer struct {
 func newBalancer(port string) *balancer {
 	b := &balancer{port: port, halfCloses: rate.NewLimiter(halfClosesPerSecond, halfCloseBurst)}
 	b.transport.DialContext, b.transport.IdleConnTimeout = b.dial, time.Minute
+	// With Go's default of 10 MiB, a job could fill the proxy's memory.
+	b.transport.MaxResponseHeaderBytes = maxHeader
 	b.transport.DisableCompression = true // otherwise, it asks for gzip on its own, and keeps a decompressor for each response
 	return b
 }

@@ -56,6 +56,27 @@ func TestOnlyRequestsWithoutABodyCanSwitchProtocols(t *testing.T) {
 	}
 }
 
+func TestHeadersOfInstancesAreLimited(t *testing.T) {
+	t.Parallel()
+	instance := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Echo", r.Header.Get("Echo"))
+	}))
+	defer instance.Close()
+	b := newBalancer("")
+	b.targets.Store(&[]string{instance.Listener.Addr().String()})
+	for size, passes := range map[int]bool{maxHeader - 1<<10: true, maxHeader: false} {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
+		r.Header.Set("Echo", strings.Repeat("x", size))
+		answer, err := b.RoundTrip(r)
+		if err == nil {
+			answer.Body.Close()
+		}
+		if (err == nil) != passes {
+			t.Errorf("a field of %d bytes: got the error %v", size, err)
+		}
+	}
+}
+
 // statuses records the statuses of a response, including informational ones.
 type statuses struct {
 	http.ResponseWriter
