@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/document"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/view"
+	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/quota"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
@@ -128,6 +129,9 @@ func setQuota(_ *master.State, c *operator.Call) (*target, error) {
 	r := c.GetSetQuota().GetQuotaRequest() //nolint:staticcheck // older tools use it
 	if n := len(r.GetGuarantee()); n == 0 || n > quota.MaxNames {
 		return nil, endpoint.BadRequest(invalid, fmt.Sprintf("'guarantee' must have 1 to %d resources", quota.MaxNames))
+	}
+	if conversion.Parts(r.GetGuarantee()) > conversion.MaxParts {
+		return nil, endpoint.BadRequest(invalid, "'guarantee' is too large: it must have only plain, unreserved scalars")
 	}
 	amounts := map[string]*mesos.Value_Scalar{}
 	for _, x := range r.GetGuarantee() {
