@@ -28,7 +28,7 @@ var DefaultCapabilities = []string{
 func Capability(name string) (string, error) {
 	full := "CAP_" + strings.TrimPrefix(name, "CAP_")
 	if !slices.Contains(Capabilities, full) {
-		return "", fmt.Errorf("unknown capability %q; an example is \"NET_RAW\"", name)
+		return "", fmt.Errorf("unknown capability %.80q; an example is \"NET_RAW\"", name)
 	}
 	return full, nil
 }

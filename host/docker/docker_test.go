@@ -2,6 +2,7 @@ package docker_test
 
 import (
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -150,6 +151,22 @@ func TestTooMuch(t *testing.T) {
 		docker.Translate(&mesos.TaskInfo{Command: &mesos.CommandInfo{}, Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: d}})
 		if _, err := docker.OptionsOf(d); err == nil || !strings.Contains(err.Error(), "at most") || len(err.Error()) > 500 {
 			t.Errorf("%d times %s: %.600v", tt.times, tt.key, err)
+		}
+	}
+}
+
+// A parameter can have megabytes. Splitting it into all its parts, or quoting all of it in an error, would take many times as much memory.
+// The test isn't parallel, because it counts the allocations of the whole process.
+func TestMemoryForLongParameters(t *testing.T) {
+	const length, mostPerByte = 1 << 20, 3
+	for start, fill := range map[string]string{"volume=": ":", "volume=a:/b:": "\x7f", "ulimit=": "\x7f", "cap-add=": "\x7f"} {
+		long := task(start + strings.Repeat(fill, length))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		docker.Translate(long)
+		runtime.ReadMemStats(&after)
+		if perByte := (after.TotalAlloc - before.TotalAlloc) / length; perByte > mostPerByte {
+			t.Errorf("%s: allocated %d bytes for each byte, want at most %d", start, perByte, mostPerByte)
 		}
 	}
 }

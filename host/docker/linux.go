@@ -102,7 +102,7 @@ func (t *translation) ulimit(value string) error {
 		hard = soft
 	}
 	if !ok || kind == 0 {
-		return fmt.Errorf("unknown limit %q", name)
+		return fmt.Errorf("unknown limit %.80q", name)
 	}
 	l := &mesos.RLimitInfo_RLimit{Type: mesos.RLimitInfo_RLimit_Type(kind).Enum()}
 	for text, field := range map[*string]**uint64{&soft: &l.Soft, &hard: &l.Hard} {

@@ -10,7 +10,7 @@ import (
 
 // volume adds NAME:PATH[:OPTIONS] or /FROM:PATH[:OPTIONS].
 func (t *translation) volume(value string) error {
-	parts := strings.Split(value, ":")
+	parts := strings.SplitN(value, ":", 4) // a fourth part is an error, and there may be millions
 	if len(parts) < 2 || len(parts) > 3 || parts[0] == "" || !strings.HasPrefix(parts[1], "/") {
 		return errors.New("want NAME:PATH or /FROM:PATH, and perhaps :ro")
 	}
@@ -43,7 +43,7 @@ func addOption(v *mesos.Volume, option string) error {
 		propagation = mesos.MountPropagation_BIDIRECTIONAL
 	}
 	if propagation == mesos.MountPropagation_UNKNOWN || v.Source.HostPath == nil {
-		return fmt.Errorf("unknown option %q", option)
+		return fmt.Errorf("unknown option %.80q", option)
 	}
 	v.Source.HostPath.MountPropagation = &mesos.MountPropagation{Mode: &propagation}
 	return nil

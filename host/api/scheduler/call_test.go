@@ -98,3 +98,17 @@ func TestRequestsAreLimited(t *testing.T) {
 		}
 	}
 }
+
+// Translating takes several times a parameter's length in memory, and happens before the caller is known to have a framework.
+func TestLargeTaskIsNotTranslated(t *testing.T) {
+	t.Parallel()
+	task := &mesos.TaskInfo{Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{
+		Parameters: []*mesos.Parameter{{Key: new("hostname"), Value: new(strings.Repeat("x", linkv1.MaxPart))}},
+	}}}
+	err := checkTasks(&scheduler.Call{Accept: &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{{
+		Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{task}},
+	}}}})
+	if translated := task.GetContainer().GetHostname() != ""; err == nil || translated {
+		t.Errorf("got error %v and translated = %v, want an error before the translation", err, translated)
+	}
+}

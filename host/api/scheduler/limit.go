@@ -62,12 +62,12 @@ func checkTasks(call *scheduler.Call) error {
 		}
 		for _, t := range slices.Concat(op.GetLaunch().GetTaskInfos(), op.GetLaunchGroup().GetTaskGroup().GetTasks()) {
 			name := fmt.Sprintf("task '%.64s'", t.GetTaskId().GetValue())
-			if err := checkParts(call, name, t, maxTaskParts); err != nil {
+			if err := cmp.Or(checkSize(call, name, t, linkv1.MaxPart), checkParts(call, name, t, maxTaskParts)); err != nil {
 				return err
 			}
 			docker.Translate(t)
 			translateExecutor(t.GetExecutor())
-			if err := checkSize(call, name, t, linkv1.MaxPart); err != nil {
+			if err := checkSize(call, name, t, linkv1.MaxPart); err != nil { // it may have grown
 				return err
 			}
 		}
