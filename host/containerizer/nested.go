@@ -9,5 +9,6 @@ const (
 	MaxNested = 256
 )
 
-// ErrTooMany is returned by Launch for a container beyond MaxDepth or MaxNested.
-var ErrTooMany = errors.New("too many nested containers")
+// ErrTooMany is returned by Launch for a container beyond MaxDepth or MaxNested, or if too many of its principal's ended containers
+// aren't cleaned up yet.
+var ErrTooMany = errors.New("too many containers")

@@ -179,7 +179,7 @@ func (x *AgentExecutor) do(ctx context.Context, effect agent.Effect) error {
 
 func (x *AgentExecutor) launch(ctx context.Context, spec containerizer.Spec) {
 	switch err := x.ports.Containers.Launch(ctx, spec); {
-	case errors.Is(err, containerizer.ErrUnknownContainer), errors.Is(err, containerizer.ErrTooMany): // its parent has ended, or is full
+	case errors.Is(err, containerizer.ErrUnknownContainer), errors.Is(err, containerizer.ErrTooMany): // its parent has ended, or there is no room
 		x.ports.Post(agent.ContainerEvent{Event: containerizer.Failed{ID: spec.ID, Message: err.Error()}})
 	case err != nil:
 		x.ports.Log.Error("container not launched", "error", err)

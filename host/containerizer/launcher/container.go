@@ -61,6 +61,7 @@ type container struct {
 	children             map[*container]bool // whose end hasn't been emitted; guarded by the launcher's mu
 	// addedMounts is how many persistent volumes this agent has mounted in the running container, minus those that it has unmounted.
 	addedMounts atomic.Int64
+	recordSize  atomic.Int64 // of its last checkpoint, in bytes
 
 	mu        sync.Mutex
 	failure   error // why it didn't start
@@ -71,6 +72,7 @@ type container struct {
 	started   time.Time
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
+	cleanedUp bool   // a clean-up has succeeded
 	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
 	endReportTurn func()
 	// While startSocket is open, mezzo-init doesn't exit; see takeExitTurn. Only the container's own goroutine sets it.

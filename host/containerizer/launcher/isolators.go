@@ -207,6 +207,13 @@ func (l *Launcher) isolate(ctx context.Context, c *container, plan *merged) erro
 
 // cleanUpIsolators calls every isolator's Cleanup in reverse order, even if one of them fails.
 func (l *Launcher) cleanUpIsolators(c *container) error {
+	select {
+	case <-c.isolating:
+	default:
+		if c.spec.ID != "" { // its launch failed before any isolator heard of it, so it needn't wait for one that is down
+			return nil
+		}
+	}
 	c.changing.Lock()
 	defer c.changing.Unlock()
 	var errs error

@@ -37,6 +37,7 @@ type Launcher struct {
 	shippers  shippers
 	images    *image.Store // nil if containers can't have images
 	layers    tally        // see claimLayers
+	backlog   tally        // see checkBacklog
 	devices   []isolator.Device
 	own       *initRuntime
 	spares    spares
@@ -179,6 +180,10 @@ func (l *Launcher) Launch(ctx context.Context, spec containerizer.Spec) error {
 		return fmt.Errorf("launch container %q: the id is in use", spec.ID)
 	}
 	c := l.newContainer(spec.ID, newRecord(l.boot, spec))
+	if err := l.checkBacklog(c); err != nil {
+		c.cancel(nil)
+		return fmt.Errorf("launch container %q: %w", spec.ID, err)
+	}
 	c.spec, c.size = spec, launchSize{open: !spec.Debug, resources: spec.Resources, limits: spec.Limits}
 	c.beginTrace(ctx)
 	if err := l.nest(c); err != nil {
@@ -211,9 +216,14 @@ func (l *Launcher) Kill(_ context.Context, id string, signal syscall.Signal) err
 
 // Destroy ends a container, or forgets one that has ended; see containerizer.Containerizer.
 func (l *Launcher) Destroy(_ context.Context, id string) {
-	if c := l.find(id); c != nil && c.destroy() {
+	c := l.find(id)
+	if c == nil {
+		return
+	}
+	if c.destroy() {
 		l.forget(c)
 	}
+	l.updateBacklog(c)
 }
 
 // Update changes a container's resources and limits; see containerizer.Containerizer.

@@ -150,6 +150,7 @@ func (l *Launcher) save(c *container) error {
 	b, err := json.Marshal(&c.record)
 	c.mu.Unlock()
 	if err == nil {
+		c.recordSize.Store(int64(len(b)))
 		err = l.config.Store.Put(c.id, b)
 	}
 	if err != nil {

@@ -61,8 +61,11 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 }
 
 // trimSpec drops the parts of the Spec that can be large or have secrets. Only the launch needs them. A timer or a slow clean-up can keep
-// the container in memory after its task has ended, and nobody is charged for it then.
+// the container in memory after its task has ended, and nobody is charged for these parts then.
 func (c *container) trimSpec() {
+	c.mu.Lock()
+	c.size = launchSize{} // the launch may have failed before fixSize
+	c.mu.Unlock()
 	s := &c.spec
 	s.Command, s.Probes, s.Volumes, s.LocalVolumes = containerizer.Command{}, nil, nil, nil
 	s.Labels, s.URIs, s.Rlimits, s.Networks, s.Hostname, s.Linux = nil, nil, nil, nil, "", containerizer.Linux{}

@@ -59,7 +59,6 @@ func (l *Launcher) stagesOf(c *container) []stage {
 // cleanUp runs every stage's cleanUp, even if one of them fails. It calls report once the container's end can be reported.
 func (l *Launcher) cleanUp(c *container, report func()) error {
 	report = sync.OnceFunc(report)
-	defer report()
 	errs := removeJunctions(c.record.Job.Junctions) // before the volumes that they lead to
 	for _, s := range slices.Backward(l.stagesOf(c)) {
 		if s.unnoticed {
@@ -68,6 +67,12 @@ func (l *Launcher) cleanUp(c *container, report func()) error {
 		if s.cleanUp != nil {
 			errs = errors.Join(errs, s.cleanUp(c))
 		}
+	}
+	report()
+	// Work that inSandbox has given up on keeps a thread, and another container may hold the lock that it waits for.
+	errs = errors.Join(errs, l.placing.Do(l.ctx, c.id, 1, func() error { return nil }))
+	if errs == nil {
+		l.leaveBacklog(c)
 	}
 	return errs
 }

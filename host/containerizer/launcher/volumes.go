@@ -111,7 +111,7 @@ func (v *volumes) find(driver, name string) (volumeID, error) {
 const maxMounted = 1000
 
 // admit is like hold, but returns an error if the principal would have too many volumes, or if its ended containers still have too many.
-// The agent doesn't count the memory of those containers, and a task can name a volume that is slow or impossible to unmount.
+// A task can name a volume that is slow or impossible to unmount, and those containers would fill the principal's backlog.
 func (v *volumes) admit(container, principal string, ids []volumeID) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -1,0 +1,188 @@
+//go:build unix
+
+package launcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// brokenIsolator refuses all containers, and can't clean up until it's repaired. Those calls return err, or hang if that is nil.
+type brokenIsolator struct {
+	containerizer.Isolator
+
+	err      error
+	repaired chan struct{}
+}
+
+func (*brokenIsolator) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) {
+	return isolator.Plan{}, sdk.Errorf(sdk.InvalidArgument, "refused")
+}
+
+func (b *brokenIsolator) Cleanup(ctx context.Context, _ isolator.CleanupRequest) error {
+	if b.err == nil {
+		select {
+		case <-b.repaired:
+		case <-ctx.Done():
+		}
+	}
+	select {
+	case <-b.repaired:
+		return nil
+	default:
+		return b.err
+	}
+}
+
+// noStore keeps no checkpoints.
+type noStore struct{ forgetful }
+
+func (noStore) Delete(string) error { return nil }
+
+// backlogRig is a launcher whose launches fail. Like an agent, the rig dismisses each container that has failed, unless it's told not to.
+type backlogRig struct {
+	*Launcher
+
+	t        *testing.T
+	plugin   *brokenIsolator
+	keep     atomic.Bool
+	launches int
+}
+
+func newBacklogRig(t *testing.T, cleanupErr error) *backlogRig {
+	r := &backlogRig{t: t, plugin: &brokenIsolator{err: cleanupErr, repaired: make(chan struct{})}}
+	state := newIsolatorState(containerizer.IsolatorInstance{Name: "broken", Isolator: r.plugin})
+	close(state.ready)
+	r.Launcher = &Launcher{
+		ctx: t.Context(), isolators: []*isolatorState{state}, containers: map[string]*container{}, events: make(chan containerizer.Event),
+		config: Config{Store: noStore{}, Fetches: &fetcher.Counts{}, LaunchTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler)},
+	}
+	go func() {
+		for {
+			select {
+			case e := <-r.events:
+				if _, failed := e.(containerizer.Failed); failed && !r.keep.Load() {
+					r.Destroy(t.Context(), e.Container())
+				}
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+	return r
+}
+
+// admitted launches up to n containers one after another, and returns how many the launcher has admitted.
+func (r *backlogRig) admitted(s containerizer.Spec, n int) int {
+	for i := range n {
+		r.launches++
+		s.ID, s.Sandbox = fmt.Sprint(r.launches), r.t.TempDir()
+		if err := r.Launch(r.t.Context(), s); errors.Is(err, containerizer.ErrTooMany) {
+			return i
+		} else if err != nil {
+			r.t.Fatal(err)
+		}
+		time.Sleep(isolatorPatience + time.Second)
+	}
+	return n
+}
+
+// A tenant can't pile up containers behind an isolator that doesn't clean up. Others can still launch, and so can the tenant afterwards.
+func TestBacklogIsLimited(t *testing.T) {
+	t.Parallel()
+	for name, err := range map[string]error{"hangs": nil, "fails": sdk.Errorf(sdk.FailedPrecondition, "broken")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				const fit, room = 4, 4 * 2 * backlogOverhead
+				r := newBacklogRig(t, err)
+				r.backlog.set(r.newContainer("earlier", record{Principal: "mallory"}), maxBacklog-room)
+				large := containerizer.Spec{Principal: "mallory", Task: strings.Repeat("x", backlogOverhead)} // it counts twice
+				if n := r.admitted(large, 2*fit); n != fit {
+					t.Errorf("%d containers were admitted, want %d", n, fit)
+				}
+				if r.admitted(containerizer.Spec{Principal: "shop"}, 1) == 0 {
+					t.Error("another tenant can't launch")
+				}
+				close(r.plugin.repaired)
+				time.Sleep(time.Hour)
+				if r.admitted(containerizer.Spec{Principal: "mallory"}, 1) == 0 || r.backlog.total("mallory") != maxBacklog-room {
+					t.Error("the containers still count after the repair")
+				}
+			})
+		})
+	}
+}
+
+// The agent charges for a container until it dismisses it. So a tenant that ends thousands of tasks at once can launch new ones.
+func TestBacklogBeginsWithDismissal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newBacklogRig(t, nil)
+		r.keep.Store(true)
+		r.admitted(containerizer.Spec{Principal: "shop"}, 1)
+		if n := r.backlog.total("shop"); n != 0 {
+			t.Errorf("before the dismissal, the backlog has %d bytes", n)
+		}
+		r.Destroy(t.Context(), "1")
+		if n := r.backlog.total("shop"); n < backlogOverhead {
+			t.Errorf("after the dismissal, the backlog has %d bytes", n)
+		}
+	})
+}
+
+// A launch that fails early doesn't wait for isolators. It drops its resources, which can be large, and which the backlog doesn't count.
+func TestEarlyFailureLeavesLittle(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newBacklogRig(t, nil)
+		mem, err := resource.New(resource.Resource{Name: "mem", Kind: resource.KindScalar, Scalar: 1000})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.keep.Store(true)
+		r.admitted(containerizer.Spec{Resources: mem, Image: &containerizer.Image{Name: "none"}}, 1)
+		c := r.find("1")
+		if !c.reached(cleaned) {
+			t.Error("the container waits for an isolator that has never heard of it")
+		}
+		if !c.size.resources.IsEmpty() || !c.spec.Resources.IsEmpty() {
+			t.Error("the container still has its resources")
+		}
+	})
+}
+
+// Work that waits for a locked folder keeps one of the agent's threads, even after the container has ended.
+func TestBacklogCountsBlockedWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, unlocked := newBacklogRig(t, nil), make(chan struct{})
+		close(r.plugin.repaired)
+		c := r.newContainer("blocked", record{Principal: "mallory"})
+		r.containers[c.id] = c
+		ctx, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		_ = r.inSandbox(ctx, c, func() error { <-unlocked; return nil })
+		go r.fail(c, errDestroyed)
+		if time.Sleep(time.Minute); r.backlog.total("mallory") == 0 {
+			t.Error("the container doesn't count while its work is blocked")
+		}
+		close(unlocked)
+		if time.Sleep(time.Minute); r.backlog.total("mallory") != 0 {
+			t.Error("the container still counts")
+		}
+	})
+}
