@@ -10,25 +10,30 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// At reports whether something is mounted at a path. It doesn't touch the path, which may hang.
-func At(path string) (bool, error) {
-	mounts, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(path))
-	if err != nil {
-		return false, fmt.Errorf("look for mounts: %w", err)
+// At reports whether something is mounted at a path. If the file system hangs, At may return an error when ctx ends.
+//
+// It doesn't read the list of all mounts. That would take a hundred times as long once a tenant has mounted a thousand volumes, and every
+// launch asks about each of its volumes.
+func At(ctx context.Context, path string) (bool, error) {
+	var s unix.Statx_t
+	err, answers := ask(ctx, func() error {
+		return unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW|unix.AT_NO_AUTOMOUNT|unix.AT_STATX_DONT_SYNC, 0, &s)
+	})
+	if !answers {
+		return false, hangs(path)
 	}
-	return len(mounts) > 0, nil
+	return err == nil && s.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, nil
 }
 
 // Works reports whether a path's file system answers. If the program behind it has died, there may still be a mount that nobody can
 // use. If the file system hangs, Works returns an error when ctx ends.
 func Works(ctx context.Context, path string) (bool, error) {
-	err, answers := ask(ctx, path)
+	err, answers := ask(ctx, func() error { return probe(path) })
 	if !answers {
 		return false, hangs(path)
 	}
@@ -48,7 +53,7 @@ func Open(path string) bool {
 // DetachDead removes a mount whose driver has died, if there is one at a path. Otherwise the driver couldn't mount anything there again.
 // If the file system hangs, DetachDead returns an error when ctx ends.
 func DetachDead(ctx context.Context, path string) error {
-	err, answers := ask(ctx, path)
+	err, answers := ask(ctx, func() error { return probe(path) })
 	if !answers {
 		return hangs(path)
 	}
@@ -65,10 +70,10 @@ func hangs(path string) error {
 	return sdk.Errorf(sdk.Unavailable, "the volume is mounted at %s, but doesn't answer; is its driver working?", path)
 }
 
-// ask calls probe, and reports whether it answers before ctx ends.
-func ask(ctx context.Context, path string) (err error, answers bool) { //nolint:revive,staticcheck // the error is the file system's answer
+// ask calls a file system, and reports whether it answers before ctx ends.
+func ask(ctx context.Context, call func() error) (err error, answers bool) { //nolint:revive,staticcheck // the error is the file system's answer
 	done := make(chan error, 1)
-	go func() { done <- probe(path) }()
+	go func() { done <- call() }()
 	select {
 	case err := <-done:
 		return err, true

@@ -167,7 +167,7 @@ func (v *Volumes) mount(ctx context.Context, r volume.MountRequest, options map[
 		return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "driver %q has mounted the volume, but says that it's at %.80q, which isn't a folder's absolute path", now.Driver, now.Path)
 	}
 	now.Path = mounted.Path
-	if now.Mounted, err = mount.At(now.Path); err != nil {
+	if now.Mounted, err = mount.At(ctx, now.Path); err != nil {
 		return volume.Mounted{}, err
 	}
 	if mount.Open(now.Path) {
@@ -224,7 +224,7 @@ func working(ctx context.Context, v record) (bool, error) {
 		return false, nil
 	}
 	if v.Mounted {
-		if there, err := mount.At(v.Path); !there || err != nil {
+		if there, err := mount.At(ctx, v.Path); !there || err != nil {
 			return false, err
 		}
 	}
