@@ -159,6 +159,9 @@ func TestEarlyFailureLeavesLittle(t *testing.T) {
 		if !c.reached(cleaned) {
 			t.Error("the container waits for an isolator that has never heard of it")
 		}
+		if len(r.known(r.isolators[0])) > 0 {
+			t.Error("an isolator that recovers hears of the container, but never gets its Cleanup")
+		}
 		if !c.size.resources.IsEmpty() || !c.spec.Resources.IsEmpty() {
 			t.Error("the container still has its resources")
 		}

@@ -79,6 +79,13 @@ func (i *isolatorState) named(err error) error {
 
 // knownTo reports whether an isolator gets calls about the container. To isolators, a debug container is part of its parent.
 func (c *container) knownTo(i *isolatorState) bool {
+	select {
+	case <-c.isolating:
+	default:
+		if c.spec.ID != "" { // it's new, and isolators haven't heard of it. If its launch fails now, it needn't wait for one that is down
+			return false
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.record.Debug && (c.record.Parent == "" || c.record.Covers[i.Name] == nil)
@@ -207,13 +214,6 @@ func (l *Launcher) isolate(ctx context.Context, c *container, plan *merged) erro
 
 // cleanUpIsolators calls every isolator's Cleanup in reverse order, even if one of them fails.
 func (l *Launcher) cleanUpIsolators(c *container) error {
-	select {
-	case <-c.isolating:
-	default:
-		if c.spec.ID != "" { // its launch failed before any isolator heard of it, so it needn't wait for one that is down
-			return nil
-		}
-	}
 	c.changing.Lock()
 	defer c.changing.Unlock()
 	var errs error
