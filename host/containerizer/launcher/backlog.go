@@ -10,7 +10,7 @@ import (
 // down, or keep failing. So the launcher counts the container from then on, and refuses the principal's launches while its backlog is full.
 
 const (
-	// maxBacklog limits the memory for a principal's dismissed containers that aren't cleaned up, in bytes. That's about 1,500 ordinary
+	// maxBacklog limits the memory for a principal's dismissed containers that aren't cleaned up, in bytes. That's about 1,400 ordinary
 	// ones. It's more than maxMounted, so that a broken volume driver stops only the tasks that have volumes.
 	maxBacklog = 48 << 20
 	// backlogOverhead estimates the memory for such a container besides its record: mostly goroutines, and a call to a plugin.
@@ -26,12 +26,12 @@ func (l *Launcher) checkBacklog(c *container) error {
 	return fmt.Errorf("%w: the principal's ended ones aren't cleaned up yet; try again later, or use other agents", containerizer.ErrTooMany)
 }
 
-// updateBacklog adds a container to its principal's backlog, or removes it. Call it after dismissed or cleanedUp has changed.
+// updateBacklog adds a container to its principal's backlog, or removes it. Call it after dismissed or uncounted has changed.
 func (l *Launcher) updateBacklog(c *container) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	size := 0
-	if c.dismissed && !c.cleanedUp {
+	if c.dismissed && !c.uncounted {
 		size = backlogOverhead
 		for kept := c; kept != nil; kept = kept.parent { // it keeps its ancestors in memory
 			size += int(kept.recordSize.Load())
@@ -40,10 +40,10 @@ func (l *Launcher) updateBacklog(c *container) {
 	l.backlog.set(c, size)
 }
 
-// leaveBacklog notes that a container's clean-up has succeeded.
+// leaveBacklog stops counting a container, for good.
 func (l *Launcher) leaveBacklog(c *container) {
 	c.mu.Lock()
-	c.cleanedUp = true
+	c.uncounted = true
 	c.mu.Unlock()
 	l.updateBacklog(c)
 }

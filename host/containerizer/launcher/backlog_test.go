@@ -144,6 +144,28 @@ func TestBacklogBeginsWithDismissal(t *testing.T) {
 	})
 }
 
+// After a reboot, the agent dismisses all containers at once, and their frameworks launch new ones right away.
+func TestBacklogIgnoresContainersFoundEnded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newBacklogRig(t, nil)
+		r.folder, r.own = t.TempDir(), &initRuntime{r.Launcher}
+		c, err := r.restore("old", record{Principal: "shop"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.containers[c.id] = c
+		r.resume(t.Context(), c)
+		r.Destroy(t.Context(), c.id)
+		if time.Sleep(time.Minute); c.reached(cleaned) {
+			t.Error("the container doesn't wait for the isolator")
+		}
+		if n := r.backlog.total("shop"); n != 0 {
+			t.Errorf("the backlog has %d bytes", n)
+		}
+	})
+}
+
 // A launch that fails early doesn't wait for isolators. It drops its resources, which can be large, and which the backlog doesn't count.
 func TestEarlyFailureLeavesLittle(t *testing.T) {
 	t.Parallel()

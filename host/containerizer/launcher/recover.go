@@ -135,6 +135,9 @@ func (l *Launcher) resume(ctx context.Context, c *container) containerizer.Recov
 	default:
 		l.failUnstarted(c)
 	}
+	if r.State != containerizer.Running { // after a reboot, the agent dismisses thousands at once, before any can be cleaned up
+		l.leaveBacklog(c)
+	}
 	return r
 }
 
