@@ -182,7 +182,7 @@ func (t *Table) Handle(ctx context.Context, event containerizer.Event) bool {
 // finish records a container's end, and lets the containerizer forget it. c is nil if the container was given up.
 func (t *Table) finish(ctx context.Context, c *Container, e containerizer.Cleaned) {
 	if e.Err != nil {
-		t.config.Log.Error("container not cleaned up; trying again when the agent restarts", "container", e.ID, "error", e.Err)
+		t.config.Log.Error("container not cleaned up; trying again later", "container", e.ID, "error", e.Err)
 	}
 	if c != nil && !c.cleaned.reached() {
 		defer c.cleaned.reach()

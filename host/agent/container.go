@@ -139,7 +139,7 @@ func (a *Agent) containerEvent(ev containerizer.Event) {
 		}
 	case containerizer.Cleaned:
 		if e.Err != nil {
-			a.log(slog.LevelError, "container not cleaned up; trying again when the agent restarts",
+			a.log(slog.LevelError, "container not cleaned up; trying again later",
 				slog.String("container", e.ID), slog.Any("error", e.Err))
 		}
 		if c.phase == phaseEnded {
