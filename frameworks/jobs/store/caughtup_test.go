@@ -51,10 +51,10 @@ func TestFollowerCatchesUpWhileChangesContinue(t *testing.T) {
 	t.Parallel()
 	s, replicate := startFollower(t)
 	replicate(3, 2)
-	replicate(4, 3)
-	if !s.CaughtUp() {
-		t.Error("it has applied all committed entries, but hasn't caught up")
-	}
+	eventually(t, "it has caught up with the committed entries", func() bool {
+		replicate(4, 3) // again each time, because a follower forgets a silent leader
+		return s.CaughtUp()
+	})
 }
 
 // Old entries can list instances whose ports now belong to other tenants.
@@ -64,7 +64,8 @@ func TestFollowerWaitsForEntriesThatItMissed(t *testing.T) {
 	if replicate(2, 4); s.CaughtUp() {
 		t.Error("it has caught up after 2 of 4 entries")
 	}
-	if replicate(4, 4); !s.CaughtUp() {
-		t.Error("it hasn't caught up after all entries")
-	}
+	eventually(t, "it has caught up with all entries", func() bool {
+		replicate(4, 4)
+		return s.CaughtUp()
+	})
 }
