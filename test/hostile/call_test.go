@@ -46,7 +46,7 @@ func calls() []call {
 		{name: "50,000 roles, all suppressed", body: subscribe(`"roles":[`+list(50_000, `"mallory/%d"`)+`]`, `"suppressed_roles":[`+list(50_000, `"mallory/%d"`)+`]`)},
 		{name: "long suppressed roles", times: 10, body: subscribe(`"roles":["mallory"]`, `"suppressed_roles":[`+list(1000, `"%d`+strings.Repeat("x", 15_000)+`"`)+`]`)},
 		{name: "frameworks with 1,000 roles", times: 10, rounds: 300, body: subscribe(`"failover_timeout":3e7,"roles":[`+list(1000, `"mallory/%d"`)+`]`, `"suppressed_roles":[]`)},
-		{name: "roles with 120,000 levels", times: 4, body: subscribe(`"failover_timeout":3e7,"roles":["mallory`+strings.Repeat("/a", 120_000)+`"]`, `"suppressed_roles":[]`)},
+		{name: "roles with 60,000 levels", times: 4, body: subscribe(`"failover_timeout":3e7,"roles":["mallory`+strings.Repeat("/a", 60_000)+`"]`, `"suppressed_roles":[]`)},
 		{name: "1,000 roles that change all the time", times: 10, rounds: 200, body: update(`"roles":[` + list(1000, `"mallory/%d`+strings.Repeat("x", 15)+`"`) + `]`)},
 		{name: "departed frameworks with long constraints", times: 3, rounds: 10, body: subscribe(`"roles":["mallory"]`, strings.ReplaceAll(constraints(1), `"mallory"`, `"`+megabytes(15)+`"`))},
 		{name: "regular expressions in constraints", body: subscribe(`"roles":["mallory"]`, constraints(5000))},

@@ -5,12 +5,16 @@ package hostile
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
+
+// longestString is the limit for most strings in a call, in bytes.
+const longestString = 128 << 10
 
 // A path takes many times its length in memory once it's split, and a "<" takes six bytes in JSON.
 func TestLongNames(t *testing.T) {
@@ -19,16 +23,21 @@ func TestLongNames(t *testing.T) {
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 	f.Run(cluster.Sleeper("parent"))
 	api, own := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: mallory.Header()}, f.ContainerOf("parent")
-	long := strings.Repeat("<", 2<<20)
+	long := strings.Repeat("<", longestString)
+	image := &mesos.Image{Type: mesos.Image_APPC.Enum(), Appc: &mesos.Image_Appc{
+		Name: &long, Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new("os"), Value: new(strings.Repeat("<", 2<<20))}}},
+	}}
 	secret := &mesos.Volume{Mode: mesos.Volume_RO.Enum(), ContainerPath: &long, Source: &mesos.Volume_Source{
 		Type: mesos.Volume_Source_SECRET.Enum(), Secret: &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte("x")}},
 	}}
 	b.endures(func() {
-		path := f.SandboxPath("parent", "stdout") + strings.Repeat("/a", 3<<20)
-		api.Must(fmt.Sprintf(`{"type":"READ_FILE","read_file":{"offset":0,"path":%q}}`, path), http.StatusNotFound, "")
+		for levels, status := range map[int]int{longestString / 4: http.StatusNotFound, 3 << 20: http.StatusBadRequest} {
+			path := f.SandboxPath("parent", "stdout") + strings.Repeat("/a", levels)
+			api.Must(fmt.Sprintf(`{"type":"READ_FILE","read_file":{"offset":0,"path":%q}}`, path), status, "")
+		}
 		for want, change := range map[string]cluster.Change{
-			"URIs have more than":            cluster.Fetching(&mesos.CommandInfo_URI{Value: &long}),
-			"and credentials have more than": inContainer(&mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &long}}),
+			"URIs have more than":            cluster.Fetching(slices.Repeat([]*mesos.CommandInfo_URI{{Value: &long}}, 16)...),
+			"and credentials have more than": inContainer(&mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Mesos: &mesos.ContainerInfo_MesosInfo{Image: image}}),
 			"a path of a volume has more":    inContainer(&mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{secret}}),
 		} {
 			id := strings.ReplaceAll(want, " ", "-")

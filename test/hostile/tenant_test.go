@@ -146,7 +146,7 @@ func TestLongEvents(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "TaskID has 3145728 bytes") {
 		t.Errorf("RECONCILE with a long ID: %v", err)
 	}
-	long = strings.Repeat(`"`, 3<<20)
+	long = strings.Repeat(`"`, longestString)
 	f.Launch(cluster.Shell("invalid", "true", func(t *mesos.TaskInfo) {
 		t.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: &long}}}
 	}))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -105,13 +106,13 @@ func TestLongCallsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := NewCalls()
 		read := func(length int, known bool) (func(), error) {
-			role, call := strings.Repeat("x", length), &scheduler.Call{}
-			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"type":"REVIVE","revive":{"roles":["`+role+`"]}}`))
+			text, call := strings.Repeat("x", length), &mesos.Label{}
+			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"key":"`+text+`"}`))
 			if r.Header.Set("Content-Type", TypeJSON); !known {
 				r.ContentLength = -1
 			}
 			done, err := calls.Read(r.WithContext(t.Context()), access.Principal{Name: "web"}, call)
-			if err == nil && call.GetRevive().GetRoles()[0] != role {
+			if err == nil && call.GetKey() != text {
 				t.Errorf("a call of %d bytes has changed", length)
 			}
 			return done, err

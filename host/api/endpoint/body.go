@@ -219,7 +219,7 @@ func decodeCall(media Media, body []byte, call proto.Message, floats int) error 
 	if err := decode(media, body, call, floats); err != nil || len(body) <= maxID {
 		return err
 	}
-	return checkIDs(call.ProtoReflect())
+	return checkStrings(call.ProtoReflect(), false)
 }
 
 // turn waits until no other large body is being checked or decoded. Otherwise, a few of them keep all processors busy, and small
