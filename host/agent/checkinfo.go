@@ -136,7 +136,7 @@ func (t *task) probes(ti *mesos.TaskInfo) []containerizer.Probe {
 func (t *task) refuseCheckUsers(ti *mesos.TaskInfo, frameworkUser string) error {
 	for _, c := range t.facts.checks {
 		if asked, own := c.command(ti).GetUser(), runas.Task(ti, frameworkUser, ""); asked != "" && asked != own {
-			return fmt.Errorf("a check asks for the user %q, but checks run as the task's user, %q", asked, own)
+			return fmt.Errorf("a check asks for the user %.80q, but checks run as the task's user, %.80q", asked, own)
 		}
 	}
 	return nil
