@@ -101,3 +101,30 @@ func TestNewDiskIsReportedBeforeItsOperation(t *testing.T) {
 		t.Errorf("the agent does %v", describeAll(r.did))
 	}
 }
+
+// The master counts reserved space toward quotas while it becomes a disk. So it needs that operation even if it has no ID.
+func TestDiskInTheMakingIsRegistered(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	raw, err := resource.New(resource.Resource{
+		Name: "disk", Scalar: 1000, Provider: "p", Reservations: []resource.Reservation{{Type: resource.Static, Role: "eng"}},
+		Disk: &resource.Disk{Source: &resource.DiskSource{Type: resource.DiskRaw, Profile: "fast"}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.step(ProviderChanged{Provider: Provider{Info: &mesos.ResourceProviderInfo{
+		Id: &mesos.ResourceProviderID{Value: new("p")}, Type: new("test"), Name: new("p"),
+	}, Total: raw}})
+	r.applied(t, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE_DISK.Enum(), CreateDisk: &mesos.Offer_Operation_CreateDisk{
+		Source: wire.ToMesos(raw, wire.Format{RefinedReservations: true})[0], TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum(),
+	}})
+	r.connect()
+	if !slices.ContainsFunc(r.did, func(e Effect) bool {
+		sent, is := e.(SendMaster)
+		return is && len(sent.Msg.GetRegister().GetOperations()) == 1
+	}) {
+		t.Errorf("the registration lacks the operation: %v", describeAll(r.did))
+	}
+}

@@ -44,8 +44,8 @@ func (a *Agent) register() {
 		})
 	}
 	work.Each(a.budget, sortedKeys(a.operations), func(key string) {
-		if o := a.operations[key]; o.waits() && !o.named {
-			return // nobody wants to hear of it
+		if o := a.operations[key]; o.waits() && !o.named && o.conversion.ReservedSource().IsEmpty() {
+			return // nobody wants to hear of it, and quotas don't need it
 		}
 		m := a.operations[key].linkMessage()
 		c := r.room(proto.Size(m))

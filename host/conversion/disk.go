@@ -50,6 +50,20 @@ func destroyDisk(op *mesos.Offer_Operation_DestroyDisk) (resource.Resources, err
 	return all, err
 }
 
+// ReservedSource returns the reserved space that CREATE_DISK or DESTROY_DISK takes out of the agent's total until it has ended. It still
+// counts toward quotas. Otherwise, a role could reserve its whole limit again while the driver is at work.
+func (c Conversion) ReservedSource() (space resource.Resources) {
+	if !c.To.IsEmpty() {
+		return space
+	}
+	for r := range c.From.Reserved().All() { // there is one at most, so the result is valid
+		space, _ = resource.New(resource.Resource{ // without details, so that the sum stays small
+			Name: r.Name, Scalar: r.Scalar, Reservations: []resource.Reservation{{Type: resource.Static, Role: r.ReservationRole()}},
+		})
+	}
+	return space
+}
+
 // Waits reports whether an operation in this state is still waiting for its agent or resource provider.
 func Waits(s mesos.OperationState) bool {
 	return s == mesos.OperationState_OPERATION_PENDING || s == mesos.OperationState_OPERATION_UNREACHABLE

@@ -32,23 +32,13 @@ func (m *Master) checkDiskRoom(a *Agent, principal string, o *Operation, c conve
 	return nil
 }
 
-// reservedSource returns the reserved space that CREATE_DISK or DESTROY_DISK takes out of the agent's total until it has ended. It still
-// counts toward quotas. Otherwise, a role could reserve its whole limit again while the driver is at work.
-func reservedSource(c conversion.Conversion) (space resource.Resources) {
-	if !c.To.IsEmpty() {
-		return space
-	}
-	for r := range c.From.Reserved().All() { // there is one at most, so the result is valid
-		space, _ = resource.New(resource.Resource{ // without details, so that the sum stays small
-			Name: r.Name, Scalar: r.Scalar, Reservations: []resource.Reservation{{Type: resource.Static, Role: r.ReservationRole()}},
-		})
-	}
-	return space
-}
+// holdsSource reports whether reserved space counts toward quotas only through this operation. If so, the master must keep the operation,
+// even if no framework is waiting for it.
+func (o *Operation) holdsSource() bool { return !o.source.IsEmpty() && conversion.Waits(o.State) }
 
 // countSource adds the source of an operation that waits, or subtracts it if n is -1.
 func (t *tables) countSource(o *Operation, n int) {
-	if o.source.IsEmpty() || !conversion.Waits(o.State) {
+	if !o.holdsSource() {
 		return
 	}
 	if n > 0 {

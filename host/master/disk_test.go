@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
@@ -104,8 +105,25 @@ func TestDisksAndVolumesShareTheRoom(t *testing.T) {
 	}
 }
 
-// Reserved space counts toward its role's quota while it becomes a disk, even for the next master.
+// Reserved space counts toward its role's quota while it becomes a disk, even for the next master, and even if nobody waits for the result.
 func TestDisksInTheMakingCountTowardQuotas(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]diskInTheMaking{
+		"with an ID":                            {id: "disk"},
+		"without an ID":                         {},
+		"framework removed before the failover": {id: "disk", removedBefore: true},
+		"framework removed after the failover":  {id: "disk", removedAfter: true},
+	} {
+		t.Run(name, c.run)
+	}
+}
+
+type diskInTheMaking struct {
+	id                          string
+	removedBefore, removedAfter bool
+}
+
+func (c diskInTheMaking) run(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	conn, agent := r.agent("h1")
@@ -113,12 +131,16 @@ func TestDisksInTheMakingCountTowardQuotas(t *testing.T) {
 	space := providedDisk(t, "one", "eng/web", "", 10)
 	source := wire.ToMesos(space, refined)[0]
 	r.say(conn, &linkv1.ResourcesChanged{Resources: [][]byte{encode(source)}})
+	create := &mesos.Offer_Operation{
+		Type:       mesos.Offer_Operation_CREATE_DISK.Enum(),
+		CreateDisk: &mesos.Offer_Operation_CreateDisk{Source: source, TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum()},
+	}
+	if c.id != "" {
+		create.Id = &mesos.OperationID{Value: &c.id}
+	}
 	r.mirror.proposed[1] = allocator.Allocation{ID: 1, Framework: id, Agent: agent, Role: "eng/web", Resources: space}
 	r.step(Allocations{Generation: 1, Batch: []allocator.Allocation{r.mirror.proposed[1]}})
-	r.call(id, stream, acceptingOps([]string{r.m.offersOn.first(agent).ID}, &mesos.Offer_Operation{
-		Id: &mesos.OperationID{Value: new("disk")}, Type: mesos.Offer_Operation_CREATE_DISK.Enum(),
-		CreateDisk: &mesos.Offer_Operation_CreateDisk{Source: source, TargetType: mesos.Resource_DiskInfo_Source_BLOCK.Enum()},
-	}))
+	r.call(id, stream, acceptingOps([]string{r.m.offersOn.first(agent).ID}, create))
 	check := func(when string, want resource.Scalar) {
 		t.Helper()
 		told, shown := r.mirror.agents[agent].Converting.ReservedTo("eng/web").Amount("disk"), r.m.State().RoleUsage().Roles["eng"].Consumed.Get("disk")
@@ -126,17 +148,31 @@ func TestDisksInTheMakingCountTowardQuotas(t *testing.T) {
 			t.Errorf("%s, the allocator counts %s and readers see %s, want %s", when, told, shown, want)
 		}
 	}
-	check("at first", 10_000)
-
 	op := r.ordered(conn)[0]
 	op.Operation.Status = &linkv1.OperationStatus{State: int32(mesos.OperationState_OPERATION_PENDING)}
+	teardown := &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()}
+	if c.removedBefore {
+		r.call(id, stream, teardown)
+	}
+	check("at first", 10_000)
+
 	r.elect()
+	if c.removedBefore { // somebody else has the ID now
+		r.subscribe(withID(tenant("bob"), id))
+	}
 	conn = r.connect("instance-h1")
 	reg := registering(agentInfo(agent, "h1"), nil)
 	reg.Operations = []*linkv1.Operation{op.GetOperation()}
 	r.say(conn, reg)
+	if c.removedAfter {
+		stream, _ = r.subscribe(withID(tenant("alice"), id))
+		r.call(id, stream, teardown)
+	}
 	check("after a failover", 10_000)
 
 	r.say(conn, operationEnded(op, finished, 1))
 	check("after the end", 0)
+	if kept := r.m.operationsOn.first(agent); kept != nil && kept.ID == "" {
+		t.Error("the master keeps an operation that nobody will acknowledge")
+	}
 }

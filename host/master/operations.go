@@ -47,11 +47,11 @@ type Operation struct {
 	principal string // of the framework
 	operator  string // the principal who has called the operator API, if this master knows it
 	account   *account
-	source    resource.Resources // see reservedSource
+	source    resource.Resources // see Conversion.ReservedSource
 	reported  bool               // the master learned of it from its agent
 	proven    bool               // the agent has proved that a master has sent it
-	// The operation counts as reportSize bytes against its principal's limit on peer. Both are zero if it has no ID, because agents don't keep
-	// such operations.
+	// The operation counts as reportSize bytes against its principal's limit on peer. Both are zero if it has neither an ID nor a source, because
+	// agents don't report such operations.
 	peer       string
 	reportSize int
 }
@@ -147,7 +147,7 @@ func (m *Master) operate(a *Agent, f *Framework, principal string, op *mesos.Off
 	}
 	o := &Operation{
 		ID: op.GetId().GetValue(), Agent: a.ID, Type: op.GetType(), Encoded: encode(op),
-		State: mesos.OperationState_OPERATION_PENDING, provider: c.Provider(), source: reservedSource(c),
+		State: mesos.OperationState_OPERATION_PENDING, provider: c.Provider(), source: c.ReservedSource(),
 	}
 	if f == nil {
 		o.operator = principal
@@ -386,7 +386,7 @@ func (m *Master) loseOperations(agent string, state mesos.OperationState) {
 // them. Pending ones only lose their ID: they still count toward maxPending, or a tenant could pile up any number of them.
 func (m *Master) dropOperations(framework string) {
 	m.operationsOf.each(framework, func(o *Operation) {
-		if o.State == mesos.OperationState_OPERATION_PENDING && !o.reported {
+		if o.State == mesos.OperationState_OPERATION_PENDING && !o.reported || o.holdsSource() {
 			unnamed := *o
 			unnamed.ID = ""
 			m.operations.put(&unnamed)

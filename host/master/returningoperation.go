@@ -22,7 +22,7 @@ type reportedOperation struct {
 	id       string
 	kind     mesos.Offer_Operation_Type
 	provider string
-	source   resource.Resources // see reservedSource
+	source   resource.Resources // see Conversion.ReservedSource
 	size     int                // how much it adds to the report's size
 }
 
@@ -39,7 +39,7 @@ func readOperation(m *linkv1.Operation) (*reportedOperation, error) {
 	}
 	o := &reportedOperation{Operation: m, id: info.GetId().GetValue(), kind: info.GetType()}
 	if c, err := conversion.Of(info); err == nil {
-		o.provider, o.source = c.Provider(), reservedSource(c)
+		o.provider, o.source = c.Provider(), c.ReservedSource()
 	}
 	if len(m.GetUuid()) != 16 || len(m.GetStatus().GetUuid()) != 16 && !conversion.Waits(endOf(m.GetStatus().GetState())) {
 		return nil, errors.New("the operation has no UUID")
@@ -50,7 +50,11 @@ func readOperation(m *linkv1.Operation) (*reportedOperation, error) {
 	if len(m.GetPrincipal()) > linkv1.MaxFramework {
 		return nil, errors.New("the operation's principal is too long")
 	}
-	if err := errors.Join(validateID(m.GetFrameworkId()), validateID(o.id)); err != nil {
+	err := validateID(m.GetFrameworkId())
+	if o.id != "" || o.source.IsEmpty() { // agents report an operation without an ID only for its source
+		err = errors.Join(err, validateID(o.id))
+	}
+	if err != nil {
 		return nil, fmt.Errorf("operation: %w", err)
 	}
 	return o, nil
@@ -89,7 +93,7 @@ func (m *Master) endUnreportedOperation(o *Operation) {
 	m.updateConverting(o.Agent)
 }
 
-// adoptOperation adds an operation that the master doesn't know, unless its framework was removed.
+// adoptOperation adds an operation that the master doesn't know. If no framework is waiting for it, the master keeps it only for its source.
 func (m *Master) adoptOperation(agent, peer string, ro *reportedOperation) {
 	o := &Operation{
 		UUID: [16]byte(ro.GetUuid()), ID: ro.id, Framework: ro.GetFrameworkId(), Agent: agent, Type: ro.kind,
@@ -103,9 +107,11 @@ func (m *Master) adoptOperation(agent, peer string, ro *reportedOperation) {
 	}
 	m.budget.Then(func() {
 		a := m.agents.get(agent)
-		if !m.ownsOperation(o, peer) || !m.replaceClaim(o) {
-			m.tell(a, operationAcknowledgement(ro.GetUuid(), ro.GetStatus().GetUuid()))
-			return
+		if o.ID == "" || !m.ownsOperation(o, peer) || !m.replaceClaim(o) {
+			if o.ID = ""; o.source.IsEmpty() || !conversion.Waits(endOf(ro.GetStatus().GetState())) {
+				m.tell(a, operationAcknowledgement(ro.GetUuid(), ro.GetStatus().GetUuid()))
+				return
+			}
 		}
 		o.account, o.peer, o.reportSize = m.agentAccount(a), peer, ro.size
 		m.end(o, ro.GetStatus())

@@ -144,7 +144,7 @@ func (x *acceptance) checkTenancy(l *launching) error {
 // checkOperationTenancy returns an error if an agent's report has no room for another operation. An operation stays in the report until its
 // framework acknowledges it.
 func (m *Master) checkOperationTenancy(a *Agent, o *Operation) error {
-	if o.ID == "" || a.peer == "" {
+	if o.ID == "" && o.source.IsEmpty() || a.peer == "" {
 		return nil
 	}
 	parts, _ := wirecheck.Check(o.Encoded, (*mesos.Offer_Operation)(nil).ProtoReflect().Descriptor()) // the master has encoded it
