@@ -95,14 +95,21 @@ func callPlugins(ctx context.Context, dir string, network *libcni.NetworkConfigL
 		defer exec.Command("ip", "netns", "delete", name).Run() //nolint:errcheck // what is left is empty
 		containers[i] = &libcni.RuntimeConf{ContainerID: name, NetNS: "/run/netns/" + name, IfName: "eth0"}
 	}
-	add, err = together(containers, func(c *libcni.RuntimeConf) error {
+	connect := func(c *libcni.RuntimeConf) error {
 		_, err := lib.AddNetworkList(ctx, network, c)
 		return err
-	})
-	if err != nil {
+	}
+	disconnect := func(c *libcni.RuntimeConf) error { return lib.DelNetworkList(ctx, network, c) }
+	// The first container creates the shared chains of the firewall. If two try that at once, one fails.
+	for _, first := range containers[:min(1, n)] {
+		if err := errors.Join(connect(first), disconnect(first)); err != nil {
+			return 0, 0, err
+		}
+	}
+	if add, err = together(containers, connect); err != nil {
 		return 0, 0, err
 	}
-	del, err = together(containers, func(c *libcni.RuntimeConf) error { return lib.DelNetworkList(ctx, network, c) })
+	del, err = together(containers, disconnect)
 	return add, del, err
 }
 
