@@ -263,8 +263,9 @@ func namespacesOf(pid int, own string) []string {
 // listeningSockets returns the ports of the TCP sockets that listen in the machine's network, by what descriptors of them link to.
 func listeningSockets() map[string]uint64 {
 	out := map[string]uint64{}
-	addListeners(out, "/proc/net/tcp")
-	addListeners(out, "/proc/net/tcp6")
+	// /proc/net describes the first thread, which inNamespace may have moved into a container's network.
+	addListeners(out, "/proc/thread-self/net/tcp")
+	addListeners(out, "/proc/thread-self/net/tcp6")
 	return out
 }
 
