@@ -5,22 +5,20 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
 
 // openAs is like openRegular, but with the rights of a user who has the given user and group ID.
 func openAs(id uint32, name string) (file *os.File, err error) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // never unlocked, so that no other goroutine gets the thread
+	err = osthread.Run(func() (err error) {
 		if err = switchThread(uintptr(id)); err == nil {
 			file, err = openRegular(name)
 		}
-	}()
-	<-done
+		return err
+	})
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("%w: root in an image can fetch only files that everybody may read; use a secret or a volume instead. "+
 			"If the file has credentials for a registry, such as docker.tar.gz, remove the URI and set images.docker_config on the agent", err)

@@ -6,9 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
 
 // tryOverlay returns an error if overlayfs can't have its files in a folder, as on NFS or on another overlay.
@@ -23,13 +24,7 @@ func tryOverlay(folder string) (err error) {
 			return err
 		}
 	}
-	done := make(chan error)
-	go func() {
-		// The thread isn't unlocked: it ends with this goroutine, and its mounts with it.
-		runtime.LockOSThread()
-		done <- mountOverlay(dir)
-	}()
-	return <-done
+	return osthread.Run(func() error { return mountOverlay(dir) }) // the mounts end with the thread
 }
 
 // mountOverlay mounts an overlay in a new mount namespace, and deletes a file in it.

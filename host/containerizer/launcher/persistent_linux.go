@@ -3,12 +3,11 @@ package launcher
 import (
 	"cmp"
 	"errors"
-	"os"
 	"path/filepath"
-	goruntime "runtime"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -81,7 +80,7 @@ func inContainer(c *container, path string, resolve uint64, do func(folder int) 
 	if err := unix.Stat(h.Sandbox, &own); err != nil {
 		return err
 	}
-	return onSpareThread(func() error {
+	return osthread.Run(func() error {
 		if err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(m.namespaces[0].Fd()), unix.CLONE_NEWNS)); err != nil {
 			return err
 		}
@@ -103,19 +102,4 @@ func inContainer(c *container, path string, resolve uint64, do func(folder int) 
 		defer unix.Close(folder) //nolint:errcheck // as above
 		return do(folder)
 	})
-}
-
-// onSpareThread calls do on a thread that ends afterwards.
-func onSpareThread(do func() error) error {
-	done := make(chan error)
-	go func() {
-		goruntime.LockOSThread()
-		if unix.Gettid() != os.Getpid() {
-			done <- do()
-			return
-		}
-		defer goruntime.UnlockOSThread() // the first thread never ends, and /proc/self describes it
-		done <- onSpareThread(do)
-	}()
-	return <-done
 }

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
 
 // On some kernels, a task can block reads of its /proc/PID/stat. These tests replace that file, so they notice if the agent reads it.
@@ -19,16 +19,8 @@ import (
 // withStat calls f on a thread that sees a fake /proc/PID/stat for a process.
 func withStat(t *testing.T, pid int, text string, f func()) {
 	t.Helper()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread()
-		if syscall.Gettid() == os.Getpid() { // the first thread never ends, and /proc/self describes it
-			defer runtime.UnlockOSThread()
-			withStat(t, pid, text, f)
-			return
-		}
-		file := filepath.Join(t.TempDir(), "stat")
+	file := filepath.Join(t.TempDir(), "stat")
+	err := osthread.Run(func() error {
 		err := errors.Join(os.WriteFile(file, []byte(text), 0o600), syscall.Unshare(syscall.CLONE_NEWNS))
 		if err == nil {
 			err = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, "")
@@ -36,13 +28,14 @@ func withStat(t *testing.T, pid int, text string, f func()) {
 		if err == nil {
 			err = syscall.Mount(file, "/proc/"+itoa(pid)+"/stat", "", syscall.MS_BIND, "")
 		}
-		if err != nil {
-			t.Error(err)
-			return
+		if err == nil {
+			f()
 		}
-		f()
-	}()
-	<-done
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }
 
 func TestRestartDoesntWaitForGuests(t *testing.T) {

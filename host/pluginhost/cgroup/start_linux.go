@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
 
 // Start starts a command in the group, so that it runs there from its first instruction. It calls start, which must
@@ -16,9 +17,7 @@ func (g *Group) Start(cmd *exec.Cmd, start func(*exec.Cmd) error) error {
 	if g.h.unified {
 		return g.startUnified(cmd, start)
 	}
-	result := make(chan error, 1)
-	onThread(func() { result <- g.startSeparate(cmd, start) })
-	return <-result
+	return osthread.Run(func() error { return g.startSeparate(cmd, start) })
 }
 
 // startUnified makes the kernel create the process in the group.
@@ -76,21 +75,4 @@ func giveUp(cmd *exec.Cmd, err error) error {
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
 	return err
-}
-
-// onThread calls f on a thread that ends afterwards, so changes that f makes to the thread don't matter. The process's
-// main thread can't end like that. If Go picks it, onThread blocks it until f has run on another.
-func onThread(f func()) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread()
-		if unix.Gettid() == os.Getpid() {
-			onThread(f)
-			runtime.UnlockOSThread()
-			return
-		}
-		f()
-	}()
-	<-done
 }

@@ -13,12 +13,13 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
 
 // Layer unpacks a layer's tar archive into an empty folder. Files that the layer deletes become overlayfs's whiteouts. Device
@@ -35,10 +36,7 @@ func Layer(folder string, archive io.Reader, room *Room) error {
 
 // inRoot runs f in a thread whose root directory is the folder. f must not start goroutines that use files.
 func inRoot(folder string, f func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		// The thread isn't unlocked: it ends with this goroutine, so nothing else ever runs in the folder.
-		runtime.LockOSThread()
+	return osthread.Run(func() error {
 		err := unix.Unshare(unix.CLONE_FS)
 		if err == nil {
 			err = unix.Chroot(folder)
@@ -47,13 +45,11 @@ func inRoot(folder string, f func() error) error {
 			err = unix.Chdir("/")
 		}
 		if err != nil {
-			done <- fmt.Errorf("enter the layer's folder: %w", err)
-			return
+			return fmt.Errorf("enter the layer's folder: %w", err)
 		}
 		unix.Umask(0)
-		done <- f()
-	}()
-	return <-done
+		return f()
+	})
 }
 
 // unpacker writes the entries of one layer. Its paths are absolute, and start in the layer's folder.
