@@ -336,6 +336,12 @@ func (w *world) settleAll(t *rapid.T) {
 		w.register(a)
 	}
 	w.quiesce()
+	// These agents send no proofs, so a new master drops their updates until all of them are back. Real agents repeat updates on a timer.
+	for _, a := range w.agents {
+		for _, task := range a.tasks {
+			a.resend(task)
+		}
+	}
 	for _, f := range w.frameworks {
 		// A new master doesn't know which frameworks were torn down. It recovers those that still have tasks on
 		// agents, and only an operator can remove them.
