@@ -41,16 +41,20 @@ func TestFullDisks(t *testing.T) { //nolint:paralleltest // it fills /run/mezzo,
 	if s := c.f.End("large", "FAILED"); !strings.Contains(s.GetMessage(), "no space left on device") {
 		t.Errorf("an image that's too large: %q", s.GetMessage())
 	}
+	// The agent may notice the full disk only after it has reported that failure, so only a launch shows that it accepts tasks again.
+	id, launches := "", 0
 	cluster.Eventually(t, "the agent accepts tasks again", func() error {
-		if log := a.Output(); strings.Count(log, "disk space available again") < strings.Count(log, "refusing new tasks") {
-			return errors.New("it refuses new tasks")
+		launches++
+		id = fmt.Sprint("small", launches)
+		c.launch(0, id)
+		s := c.f.AwaitStatus(id, "runs or ends", func(s *mesos.TaskStatus) bool { return s.GetState() != mesos.TaskState_TASK_STARTING })
+		if strings.Contains(s.GetMessage(), "the agent refuses new tasks") {
+			return errors.New(s.GetMessage())
 		}
 		return nil
 	})
-	c.launch(0, "first")
-	c.f.Await("first", mesos.TaskState_TASK_RUNNING)
-	c.f.Kill("first", 0)
-	c.f.End("first", "STARTING RUNNING KILLED")
+	c.f.Kill(id, 0)
+	c.f.End(id, "STARTING RUNNING KILLED")
 	c.settle()
 	c.fill("work_dir", a.WorkDir())
 	if err := syscall.Mount("none", "/run/mezzo", "tmpfs", syscall.MS_REMOUNT, "size=8m"); err != nil {
