@@ -45,7 +45,7 @@ func (a *Agent) register() {
 	}
 	work.Each(a.budget, sortedKeys(a.operations), func(key string) {
 		if o := a.operations[key]; o.waits() && !o.named && o.conversion.ReservedSource().IsEmpty() {
-			return // nobody wants to hear of it, and quotas don't need it
+			return // no framework expects an update, and it doesn't affect quotas
 		}
 		m := a.operations[key].linkMessage()
 		c := r.room(proto.Size(m))

@@ -51,7 +51,7 @@ func destroyDisk(op *mesos.Offer_Operation_DestroyDisk) (resource.Resources, err
 }
 
 // ReservedSource returns the reserved space that CREATE_DISK or DESTROY_DISK takes out of the agent's total until it has ended. It still
-// counts toward quotas. Otherwise, a role could reserve its whole limit again while the driver is at work.
+// counts toward quotas. Otherwise, a role could reserve its whole limit again before the driver has finished.
 func (c Conversion) ReservedSource() (space resource.Resources) {
 	if !c.To.IsEmpty() {
 		return space

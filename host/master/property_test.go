@@ -336,7 +336,8 @@ func (w *world) settleAll(t *rapid.T) {
 		w.register(a)
 	}
 	w.quiesce()
-	// These agents send no proofs, so a new master drops their updates until all of them are back. Real agents repeat updates on a timer.
+	// The fake agents can't prove who launched their tasks, so a new master drops their updates until every agent is back. A real agent
+	// would send them again later.
 	for _, a := range w.agents {
 		for _, task := range a.tasks {
 			a.resend(task)

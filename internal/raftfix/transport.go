@@ -27,7 +27,8 @@ func NewTransport(network *raft.NetworkTransport, snapshots *Snapshots, done <-c
 	return &Transport{NetworkTransport: network, snapshots: snapshots, done: done, requests: make(chan raft.RPC)}
 }
 
-// FirstCommit returns the first commit index that a leader has sent, or 0. Raft itself only knows about entries that have arrived.
+// FirstCommit returns the first commit index that a leader has sent, or 0. Raft's own commit index can be lower, because it
+// stops at the last entry that has arrived.
 func (t *Transport) FirstCommit() uint64 { return t.firstCommit.Load() }
 
 // SetHeartbeatHandler does nothing, so that heartbeats go through Raft's main loop. On another goroutine, they could change the term

@@ -41,7 +41,7 @@ func TestFullDisks(t *testing.T) { //nolint:paralleltest // it fills /run/mezzo,
 	if s := c.f.End("large", "FAILED"); !strings.Contains(s.GetMessage(), "no space left on device") {
 		t.Errorf("an image that's too large: %q", s.GetMessage())
 	}
-	// The agent may notice the full disk only after it has reported that failure, so only a launch shows that it accepts tasks again.
+	// The agent may start refusing tasks after it has reported that failure. So keep launching until it accepts one.
 	id, launches := "", 0
 	cluster.Eventually(t, "the agent accepts tasks again", func() error {
 		launches++

@@ -206,7 +206,7 @@ func await(ctx context.Context, f raft.Future) error {
 
 // CaughtUp reports whether the store has all changes that were committed before it was opened. Until then, it replays old changes.
 func (s *Store) CaughtUp() bool {
-	// The goal must not move. While any team keeps making changes, a follower never reaches the end of the log.
+	// Compare with a fixed index: while a team keeps making changes, a follower never reaches the end of the log.
 	if api, _ := s.Leader(); !s.caughtUp.Load() && api != "" && s.transport != nil && s.hasApplied(s.transport.FirstCommit()) {
 		s.caughtUp.Store(true)
 	}

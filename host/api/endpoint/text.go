@@ -12,8 +12,8 @@ const (
 	// maxID is for IDs. Events, errors and logs repeat them, even invalid ones. Valid ones are shorter still, but Mesos has its own errors
 	// for that.
 	maxID = 4 << 10
-	// maxString is for all others, unless mayBeLong. Splitting a string, or quoting it in an error, can take 50 times its length in memory.
-	// With this limit, code that does so needs no limit of its own. Linux has the same one for an argument of a program.
+	// maxString is for the other strings; see mayBeLong for exceptions. Splitting or quoting a string can take many times its length
+	// in memory, so we limit it once, here. Linux has the same limit for a command-line argument.
 	maxString = 128 << 10
 )
 

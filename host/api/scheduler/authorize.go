@@ -105,7 +105,7 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, call *scheduler.Call
 		}
 		return denied, "", nil
 	}
-	// The rest waits for plugins, so keep only the description. The state, or a thousand suppressed roles, could differ for each call.
+	// Plugins can make this call wait. Keep only the description, or each waiting call could hold its own old state and suppressed roles.
 	f = &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}
 	launch := view.LaunchObjects(state, f, offer)
 	if denied, err = e.decorate(ctx, c, offer, call); err != nil || !e.Control.Enabled() {

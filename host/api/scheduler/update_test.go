@@ -96,7 +96,7 @@ func (a *slowToRegister) Authorize(_ context.Context, r authorizer.Request) (aut
 	return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
 }
 
-// startCalls makes calls of the framework "f", each once the earlier ones are waiting. Use it in a synctest bubble.
+// startCalls sends calls for the framework "f". It starts each one when the previous one blocks or ends. Use it in a synctest bubble.
 func startCalls(t *testing.T, m *answering, auth authorizer.Authorizer, calls ...string) {
 	t.Helper()
 	e := New(Config{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
 
 // Without user namespaces, a container still gets /proc, and /proc/sys is read-only even without the mount that covers it.
@@ -16,7 +17,7 @@ func TestProcWithoutUserNamespaces(t *testing.T) { //nolint:paralleltest // anot
 		t.Fatal("this test needs root and seccomp")
 	}
 	folder := t.TempDir()
-	err := onOwnThread(func() error {
+	err := osthread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return err
 		}

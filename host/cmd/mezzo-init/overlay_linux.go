@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 	"github.com/mezzo-cluster/mezzo/internal/overlay"
 )
 
@@ -13,7 +14,7 @@ import (
 // an existing folder. So it's done in a mount namespace that ends with its thread, and nothing appears on the machine.
 func newOverlay(m initproto.Mount, plan *initproto.Plan) (t tree, err error) {
 	t = -1
-	err = onOwnThread(func() (err error) {
+	err = osthread.Run(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return errors.New("make a mount namespace: " + err.Error())
 		}

@@ -2,22 +2,12 @@ package main
 
 import (
 	"errors"
-	"runtime"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
-
-// onOwnThread calls f on a thread that ends afterwards, so f can change its namespaces and rights.
-func onOwnThread(f func() error) error {
-	done := make(chan error)
-	go func() {
-		runtime.LockOSThread()
-		done <- f()
-	}()
-	return <-done
-}
 
 // enterNamespace moves this thread.
 func enterNamespace(fd, flag int) error {
@@ -74,7 +64,7 @@ func shareParentIPC(plan *initproto.Plan) error {
 	}
 	defer closeAll(mounts)
 	var shm tree
-	err = onOwnThread(func() error {
+	err = osthread.Run(func() error {
 		if err := enterNamespace(mounts, unix.CLONE_NEWNS); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 
 const (
 	// maxBacklog limits the memory for a principal's dismissed containers that aren't cleaned up, in bytes. That's about 1,400 ordinary
-	// ones. It's more than maxMounted, so that a broken volume driver stops only the tasks that have volumes.
+	// containers. A broken volume driver reaches maxMounted first, so it stops only the tasks that have volumes.
 	maxBacklog = 48 << 20
 	// backlogOverhead estimates the memory for such a container besides its record: mostly goroutines, and a call to a plugin.
 	backlogOverhead = 32 << 10
@@ -23,7 +23,7 @@ func (l *Launcher) checkBacklog(c *container) error {
 	if c.record.Debug || l.backlog.total(c.record.tenant()) < maxBacklog {
 		return nil
 	}
-	return fmt.Errorf("%w: the principal's ended ones aren't cleaned up yet; try again later, or use other agents", containerizer.ErrTooMany)
+	return fmt.Errorf("%w: the agent is still cleaning up after this principal's tasks; try again later, or use another agent", containerizer.ErrTooMany)
 }
 
 // updateBacklog adds a container to its principal's backlog, or removes it. Call it after dismissed or uncounted has changed.

@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// brokenIsolator refuses all containers, and can't clean up until it's repaired. Those calls return err, or hang if that is nil.
+// brokenIsolator refuses all containers. Until it's repaired, Cleanup returns err, or hangs if err is nil.
 type brokenIsolator struct {
 	containerizer.Isolator
 
@@ -95,7 +95,7 @@ func (r *backlogRig) admitted(s containerizer.Spec, n int) int {
 		} else if err != nil {
 			r.t.Fatal(err)
 		}
-		time.Sleep(isolatorPatience + time.Second)
+		time.Sleep(isolatorPatience + time.Second) // on synctest's fake clock
 	}
 	return n
 }
@@ -110,7 +110,7 @@ func TestBacklogIsLimited(t *testing.T) {
 				const fit, room = 4, 4 * 2 * backlogOverhead
 				r := newBacklogRig(t, err)
 				r.backlog.set(r.newContainer("earlier", record{Principal: "mallory"}), maxBacklog-room)
-				large := containerizer.Spec{Principal: "mallory", Task: strings.Repeat("x", backlogOverhead)} // it counts twice
+				large := containerizer.Spec{Principal: "mallory", Task: strings.Repeat("x", backlogOverhead)} // it counts as much as two ordinary containers
 				if n := r.admitted(large, 2*fit); n != fit {
 					t.Errorf("%d containers were admitted, want %d", n, fit)
 				}

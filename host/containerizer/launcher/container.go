@@ -72,7 +72,7 @@ type container struct {
 	started   time.Time
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
-	uncounted bool   // see leaveBacklog
+	uncounted bool   // it no longer counts toward its principal's backlog
 	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
 	endReportTurn func()
 	// While startSocket is open, mezzo-init doesn't exit; see takeExitTurn. Only the container's own goroutine sets it.

@@ -82,7 +82,7 @@ func (c *container) knownTo(i *isolatorState) bool {
 	select {
 	case <-c.isolating:
 	default:
-		if c.spec.ID != "" { // it's new, and isolators haven't heard of it. If its launch fails now, it needn't wait for one that is down
+		if c.spec.ID != "" { // a new container that no isolator has seen yet, so none has to clean up after it
 			return false
 		}
 	}

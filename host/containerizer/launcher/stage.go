@@ -69,7 +69,7 @@ func (l *Launcher) cleanUp(c *container, report func()) error {
 		}
 	}
 	report()
-	// Work that inSandbox has given up on keeps a thread, and another container may hold the lock that it waits for.
+	// Wait for calls that inSandbox has abandoned. Each keeps a thread blocked for as long as another container holds a folder's lock.
 	errs = errors.Join(errs, l.placing.Do(l.ctx, c.id, 1, func() error { return nil }))
 	if errs == nil {
 		l.leaveBacklog(c)

@@ -34,7 +34,7 @@ func (l *Launcher) nest(c *container) error {
 		}
 	}
 	if depth > containerizer.MaxDepth || parent.root().descendants() >= containerizer.MaxNested {
-		return fmt.Errorf("%w: there can be %d nested ones, on %d levels", containerizer.ErrTooMany, containerizer.MaxNested, containerizer.MaxDepth)
+		return fmt.Errorf("%w: the limit is %d nested containers and %d levels", containerizer.ErrTooMany, containerizer.MaxNested, containerizer.MaxDepth)
 	}
 	parent.addChild(c)
 	return nil

@@ -17,8 +17,7 @@ import (
 
 // At reports whether something is mounted at a path. If the file system hangs, At may return an error when ctx ends.
 //
-// It doesn't read the list of all mounts. That would take a hundred times as long once a tenant has mounted a thousand volumes, and every
-// launch asks about each of its volumes.
+// It doesn't read the list of all mounts. A tenant can make that list long, and every launch calls At for each of its volumes.
 func At(ctx context.Context, path string) (bool, error) {
 	var s unix.Statx_t
 	err, answers := ask(ctx, func() error {
