@@ -105,6 +105,7 @@ func (a *Agent) containerFields() []field {
 		boolean("user_namespaces", &a.UserNamespaces),
 		count("user_namespace_first_id", &a.UserNamespaceFirstID, 1<<16),
 		count("max_small_containers_per_principal", &a.MaxSmallContainers, 1),
+		count("max_volumes_per_principal", &a.MaxVolumes, 1),
 		size("default_container_shm_size", &a.DefaultContainerShmSize),
 		boolean("disallow_sharing_agent_ipc_namespace", &a.DisallowSharingAgentIPCNamespace),
 		boolean("disallow_sharing_agent_pid_namespace", &a.DisallowSharingAgentPIDNamespace),

@@ -190,6 +190,8 @@ type Agent struct {
 
 	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them.
 	MaxSmallContainers int
+	// MaxVolumes is how many different volumes from drivers each principal can have.
+	MaxVolumes int
 
 	// GCDiskHeadroom is the share of the disk that should stay free. The agent looks every DiskWatchInterval.
 	GCDiskHeadroom    float64
@@ -289,6 +291,7 @@ func newAgent() *Agent {
 		Images:                        newImages(),
 		MaxSandboxes:                  10_000,
 		MaxSmallContainers:            32,
+		MaxVolumes:                    128,
 		GCDiskHeadroom:                0.1,
 		DiskWatchInterval:             time.Minute,
 		MaxOutputFiles:                5,

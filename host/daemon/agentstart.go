@@ -106,7 +106,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		SandboxInRoot:  a.conf.SandboxDirectory,
 		AllowedDevices: a.conf.AllowedDevices, IgnoreRuntime: a.conf.Images.DockerIgnoreRuntime,
 		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
-		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers,
+		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.containerIsolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
 		Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(),
 		Agent: containerizer.AgentInfo{

@@ -11,7 +11,7 @@ import (
 
 const (
 	// maxBacklog limits the memory for a principal's dismissed containers that aren't cleaned up, in bytes. That's about 1,400 ordinary
-	// containers. A broken volume driver reaches maxMounted first, so it stops only the tasks that have volumes.
+	// containers. A broken volume driver reaches maxUnreleased first, so it stops only the tasks that have volumes.
 	maxBacklog = 48 << 20
 	// backlogOverhead estimates the memory for such a container besides its record: mostly goroutines, and a call to a plugin.
 	backlogOverhead = 32 << 10

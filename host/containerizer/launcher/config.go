@@ -65,6 +65,9 @@ type Config struct {
 	AllowedDevices []string
 	// ChownVolumes gives each volume that a task can write to the task's user, but not what's in it.
 	ChownVolumes bool
+	// MaxVolumes is how many different volumes from drivers a principal can have. Every container without an image gets a copy of their mounts,
+	// which slows down its launch and uses the kernel's memory.
+	MaxVolumes int
 	// Images configures the store of images. The launcher sets Boot, Pull, Copy and Log. Without it, or without
 	// Namespaces, containers can't have images.
 	Images *image.Config

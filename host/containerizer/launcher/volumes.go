@@ -106,16 +106,16 @@ func (v *volumes) find(driver, name string) (volumeID, error) {
 	return volumeID{}, fmt.Errorf("mount %s: this agent has no such driver (it has: %s)", id, strings.Join(all, ", "))
 }
 
-// maxMounted is how many volumes one principal may have mounted. Every launch copies the machine's mounts, and fails once they reach
-// fs.mount-max, which is 100,000 by default.
-const maxMounted = 1000
+// maxUnreleased limits the volumes that a principal's ended containers still have. A task can name a volume that is slow or impossible to
+// unmount, and those containers would fill the principal's backlog.
+const maxUnreleased = 1000
 
-// admit is like hold, but returns an error if the principal would have too many volumes, or if its ended containers still have too many.
-// A task can name a volume that is slow or impossible to unmount, and those containers would fill the principal's backlog.
-func (v *volumes) admit(container, principal string, ids []volumeID) error {
+// admit is like hold, but returns an error if the principal would have more than limit volumes, or if its ended containers still have too
+// many.
+func (v *volumes) admit(container, principal string, ids []volumeID, limit int) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if n := v.unreleased.total(principal); n >= maxMounted {
+	if n := v.unreleased.total(principal); n >= maxUnreleased {
 		return fmt.Errorf("mount volumes: the principal's ended tasks still have %d volumes that wait for their drivers; try again later", n)
 	}
 	added := map[volumeID]bool{} // a task can mount a volume at several paths
@@ -130,8 +130,9 @@ func (v *volumes) admit(container, principal string, ids []volumeID) error {
 			total++
 		}
 	}
-	if len(added) > 0 && total > maxMounted {
-		return fmt.Errorf("mount volumes: the principal's tasks would have %d volumes on this agent, and at most %d are allowed", total, maxMounted)
+	if len(added) > 0 && total > limit {
+		return fmt.Errorf("mount volumes: the principal's tasks would have %d volumes on this agent, and at most %d are allowed "+
+			"(an operator can raise max_volumes_per_principal)", total, limit)
 	}
 	v.holdLocked(container, principal, ids)
 	return nil
@@ -196,7 +197,7 @@ func (l *Launcher) claimVolumes(c *container) error {
 	if err := checkVolumeRecord(ids); err != nil {
 		return err
 	}
-	if err := l.volumes.admit(c.id, c.record.tenant(), ids); err != nil {
+	if err := l.volumes.admit(c.id, c.record.tenant(), ids, l.config.MaxVolumes); err != nil {
 		return err
 	}
 	c.mu.Lock()

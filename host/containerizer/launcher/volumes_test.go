@@ -188,7 +188,8 @@ func TestVolumeKeys(t *testing.T) {
 func TestMountedVolumesAreLimited(t *testing.T) {
 	t.Parallel()
 	_, v := newFakeVolumes(false)
-	l := &Launcher{ctx: t.Context(), volumes: v, config: Config{Store: forgetful{}, Namespaces: true}}
+	const maxMounted = 128
+	l := &Launcher{ctx: t.Context(), volumes: v, config: Config{Store: forgetful{}, Namespaces: true, MaxVolumes: maxMounted}}
 	var all []containerizer.Volume
 	for n := range maxMounted + 2 {
 		all = append(all, containerizer.Volume{Driver: "fake", Name: fmt.Sprint(n)})
@@ -219,7 +220,7 @@ func TestEndedContainersWithVolumesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, v := newFakeVolumes(false)
 		v.plugins[0].Volumes = refusingVolumes{f}
-		l := &Launcher{ctx: t.Context(), volumes: v, config: Config{Store: forgetful{}, Namespaces: true}}
+		l := &Launcher{ctx: t.Context(), volumes: v, config: Config{Store: forgetful{}, Namespaces: true, MaxVolumes: 100}}
 		var same []containerizer.Volume
 		for n := range 100 {
 			same = append(same, containerizer.Volume{Driver: "fake", Name: fmt.Sprint(n)})
@@ -234,7 +235,7 @@ func TestEndedContainersWithVolumesAreLimited(t *testing.T) {
 			return c
 		}
 		var last *container
-		for n := range maxMounted / len(same) {
+		for n := range maxUnreleased / len(same) {
 			last = claim(fmt.Sprint("ended", n), "mallory", true)
 			for range 2 { // the second try doesn't count again
 				if l.releaseVolumes(last) == nil {

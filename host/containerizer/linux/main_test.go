@@ -106,6 +106,7 @@ func newRig(t testing.TB, change ...func(*launcher.Config)) *rig {
 		Logger:        slog.New(slog.DiscardHandler),
 
 		MaxSmallContainers: 1000, // the tests request no memory
+		MaxVolumes:         128,
 
 		Agent: containerizer.AgentInfo{
 			Endpoint: "127.0.0.1:5051", RecoveryTimeout: 15 * time.Minute, SubscriptionBackoffMax: 2 * time.Second,
