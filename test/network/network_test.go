@@ -49,6 +49,19 @@ func (s *site) isolator(c *cluster.Cluster) string {
 		filepath.Join(s.dir, "networks"), filepath.Join(s.dir, "plugins"), s.more))
 }
 
+// withRunc returns the plugin blocks of isolator-cni and isolator-oci.
+func (s *site) withRunc(c *cluster.Cluster) string {
+	runc, err := exec.LookPath("runc")
+	if err != nil {
+		s.t.Fatalf("%v: run make deps", err)
+	}
+	return s.isolator(c) + c.Plugin("isolator", "oci", fmt.Sprintf("config {\n    runtime \"runc\" {\n      path = %q\n    }\n  }", runc))
+}
+
+func inRunc(t *mesos.TaskInfo) {
+	t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("runtime"), Value: proto.String("runc")}}}
+}
+
 // bridge configures a network with the addresses 10.N.0.0/24.
 func (s *site) bridge(name string, n int) {
 	s.t.Helper()
@@ -428,23 +441,14 @@ func TestOtherRuntime(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.bridge("blue", 209)
-	runc, err := exec.LookPath("runc")
-	if err != nil {
-		t.Fatalf("%v: run make deps", err)
-	}
-	c := cluster.Start(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
-		return s.isolator(c) + c.Plugin("isolator", "oci", fmt.Sprintf("config {\n    runtime \"runc\" {\n      path = %q\n    }\n  }", runc))
-	}})
+	c := cluster.Start(t, cluster.Site{Isolators: s.withRunc})
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
-	other := func(t *mesos.TaskInfo) {
-		t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("runtime"), Value: proto.String("runc")}}}
-	}
-	f.Run(cluster.Shell("server", greeter, joining("blue"), publishing(31998, 80), other))
+	f.Run(cluster.Shell("server", greeter, joining("blue"), publishing(31998, 80), inRunc))
 	infos := f.Await("server", mesos.TaskState_TASK_RUNNING).GetContainerStatus().GetNetworkInfos()
 	if len(infos) != 1 || infos[0].GetIpAddresses()[0].GetIpAddress() != "10.209.0.2" {
 		t.Errorf("the status has the networks %v", infos)
 	}
-	f.Run(cluster.Shell("client", `until busybox nc 10.209.0.2 80 </dev/null; do sleep 0.1; done; cat /proc/net/dev | grep -c eth`, joining("blue"), other))
+	f.Run(cluster.Shell("client", `until busybox nc 10.209.0.2 80 </dev/null; do sleep 0.1; done; cat /proc/net/dev | grep -c eth`, joining("blue"), inRunc))
 	f.End("client", "STARTING RUNNING FINISHED")
 	if out := f.SandboxFile(a, "client", "stdout"); out != "server.test\n1\n" {
 		t.Errorf("the client prints %q", out)

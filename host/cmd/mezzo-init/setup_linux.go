@@ -86,7 +86,8 @@ func shareRoot(plan *initproto.Plan) error {
 	if err := private.SetUp(plan.Sandboxes, plan.Dir, private.Memory{Shared: plan.SharedIPC, Size: plan.ShmSize}); err != nil {
 		return err
 	}
-	if plan.SwitchUser { // root can write anywhere
+	if plan.SwitchUser { // root can write anywhere, and may need `ip netns`
+		private.DetachNetworks()
 		if err := private.CoverTemporary(plan.Dir); err != nil {
 			return err
 		}

@@ -78,6 +78,11 @@ func CoverTemporary(sandbox string) error {
 	return nil
 }
 
+// DetachNetworks removes the mounts of other containers' network namespaces, and keeps new ones out. Call SetUp first.
+func DetachNetworks() {
+	_ = unix.Unmount(uncounted.Networks, unix.MNT_DETACH) // it fails if nothing is mounted there
+}
+
 // HideLocks makes /proc/locks empty. While a process reads that file, nobody on the machine can lock or unlock a file, and a task with
 // millions of locks makes each read take seconds. Call SetUp first.
 func HideLocks() error {

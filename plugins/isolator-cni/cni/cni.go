@@ -66,6 +66,8 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 // Recover counts the addresses of the containers that are connected, or were when the machine stopped. It returns those that the
 // agent doesn't know.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
+	// Containers can detach the folder only if it's mounted before they start. An error matters only to those with a network, which try again.
+	_ = i.shareNamespaces()
 	folders, err := os.ReadDir(filepath.Join(i.data, r.Instance))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("list connected containers: %w", err)
@@ -142,10 +144,7 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 	if err := i.save(s.Container, r); err != nil {
 		return nil, full(err)
 	}
-	i.sharing.Lock()
-	err = shareNamespaces()
-	i.sharing.Unlock()
-	if err != nil {
+	if err := i.shareNamespaces(); err != nil {
 		return nil, full(fmt.Errorf("prepare %s: %w", namespaceDir, err))
 	}
 	if err := makeNamespace(namespacePath(s.Container)); err != nil {

@@ -12,11 +12,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // namespaceDir is where ip-netns(8) looks for network namespaces, so that operators can use it to look into containers.
-const namespaceDir = "/run/netns"
+const namespaceDir = uncounted.Networks
 
 // namespacePath returns where a container's network namespace is mounted.
 func namespacePath(c isolator.Container) string {
@@ -27,7 +28,9 @@ func namespacePath(c isolator.Container) string {
 // namespaces that are there, and they couldn't be removed any more.
 //
 // Only root can enter the folder. Otherwise, a task could keep other principals' namespaces open until they can't make new ones; see takeSlot.
-func shareNamespaces() error {
+func (i *Isolator) shareNamespaces() error {
+	i.sharing.Lock()
+	defer i.sharing.Unlock()
 	if err := errors.Join(os.MkdirAll(namespaceDir, 0o700), os.Chmod(namespaceDir, 0o700)); err != nil { //nolint:gosec // a folder
 		return err
 	}
@@ -35,7 +38,13 @@ func shareNamespaces() error {
 	if !errors.Is(err, unix.EINVAL) { // which means that it's no mount yet
 		return err
 	}
-	if err := unix.Mount(namespaceDir, namespaceDir, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+	// A bind mount passes new mounts on to the folder under it, where containers can't detach them. So use one only to keep others' files.
+	if files, _ := os.ReadDir(namespaceDir); len(files) > 0 {
+		err = unix.Mount(namespaceDir, namespaceDir, "", unix.MS_BIND|unix.MS_REC, "")
+	} else {
+		err = unix.Mount("netns", namespaceDir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=700")
+	}
+	if err != nil {
 		return err
 	}
 	return unix.Mount("", namespaceDir, "", unix.MS_SHARED|unix.MS_REC, "")

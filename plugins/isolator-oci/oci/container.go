@@ -23,6 +23,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/keeper"
@@ -86,6 +87,7 @@ func (c *Container) Create() (int, error) {
 	if err := c.create(); err != nil {
 		return 0, err
 	}
+	_ = unix.Unmount(uncounted.Networks, unix.MNT_DETACH) // the runtime has joined the container's network by now
 	if err := surviveShortage(); err != nil {
 		return 0, err
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/overlay"
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -211,7 +212,18 @@ func (r *root) mountMachine(at string) error {
 			return err
 		}
 	}
+	if r.UID != 0 { // root may need `ip netns`
+		detach(at, uncounted.Networks)
+	}
 	return r.hide(at, sandbox)
+}
+
+// detach removes the mount at a folder below a root, if there is one.
+func detach(at, folder string) {
+	if target, err := pathrs.OpenInRoot(at, folder); err == nil {
+		_ = unix.Unmount(descriptorPath(target), unix.MNT_DETACH)
+		_ = target.Close() // it only names the folder
+	}
 }
 
 // hide covers folders of the machine with empty ones, and mounts the sandbox at its usual path. The agent's work_dir may be behind a link.
