@@ -71,7 +71,7 @@ type providers struct {
 }
 
 const (
-	// maxWaiting is how many operations can wait for providers.
+	// maxWaiting is how many operations can wait for providers. A principal can take four fifths of the room that others leave.
 	maxWaiting = 500
 	// maxProvided limits the size of all providers' resources, in bytes. They're part of each total that the master gets.
 	maxProvided = 192 << 10
@@ -143,8 +143,14 @@ func (a *Agent) hearProviders() {
 // forward passes an operation on to its provider, once the batch is saved.
 func (b *operating) forward(o *operation, info *mesos.Offer_Operation) error {
 	all, id := &b.a.providers, o.conversion.Provider()
-	if len(all.waiting) >= maxWaiting {
-		return fmt.Errorf("%d operations are already waiting for resource providers", maxWaiting)
+	own := 0
+	for _, other := range all.waiting {
+		if other.Principal == o.Principal {
+			own++
+		}
+	}
+	if room := maxWaiting - (len(all.waiting) - own); own >= room-room/5 {
+		return fmt.Errorf("%d operations are already waiting for resource providers, and %d of them are this principal's", len(all.waiting), own)
 	}
 	if !o.conversion.To.IsEmpty() {
 		all.convert(o.conversion)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -126,5 +127,42 @@ func TestDiskInTheMakingIsRegistered(t *testing.T) {
 		return is && len(sent.Msg.GetRegister().GetOperations()) == 1
 	}) {
 		t.Errorf("the registration lacks the operation: %v", describeAll(r.did))
+	}
+}
+
+// Tenants whose operations never end leave room for those of others.
+func TestWaitingOperationsAreShared(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	raw := resource.Resource{Name: "disk", Scalar: 1_000_000, Provider: "p", Disk: &resource.Disk{
+		Source: &resource.DiskSource{Type: resource.DiskRaw, Profile: "fast"},
+	}}
+	total, err := resource.New(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.step(ProviderChanged{Provider: Provider{Info: &mesos.ResourceProviderInfo{
+		Id: &mesos.ResourceProviderID{Value: new("p")}, Type: new("test"), Name: new("p"),
+	}, Total: total}})
+	raw.Scalar, raw.Reservations = 1000, []resource.Reservation{{Type: resource.Dynamic, Role: "eng"}}
+	piece, err := resource.New(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []int{400, 80, 16} {
+		got := 0
+		for ; ; got++ {
+			m := reserveMessage(t, fmt.Sprint(i, "-", got), "", piece, r.a.link.totals)
+			m.GetApplyOperation().Operation.Principal = fmt.Sprint("tenant", i)
+			if r.say(m); slices.Contains(ends(r.did), "OPERATION_FAILED") {
+				break
+			}
+			id, _ := saving(t, r.did)
+			r.step(Synced{ID: id})
+		}
+		if got != want {
+			t.Errorf("tenant %d has %d operations that wait, want %d", i, got, want)
+		}
 	}
 }
