@@ -94,6 +94,7 @@ type agentDaemon struct {
 	exited    chan agent.Exit
 	failed    chan error
 	last      bool // no other agent will continue its work
+	leftOpen  bool // closeState has left the stores open
 }
 
 // ending is what happens to the agent's containers when the agent stops.
@@ -298,8 +299,8 @@ func (a *agentDaemon) close() error {
 const closePatience = 500 * time.Millisecond
 
 // closeState closes the containerizer and then the stores. It leaves slow work to the next agent, as a crash would: deleting a task's files
-// can take a very long time, and nobody is served until that agent has started. In that case, the stores stay open and locked until the
-// process exits, because the containerizer still uses them.
+// can take a very long time, and nobody is served until that agent has started. In that case, the stores stay open until
+// closeForExit, because the containerizer still uses them.
 func (a *agentDaemon) closeState() error {
 	if a.containers == nil {
 		return a.closeStores()
@@ -315,8 +316,19 @@ func (a *agentDaemon) closeState() error {
 		return errors.Join(err, a.closeStores())
 	case <-late:
 		a.Log.Info("containers still being cleaned up; the next agent will continue")
+		a.leftOpen = true
 		return nil
 	}
+}
+
+// closeForExit closes the stores if closeState has left them open. The next agent can then start as soon as this process begins to exit,
+// even if the containerizer is waiting for a folder that a task keeps locked.
+func (a *agentDaemon) closeForExit() error {
+	if !a.leftOpen {
+		return nil
+	}
+	defer a.durable.CloseForExit()
+	return a.runs.Close()
 }
 
 func (a *agentDaemon) closeStores() (err error) {

@@ -184,7 +184,10 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return errors.Join(o.unlessStopped(err), a.close())
 	}
-	defer stopPlugins(h)
+	defer func() {
+		stopPlugins(h)
+		err = errors.Join(err, a.closeForExit())
+	}()
 	reloadOnHangup(ctx, hangups, o, h, a.conf.PluginDir, kind.OfAgent())
 	if o.Local {
 		return a.run(ctx, h, endTasks)

@@ -79,6 +79,7 @@ type Agent struct {
 // Store is an open store. Its methods are safe for concurrent use.
 type Store struct {
 	db       *bbolt.DB
+	file     *os.File // the database's, which has the lock
 	dir      string
 	instance string
 	agent    Agent
@@ -108,7 +109,11 @@ func Open(workDir string) (*Store, error) {
 	if err := bolt.Check(path); err != nil {
 		return nil, fmt.Errorf("%w: restore a backup of it, or give the agent an empty work_dir", err)
 	}
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockWait})
+	var file *os.File
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockWait, OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+		file, err = os.OpenFile(name, flag, mode)
+		return file, err
+	}})
 	if errors.Is(err, berrors.ErrTimeout) {
 		return nil, fmt.Errorf("open %s: %w%s: stop that agent, or give this one another work_dir",
 			workDir, ErrInUse, holder(workDir))
@@ -116,7 +121,7 @@ func Open(workDir string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
-	s := &Store{db: db, dir: workDir, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	s := &Store{db: db, file: file, dir: workDir, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	if err := s.load(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), db.Close())
 	}
@@ -347,12 +352,12 @@ func saveOperations(tx *bbolt.Tx, o agent.SaveOperations) error {
 	return nil
 }
 
-// Close commits the queued changes and releases the work directory.
-func (s *Store) Close() error {
+// finish commits the queued changes and refuses new ones. It reports whether the store was still open.
+func (s *Store) finish() bool {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
-		return nil
+		return false
 	}
 	s.closed = true
 	s.mu.Unlock()
@@ -361,10 +366,35 @@ func (s *Store) Close() error {
 	default:
 	}
 	<-s.done
+	return true
+}
+
+// Close commits the queued changes and releases the work directory.
+func (s *Store) Close() error {
+	if !s.finish() {
+		return nil
+	}
 	// Closing the database releases the lock. The pid file must be removed first, or it could be the next agent's.
 	err := os.Remove(filepath.Join(s.dir, pidName))
 	if errors.Is(err, os.ErrNotExist) { // the disk was full
 		err = nil
 	}
 	return errors.Join(err, s.db.Close())
+}
+
+// CloseForExit is like Close, but the work directory stays locked until the process begins to exit. Call it just before that.
+//
+// A lock normally lasts until the last thread has ended, and a task can keep a thread waiting in the kernel for as long as it likes.
+// So CloseForExit leaves the lock to an idle thread, which ends at once. If that isn't possible, the database stays open and locked.
+func (s *Store) CloseForExit() {
+	if !s.finish() || !copyFilesToIdleThread() {
+		return
+	}
+	tx, err := s.db.Begin(true) // waits for other writes
+	if err != nil {
+		return
+	}
+	_ = s.file.Close() // first, or bbolt would also unlock the thread's copy
+	_ = tx.Rollback()
+	_ = s.db.Close() // removes the memory mapping, which also holds the lock; it then fails because the file is closed
 }

@@ -1,0 +1,114 @@
+//go:build linux
+
+package hostile
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// lockFolder keeps a folder locked in the kernel until unlock is called. A task does that by starving a thread that lists the folder.
+// This is more reliable: it lists the folder into memory that the kernel has to wait for.
+func lockFolder(t *testing.T, path string) (unlock func()) {
+	t.Helper()
+	folder, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	faults, _, errno := unix.Syscall(unix.SYS_USERFAULTFD, unix.O_CLOEXEC, 0, 0)
+	if errno != 0 {
+		t.Fatal("userfaultfd:", errno)
+	}
+	ioctl := func(request uintptr, argument [4]uint64) {
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, faults, request, uintptr(unsafe.Pointer(&argument))); errno != 0 {
+			t.Fatal("set up userfaultfd:", errno)
+		}
+	}
+	const handshake, version, register, missingPages = 0xc018aa3f, 0xaa, 0xc020aa00, 1
+	ioctl(handshake, [4]uint64{version})
+	ioctl(register, [4]uint64{uint64(uintptr(unsafe.Pointer(&page[0]))), uint64(len(page)), missingPages})
+	go func() {
+		_, _ = unix.Getdents(int(folder.Fd()), page)
+		_, _ = folder.Close(), unix.Munmap(page)
+	}()
+	if _, err := unix.Read(int(faults), make([]byte, 32)); err != nil { // returns once the kernel waits for the page
+		t.Fatal(err)
+	}
+	go os.Mkdir(filepath.Join(path, "new"), 0o755) //nolint:errcheck // readers have to wait behind this writer
+	cluster.Eventually(t, "a writer waits", func() error { return waitsIn(os.Getpid(), unix.SYS_MKDIRAT) })
+	return func() { _ = unix.Close(int(faults)) }
+}
+
+// waitsIn returns an error unless a thread of the process is waiting in a system call.
+func waitsIn(pid, call int) error {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/syscall", pid))
+	for _, name := range threads {
+		if text, _ := os.ReadFile(name); strings.HasPrefix(string(text), fmt.Sprint(call, " ")) {
+			return nil
+		}
+	}
+	return fmt.Errorf("no thread is waiting in system call %d", call)
+}
+
+// A task keeps its sandbox locked, and the agent waits for it. The agent's process can't end, but the next agent takes over anyway.
+func TestRestartWithLockedSandbox(t *testing.T) {
+	c := start(t, cluster.Site{})
+	a := c.Agents[0]
+	bystander := cluster.Subscribe(t, c, as(shop))
+	bystander.Run(cluster.Sleeper("stays"))
+	bystander.StepAside()
+	f := cluster.Subscribe(t, c, as(mallory))
+	// The agent opens stderr for each check. It needs the lock for that only if the kernel hasn't cached the name.
+	check := "mkdir gate; mv stderr old; touch gate/reached; until test -e gate/open; do sleep 0.05; done"
+	f.LaunchGroup(cluster.DefaultExecutor("pod"), cluster.Shell("locks", "exec sleep 1000", func(task *mesos.TaskInfo) {
+		task.Check = &mesos.CheckInfo{
+			Type: mesos.CheckInfo_COMMAND.Enum(), DelaySeconds: new(0.0), IntervalSeconds: new(0.1), TimeoutSeconds: new(600.0),
+			Command: &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Value: &check}},
+		}
+	}))
+	f.Await("locks", mesos.TaskState_TASK_RUNNING)
+	f.StepAside()
+	var sandbox string
+	cluster.Eventually(t, "the first check runs", func() error {
+		found, _ := filepath.Glob(filepath.Join(a.Dir, "work/slaves/*/frameworks/*/executors/*/runs/*/gate/reached"))
+		if len(found) == 0 {
+			return os.ErrNotExist
+		}
+		sandbox = filepath.Dir(filepath.Dir(found[0]))
+		return nil
+	})
+	defer lockFolder(t, sandbox)()
+	cluster.Write(t, sandbox+"/gate", "open", "")
+	old := a.PID()
+	cluster.Eventually(t, "the agent waits for the sandbox", func() error { return waitsIn(old, unix.SYS_OPENAT) })
+	a.Signal(syscall.SIGTERM)
+	cluster.Eventually(t, "the agent begins to exit", func() error {
+		if stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", old)); !strings.Contains(string(stat), ") Z ") {
+			return fmt.Errorf("its state is %q", stat)
+		}
+		return nil
+	})
+
+	c.Restart(a)
+	bystander.StepBack()
+	bystander.Run(cluster.Sleeper("new"))
+	bystander.Kill("stays", 0)
+	bystander.Await("stays", mesos.TaskState_TASK_KILLED)
+	if err := waitsIn(old, unix.SYS_OPENAT); err != nil {
+		t.Error("the old agent is no longer waiting:", err)
+	}
+}
