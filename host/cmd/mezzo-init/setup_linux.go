@@ -86,8 +86,10 @@ func shareRoot(plan *initproto.Plan) error {
 	if err := private.SetUp(plan.Sandboxes, plan.Dir, private.Memory{Shared: plan.SharedIPC, Size: plan.ShmSize}); err != nil {
 		return err
 	}
-	if plan.SwitchUser { // root can write anywhere, and may need `ip netns`
+	if plan.UID != 0 { // root may need `ip netns`; SwitchUser is also set for root with extra groups
 		private.DetachNetworks()
+	}
+	if plan.SwitchUser { // root can write anywhere
 		if err := private.CoverTemporary(plan.Dir); err != nil {
 			return err
 		}
