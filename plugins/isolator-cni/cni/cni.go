@@ -4,7 +4,7 @@
 // each container, and runs CNI plugins, which connect the namespace to the networks. It also gives containers their own host
 // name, /etc/hosts and /etc/resolv.conf, and measures their traffic. Containers that ask for no network use the machine's.
 //
-// The package imports only the SDK, internal/turn, libcni, procfs, protobuf and golang.org/x/sys/unix.
+// The package imports only the SDK, a few packages in internal, libcni, procfs, protobuf and golang.org/x/sys/unix.
 package cni
 
 import (
