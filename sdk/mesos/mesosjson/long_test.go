@@ -72,3 +72,34 @@ func TestLineBreaksInBytesTakeNoMemory(t *testing.T) {
 		}
 	}
 }
+
+// Limits on a call's memory assume that its text is copied only once or twice. This test isn't parallel, because it counts allocations.
+func TestMemoryForLongValues(t *testing.T) {
+	const n = 1 << 20
+	accents, digits := strings.Repeat("é", n), strings.Repeat("9", n)
+	for name, tt := range map[string]struct {
+		text   string
+		valid  bool
+		copies int
+	}{
+		"not ASCII":            {`{"hostname":"` + accents + `"}`, true, 2},
+		"escapes":              {`{"hostname":"` + strings.Repeat(`\"abcdef`, n/4) + `"}`, true, 2},
+		"text before an error": {`{"hostname":"` + accents + `","port":true}`, false, 2},
+		"text without an end":  {`{"hostname":"` + accents + `\`, false, 1},
+		"integer":              {`{"port":` + digits + `}`, false, 0},
+		"unsigned integer":     {`{"resources":{"ranges":{"range":{"begin":` + digits + `}}}}`, false, 0},
+		"float":                {`{"resources":{"scalar":{"value":` + digits + `}}}`, false, 0},
+	} {
+		data := []byte(tt.text)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := mesosjson.Unmarshal(data, &mesos.AgentInfo{})
+		runtime.ReadMemStats(&after)
+		if (err == nil) != tt.valid {
+			t.Errorf("%s: got error %.200v, want valid = %v", name, err, tt.valid)
+		}
+		if used := int(after.TotalAlloc - before.TotalAlloc); used > tt.copies*len(data)+len(data)/2 {
+			t.Errorf("%s: decoding %d bytes allocated %d, want about %d copies", name, len(data), used, tt.copies)
+		}
+	}
+}

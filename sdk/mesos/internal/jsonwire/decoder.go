@@ -50,7 +50,8 @@ func Decode(data []byte, limits Limits, fill func(*Decoder)) error {
 	var conversion *ConversionError
 	if errors.As(d.err, &conversion) {
 		// If data isn't even JSON, that's the error to report.
-		if err := Check(data, limits); err != nil {
+		again := &Decoder{data: data, limits: limits, scratch: d.scratch}
+		if err := again.check(); err != nil {
 			return err
 		}
 	}
@@ -59,7 +60,10 @@ func Decode(data []byte, limits Limits, fill func(*Decoder)) error {
 
 // Check returns an error if data isn't one JSON value within the limits.
 func Check(data []byte, limits Limits) error {
-	d := &Decoder{data: data, limits: limits}
+	return (&Decoder{data: data, limits: limits}).check()
+}
+
+func (d *Decoder) check() error {
 	d.Skip()
 	d.end()
 	return d.err

@@ -35,7 +35,7 @@ func (d *Decoder) float(name string, tok []byte) float64 {
 	if d.err != nil {
 		return 0
 	}
-	v, err := strconv.ParseFloat(string(tok), 64)
+	v, err := strconv.ParseFloat(numberText(tok), 64)
 	if err != nil {
 		d.fail(name, "Number out of range")
 	}
@@ -51,6 +51,15 @@ func (d *Decoder) float(name string, tok []byte) float64 {
 		}
 	}
 	return v
+}
+
+// numberText returns a number for strconv, or "" if it's too long, which strconv refuses. A long one would be copied twice, without
+// the pauses that toString makes.
+func numberText(tok []byte) string {
+	if len(tok) > longString {
+		return ""
+	}
+	return string(tok)
 }
 
 // isExtreme reports whether a number may have taken strconv's slow path with a large exponent. That takes hundreds of times as
@@ -112,7 +121,7 @@ func (d *Decoder) signed(name string, low, high int64, quoted bool) int64 {
 		}
 		return int64(cut)
 	}
-	if v, err = strconv.ParseInt(string(tok), 10, 64); err != nil || v < low || v > high {
+	if v, err = strconv.ParseInt(numberText(tok), 10, 64); err != nil || v < low || v > high {
 		d.fail(name, "Number out of range")
 		return 0
 	}
@@ -134,7 +143,7 @@ func (d *Decoder) unsigned(name string, high uint64, quoted bool) uint64 {
 	if string(tok) == "-0" {
 		return 0
 	}
-	v, err := strconv.ParseUint(string(tok), 10, 64)
+	v, err := strconv.ParseUint(numberText(tok), 10, 64)
 	if err != nil || v > high {
 		d.fail(name, "Number out of range")
 		return 0

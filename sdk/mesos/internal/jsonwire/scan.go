@@ -81,7 +81,8 @@ func (d *Decoder) text() []byte {
 
 // escapedText continues text at i, the string's first escape or non-ASCII byte.
 func (d *Decoder) escapedText(start, i int) []byte {
-	out := appendLong(grow(d.scratch[:0], i-start), d.data[start:i])
+	// The result is never longer than the text. Growing step by step would leave several times its length as garbage.
+	out := appendLong(grow(d.scratch[:0], d.textEnd(i)-start), d.data[start:i])
 	for i < len(d.data) {
 		c := d.data[i]
 		switch {
@@ -116,6 +117,16 @@ func (d *Decoder) escapedText(start, i int) []byte {
 	d.pos = len(d.data)
 	d.syntax("")
 	return nil
+}
+
+// textEnd returns the index of the quote that ends the string around i, or the end of the data if there is none.
+func (d *Decoder) textEnd(i int) int {
+	for ; i < len(d.data) && d.data[i] != '"'; i++ {
+		if d.data[i] == '\\' {
+			i++
+		}
+	}
+	return min(i, len(d.data))
 }
 
 // escape appends the character that an escape stands for. i is the index after the backslash. It returns
