@@ -112,3 +112,27 @@ func TestLargeTaskIsNotTranslated(t *testing.T) {
 		t.Errorf("got error %v and translated = %v, want an error before the translation", err, translated)
 	}
 }
+
+// Translating makes a parameter or a volume several times as large, so a call can't have as many as fit into its memory.
+func TestDockerPartsOfCallAreLimited(t *testing.T) {
+	t.Parallel()
+	const each = 500
+	container := &mesos.ContainerInfo{
+		Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: slices.Repeat([]*mesos.Volume{{}}, each/2),
+		Docker: &mesos.ContainerInfo_DockerInfo{Parameters: slices.Repeat([]*mesos.Parameter{{}}, each/2)},
+	}
+	executor := &mesos.ExecutorInfo{Container: container}
+	for name, op := range map[string]*mesos.Offer_Operation{
+		"task":             {Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{{Container: container}}}},
+		"task's executor":  {Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{{Executor: executor}}}},
+		"group's executor": {LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor}},
+		"group's task":     {LaunchGroup: &mesos.Offer_Operation_LaunchGroup{TaskGroup: &mesos.TaskGroupInfo{Tasks: []*mesos.TaskInfo{{Container: container}}}}},
+	} {
+		for times, valid := range map[int]bool{maxDockerParts / each: true, maxDockerParts/each + 1: false} {
+			err := checkTasks(&scheduler.Call{Accept: &scheduler.Call_Accept{Operations: slices.Repeat([]*mesos.Offer_Operation{op}, times)}})
+			if (err == nil) != valid {
+				t.Errorf("%s, %d times: got error %v, want valid = %v", name, times, err, valid)
+			}
+		}
+	}
+}

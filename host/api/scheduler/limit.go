@@ -46,6 +46,10 @@ func checkRequests(call *scheduler.Call) error {
 
 // checkTasks limits the size of tasks. It also replaces Docker's parameters by ordinary fields, so that policies decide about them.
 func checkTasks(call *scheduler.Call) error {
+	if n := dockerParts(call); n > maxDockerParts {
+		return endpoint.Invalid(call, "the call's Docker containers have %d parameters and volumes; the limit is %d, so use several calls",
+			n, maxDockerParts)
+	}
 	copies := 0
 	for _, op := range call.GetAccept().GetOperations() {
 		e, name := op.GetLaunchGroup().GetExecutor(), "launch_group.executor"
@@ -79,6 +83,27 @@ func checkTasks(call *scheduler.Call) error {
 		}
 	}
 	return nil
+}
+
+// maxDockerParts limits what is translated for one call. Each part can become several messages, which the estimate of the call's memory
+// doesn't include.
+const maxDockerParts = 50_000
+
+// dockerParts counts the parameters and volumes of a call's Docker containers.
+func dockerParts(call *scheduler.Call) (n int) {
+	count := func(c *mesos.ContainerInfo) {
+		if c.GetDocker() != nil {
+			n += len(c.GetDocker().GetParameters()) + len(c.GetVolumes())
+		}
+	}
+	for _, op := range call.GetAccept().GetOperations() {
+		count(op.GetLaunchGroup().GetExecutor().GetContainer())
+		for _, t := range slices.Concat(op.GetLaunch().GetTaskInfos(), op.GetLaunchGroup().GetTaskGroup().GetTasks()) {
+			count(t.GetContainer())
+			count(t.GetExecutor().GetContainer())
+		}
+	}
+	return n
 }
 
 // translateExecutor does for an executor, which may be nil, what docker.Translate does for a task.
