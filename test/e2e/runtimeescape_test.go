@@ -175,3 +175,22 @@ socket.create_server((host, int(port)))`, a.Address)
 	f.Kill("stays", -1)
 	f.Await("stays", mesos.TaskState_TASK_KILLED)
 }
+
+// A task's rlimits apply to its command, but not to the runtime, which works as root.
+func TestRuntimesDontGetRlimits(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
+	f := cluster.Subscribe(t, c)
+	limits := merged(&mesos.ContainerInfo{RlimitInfo: &mesos.RLimitInfo{Rlimits: []*mesos.RLimitInfo_RLimit{
+		{Type: mesos.RLimitInfo_RLimit_RLMT_FSIZE.Enum(), Soft: new(uint64(100)), Hard: new(uint64(200))},
+		{Type: mesos.RLimitInfo_RLimit_RLMT_NOFILE.Enum(), Soft: new(uint64(12)), Hard: new(uint64(13))},
+	}}})
+	const line = `exec perl -lane 'print "@F[3, 4]" if /Max (file size|open files)/' /proc/self/limits`
+	for _, runtime := range []string{"", "runc", "crun"} {
+		id := "task-" + runtime
+		s := ending(f, cluster.Shell(id, line, limits, byRuntime(runtime), cluster.User("nobody")))
+		if got := f.SandboxFile(c.Agents[0], id, "stdout"); got != "100 200\n12 13\n" {
+			t.Errorf("%s has the limits %q, and ends with %q", id, got, s.GetMessage())
+		}
+	}
+}

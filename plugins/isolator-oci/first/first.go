@@ -36,6 +36,9 @@ type Command struct {
 	Groups    []uint32 // the command doesn't run if this process is in any other group
 	Dir       string   // entered with the user's own rights, unless it's empty
 	InImage   bool     // the runtime has entered the working directory as root, so it has to be checked
+
+	// Rlimits are set last, because a runtime would also apply them to its own work as root. The keys are those of setrlimit(2).
+	Rlimits map[int]syscall.Rlimit
 }
 
 // failedStatus is the exit status if the command can't be executed, as in Mesos.
@@ -123,6 +126,12 @@ func (c *Command) start() (pid int, err error) {
 	path, err := exec.LookPath(c.Path)
 	if err != nil {
 		return 0, err
+	}
+	for resource, limit := range c.Rlimits {
+		if err := syscall.Setrlimit(resource, &limit); err != nil {
+			fmt.Fprintf(os.Stderr, "isolator-oci: set limit %d: %v\n", resource, err)
+			return 0, err
+		}
 	}
 	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true}})
 }

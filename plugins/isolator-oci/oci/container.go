@@ -170,7 +170,7 @@ func (c *Container) create() error {
 	c.input = bufio.NewReader(c.socket)
 	theirs := os.NewFile(uintptr(pair[1]), "holder")
 	defer theirs.Close() //nolint:errcheck // nothing is written through it here
-	if err := os.MkdirAll(c.Runtime.Root, 0o700); err != nil {
+	if err := os.MkdirAll(c.Runtime.state(), 0o700); err != nil {
 		return err
 	}
 	cmd := c.Runtime.command(context.Background(), "create", "--bundle", c.Folder, "--pid-file", filepath.Join(c.Folder, pidFile), c.Runtime.ID)

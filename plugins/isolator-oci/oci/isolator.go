@@ -64,7 +64,7 @@ func (i *Isolator) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, e
 	}
 	r := runtime{
 		Path: settings.Path, Options: settings.Options, Root: filepath.Join(settings.Root, s.Container.Instance, name), ID: s.Container.ID,
-		Cgroup: "mezzo-" + s.Container.Instance + "-" + s.Container.ID, Log: filepath.Join(folder, "log"),
+		Cgroup: "mezzo-" + s.Container.Instance + "-" + s.Container.ID, Log: filepath.Join(folder, "log"), OwnRoot: true,
 	}
 	text, err := json.Marshal(r)
 	if err != nil {

@@ -309,3 +309,30 @@ func TestReplacedOutput(t *testing.T) {
 		removed(t, i, r.Spec.Container)
 	}
 }
+
+// What a runtime leaves in its state for one container can't affect another one. Newer versions of crun have a cache there.
+func TestContainersShareNoState(t *testing.T) {
+	t.Parallel()
+	i, first := prepared(t, t.TempDir(), "exit 0")
+	path := filepath.Join(t.TempDir(), "runtime")
+	script := "#!/bin/sh\ncase \"$*\" in *\" create \"*) mkdir \"$2/.cache\" || exit; esac\nexec " + i.config.Runtimes["runc"].Path + " \"$@\"\n"
+	if err := os.WriteFile(path, []byte(script), 0o755); err != nil { //nolint:gosec // a program
+		t.Fatal(err)
+	}
+	i.config.Runtimes["runc"] = Settings{Path: path}
+	second := first
+	second.Spec.Container.ID += "-2"
+	for _, r := range []isolator.LaunchRequest{first, second} {
+		if _, err := i.Prepare(t.Context(), r.Spec); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := i.Launch(t.Context(), r); err != nil {
+			t.Error(err)
+		}
+	}
+	removed(t, i, first.Spec.Container)
+	removed(t, i, second.Spec.Container)
+	if left, err := os.ReadDir(filepath.Join(i.data, "state", "test", "runc")); err != nil || len(left) > 0 {
+		t.Errorf("the runtime's state has %v, %v", left, err)
+	}
+}

@@ -22,16 +22,26 @@ import (
 type runtime struct {
 	Path    string
 	Options []string
-	Root    string // where it keeps its state
+	Root    string // has a folder for each container
+	OwnRoot bool   // the container's folder is the runtime's root; false for containers of earlier releases
 	ID      string // the container's
 	Cgroup  string // the runtime's own cgroup for the container, at the top of each hierarchy
 	Log     string
 }
 
+// state returns the folder in which the runtime keeps its state. Containers don't share it: crun caches seccomp filters there, and
+// one that was cut short, for example by a full disk, would make everybody's launches fail.
+func (r runtime) state() string {
+	if r.OwnRoot {
+		return filepath.Join(r.Root, r.ID)
+	}
+	return r.Root
+}
+
 // command returns a call of the runtime. It runs in the caller's session, so that it ends with the container.
 func (r runtime) command(ctx context.Context, args ...string) *exec.Cmd {
 	all := append([]string{}, r.Options...)
-	all = append(all, "--root", r.Root, "--log", r.Log, "--log-format", "json")
+	all = append(all, "--root", r.state(), "--log", r.Log, "--log-format", "json")
 	cmd := exec.CommandContext(ctx, r.Path, append(all, args...)...)
 	cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
 	cmd.Dir = "/"
@@ -94,7 +104,7 @@ func (r runtime) remove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err := r.call(ctx, "delete", "--force", r.ID)
-	if _, e := os.Lstat(filepath.Join(r.Root, r.ID)); err != nil && errors.Is(e, fs.ErrNotExist) {
+	if _, e := os.Lstat(filepath.Join(r.state(), r.ID)); err != nil && errors.Is(e, fs.ErrNotExist) {
 		err = nil // the runtime doesn't know it
 	}
 	if e := os.RemoveAll(filepath.Join(r.Root, r.ID)); e != nil {

@@ -32,8 +32,11 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 		Command: first.Command{Path: s.Path, Args: s.Args, Env: s.Env, Groups: append([]uint32{limits.GID}, limits.GIDs...), InImage: len(p.RootFS) > 0},
 		Root:    root{Mounts: p.RootFS, Hidden: limits.Hidden, Sandbox: s.Sandbox, UID: limits.UID, GID: limits.GID},
 	}
-	process, err := processOf(limits, p.Rlimits, s.Sandbox)
+	process, err := processOf(limits, s.Sandbox)
 	if err != nil {
+		return nil, err
+	}
+	if c.Command.Rlimits, process.Rlimits, err = splitRlimits(p.Rlimits); err != nil {
 		return nil, err
 	}
 	if len(p.RootFS) == 0 && len(p.Mounts) > 0 {
@@ -99,16 +102,13 @@ var (
 	readonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
 )
 
-func processOf(limits isolator.Confinement, rlimits []isolator.Rlimit, sandbox string) (*specs.Process, error) {
+func processOf(limits isolator.Confinement, sandbox string) (*specs.Process, error) {
 	p := &specs.Process{
 		User: specs.User{UID: limits.UID, GID: limits.GID, AdditionalGids: limits.GIDs},
 		Args: []string{firstPath, first.Argument}, Cwd: limits.Cwd, NoNewPrivileges: limits.NoNewPrivileges,
 	}
 	if p.Cwd == "" {
 		p.Cwd = sandbox
-	}
-	for _, l := range rlimits {
-		p.Rlimits = append(p.Rlimits, specs.POSIXRlimit{Type: l.Type, Soft: l.Soft, Hard: l.Hard})
 	}
 	if c := limits.Capabilities; c != nil {
 		p.Capabilities = &specs.LinuxCapabilities{
