@@ -124,6 +124,7 @@ func (s *Store) start() error {
 	conf, timeout := s.config(), s.opts.ElectionTimeout
 	if s.opts.Listener == nil {
 		s.trans, timeout = s.unconnected(), 50*time.Millisecond // there is no other leader to wait for
+		conf.PreVoteDisabled = true                             // otherwise, a slow disk can make the election time out while the vote is being saved
 	} else {
 		s.net = newTransport(s, conf)
 		s.trans = s.net
