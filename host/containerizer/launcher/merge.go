@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/rlimit"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -352,14 +353,14 @@ func (m *merged) initRlimits(task []containerizer.Rlimit) ([]initproto.Rlimit, e
 	all := m.allRlimits(task)
 	out := make([]initproto.Rlimit, 0, len(all))
 	for _, l := range all {
-		n, ok := rlimitNumbers[l.Type]
+		n, ok := rlimit.Number(l.Type)
 		if !ok {
 			return nil, fmt.Errorf("this system doesn't support the limit %q", l.Type)
 		}
 		if l.Soft > l.Hard {
 			return nil, fmt.Errorf("limit %s: the soft value is higher than the hard value", l.Type)
 		}
-		out = append(out, initproto.Rlimit{Resource: n, Soft: l.Soft, Hard: l.Hard})
+		out = append(out, initproto.Rlimit{Resource: uint32(n), Soft: l.Soft, Hard: l.Hard}) //nolint:gosec // a small number
 	}
 	return out, nil
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/rlimit"
 )
 
 // checkPriority refuses limits that would let a task take the processors from all others, whatever its share of them is.
@@ -17,12 +18,12 @@ func checkPriority(limits []containerizer.Rlimit) error {
 		if l.Type != "RLIMIT_RTPRIO" && l.Type != "RLIMIT_NICE" {
 			continue
 		}
-		number, known := rlimitNumbers[l.Type]
+		number, known := rlimit.Number(l.Type)
 		if !known {
 			continue // initRlimits refuses it
 		}
 		var own unix.Rlimit
-		if err := unix.Getrlimit(int(number), &own); err != nil {
+		if err := unix.Getrlimit(number, &own); err != nil {
 			return fmt.Errorf("read the agent's limit %s: %w", l.Type, err)
 		}
 		if l.Hard > own.Max {

@@ -134,10 +134,3 @@ func findNamed(string) ([]*osProcess, error) { return nil, nil }
 func (m *merged) cloneFlags(bool) uintptr { return 0 }
 
 func (m *merged) ownFiles(string) []isolator.Mount { return nil }
-
-// rlimitNumbers maps the limits that all Unix systems have to their numbers.
-var rlimitNumbers = map[string]uint32{
-	"RLIMIT_AS": unix.RLIMIT_AS, "RLIMIT_CORE": unix.RLIMIT_CORE, "RLIMIT_CPU": unix.RLIMIT_CPU,
-	"RLIMIT_DATA": unix.RLIMIT_DATA, "RLIMIT_FSIZE": unix.RLIMIT_FSIZE, "RLIMIT_NOFILE": unix.RLIMIT_NOFILE,
-	"RLIMIT_STACK": unix.RLIMIT_STACK,
-}

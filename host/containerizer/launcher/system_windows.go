@@ -34,9 +34,6 @@ func (m *merged) ownFiles(sandbox string) []isolator.Mount {
 // shellLine returns the program and the argument vector that run a script.
 func shellLine(script string) (path string, args []string) { return "cmd", isolator.Shell(script) }
 
-// rlimitNumbers is empty, so all limits are refused.
-var rlimitNumbers map[string]uint32
-
 func checkPriority([]containerizer.Rlimit) error { return nil }
 
 // systemVariables returns those of the agent's variables that describe the machine. Few programs start without them.

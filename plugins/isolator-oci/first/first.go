@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/rlimit"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
@@ -37,8 +38,8 @@ type Command struct {
 	Dir       string   // entered with the user's own rights, unless it's empty
 	InImage   bool     // the runtime has entered the working directory as root, so it has to be checked
 
-	// Rlimits are set last, because a runtime would also apply them to its own work as root. The keys are those of setrlimit(2).
-	Rlimits map[int]syscall.Rlimit
+	// Rlimits are set last, because a runtime would also apply them to its own work as root. The keys are names such as RLIMIT_CORE.
+	Rlimits map[string]syscall.Rlimit
 }
 
 // failedStatus is the exit status if the command can't be executed, as in Mesos.
@@ -127,9 +128,10 @@ func (c *Command) start() (pid int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for resource, limit := range c.Rlimits {
+	for name, limit := range c.Rlimits {
+		resource, _ := rlimit.Number(name) // the plugin has checked the name
 		if err := syscall.Setrlimit(resource, &limit); err != nil {
-			fmt.Fprintf(os.Stderr, "isolator-oci: set limit %d: %v\n", resource, err)
+			fmt.Fprintf(os.Stderr, "isolator-oci: set %s: %v\n", name, err)
 			return 0, err
 		}
 	}
