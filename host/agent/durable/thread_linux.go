@@ -1,18 +1,19 @@
 package durable
 
 import (
-	"runtime"
 	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 )
 
 // copyFilesToIdleThread starts a thread that has its own copies of all open files, and reports whether that worked. The copies are
 // closed when the process begins to exit, even if other threads can't end yet.
 func copyFilesToIdleThread() bool {
 	copied := make(chan bool)
-	go func() {
-		runtime.LockOSThread()
+	// It must not be the first thread: /proc/self/fd would show the copies, and code that is still running would open the wrong files.
+	go osthread.Run(func() error { //nolint:errcheck // it never returns
 		copied <- syscall.Unshare(syscall.CLONE_FILES) == nil
 		select {}
-	}()
+	})
 	return <-copied
 }

@@ -2,7 +2,10 @@ package durable
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/persistent"
 )
@@ -18,5 +21,23 @@ func TestCloseForExitKeepsTheLock(t *testing.T) {
 	}
 	if _, err := Open(dir); !errors.Is(err, ErrInUse) {
 		t.Errorf("Open = %v, want ErrInUse", err)
+	}
+}
+
+// /proc/self/fd shows the files of the first thread, so that one must not get the copies. Go picks the thread, so the test tries many times.
+func TestProcShowsNewFilesAfterTheCopy(t *testing.T) {
+	for range 50 {
+		if !copyFilesToIdleThread() {
+			t.Fatal("the files weren't copied")
+		}
+		time.Sleep(time.Millisecond) // lets this goroutine change threads
+	}
+	f, err := os.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if got, err := os.Readlink(fmt.Sprint("/proc/self/fd/", f.Fd())); got != f.Name() {
+		t.Errorf("the descriptor of %s leads to %q, %v", f.Name(), got, err)
 	}
 }
