@@ -260,7 +260,7 @@ func namespacesOf(pid int, own string) []string {
 	return out
 }
 
-// listeningSockets returns the ports of the TCP sockets that listen in the machine's network, by what descriptors of them link to.
+// listeningSockets returns the ports of the TCP sockets that listen in the machine's network, by socketKey.
 func listeningSockets() map[string]uint64 {
 	out := map[string]uint64{}
 	// /proc/net describes the first thread, which inNamespace may have moved into a container's network.
@@ -272,7 +272,7 @@ func listeningSockets() map[string]uint64 {
 // addListeners reads the beginning of a table of sockets, where the kernel puts those that listen. The rest can have millions of lines,
 // because connections cost a task little.
 func addListeners(ports map[string]uint64, path string) {
-	const addressField, stateField, inodeField, listening = 1, 3, 9, "0A"
+	const addressField, stateField, uidField, inodeField, listening = 1, 3, 7, 9, "0A"
 	table, err := os.Open(path)
 	if err != nil {
 		return // a machine can lack IPv6
@@ -287,7 +287,7 @@ func addListeners(ports map[string]uint64, path string) {
 		}
 		_, hex, _ := strings.Cut(fields[addressField], ":")
 		if port, err := strconv.ParseUint(hex, 16, 16); err == nil {
-			ports["socket:["+fields[inodeField]+"]"] = port
+			ports[socketKey(fields[inodeField], fields[uidField])] = port
 		}
 	}
 }
