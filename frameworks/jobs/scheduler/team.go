@@ -26,6 +26,8 @@ import (
 const (
 	// MaxSubmission is how many jobs, and how many instances, one request can name.
 	MaxSubmission = 1000
+	// maxSecretName limits the name of a secret, in bytes. Each can take six in JSON, and lists and snapshots have all names at once.
+	maxSecretName = 256
 	// eventBuffer is how many events a listener can be behind.
 	eventBuffer = 2048
 )
@@ -106,6 +108,9 @@ func normalize(s *job.Submission) error {
 	}
 	s.Jobs, s.Secrets = slices.Clone(s.Jobs), maps.Clone(s.Secrets)
 	for name, value := range s.Secrets {
+		if len(name) > maxSecretName && len(value) > 0 { // longer ones from earlier releases can still be deleted
+			return fmt.Errorf("%w: the name of secret %.40q has more than %d bytes", job.ErrInvalid, name, maxSecretName)
+		}
 		s.Secrets[name] = bytes.Clone(value) // the JSON decoder also allocates room for line breaks in base64, which no limit counts
 	}
 	for n := range s.Jobs {

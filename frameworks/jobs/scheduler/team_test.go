@@ -48,6 +48,24 @@ func TestLargeSubmissionsAreStoredOneByOne(t *testing.T) {
 	}
 }
 
+// Each byte of a name can take six in JSON, and the limit for a team's secrets counts only one.
+func TestLongNamesOfSecretsAreRefused(t *testing.T) {
+	t.Parallel()
+	name := strings.Repeat("\x01", 256)
+	for _, c := range []struct {
+		name, value string
+		want        error
+	}{
+		{name, "x", nil},
+		{name + "a", "x", job.ErrInvalid},
+		{name + "a", "", nil}, // an earlier release may have stored it
+	} {
+		if err := normalize(&job.Submission{Secrets: map[string][]byte{c.name: []byte(c.value)}}); !errors.Is(err, c.want) {
+			t.Errorf("a name of %d bytes with the value %q: got %v, want %v", len(c.name), c.value, err, c.want)
+		}
+	}
+}
+
 // A dropped listener can stay stuck for a long time, so it must not keep its events in memory.
 func TestDroppedListenersKeepNoEvents(t *testing.T) {
 	t.Parallel()
