@@ -14,6 +14,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -287,7 +288,7 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 		count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
 		if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
-			return refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, > and & count as six bytes", maxBody>>20, maxValues)}
+			return refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, >, & and unprintable characters count as six bytes or more", maxBody>>20, maxValues)}
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
@@ -312,13 +313,19 @@ func (t *Team) hangUpIfBehind(w http.ResponseWriter) (stop func()) {
 	return func() { close(stopped); watching.Wait() }
 }
 
-// escapedSize returns how long a JSON body can get when the scheduler re-encodes it and escapes characters such as <.
+// escapedSize returns how long a JSON body can get when the scheduler re-encodes it or quotes it in an error. The first escapes
+// characters such as <, and the second those that aren't printable.
 func escapedSize(body []byte) int {
 	size := len(body)
 	for _, r := range string(body) {
-		switch r {
-		case '<', '>', '&', '\u2028', '\u2029', utf8.RuneError:
+		switch {
+		case r == '<', r == '>', r == '&', r == utf8.RuneError:
 			size += len(`\u0000`) - 1
+		case r <= '~' || strconv.IsPrint(r):
+		case r <= 0xffff:
+			size += len(`\u0000`) - 1
+		default:
+			size += len(`\U00000000`) - 1
 		}
 	}
 	return size
