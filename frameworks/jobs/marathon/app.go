@@ -45,14 +45,14 @@ func versionOf(j *job.Job, v *job.Version) appVersion {
 // appStatus is an app with what has become of it.
 type appStatus struct {
 	appVersion
-	TasksStaged           int      `json:"tasksStaged"`
-	TasksRunning          int      `json:"tasksRunning"`
-	TasksHealthy          int      `json:"tasksHealthy"`
-	TasksUnhealthy        int      `json:"tasksUnhealthy"`
-	Deployments           []object `json:"deployments"`
-	Tasks                 []task   `json:"tasks,omitzero"`
-	LastTaskFailure       object   `json:"lastTaskFailure,omitempty"`
-	ReadinessCheckResults []object `json:"readinessCheckResults,omitempty"`
+	TasksStaged     int      `json:"tasksStaged"`
+	TasksRunning    int      `json:"tasksRunning"`
+	TasksHealthy    int      `json:"tasksHealthy"`
+	TasksUnhealthy  int      `json:"tasksUnhealthy"`
+	Deployments     []object `json:"deployments"`
+	LastTaskFailure object   `json:"lastTaskFailure,omitempty"`
+	// lists has the fields with an item for each task. Encoding 10,000 of them at once would take tens of megabytes.
+	lists object
 }
 
 // embeds reports whether the request asks for a part of apps, as with embed=apps.tasks.
@@ -61,7 +61,7 @@ func (c *call) embeds(part string) bool {
 }
 
 func (c *call) statusOf(j *job.Job) appStatus {
-	s := appStatus{appVersion: versionOf(j, j.Current()), Deployments: []object{}}
+	s := appStatus{appVersion: versionOf(j, j.Current()), Deployments: []object{}, lists: object{}}
 	instances := c.state.Instances(j.Name)
 	for _, i := range instances {
 		s.count(j, i)
@@ -69,14 +69,14 @@ func (c *call) statusOf(j *job.Job) appStatus {
 	if c.deploying(c.state, j) {
 		s.Deployments = []object{{"id": j.Deployment.ID}}
 	}
-	if c.deploying(c.state, j) && len(s.ReadinessChecks) > 0 && c.embeds(".readiness") {
+	if c.deploying(c.state, j) && len(s.ReadinessChecks) > 0 && len(instances) > 0 && c.embeds(".readiness") {
 		name := fmt.Sprintf("%.100s", s.ReadinessChecks[0].Name)
-		s.ReadinessCheckResults = each(instances, func(i *job.Instance) object {
+		s.lists["readinessCheckResults"] = lazily(instances, func(i *job.Instance) object {
 			return object{"name": name, "taskId": i.ID, "ready": i.Phase == job.Running && i.Unmet&job.Ready == 0}
 		})
 	}
 	if c.id == s.ID || c.embeds(".tasks") || c.embeds(".failures") {
-		s.Tasks = each(instances, func(i *job.Instance) task { return taskOf(j, i) })
+		s.lists["tasks"] = lazily(instances, func(i *job.Instance) task { return taskOf(j, i) })
 	}
 	if i := j.LastFailure; i != nil {
 		s.LastTaskFailure = object{

@@ -56,19 +56,16 @@ func (o *output) text(s string) {
 }
 
 func (o *output) value(value any) {
-	comma := ""
 	switch v := value.(type) {
 	case object:
 		o.text("{")
-		for _, name := range slices.Sorted(maps.Keys(v)) {
-			o.text(comma)
-			o.value(name)
-			o.text(":")
-			o.value(v[name])
-			comma = ","
-		}
-		o.text("}")
+		o.fields("", v)
+	case appStatus:
+		data, _ := json.Marshal(v) // only plain values
+		o.text(string(data[:len(data)-len("}")]))
+		o.fields(",", v.lists)
 	case lazy:
+		comma := ""
 		o.text("[")
 		v(func(item any) bool {
 			o.text(comma)
@@ -81,4 +78,16 @@ func (o *output) value(value any) {
 		data, _ := json.Marshal(v) // only plain values
 		o.text(string(data))
 	}
+}
+
+// fields writes the remaining fields of an object, and closes it. comma goes before the first one.
+func (o *output) fields(comma string, rest object) {
+	for _, name := range slices.Sorted(maps.Keys(rest)) {
+		o.text(comma)
+		o.value(name)
+		o.text(":")
+		o.value(rest[name])
+		comma = ","
+	}
+	o.text("}")
 }

@@ -183,7 +183,7 @@ func (c *call) kill(chosen []*job.Instance) (any, error) {
 	case c.item != "":
 		return object{"task": tasks[0]}, nil
 	}
-	return object{"tasks": tasks}, nil
+	return object{"tasks": lazily(tasks, func(t task) task { return t })}, nil
 }
 
 // listQueue lists the apps that lack tasks. The field "reason" is our own.

@@ -68,3 +68,35 @@ func TestEndpointsAreWrittenOneByOne(t *testing.T) {
 		t.Errorf("%.100q in pieces of up to %d bytes", got, w.largest)
 	}
 }
+
+// An app can have 10,000 tasks, and four requests can list them at a time.
+func TestTasksOfAnAppAreWrittenOneByOne(t *testing.T) {
+	t.Parallel()
+	const n = 1000
+	spec := job.Spec{Name: "a", Count: new(n), Meta: map[string]string{job.AppKey: `{"readinessChecks":[{}]}`}}
+	all := job.Change{Jobs: []*job.Job{{Name: "a", Versions: []*job.Version{{Spec: spec}}, Deployment: job.Deployment{Phase: job.Running}}}}
+	for i := range n {
+		all.Instances = append(all.Instances, &job.Instance{ID: fmt.Sprint("a.", i), Job: "a", Phase: job.Running})
+	}
+	write := func(method string, handle func(*call) (any, error), into any) {
+		c := dryRun(job.NewState().Apply(all), method, "/a", "")
+		c.query.Set("embed", "app.readiness")
+		answer, err := handle(c)
+		must(t, err)
+		recorder := httptest.NewRecorder()
+		w := &pieces{ResponseWriter: recorder}
+		respond(w, http.StatusOK, answer)
+		if err := json.Unmarshal(recorder.Body.Bytes(), into); err != nil || w.largest > 2000 {
+			t.Errorf("%s: pieces of up to %d bytes; error %v", method, w.largest, err)
+		}
+	}
+	var got struct {
+		Tasks []task
+		App   struct{ Tasks, ReadinessCheckResults []object }
+	}
+	write(http.MethodGet, (*call).getApp, &got)
+	write(http.MethodDelete, (*call).killAppTasks, &got)
+	if len(got.App.Tasks) != n || len(got.App.ReadinessCheckResults) != n || len(got.Tasks) != n {
+		t.Errorf("%d tasks, %d results of checks, and %d killed tasks", len(got.App.Tasks), len(got.App.ReadinessCheckResults), len(got.Tasks))
+	}
+}
