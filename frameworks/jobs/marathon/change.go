@@ -63,7 +63,8 @@ func resolve(group, id string) string {
 
 // below reports whether an app or a group is in a group, directly or not.
 func below(id, group string) bool {
-	return id != group && strings.HasPrefix(id, prefixOf(group))
+	rest, ok := strings.CutPrefix(id, strings.TrimSuffix(group, "/")) // prefixOf would copy the group's ID, which may not be checked yet
+	return ok && id != group && strings.HasPrefix(rest, "/")
 }
 
 // lineage returns an ID and those of the groups that it's in, without the root.

@@ -63,3 +63,11 @@ func TestDeepGroupsAreMadeWhileTheyAreWritten(t *testing.T) {
 		t.Errorf("a listing takes %d KiB before it's written, and the error is %v", taken>>10, err)
 	}
 }
+
+// A request's group is compared with every app before its ID is checked, and that ID can have megabytes.
+func TestBelowDoesNotCopyTheGroup(t *testing.T) { //nolint:paralleltest // it counts allocations
+	group := "/" + strings.Repeat("a", 1000)
+	if n := testing.AllocsPerRun(10, func() { below("/app", group) }); n > 0 {
+		t.Errorf("below takes %v allocations, want none", n)
+	}
+}
