@@ -4,7 +4,7 @@
 // The agent learns who the client is, but never its credentials. Whatever it asks its own authorizer about the request,
 // it also asks the master's. The master doesn't trust its responses.
 //
-// It imports host/access and host/api/endpoint.
+// It imports host/access, host/api/endpoint and sdk/backoff.
 package proxy
 
 import (
@@ -77,6 +77,7 @@ type Proxy struct {
 	tunnels  *tunnels
 	open     *endpoint.Allowance
 	pieces   *endpoint.Allowance // paces the pieces of responses
+	uploads  *access.Meter
 	asked    *access.Shares
 	requests sync.Map // *openRequest by caller.Request
 }
@@ -91,7 +92,7 @@ type openRequest struct {
 func New(c Config) *Proxy {
 	return &Proxy{
 		config: c, tunnels: newTunnels(c.OpenTunnel), open: endpoint.NewAllowance(maxOpen), pieces: endpoint.NewAllowance(1),
-		asked: access.NewShares(maxAsked),
+		uploads: newUploadMeter(), asked: access.NewShares(maxAsked),
 	}
 }
 
@@ -151,6 +152,9 @@ func (p *Proxy) outgoing(ctx context.Context, who access.Principal, r *http.Requ
 	out := &http.Request{
 		Method: r.Method, URL: &url.URL{Scheme: "http", Host: "localhost", Path: r.URL.Path, RawQuery: r.URL.RawQuery},
 		Header: only(r.Header, requestHeaders), Body: r.Body, ContentLength: r.ContentLength,
+	}
+	if r.Body != nil && r.Body != http.NoBody {
+		out.Body = upload{r.Body, ctx, who, p.uploads}
 	}
 	encoded, _ := json.Marshal(c) // agents refuse the request if it's empty
 	out.Header.Set(callerHeader, base64.StdEncoding.EncodeToString(encoded))
