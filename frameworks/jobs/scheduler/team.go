@@ -26,7 +26,7 @@ import (
 const (
 	// MaxSubmission is how many jobs, and how many instances, one request can name.
 	MaxSubmission = 1000
-	// maxSecretName limits the name of a secret, in bytes. Each can take six in JSON, and lists and snapshots have all names at once.
+	// maxSecretName limits the name of a secret, in bytes. Each byte can take six in JSON, and lists and snapshots have all names at once.
 	maxSecretName = 256
 	// eventBuffer is how many events a listener can be behind.
 	eventBuffer = 2048

@@ -385,7 +385,8 @@ func (s *Store) Close() error {
 // CloseForExit is like Close, but the work directory stays locked until the process begins to exit. Call it just before that.
 //
 // A lock normally lasts until the last thread has ended, and a task can keep a thread waiting in the kernel for as long as it likes.
-// So CloseForExit leaves the lock to an idle thread, which ends at once. If that isn't possible, the database stays open and locked.
+// So CloseForExit leaves the lock to an idle thread, which ends as soon as the process begins to exit. If that isn't possible, the
+// database stays open and locked.
 func (s *Store) CloseForExit() {
 	if !s.finish() || !copyFilesToIdleThread() {
 		return
