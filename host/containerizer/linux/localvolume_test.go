@@ -68,7 +68,7 @@ func TestHostPaths(t *testing.T) {
 func TestHostPathRefusals(t *testing.T) {
 	t.Parallel()
 	folder := machineFolder(t)
-	if err := os.Symlink("file", filepath.Join(folder, "link")); err != nil {
+	if err := errors.Join(os.Symlink("file", filepath.Join(folder, "link")), unix.Mount("", folder+"/below", "", unix.MS_PRIVATE, "")); err != nil {
 		t.Fatal(err)
 	}
 	launches := 0
