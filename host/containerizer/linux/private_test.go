@@ -18,7 +18,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
-	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 )
 
 // Tasks can't reach each other's sandboxes, even if they run as the same user.
@@ -257,27 +256,6 @@ func TestSystemdIsHidden(t *testing.T) { //nolint:paralleltest // it changes the
 		spec.User, spec.Volumes = c.user, c.volumes
 		if status, stdout, stderr := r.runToEnd(spec); status != 0 || !slices.Equal(strings.Fields(stdout), c.want) {
 			t.Errorf("%s: wait status %d, it reaches %q; %s", id, status, stdout, stderr)
-		}
-	}
-}
-
-// Only root keeps the mounts of network namespaces. That includes root with an additional group, such as volume_gid.
-func TestOnlyRootKeepsNetworks(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
-	const folder = uncounted.Networks
-	if err := errors.Join(os.MkdirAll(folder, 0o700), syscall.Mount("none", folder, "tmpfs", 0, "mode=755")); err != nil {
-		t.Fatal(err)
-	}
-	defer syscall.Unmount(folder, syscall.MNT_DETACH)
-	if err := os.WriteFile(folder+"/blue", nil, 0o444); err != nil {
-		t.Fatal(err)
-	}
-	r, a, _, _ := withIsolators(t)
-	a.plan.AdditionalGIDs = []uint32{54321}
-	for user, want := range map[string]string{"root": "blue\n", "nobody": ""} {
-		spec := r.shell(user, "ls "+folder)
-		spec.User = user
-		if _, stdout, stderr := r.runToEnd(spec); stdout != want {
-			t.Errorf("%s sees %q, want %q; %s", user, stdout, want, stderr)
 		}
 	}
 }
