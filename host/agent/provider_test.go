@@ -130,7 +130,7 @@ func TestDiskInTheMakingIsRegistered(t *testing.T) {
 	}
 }
 
-// Tenants whose operations never end leave room for those of others.
+// If a tenant's operations never end, other tenants still have room for theirs.
 func TestWaitingOperationsAreShared(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

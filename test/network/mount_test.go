@@ -58,7 +58,7 @@ func TestNamespacesAreMountedOnce(t *testing.T) {
 	}
 }
 
-// copiedMounts counts the mounts with a text in their paths, in those threads of a process that aren't in the machine's mount namespace.
+// copiedMounts counts a process's mounts whose paths contain text. It skips threads that are in the machine's mount namespace.
 func copiedMounts(p leak.Process, text string) (n int) {
 	machine, _ := os.Readlink("/proc/self/ns/mnt")
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", p.PID))
