@@ -337,6 +337,36 @@ func TestAcceptedTokensPassFloods(t *testing.T) {
 	}
 }
 
+// Anybody may find an old token in a log. If it kept its place, a flood of copies would hold up the principal's current tokens.
+func TestOldTokensAreForgotten(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		wait   time.Duration
+		rotate bool
+	}{"expired": {time.Hour, false}, "key removed": {refreshAfter, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			key, public := newKey()
+			path := file(t, public)
+			keys, _ := KeyFile(path, quiet)
+			j := &JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
+			token := sign(t, other.SigningMethodEdDSA, key, nil)
+			if _, err := present(j, token); err != nil {
+				t.Fatal(err)
+			}
+			if c.rotate {
+				_, public = newKey()
+			}
+			if err := os.WriteFile(path, []byte(public), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(c.wait)
+			if _, err := present(j, token); err == nil || len(j.Turns.accepted)+len(j.Turns.tokens) > 0 {
+				t.Errorf("%s: the error is %v, and the token waits as %q", name, err, j.Turns.senderOf("", token).principal)
+			}
+		})
+	}
+}
+
 func TestFewTokensAreRemembered(t *testing.T) {
 	t.Parallel()
 	var all Turns

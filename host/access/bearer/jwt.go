@@ -57,12 +57,15 @@ func (j *JWT) Authenticate(r *http.Request) (access.Principal, error) {
 	}
 	from := j.Turns.senderOf(r.RemoteAddr, text)
 	who, _, err := j.verify(r.Context(), from, text)
+	own := fmt.Sprintf("%p ", j) // another issuer may use the same name for somebody else
 	if err != nil {
+		if strings.HasPrefix(from.principal, own) && !errors.Is(err, access.ErrCantAuthenticate) {
+			j.Turns.forget(text)
+		}
 		return access.Anonymous, err
 	}
 	if from.principal == "" {
-		// Another issuer may use the same name for somebody else. Nobody has checked the name's length yet.
-		from.principal = fmt.Sprintf("%p %.255s", j, who.Name)
+		from.principal = fmt.Sprintf("%s%.255s", own, who.Name) // nobody has checked the name's length yet
 		j.Turns.remember(text, from.principal)
 	}
 	who.Revoked = func(ctx context.Context) bool {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -62,9 +63,25 @@ func (t *Turns) forgetOne() {
 			largest, most = principal, len(hashes)
 		}
 	}
-	delete(t.accepted, t.tokens[largest][0])
-	if t.tokens[largest] = t.tokens[largest][1:]; most == 1 {
-		delete(t.tokens, largest)
+	t.remove(t.tokens[largest][0])
+}
+
+// forget notes that a token is no longer accepted. Otherwise, anybody who finds it could fill its principal's line.
+func (t *Turns) forget(token string) {
+	hash := sha256.Sum256([]byte(token))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.remove(hash)
+}
+
+func (t *Turns) remove(hash [sha256.Size]byte) {
+	principal := t.accepted[hash]
+	delete(t.accepted, hash)
+	if i := slices.Index(t.tokens[principal], hash); i >= 0 {
+		t.tokens[principal] = slices.Delete(t.tokens[principal], i, i+1)
+	}
+	if len(t.tokens[principal]) == 0 {
+		delete(t.tokens, principal)
 	}
 }
 
