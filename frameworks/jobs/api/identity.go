@@ -99,7 +99,7 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 		return identity{}, err
 	}
 	defer leave()
-	if now := s.recall(credentials); now.valid() { // another request has asked meanwhile
+	if now := s.recall(credentials); now.valid() && time.Since(now.asked) < identityTime { // another request has asked meanwhile
 		return now, nil
 	}
 	who, err := s.askMaster(ctx, credentials, 8*time.Second)

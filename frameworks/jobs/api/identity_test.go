@@ -113,6 +113,31 @@ func TestCacheDoesNotConfirmGuesses(t *testing.T) {
 	}
 }
 
+// After a wrong guess, the cache is skipped for a minute. A request that is still in line when that ends must not get an old answer.
+func TestRemovedUserWaitsInLine(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		masters, err := leader.New(leader.Config{Masters: []string{"master:5050"}, Dial: func(context.Context, string, string) (net.Conn, error) {
+			return nil, net.ErrClosed
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &Server{Masters: masters, Admins: []string{"alice"}}
+		s.Handler()
+		const remote, right, wrong = "192.0.2.1:1", "Basic YWxpY2U6cmlnaHQ=", "Basic YWxpY2U6d3Jvbmc="
+		_, _ = s.remember(right, identity{Principal: "alice", confirmed: time.Now()})
+		s.recall(wrong)
+		for range maxPerSource {
+			leave, _ := s.strangers.enter(t.Context(), remote)
+			time.AfterFunc(2*time.Minute, leave)
+		}
+		if who, err := s.identify(t.Context(), remote, right); err == nil {
+			t.Errorf("%s gets in without a check", who.Principal)
+		}
+	})
+}
+
 // With status 401, clients would give up, and people would look for a mistake in their credentials.
 func TestAuthenticatorThatIsDown(t *testing.T) {
 	t.Parallel()
