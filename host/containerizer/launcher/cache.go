@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/trash"
@@ -26,7 +27,6 @@ type cache struct {
 	mu      sync.Mutex
 	entries map[cacheKey]*cached
 	made    int
-	clock   int
 }
 
 // cacheKey says who shares a file. Another task of the same user can change a file while it's being downloaded, so tenants never
@@ -44,13 +44,16 @@ func newCacheKey(principal string, uid uint32, uri string) cacheKey {
 // maxCached is how many files the cache keeps, however small they are.
 const maxCached = 2000
 
+// staleAfter is how long a file must go unused before it makes room for any principal's files.
+const staleAfter = 24 * time.Hour
+
 // cached is a file, or its download.
 type cached struct {
 	done chan struct{} // closed when the download has ended
 	err  error
 	path string
 	size int64
-	last int // the clock when it was last used
+	last time.Time // when it was last used
 }
 
 // openCache returns an empty cache: after a restart, nobody knows what is complete. It deletes what is in the folder in the background,
@@ -107,12 +110,11 @@ func (c *cache) reopen(key cacheKey, e *cached) (*os.File, error) {
 	if e.err != nil && !errors.Is(e.err, errGivenUp) {
 		return nil, e.err
 	}
-	c.clock++
-	e.last = c.clock
+	e.last = time.Now()
 	file, err := openCached(e.path)
 	if errors.Is(err, os.ErrNotExist) {
 		if c.entries[key] == e {
-			delete(c.entries, key)
+			c.forget(key)
 		}
 		return nil, nil //nolint:nilnil // see above
 	}
@@ -135,8 +137,7 @@ func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err e
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(e.done)
-	c.clock++
-	e.err, e.size, e.last = err, size, c.clock
+	e.err, e.size, e.last = err, size, time.Now()
 	if err != nil {
 		delete(c.entries, key)
 		return nil
@@ -146,9 +147,8 @@ func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err e
 		delete(c.entries, key)
 		return []string{e.path}
 	}
-	unwanted = c.makeRoom(size, e)
 	c.counts.CacheUsed.Add(size)
-	return unwanted
+	return c.makeRoom()
 }
 
 // download fetches a file as the task's user, and moves it to a folder that only the agent can enter.
@@ -202,22 +202,54 @@ func openDownloaded(path string, uid uint32) (*os.File, int64, error) {
 // cachedName is the name of a file while it's downloaded.
 const cachedName = "content"
 
-// makeRoom forgets the files that haven't been used for the longest time, and returns their paths.
-func (c *cache) makeRoom(size int64, but *cached) (unwanted []string) {
-	for c.counts.CacheUsed.Load()+size > c.size || len(c.entries) > maxCached {
-		var oldest cacheKey
-		var found *cached
-		for key, e := range c.entries {
-			if e != but && e.path != "" && (found == nil || e.last < found.last) {
-				oldest, found = key, e
-			}
-		}
-		if found == nil {
+// makeRoom forgets files until the rest fit, and returns their paths. That can include the newest file.
+func (c *cache) makeRoom() (unwanted []string) {
+	for c.counts.CacheUsed.Load() > c.size || len(c.entries) > maxCached {
+		key, found := c.leastNeeded()
+		if !found {
 			break
 		}
-		delete(c.entries, oldest)
-		unwanted = append(unwanted, found.path)
-		c.counts.CacheUsed.Add(-found.size)
+		unwanted = append(unwanted, c.entries[key].path)
+		c.forget(key)
 	}
 	return unwanted
+}
+
+// leastNeeded returns a stale file, or else the least recently used one of the principal with the most. If age alone decided, one tenant could
+// make all others download their files again.
+func (c *cache) leastNeeded() (_ cacheKey, found bool) {
+	type share struct {
+		amount int64 // bytes, or files if there are too many of those
+		oldest cacheKey
+		last   time.Time
+	}
+	shares, stale := map[string]share{}, time.Now().Add(-staleAfter)
+	var largest share
+	for key, e := range c.entries {
+		if e.path == "" { // it's being downloaded
+			continue
+		}
+		if e.last.Before(stale) {
+			return key, true
+		}
+		s, known := shares[key.principal]
+		if len(c.entries) > maxCached {
+			s.amount++
+		} else {
+			s.amount += e.size
+		}
+		if !known || e.last.Before(s.last) {
+			s.oldest, s.last = key, e.last
+		}
+		if shares[key.principal] = s; s.amount >= largest.amount {
+			largest = s
+		}
+	}
+	return largest.oldest, len(shares) > 0
+}
+
+// forget drops a file's entry. The caller holds c.mu.
+func (c *cache) forget(key cacheKey) {
+	c.counts.CacheUsed.Add(-c.entries[key].size)
+	delete(c.entries, key)
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 )
@@ -21,13 +22,14 @@ import (
 type testCache struct {
 	t *testing.T
 	*cache
+	principal string
 	downloads map[string]int
 	err       error
 }
 
 func (c *testCache) read(uri string) (string, error) {
 	c.t.Helper()
-	file, err := c.open(c.t.Context(), newCacheKey("", uint32(os.Geteuid()), uri), func(folder string) error {
+	file, err := c.open(c.t.Context(), newCacheKey(c.principal, uint32(os.Geteuid()), uri), func(folder string) error {
 		c.downloads[uri]++
 		return errors.Join(c.err, os.WriteFile(filepath.Join(folder, cachedName), []byte(uri), 0o644))
 	})
@@ -74,8 +76,54 @@ func TestCache(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, err := c.read("aaaa"); err != nil || got != "aaaa" {
-		t.Errorf("after the file was removed: %q, %v", got, err)
+	if got, err := c.read("aaaa"); err != nil || got != "aaaa" || counts.CacheUsed.Load() != 8 || len(c.entries) != 2 {
+		t.Errorf("after the file was removed: %q, %v; %d files have %d bytes", got, err, len(c.entries), counts.CacheUsed.Load())
+	}
+}
+
+// The principal with the most makes room, unless others no longer use their files.
+func TestCacheIsFair(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		size      int64
+		unused    time.Duration
+		empty     int // files that the other principal already has
+		others    []string
+		downloads int
+	}{
+		"one large file": {10, 0, 0, []string{"0123456789"}, 1},
+		"several files":  {10, 0, 0, []string{"aaa", "bbb", "ccc", "ddd"}, 1},
+		"tiny files":     {10, 0, maxCached - 1, []string{"a"}, 1},
+		"stale":          {10, staleAfter + time.Second, 0, []string{"0123456789"}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				opened, err := openCache(t.TempDir(), test.size, &fetcher.Counts{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				c := &testCache{t: t, cache: opened, downloads: map[string]int{}}
+				read := func(principal string, uris ...string) {
+					c.principal = principal
+					for _, uri := range uris {
+						time.Sleep(time.Millisecond)
+						if got, err := c.read(uri); err != nil || got != uri || c.counts.CacheUsed.Load() > test.size {
+							t.Fatalf("%s: got %q, %v; %d bytes are used", uri, got, err, c.counts.CacheUsed.Load())
+						}
+					}
+				}
+				read("web", "app")
+				time.Sleep(test.unused + time.Millisecond)
+				for i := range test.empty {
+					c.entries[newCacheKey("batch", 0, strconv.Itoa(i))] = &cached{path: filepath.Join(c.kept, "empty"), last: time.Now()}
+				}
+				read("batch", test.others...)
+				if read("web", "app"); c.downloads["app"] != test.downloads {
+					t.Errorf("%d downloads, want %d", c.downloads["app"], test.downloads)
+				}
+			})
+		})
 	}
 }
 
