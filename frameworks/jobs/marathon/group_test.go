@@ -67,7 +67,8 @@ func TestDeepGroupsAreMadeWhileTheyAreWritten(t *testing.T) {
 // A request's group is compared with every app before its ID is checked, and that ID can have megabytes.
 func TestBelowDoesNotCopyTheGroup(t *testing.T) { //nolint:paralleltest // it counts allocations
 	group := "/" + strings.Repeat("a", 1000)
-	if n := testing.AllocsPerRun(10, func() { below("/app", group) }); n > 0 {
-		t.Errorf("below takes %v allocations, want none", n)
+	var found bool
+	if n := testing.AllocsPerRun(10, func() { found = below("/app", group) }); found || n > 0 {
+		t.Errorf("below returns %v after %v allocations, want false after none", found, n)
 	}
 }
