@@ -122,9 +122,12 @@ type Puppet struct {
 }
 
 // Puppet launches a Puppet with one task. Both have this id.
-func (f *Framework) Puppet(a *Agent, id string) *Puppet {
+func (f *Framework) Puppet(a *Agent, id string, changes ...func(*mesos.ExecutorInfo)) *Puppet {
 	f.T.Helper()
 	p := &Puppet{f: f, agent: a, Info: CustomExecutor(id, `printf %s $MESOS_EXECUTOR_AUTHENTICATION_TOKEN >t; mv t token; exec sleep 100000`)}
+	for _, change := range changes {
+		change(p.Info)
+	}
 	if err := f.Accept(f.roomyOn(a), Shell(id, "", In(p.Info))); err != nil {
 		f.T.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -211,4 +212,26 @@ func begins(conn net.Conn, within time.Duration) bool {
 	got := make([]byte, 2000)
 	_, err := io.ReadFull(conn, got)
 	return err == nil && strings.HasPrefix(string(got), "HTTP/1.1 200")
+}
+
+// A SUBSCRIBE has a few bytes, but makes the agent decode and send the executor's description. So that counts toward the principal's rate.
+func TestResubscribingExecutor(t *testing.T) {
+	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
+	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+	p := f.Puppet(a, "e", func(e *mesos.ExecutorInfo) { e.Data = make([]byte, 3<<20) })
+	p.Run()
+	var all sync.WaitGroup
+	var limited atomic.Bool
+	for range 40 {
+		all.Go(func() {
+			r := p.Call(&executorv1.Call{Type: executorv1.Call_SUBSCRIBE.Enum(), Subscribe: &executorv1.Call_Subscribe{}})
+			if r.Status == http.StatusServiceUnavailable && strings.Contains(r.Body, "too much data") {
+				limited.Store(true)
+				_ = f.Send(&scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()}) // ends the last stream
+			}
+		})
+	}
+	if all.Wait(); !limited.Load() {
+		t.Error("the agent sends the description any number of times")
+	}
 }

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
@@ -42,6 +44,7 @@ type API struct {
 	agent             Agent
 	calls             *endpoint.Calls
 	asking            *endpoint.Allowance
+	sent              *access.Meter
 	heartbeatInterval time.Duration
 
 	mu      sync.Mutex
@@ -54,7 +57,7 @@ type API struct {
 // New returns the executor API of an agent. It shares calls with the agent's other APIs.
 func New(a Agent, calls *endpoint.Calls, heartbeatInterval time.Duration) *API {
 	return &API{
-		agent: a, calls: calls, asking: endpoint.NewAllowance(maxAsking), heartbeatInterval: heartbeatInterval,
+		agent: a, calls: calls, asking: endpoint.NewAllowance(maxAsking), sent: access.NewMeter(sendRate, sendBurst), heartbeatInterval: heartbeatInterval,
 		answers: map[agent.CallID]func(agent.Answer){}, streams: map[agent.CallID]*stream.Stream{}, pools: map[string]*stream.Pool{},
 	}
 }
@@ -82,13 +85,16 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who access.Principal
 	if who.Claims[claimRecovering] != "" {
 		return endpoint.Unavailable(time.Second, "Agent has not finished recovery")
 	}
-	call := &executorv1.Call{}
-	done, err := x.calls.Read(r, access.Principal{Name: strings.TrimSuffix(who.Name, ofExecutors)}, call)
+	call, principal := &executorv1.Call{}, strings.TrimSuffix(who.Name, ofExecutors)
+	done, err := x.calls.Read(r, access.Principal{Name: principal}, call)
 	if err != nil {
 		return err
 	}
 	defer done()
 	if err := validate(call); err != nil {
+		return err
+	}
+	if err := x.awaitRate(r.Context(), principal, proto.Size(call)); err != nil {
 		return err
 	}
 	if call.GetType() == executorv1.Call_SUBSCRIBE {
@@ -161,6 +167,10 @@ func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who access.Princ
 	}
 	e, err := x.find(who, call)
 	if err != nil {
+		return err
+	}
+	// The call may be tiny, but the agent decodes the executor's description and sends it back.
+	if err := x.awaitRate(r.Context(), e.Principal, len(e.Info)); err != nil {
 		return err
 	}
 	id := x.newID()
