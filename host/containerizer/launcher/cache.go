@@ -54,6 +54,8 @@ type cached struct {
 	path string
 	size int64
 	last time.Time // when it was last used
+
+	waiting sync.WaitGroup // those who have found the entry, but haven't opened the file yet
 }
 
 // openCache returns an empty cache: after a restart, nobody knows what is complete. It deletes what is in the folder in the background,
@@ -83,7 +85,9 @@ func (c *cache) open(ctx context.Context, key cacheKey, download func(folder str
 	for {
 		c.mu.Lock()
 		e, found := c.entries[key]
-		if !found {
+		if found {
+			e.waiting.Add(1)
+		} else {
 			e = &cached{done: make(chan struct{})}
 			c.entries[key] = e
 		}
@@ -91,20 +95,21 @@ func (c *cache) open(ctx context.Context, key cacheKey, download func(folder str
 		if !found {
 			return c.fill(key, e, download)
 		}
-		select {
-		case <-e.done:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-		if file, err := c.reopen(key, e); file != nil || err != nil {
+		if file, err := c.reopen(ctx, key, e); file != nil || err != nil {
 			return file, err
 		}
 		// The download was given up with its task, or the file has just been removed.
 	}
 }
 
-// reopen opens a file that was downloaded before. It returns nil if there is none now.
-func (c *cache) reopen(key cacheKey, e *cached) (*os.File, error) {
+// reopen waits for somebody else's download, and opens the file. It returns nil if there is none now.
+func (c *cache) reopen(ctx context.Context, key cacheKey, e *cached) (*os.File, error) {
+	defer e.waiting.Done()
+	select {
+	case <-e.done:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e.err != nil && !errors.Is(e.err, errGivenUp) {
@@ -126,14 +131,15 @@ var errGivenUp = errors.New("the download was given up")
 
 func (c *cache) fill(key cacheKey, e *cached, download func(string) error) (*os.File, error) {
 	file, size, err := c.download(key, download)
-	for _, path := range c.finish(key, e, file, size, err) { // without the lock, because deleting a large file can take seconds
-		_ = c.remove(path) // at worst, the next start does it
+	for _, old := range c.finish(key, e, file, size, err) { // without the lock, because deleting a large file can take seconds
+		old.waiting.Wait()     // otherwise, each waiting task would download the file again
+		_ = c.remove(old.path) // at worst, the next start does it
 	}
 	return file, err
 }
 
 // finish records the end of a download, and returns the files to delete. Anyone who has one open can still read it.
-func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err error) (unwanted []string) {
+func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err error) (unwanted []*cached) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(e.done)
@@ -145,7 +151,7 @@ func (c *cache) finish(key cacheKey, e *cached, file *os.File, size int64, err e
 	e.path = file.Name()
 	if size > c.size {
 		delete(c.entries, key)
-		return []string{e.path}
+		return []*cached{e}
 	}
 	c.counts.CacheUsed.Add(size)
 	return c.makeRoom()
@@ -202,14 +208,14 @@ func openDownloaded(path string, uid uint32) (*os.File, int64, error) {
 // cachedName is the name of a file while it's downloaded.
 const cachedName = "content"
 
-// makeRoom forgets files until the rest fit, and returns their paths. That can include the newest file.
-func (c *cache) makeRoom() (unwanted []string) {
+// makeRoom forgets files until the rest fit, and returns them. That can include the newest file.
+func (c *cache) makeRoom() (unwanted []*cached) {
 	for c.counts.CacheUsed.Load() > c.size || len(c.entries) > maxCached {
 		key, found := c.leastNeeded()
 		if !found {
 			break
 		}
-		unwanted = append(unwanted, c.entries[key].path)
+		unwanted = append(unwanted, c.entries[key])
 		c.forget(key)
 	}
 	return unwanted

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -192,6 +193,43 @@ func TestCacheDownloadsOnce(t *testing.T) {
 	if len(downloads) != 1 {
 		t.Errorf("there were %d downloads", len(downloads))
 	}
+}
+
+// Tasks that wait for a download get the file, even if the cache has no room for it. Otherwise, they'd download it one after another.
+func TestCacheSharesWhatItDrops(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		opened, err := openCache(t.TempDir(), 10, &fetcher.Counts{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &testCache{t: t, cache: opened, principal: "web", downloads: map[string]int{}}
+		var all sync.WaitGroup
+		var downloads atomic.Int32
+		for range 4 {
+			all.Go(func() {
+				file, err := c.open(t.Context(), newCacheKey("batch", uint32(os.Geteuid()), "large"), func(folder string) error {
+					downloads.Add(1)
+					time.Sleep(time.Minute)
+					return os.WriteFile(filepath.Join(folder, cachedName), []byte("0123456789"), 0o644)
+				})
+				if err = errors.Join(err, file.Close()); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		for _, uri := range []string{"an old app", "app"} { // making room must leave the download alone
+			if _, err := c.read(uri); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(time.Second)
+		}
+		all.Wait()
+		if kept, _ := os.ReadDir(c.kept); downloads.Load() != 1 || len(kept) != 1 {
+			t.Errorf("there were %d downloads and %d files are left, want 1 of each", downloads.Load(), len(kept))
+		}
+	})
 }
 
 // The agent doesn't read for a task what the task's user can't read.
