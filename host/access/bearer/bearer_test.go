@@ -367,6 +367,27 @@ func TestOldTokensAreForgotten(t *testing.T) {
 	}
 }
 
+// Forgetting an old token leaves the principal's others alone, and a client that hangs up doesn't make a token old.
+func TestCurrentTokensAreRemembered(t *testing.T) {
+	t.Parallel()
+	key, public := newKey()
+	keys, _ := KeyFile(file(t, public), quiet)
+	j := &JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
+	token := sign(t, other.SigningMethodEdDSA, key, nil)
+	if _, err := present(j, token); err != nil {
+		t.Fatal(err)
+	}
+	principal := j.Turns.senderOf("", token).principal
+	j.Turns.remember("old", principal)
+	j.Turns.forget("old")
+	ended, end := context.WithCancel(t.Context())
+	end()
+	_, err := j.Authenticate((&http.Request{Header: http.Header{"Authorization": {"Bearer " + token}}}).WithContext(ended))
+	if left := j.Turns.tokens[principal]; err == nil || len(left) != 1 || j.Turns.accepted[left[0]] != principal {
+		t.Errorf("the error is %v, and the principal has the tokens %x", err, left)
+	}
+}
+
 func TestFewTokensAreRemembered(t *testing.T) {
 	t.Parallel()
 	var all Turns

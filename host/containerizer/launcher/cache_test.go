@@ -114,7 +114,7 @@ func TestCacheIsFair(t *testing.T) {
 						}
 					}
 				}
-				read("web", "app")
+				read("web", "app", "x") // more files than one large file, but fewer bytes
 				time.Sleep(test.unused + time.Millisecond)
 				for i := range test.empty {
 					c.entries[newCacheKey("batch", 0, strconv.Itoa(i))] = &cached{path: filepath.Join(c.kept, "empty"), last: time.Now()}
