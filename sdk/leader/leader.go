@@ -187,6 +187,34 @@ func (c *Client) probe(ctx context.Context, u *url.URL) (leader *url.URL, answer
 	return leader, true
 }
 
+// AnyAnswers sends a request to all masters at once, and reports whether one responds with a status below 500 before ctx ends. Later
+// requests go to that master first. Unlike Do, it isn't held up by a master that has gone silent.
+func (c *Client) AnyAnswers(ctx context.Context, req Request) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	all := c.candidates()
+	answers := make(chan *url.URL, len(all))
+	for _, u := range all {
+		go func() {
+			resp, err := c.Send(ctx, u, req)
+			if err == nil {
+				drain(resp)
+			}
+			if err != nil || resp.StatusCode >= http.StatusInternalServerError {
+				u = nil
+			}
+			answers <- u
+		}()
+	}
+	for range all {
+		if u := <-answers; u != nil {
+			c.remember(u, nil)
+			return true
+		}
+	}
+	return false
+}
+
 // Last returns the leader that answered last, or else the first master.
 func (c *Client) Last() *url.URL { return c.candidates()[0] }
 

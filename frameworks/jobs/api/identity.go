@@ -26,6 +26,8 @@ const (
 	// maxCredentials limits the Authorization header, in bytes, so that it fits in a request to the master. The master takes half a second to
 	// refuse an oversized header, which would delay other clients' sign-ins.
 	maxCredentials = 16 << 10
+	// sessionPath is where any master says who has sent a request.
+	sessionPath = "/auth/session"
 )
 
 // identity is what the master says about a request's credentials.
@@ -137,18 +139,16 @@ func (s *Server) recheck(ctx context.Context, principal, credentials string) (id
 		s.outages.Add(1)
 		return s.remember(credentials, known)
 	}
-	s.identities.Remove(sha256.Sum256([]byte(credentials))) // the master is up, and may just be slow to reject the credentials
+	s.identities.Remove(sha256.Sum256([]byte(credentials))) // a master is up, and may just be slow to reject the credentials
 	return identity{}, errForgotten
 }
 
 // outage reports whether all masters are unavailable. It asks without credentials, so nobody can delay the answer by keeping an
 // authenticator busy.
 func (s *Server) outage(ctx context.Context) bool {
-	_, err := s.askMaster(ctx, "", time.Second)
-	if answer, ok := errors.AsType[*leader.StatusError](err); ok {
-		return answer.Status >= http.StatusInternalServerError
-	}
-	return err != nil
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // see askMaster
+	defer cancel()
+	return !s.Masters.AnyAnswers(ctx, leader.Request{Method: http.MethodGet, Path: sessionPath})
 }
 
 // recall returns the master's last answer about some credentials, or the zero value.
@@ -207,7 +207,7 @@ func (s *Server) askMaster(ctx context.Context, credentials string, patience tim
 	// The client must not be able to fake an outage by hanging up.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
-	who, request := identity{confirmed: time.Now()}, leader.Request{Method: http.MethodGet, Path: "/auth/session"}
+	who, request := identity{confirmed: time.Now()}, leader.Request{Method: http.MethodGet, Path: sessionPath}
 	if credentials != "" {
 		request.Header = http.Header{"Authorization": {credentials}}
 	}

@@ -217,3 +217,25 @@ func TestOnlyListedPrincipalsAreRemembered(t *testing.T) {
 		}
 	}
 }
+
+// The master that the scheduler asked last can freeze, or lose its network. The others still know who was removed.
+func TestOneSilentMasterIsNoOutage(t *testing.T) {
+	t.Parallel()
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"required": true, "problem": "wrong"}`)
+	}))
+	defer other.Close()
+	masters, err := leader.New(leader.Config{Masters: []string{silent.URL, other.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Masters: masters, Admins: []string{"alice"}}
+	s.Handler()
+	earlier := time.Now().Add(-outageTime / 2)
+	s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+	if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); err == nil || who.Problem != "wrong" {
+		t.Errorf("got %q, %v; want the other master's answer", who.Principal, err)
+	}
+}
