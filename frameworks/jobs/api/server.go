@@ -215,16 +215,14 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer leave()
 	defer trust(w, r)()
-	if isStream(r) {
-		ctx, cancel := s.whileAdmitted(r, t)
-		defer cancel()
-		r = r.WithContext(ctx)
-	}
 	if r = r.WithContext(context.WithValue(r.Context(), principalKey{}, who.Principal)); endpoints {
 		t.Routes.ServeHTTP(w, r)
 		return nil
 	}
-	return s.onLeader(t.Name, t.serve)(w, r)
+	// Any request can outlast its credentials. A client can keep its own requests waiting for hours, by not reading earlier responses.
+	ctx, cancel := s.whileAdmitted(r, t)
+	defer cancel()
+	return s.onLeader(t.Name, t.serve)(w, r.WithContext(ctx))
 }
 
 // enter counts a request until leave is called. It refuses the request if the team has reached a limit.
@@ -253,17 +251,16 @@ func isStream(r *http.Request) bool { return r.Method == http.MethodGet && r.URL
 
 // whileAdmitted returns a context that ends when a request's credentials no longer give access to a team.
 func (s *Server) whileAdmitted(r *http.Request, t *Team) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, cancel := context.WithCancelCause(r.Context())
 	remote, credentials := r.RemoteAddr, r.Header.Get("Authorization")
 	go func() {
-		defer cancel()
 		for backoff.Sleep(ctx, time.Second) == nil {
 			if who, err := s.identify(ctx, remote, credentials); err != nil || !t.admits(who) && !who.in(s.Admins) {
-				return
+				cancel(cmp.Or[error](err, refusal{http.StatusForbidden, "you are no longer a member of this team"}))
 			}
 		}
 	}()
-	return ctx, cancel
+	return ctx, func() { cancel(nil) }
 }
 
 // serve limits what a request can take.
@@ -278,10 +275,11 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 			case slots <- struct{}{}:
 				defer func() { <-slots }()
 			case <-r.Context().Done():
-				return nil
+				return context.Cause(r.Context())
 			}
 		}
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTime))
+		defer hangUpIfRefused(r.Context(), w)()
 		if r.Method == http.MethodGet {
 			defer t.hangUpIfBehind(w)()
 		}
@@ -294,6 +292,24 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	t.Routes.ServeHTTP(w, r)
 	return nil
+}
+
+// hangUpIfRefused makes reads and writes fail once whileAdmitted ends ctx, unless stop is called first. Otherwise, a former member
+// could keep its turns, and hold up the team.
+func hangUpIfRefused(ctx context.Context, w http.ResponseWriter) (stop func()) {
+	done := make(chan struct{})
+	prevent := context.AfterFunc(ctx, func() {
+		defer close(done)
+		if !errors.Is(context.Cause(ctx), context.Canceled) { // a client that has shut down its side can still read
+			control := http.NewResponseController(w)
+			_, _ = control.SetReadDeadline(time.Now()), control.SetWriteDeadline(time.Now())
+		}
+	})
+	return func() {
+		if !prevent() {
+			<-done // the connection's next request may be somebody else's
+		}
+	}
 }
 
 // hangUpIfBehind makes writes to w fail once the team has stored another MaxBehind, unless stop is called first.

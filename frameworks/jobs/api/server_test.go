@@ -4,15 +4,22 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // The first team must not get the jobs and secrets that were meant for another.
@@ -125,4 +132,75 @@ func TestEscapedSizeCoversQuotedText(t *testing.T) {
 	if plain := "{\r\n\t\"größe\": \"大\"}"; escapedSize([]byte(plain)) != len(plain) {
 		t.Errorf("%q counts as more than its length", plain)
 	}
+}
+
+// A member can keep its own requests waiting for hours, by not reading the responses to earlier ones.
+func TestWaitingRequestEndsWithItsCredentials(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		masters, err := leader.New(leader.Config{Masters: []string{"master:5050"}, Dial: func(context.Context, string, string) (net.Conn, error) {
+			return nil, net.ErrClosed
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		data, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var leading sync.WaitGroup
+		t.Cleanup(func() { leading.Wait(); data.Close() })
+		leads := make(chan struct{})
+		leading.Go(func() { data.Lead(t.Context(), func(context.Context, store.Commit) { close(leads) }) })
+		<-leads
+		team := &Team{Team: &scheduler.Team{Name: "web", Principal: "web"}}
+		team.Routes.HandleFunc("DELETE /job", func(http.ResponseWriter, *http.Request) { t.Error("the request was served") })
+		s := &Server{Masters: masters, Store: data, Teams: []*Team{team}}
+		api := s.Handler()
+		_, _ = s.remember("token", identity{Principal: "web", confirmed: time.Now(), Expires: time.Now().Add(5 * time.Second)})
+		for range maxBusy {
+			team.busy <- struct{}{}
+		}
+		defer time.AfterFunc(requestTime, func() { <-team.busy }).Stop()
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodDelete, "/job", nil)
+		r.Header.Set("Authorization", "token")
+		if api.ServeHTTP(w, r); !strings.Contains(w.Body.String(), "credentials") || w.Code == http.StatusOK {
+			t.Errorf("got status %d: %s", w.Code, w.Body)
+		}
+	})
+}
+
+// stuckClient reads nothing. A write to it ends only at the deadline.
+type stuckClient struct {
+	*httptest.ResponseRecorder
+
+	deadline *time.Timer
+}
+
+func (c stuckClient) SetWriteDeadline(at time.Time) error {
+	c.deadline.Reset(time.Until(at))
+	return nil
+}
+
+func (c stuckClient) Write([]byte) (int, error) {
+	<-c.deadline.C
+	return 0, net.ErrClosed
+}
+
+func TestFormerMemberLosesItsTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		team := &Team{busy: make(chan struct{}, 1)}
+		team.Routes.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(nil) })
+		ctx, cancel := context.WithCancelCause(t.Context())
+		go func() {
+			_ = team.serve(stuckClient{httptest.NewRecorder(), time.NewTimer(time.Hour)}, httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil))
+		}()
+		synctest.Wait()
+		cancel(refusal{status: http.StatusUnauthorized})
+		refused := time.Now()
+		if team.busy <- struct{}{}; time.Since(refused) > 0 {
+			t.Errorf("the next request waits for %s", time.Since(refused))
+		}
+	})
 }
