@@ -295,7 +295,7 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 }
 
 // hangUpIfRefused makes reads and writes fail once whileAdmitted ends ctx, unless stop is called first. Otherwise, a former member
-// could keep its turns, and hold up the team.
+// could keep its turns and open requests, and hold up the team.
 func hangUpIfRefused(ctx context.Context, w http.ResponseWriter) (stop func()) {
 	done := make(chan struct{})
 	prevent := context.AfterFunc(ctx, func() {
@@ -363,19 +363,21 @@ func (s *Server) onLeader(team string, next handler) handler {
 		}
 		ctx, cancel := s.whileLeads(r.Context(), api)
 		defer cancel()
-		return s.forward(w, r.WithContext(ctx), team, target)
+		return s.forward(ctx, w, r, team, target)
 	}
 }
 
 // forward passes a request on during its team's turn. The leader sees all of this scheduler's clients as one source. Without turns,
-// one team's flood of requests would delay other teams' connections and sign-ins there.
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, team string, target *url.URL) error {
-	done, err := s.forwarding.Take(r.Context(), team, maxForwarded)
+// one team's flood of requests would delay other teams' connections and sign-ins there. ctx is that of whileLeads.
+func (s *Server) forward(ctx context.Context, w http.ResponseWriter, r *http.Request, team string, target *url.URL) error {
+	done, err := s.forwarding.Take(ctx, team, maxForwarded)
 	if err != nil {
-		return errNoLeader // the leader has changed, or the client is gone
+		return cmp.Or(context.Cause(r.Context()), errNoLeader) // if the request hasn't ended, the leader has changed
 	}
 	done = sync.OnceFunc(done)
 	defer done()
+	stop := func() {}
+	defer func() { stop() }()
 	(&httputil.ReverseProxy{
 		Transport: s.Peers,
 		Rewrite: func(p *httputil.ProxyRequest) {
@@ -384,7 +386,8 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, team string, ta
 			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // the proxy removes any field that the client names in Connection
 		},
 		ModifyResponse: func(answer *http.Response) error {
-			done() // the body may be a stream
+			done()                                 // the body may be a stream
+			stop = hangUpIfRefused(r.Context(), w) // only now, so that a client that is refused earlier learns why
 			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.
 			for name := range answer.Header {
 				w.Header().Del(name)
@@ -394,7 +397,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, team string, ta
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) {
 			err = fmt.Errorf("%w: ask the leader: %w", job.ErrUnavailable, cause)
 		},
-	}).ServeHTTP(w, r)
+	}).ServeHTTP(w, r.WithContext(ctx))
 	return err
 }
 

@@ -89,7 +89,7 @@ func TestLeaderGetsTheCredentials(t *testing.T) {
 	defer leader.Close()
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/jobs", nil)
 	r.Header = http.Header{"Authorization": {"Bearer token"}, "Connection": {"Authorization"}}
-	err := (&Server{}).forward(w, r, "web", &url.URL{Scheme: "http", Host: leader.Listener.Addr().String()})
+	err := (&Server{}).forward(r.Context(), w, r, "web", &url.URL{Scheme: "http", Host: leader.Listener.Addr().String()})
 	if err != nil || w.Body.String() != "Bearer token" {
 		t.Errorf("the leader got %q, error %v", w.Body, err)
 	}
@@ -103,7 +103,9 @@ func TestOneTeamCantFloodTheLeader(t *testing.T) {
 		s := &Server{Peers: l}
 		send := func(team string) {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v2/events", nil)
-			go func() { _ = s.forward(httptest.NewRecorder(), r, team, &url.URL{Scheme: "http", Host: "leader"}) }()
+			go func() {
+				_ = s.forward(r.Context(), httptest.NewRecorder(), r, team, &url.URL{Scheme: "http", Host: "leader"})
+			}()
 		}
 		expect := func(after string, want int64) {
 			if synctest.Wait(); l.asked.Load() != want {
@@ -203,4 +205,38 @@ func TestFormerMemberLosesItsTurn(t *testing.T) {
 			t.Errorf("the next request waits for %s", time.Since(refused))
 		}
 	})
+}
+
+// promptLeader answers every request at once.
+type promptLeader struct{}
+
+func (promptLeader) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("jobs"))}, nil
+}
+
+// A forwarded response has no time limit, and counts toward the team's open requests until the client has read it.
+func TestFormerMemberLosesForwardedResponse(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		began := time.Now()
+		time.AfterFunc(time.Second, func() { cancel(refusal{status: http.StatusUnauthorized}) })
+		w, r := stuckClient{httptest.NewRecorder(), time.NewTimer(time.Hour)}, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+		if _ = (&Server{Peers: promptLeader{}}).forward(ctx, w, r, "web", &url.URL{}); time.Since(began) != time.Second {
+			t.Errorf("the request was open for %s", time.Since(began))
+		}
+	})
+}
+
+func TestFormerMemberIsToldWhyItWasNotForwarded(t *testing.T) {
+	t.Parallel()
+	s, expired := &Server{}, refusal{status: http.StatusUnauthorized}
+	for range maxForwarded {
+		_, _ = s.forwarding.Take(t.Context(), "web", maxForwarded)
+	}
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(expired)
+	if err := s.forward(ctx, nil, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil), "web", nil); !errors.Is(err, expired) {
+		t.Errorf("got %v", err)
+	}
 }
