@@ -14,7 +14,7 @@ import (
 const (
 	// Each principal is limited to sendRate bytes per second, with bursts of up to sendBurst.
 	sendRate, sendBurst = 16 << 20, 8 << 20
-	// freeCall is the size up to which a call doesn't count, so that tasks can always start and end.
+	// freeCall is the size up to which a call doesn't count, so that ordinary status updates never wait.
 	freeCall = 4 << 10
 	// maxSendWait also limits the memory of the calls that wait.
 	maxSendWait = 2 * time.Second
