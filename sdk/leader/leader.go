@@ -187,8 +187,8 @@ func (c *Client) probe(ctx context.Context, u *url.URL) (leader *url.URL, answer
 	return leader, true
 }
 
-// AnyAnswers sends a request to all masters at once, and reports whether one responds with a status below 500 before ctx ends. Later
-// requests go to that master first. Unlike Do, it isn't held up by a master that has gone silent.
+// AnyAnswers sends a request to all masters at once, and reports whether any of them answers before ctx ends. A 5xx status doesn't count.
+// Later requests try that master first. Unlike Do, it isn't held up by a master that has gone silent.
 func (c *Client) AnyAnswers(ctx context.Context, req Request) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -26,7 +26,7 @@ const (
 	// maxCredentials limits the Authorization header, in bytes, so that it fits in a request to the master. The master takes half a second to
 	// refuse an oversized header, which would delay other clients' sign-ins.
 	maxCredentials = 16 << 10
-	// sessionPath is where any master says who has sent a request.
+	// sessionPath is the endpoint that identifies a caller. Every master serves it, not only the leader.
 	sessionPath = "/auth/session"
 )
 

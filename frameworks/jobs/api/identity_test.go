@@ -20,6 +20,32 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
+// unreachableMasters returns a client that can't connect to its master.
+func unreachableMasters(t *testing.T) *leader.Client {
+	t.Helper()
+	masters, err := leader.New(leader.Config{Masters: []string{"master:5050"}, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, net.ErrClosed
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return masters
+}
+
+// serverThatKnewAlice returns a server that accepted the credentials "old" as alice's half an hour ago.
+func serverThatKnewAlice(t *testing.T, urls ...string) *Server {
+	t.Helper()
+	masters, err := leader.New(leader.Config{Masters: urls})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Masters: masters, Admins: []string{"alice"}}
+	s.Handler()
+	earlier := time.Now().Add(-outageTime / 2)
+	s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+	return s
+}
+
 // Previously accepted credentials are reused only if no master answers at all.
 func TestWhatCountsAsAnOutage(t *testing.T) {
 	t.Parallel()
@@ -42,14 +68,7 @@ func TestWhatCountsAsAnOutage(t *testing.T) {
 			t.Parallel()
 			master := httptest.NewServer(c.master)
 			defer master.Close()
-			masters, err := leader.New(leader.Config{Masters: []string{master.URL}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			s := &Server{Masters: masters, Admins: []string{"alice"}}
-			s.Handler()
-			earlier := time.Now().Add(-outageTime / 2)
-			s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+			s := serverThatKnewAlice(t, master.URL)
 			if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); who.Principal != c.want || (err == nil) != (c.want != "") {
 				t.Errorf("got %q, %v; want %q", who.Principal, err, c.want)
 			}
@@ -117,13 +136,7 @@ func TestCacheDoesNotConfirmGuesses(t *testing.T) {
 func TestRemovedUserWaitsInLine(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		masters, err := leader.New(leader.Config{Masters: []string{"master:5050"}, Dial: func(context.Context, string, string) (net.Conn, error) {
-			return nil, net.ErrClosed
-		}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := &Server{Masters: masters, Admins: []string{"alice"}}
+		s := &Server{Masters: unreachableMasters(t), Admins: []string{"alice"}}
 		s.Handler()
 		const remote, right, wrong = "192.0.2.1:1", "Basic YWxpY2U6cmlnaHQ=", "Basic YWxpY2U6d3Jvbmc="
 		_, _ = s.remember(right, identity{Principal: "alice", confirmed: time.Now()})
@@ -227,14 +240,7 @@ func TestOneSilentMasterIsNoOutage(t *testing.T) {
 		_, _ = io.WriteString(w, `{"required": true, "problem": "wrong"}`)
 	}))
 	defer other.Close()
-	masters, err := leader.New(leader.Config{Masters: []string{silent.URL, other.URL}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &Server{Masters: masters, Admins: []string{"alice"}}
-	s.Handler()
-	earlier := time.Now().Add(-outageTime / 2)
-	s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+	s := serverThatKnewAlice(t, silent.URL, other.URL)
 	if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); err == nil || who.Problem != "wrong" {
 		t.Errorf("got %q, %v; want the other master's answer", who.Principal, err)
 	}

@@ -294,8 +294,8 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// hangUpIfRefused makes reads and writes fail once whileAdmitted ends ctx, unless stop is called first. Otherwise, a former member
-// could keep its turns and open requests, and hold up the team.
+// hangUpIfRefused aborts the request's reads and writes when the client loses access, so that a former member can't hold up the team.
+// ctx must come from whileAdmitted. Call stop before the handler returns.
 func hangUpIfRefused(ctx context.Context, w http.ResponseWriter) (stop func()) {
 	done := make(chan struct{})
 	prevent := context.AfterFunc(ctx, func() {
@@ -368,7 +368,7 @@ func (s *Server) onLeader(team string, next handler) handler {
 }
 
 // forward passes a request on during its team's turn. The leader sees all of this scheduler's clients as one source. Without turns,
-// one team's flood of requests would delay other teams' connections and sign-ins there. ctx is that of whileLeads.
+// one team's flood of requests would delay other teams' connections and sign-ins there. ctx must end when the leader changes.
 func (s *Server) forward(ctx context.Context, w http.ResponseWriter, r *http.Request, team string, target *url.URL) error {
 	done, err := s.forwarding.Take(ctx, team, maxForwarded)
 	if err != nil {
@@ -387,7 +387,7 @@ func (s *Server) forward(ctx context.Context, w http.ResponseWriter, r *http.Req
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			done()                                 // the body may be a stream
-			stop = hangUpIfRefused(r.Context(), w) // only now, so that a client that is refused earlier learns why
+			stop = hangUpIfRefused(r.Context(), w) // until now, a refused client can still get an error message
 			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.
 			for name := range answer.Header {
 				w.Header().Del(name)

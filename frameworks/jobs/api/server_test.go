@@ -19,7 +19,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // The first team must not get the jobs and secrets that were meant for another.
@@ -140,12 +139,6 @@ func TestEscapedSizeCoversQuotedText(t *testing.T) {
 func TestWaitingRequestEndsWithItsCredentials(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		masters, err := leader.New(leader.Config{Masters: []string{"master:5050"}, Dial: func(context.Context, string, string) (net.Conn, error) {
-			return nil, net.ErrClosed
-		}})
-		if err != nil {
-			t.Fatal(err)
-		}
 		data, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
@@ -157,7 +150,7 @@ func TestWaitingRequestEndsWithItsCredentials(t *testing.T) {
 		<-leads
 		team := &Team{Team: &scheduler.Team{Name: "web", Principal: "web"}}
 		team.Routes.HandleFunc("DELETE /job", func(http.ResponseWriter, *http.Request) { t.Error("the request was served") })
-		s := &Server{Masters: masters, Store: data, Teams: []*Team{team}}
+		s := &Server{Masters: unreachableMasters(t), Store: data, Teams: []*Team{team}}
 		api := s.Handler()
 		_, _ = s.remember("token", identity{Principal: "web", confirmed: time.Now(), Expires: time.Now().Add(5 * time.Second)})
 		for range maxBusy {

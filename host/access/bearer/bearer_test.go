@@ -361,13 +361,13 @@ func TestOldTokensAreForgotten(t *testing.T) {
 			}
 			time.Sleep(c.wait)
 			if _, err := present(j, token); err == nil || len(j.Turns.accepted)+len(j.Turns.tokens) > 0 {
-				t.Errorf("%s: the error is %v, and the token waits as %q", name, err, j.Turns.senderOf("", token).principal)
+				t.Errorf("%s: got error %v; the token is remembered for %q", name, err, j.Turns.senderOf("", token).principal)
 			}
 		})
 	}
 }
 
-// Forgetting an old token leaves the principal's others alone, and a client that hangs up doesn't make a token old.
+// Only a refused token is forgotten. The principal's other tokens stay, even if a client hangs up.
 func TestCurrentTokensAreRemembered(t *testing.T) {
 	t.Parallel()
 	key, public := newKey()
@@ -384,7 +384,7 @@ func TestCurrentTokensAreRemembered(t *testing.T) {
 	end()
 	_, err := j.Authenticate((&http.Request{Header: http.Header{"Authorization": {"Bearer " + token}}}).WithContext(ended))
 	if left := j.Turns.tokens[principal]; err == nil || len(left) != 1 || j.Turns.accepted[left[0]] != principal {
-		t.Errorf("the error is %v, and the principal has the tokens %x", err, left)
+		t.Errorf("got error %v and remaining tokens %x", err, left)
 	}
 }
 

@@ -16,18 +16,18 @@ const (
 	sendRate, sendBurst = 16 << 20, 8 << 20
 	// freeCall is the size up to which a call doesn't count, so that ordinary status updates never wait.
 	freeCall = 4 << 10
-	// maxSendWait also limits the memory of the calls that wait.
+	// maxSendWait is how long a call can wait. This also limits the memory that waiting calls use.
 	maxSendWait = 2 * time.Second
 )
 
-// awaitRate waits until a principal's executors may make a call of some size, in bytes.
+// awaitRate waits until a principal's executors may send size more bytes.
 func (x *API) awaitRate(ctx context.Context, principal string, size int) error {
 	who := access.Principal{Name: principal}
 	if size <= freeCall {
 		return nil
 	}
 	if x.sent.Delay(who) > maxSendWait {
-		return endpoint.Unavailable(time.Second, "The executors of this principal send too much data; try again later")
+		return endpoint.Unavailable(time.Second, "This principal's executors are sending too much data; try again later")
 	}
 	if wait := x.sent.Charge(who, size); wait > 0 && backoff.Sleep(ctx, wait) != nil {
 		return endpoint.Unavailable(time.Second, "The agent is busy or stopping")

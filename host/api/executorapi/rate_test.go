@@ -47,7 +47,7 @@ func TestExecutorsSendAtALimitedRate(t *testing.T) {
 		}
 		for principal, size := range map[string]int{"loud": 100, "other": 1 << 20} {
 			if waited, err := send(principal, size); waited != 0 || err != nil {
-				t.Errorf("%d bytes of %s: got %v after %v", size, principal, err, waited)
+				t.Errorf("sending %d bytes as %s: got error %v after %v, want no error and no wait", size, principal, err, waited)
 			}
 		}
 	})

@@ -44,7 +44,7 @@ func newCacheKey(principal string, uid uint32, uri string) cacheKey {
 // maxCached is how many files the cache keeps, however small they are.
 const maxCached = 2000
 
-// staleAfter is how long a file must go unused before it makes room for any principal's files.
+// staleAfter is how long a file can go unused before any principal can push it out.
 const staleAfter = 24 * time.Hour
 
 // cached is a file, or its download.
@@ -55,7 +55,7 @@ type cached struct {
 	size int64
 	last time.Time // when it was last used
 
-	waiting sync.WaitGroup // those who have found the entry, but haven't opened the file yet
+	waiting sync.WaitGroup // callers that have found the entry but haven't opened the file yet
 }
 
 // openCache returns an empty cache: after a restart, nobody knows what is complete. It deletes what is in the folder in the background,
@@ -221,11 +221,11 @@ func (c *cache) makeRoom() (unwanted []*cached) {
 	return unwanted
 }
 
-// leastNeeded returns a stale file, or else the least recently used one of the principal with the most. If age alone decided, one tenant could
-// make all others download their files again.
+// leastNeeded picks the next file to drop. Stale files go first. After that, the principal that uses the most of the cache loses its least
+// recently used file. With plain LRU, one tenant could push out everybody else's files.
 func (c *cache) leastNeeded() (_ cacheKey, found bool) {
 	type share struct {
-		amount int64 // bytes, or files if there are too many of those
+		amount int64 // in bytes, or in files if the cache has too many files
 		oldest cacheKey
 		last   time.Time
 	}

@@ -82,7 +82,7 @@ func TestCache(t *testing.T) {
 	}
 }
 
-// The principal with the most makes room, unless others no longer use their files.
+// The principal that uses the most of the cache loses files first, unless another one has stale files.
 func TestCacheIsFair(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {

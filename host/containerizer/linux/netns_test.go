@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 )
 
-// Only root keeps the mounts of network namespaces. That includes root with an additional group, such as volume_gid.
+// Only tasks that run as root see the mounts of network namespaces, even if they have an extra group, such as volume_gid.
 func TestOnlyRootKeepsNetworks(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
 	const folder = uncounted.Networks
 	if err := errors.Join(os.MkdirAll(folder, 0o700), syscall.Mount("none", folder, "tmpfs", 0, "mode=755")); err != nil {
