@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	goruntime "runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"slices"
 	"testing"
 	"time"
@@ -33,7 +34,9 @@ import (
 func TestMemoryOfContainers(t *testing.T) {
 	t.Parallel()
 	const containers, workers = 24, 64
-	mostHeap, mostStacks := 8<<10, 15<<10 // a stack has 8 KiB or twice that, and the runtime keeps a few in reserve
+	// The test counts the part of the stacks that is in use. Their full size varies with the runtime's threads and reserves. The
+	// collector shrinks a stack that is three quarters empty, so 4 KiB in use means a stack of 16 KiB at most.
+	mostHeap, mostStacks := 8<<10, 4<<10
 	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		mostStacks *= 2
 	}
@@ -73,8 +76,10 @@ func serveMeasured() {
 			goruntime.GC() // pools take two
 			var m goruntime.MemStats
 			goruntime.ReadMemStats(&m)
+			stacks := []metrics.Sample{{Name: "/gc/scan/stack:bytes"}}
+			metrics.Read(stacks)
 			files, _ := os.ReadDir("/proc/self/fd")
-			u.Heap, u.Stacks, u.Goroutines, u.Files = int(m.HeapAlloc), int(m.StackInuse), goruntime.NumGoroutine(), len(files)
+			u.Heap, u.Stacks, u.Goroutines, u.Files = int(m.HeapAlloc), int(stacks[0].Value.Uint64()), goruntime.NumGoroutine(), len(files)
 			_ = answers.Encode(u)
 		}
 	}()
