@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/httpconn/conntest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -33,9 +34,19 @@ func unreachableMasters(t *testing.T) *leader.Client {
 }
 
 // serverThatKnewAlice returns a server that accepted the credentials "old" as alice's half an hour ago.
-func serverThatKnewAlice(t *testing.T, urls ...string) *Server {
+// Its masters are reached through pipes, so that timeouts follow synctest's clock.
+func serverThatKnewAlice(t *testing.T, handlers ...http.HandlerFunc) *Server {
 	t.Helper()
-	masters, err := leader.New(leader.Config{Masters: urls})
+	listeners := map[string]*conntest.Listener{}
+	config := leader.Config{Dial: func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial(), nil }}
+	for n, h := range handlers {
+		address, master := fmt.Sprintf("master%d:5050", n), &httptest.Server{Config: &http.Server{Handler: h}}
+		listeners[address], config.Masters = conntest.Listen(), append(config.Masters, address)
+		master.Listener = listeners[address]
+		master.Start()
+		t.Cleanup(master.Close)
+	}
+	masters, err := leader.New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,12 +77,12 @@ func TestWhatCountsAsAnOutage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			master := httptest.NewServer(c.master)
-			defer master.Close()
-			s := serverThatKnewAlice(t, master.URL)
-			if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); who.Principal != c.want || (err == nil) != (c.want != "") {
-				t.Errorf("got %q, %v; want %q", who.Principal, err, c.want)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				s := serverThatKnewAlice(t, c.master)
+				if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); who.Principal != c.want || (err == nil) != (c.want != "") {
+					t.Errorf("got %q, %v; want %q", who.Principal, err, c.want)
+				}
+			})
 		})
 	}
 }
@@ -234,14 +245,14 @@ func TestOnlyListedPrincipalsAreRemembered(t *testing.T) {
 // The master that the scheduler asked last can freeze, or lose its network. The others still know who was removed.
 func TestOneSilentMasterIsNoOutage(t *testing.T) {
 	t.Parallel()
-	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
-	defer silent.Close()
-	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	silent := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+	other := func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"required": true, "problem": "wrong"}`)
-	}))
-	defer other.Close()
-	s := serverThatKnewAlice(t, silent.URL, other.URL)
-	if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); err == nil || who.Problem != "wrong" {
-		t.Errorf("got %q, %v; want the other master's answer", who.Principal, err)
 	}
+	synctest.Test(t, func(t *testing.T) {
+		s := serverThatKnewAlice(t, silent, other)
+		if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); err == nil || who.Problem != "wrong" {
+			t.Errorf("got %q, %v; want the other master's answer", who.Principal, err)
+		}
+	})
 }
