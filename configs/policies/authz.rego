@@ -238,6 +238,18 @@ own_volume_within(volume, prefix) if {
 	startswith(volume, own)
 }
 
+# The role eng/web is also offered the persistent volumes of eng, which may be another team's.
+deny contains sprintf("your team may not use the persistent volumes of the role %s; an administrator can list it as one of the team's volume_roles in data.json", [role]) if {
+	input.action == "run_task"
+	input.subject.authenticated
+	not admin
+	some role in input.object.volume_roles
+	not own_role(role)
+	not role in volume_roles
+}
+
+volume_roles contains role if some role in data.teams[input.subject.principal].volume_roles
+
 # This keeps teams away from the files of the agents' machines, except for the folders that data.json lists for them.
 deny contains "teams may mount only the host_paths that data.json lists for them" if {
 	input.action == "run_task"

@@ -10,7 +10,7 @@ operator := {"principal": "operator", "authenticated": true, "claims": {}}
 nobody := {"authenticated": false, "claims": {}}
 
 teams := {
-	"web": {"roles": ["eng/web"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-", "nfs/web-shop-public-"], "volume_options": ["node_stage_secrets=password"], "reserve": true, "shrink": true},
+	"web": {"roles": ["eng/web"], "volume_roles": ["all"], "users": ["web"], "host_paths": ["/srv/web"], "volumes": ["nfs/web-", "local/web-", "nfs/web-shop-public-"], "volume_options": ["node_stage_secrets=password"], "reserve": true, "shrink": true},
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
 	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"], "limits": ["mem"]},
 	"web-shop": {"users": ["shop"], "volumes": ["local/web-shop-", "nfs/web-shop-"]},
@@ -162,6 +162,14 @@ test_teams_mount_their_own_volumes if {
 	not allowed(web, "run_task", object.union(task, {"volumes": ["nfs/web-logs"], "volume_options": ["remote=payroll:"]}))
 	allowed(operator, "run_task", {"volumes": ["nfs/payroll"], "volume_options": ["remote=payroll:"]})
 	allowed(nobody, "run_task", {"volumes": ["nfs/payroll"]})
+}
+
+test_teams_use_the_persistent_volumes_of_their_roles if {
+	task := {"user": "web", "framework": {"principal": "web"}}
+	allowed(web, "run_task", object.union(task, {"volume_roles": ["all", "eng/web", "eng/web/shop"]}))
+	not allowed(web, "run_task", object.union(task, {"volume_roles": ["eng", "eng/web"]}))
+	allowed(operator, "run_task", {"volume_roles": ["eng"]})
+	allowed(nobody, "run_task", {"volume_roles": ["eng"]})
 }
 
 test_teams_pass_only_listed_options if {

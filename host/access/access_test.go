@@ -268,6 +268,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 		Seccomp:               &mesos.SeccompInfo{Unconfined: proto.Bool(true)},
 		IpcMode:               mesos.LinuxInfo_SHARE_PARENT.Enum(), SharePidNamespace: proto.Bool(true),
 	}}
+	persistent := &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{}}
 	system, err := resource.ParseAttributes("os:linux;os_version:debian-12")
 	if err != nil {
 		t.Fatal(err)
@@ -276,7 +277,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 		f, x, &Role{"n", "p", "u", "f"}, &Endpoint{"/p", "GET"}, Cluster{},
 		&Task{ID: "i", Role: "r", State: "TASK_RUNNING", Agent: "a", AgentAttributes: system, Framework: f, Info: func() *mesos.TaskInfo {
 			return &mesos.TaskInfo{Name: proto.String("n"), Labels: l, Container: volumes, Limits: map[string]*mesos.Value_Scalar{"mem": {Value: new(1.0)}}, Resources: []*mesos.Resource{{Name: proto.String("gpus")}, {Name: proto.String("mem")}}, Executor: &mesos.ExecutorInfo{
-				Resources: []*mesos.Resource{{Name: proto.String("mem")}}, ExecutorId: &mesos.ExecutorID{Value: proto.String("x")}, Command: &mesos.CommandInfo{User: proto.String("eu")},
+				Resources: []*mesos.Resource{{Name: proto.String("mem"), Disk: persistent}}, ExecutorId: &mesos.ExecutorID{Value: proto.String("x")}, Command: &mesos.CommandInfo{User: proto.String("eu")},
 				Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: volumes.GetDocker()},
 			}}
 		}},

@@ -141,6 +141,8 @@ func (t *Task) Field(name string) authorizer.Value {
 		return volumes(t.info())
 	case "volume_options":
 		return volumeOptions(t.info())
+	case "volume_roles":
+		return volumeRoles(t.info())
 	case "host_paths":
 		return hostPaths(t.info())
 	case "resources":
@@ -226,6 +228,23 @@ func volumeOptions(info *mesos.TaskInfo) authorizer.Value {
 	return list(options)
 }
 
+// volumeRoles returns the roles that the persistent volumes of a task and its executor are reserved for. These can be above the task's role.
+func volumeRoles(info *mesos.TaskInfo) authorizer.Value {
+	var roles []string
+	for _, r := range slices.Concat(info.GetResources(), info.GetExecutor().GetResources()) {
+		if r.GetDisk().GetPersistence() == nil {
+			continue
+		}
+		role := r.GetRole() //nolint:staticcheck // older frameworks use it
+		if all := r.GetReservations(); len(all) > 0 {
+			role = all[len(all)-1].GetRole()
+		}
+		roles = append(roles, role)
+	}
+	slices.Sort(roles)
+	return list(slices.Compact(roles))
+}
+
 // resources returns the names of the resources that a task and its executor use.
 func resources(info *mesos.TaskInfo) authorizer.Value {
 	var names []string
@@ -262,8 +281,8 @@ func limits(info *mesos.TaskInfo) authorizer.Value {
 // Each implements authorizer.FieldSource.
 func (t *Task) Each(yield func(string, authorizer.Value) bool) {
 	each(t, []string{
-		"id", "name", "user", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "host_paths",
-		"networks", "resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
+		"id", "name", "user", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "volume_roles",
+		"host_paths", "networks", "resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
 	}, yield)
 }
 

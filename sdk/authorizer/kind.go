@@ -89,6 +89,7 @@ var kinds = []KindInfo{
 		texts("images", "all images that it runs in, mounts or just mentions, named as in the task; not set if there are none"),
 		texts("volumes", "the external volumes it uses, each as DRIVER/NAME"),
 		texts("volume_options", "the options that it passes to volume drivers, each as KEY=VALUE; CSI volumes also have mount_flags, fs_type, and the names of their node_stage_secrets and node_publish_secrets"),
+		texts("volume_roles", "the roles that its persistent volumes are reserved for; these can be above its own role"),
 		texts("host_paths", "the paths of the agent's machine that it mounts"),
 		texts("networks", "the networks it's connected to; host is the agent's own"),
 		texts("resources", "the names of the resources it uses, such as gpus"),

@@ -39,6 +39,38 @@ func TestPoliciesDenyShrinking(t *testing.T) {
 	}
 }
 
+// A role is offered the volumes of the roles above it, and those may be another team's.
+func TestVolumeOfTheRoleAbove(t *testing.T) {
+	c := configure(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:100;disk(mallory):1000"})
+	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
+		"mallory": {"roles": ["mallory"], "users": ["nobody"]}, "shop": {"roles": ["mallory/shop"], "users": ["nobody"]}}}`)
+	c.Start()
+	inRole := func(role string) cluster.Option { return cluster.With(func(f *mesos.FrameworkInfo) { f.Role = &role }) }
+	old, owner := mallorysVolume("data", 500), cluster.Subscribe(t, c, as(mallory))
+	owner.MustOperate(owner.Offer(hasReservedDisk), cluster.Create(old))
+	owner.StepAside()
+	refined := cluster.Edited(old, func(r *mesos.Resource) {
+		r.Role, r.Reservations = nil, []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: r.Role}}
+	})
+
+	f, executor := cluster.Subscribe(t, c, as(shop), inRole("mallory/shop")), cluster.CustomExecutor("x", "true")
+	executor.Resources = append(executor.Resources, old)
+	for id, use := range map[string]cluster.Change{
+		"old": cluster.Using(old), "refined": cluster.Using(refined),
+		"executor": func(task *mesos.TaskInfo) { task.Command, task.Executor = nil, executor },
+	} {
+		f.Begin(f.Offer(hasReservedDisk), cluster.Launch(cluster.Shell(id, "true", use)))
+		if last := f.End(id, "ERROR"); !strings.Contains(last.GetMessage(), "volume_roles") {
+			t.Errorf("%s: %s", id, last.GetMessage())
+		}
+	}
+	f.StepAside()
+
+	own := cluster.Subscribe(t, c, as(mallory), inRole("mallory/sub"))
+	own.Begin(own.Offer(hasReservedDisk), cluster.Launch(cluster.Shell("own", "touch d/file", cluster.Using(old))))
+	own.End("own", "STARTING RUNNING FINISHED")
+}
+
 // Every offer and every role repeats the shared volumes, so a few hundred volumes can turn into tens of thousands of copies.
 func TestSharedVolumesInManyRoles(t *testing.T) {
 	const volumes, roles, volumesOfTask = 200, 100, 64
