@@ -115,6 +115,8 @@ func (c *Client) authenticate(r *http.Request, patience time.Duration) (contract
 	if result.Principal != "" && result.ValidFor > 0 {
 		c.accepted.Add(q, accepted{result, time.Now().Add(min(result.ValidFor, maxValid))})
 		c.passwords.Accepted(address, authorization)
+	} else {
+		c.accepted.Remove(q) // after a guess, the plugin is asked even if an earlier answer is still valid
 	}
 	return result, nil
 }

@@ -190,3 +190,19 @@ func TestLongRejectionIsStillOne(t *testing.T) {
 		t.Errorf("got %.20q, %v; want a rejection", got.Rejected, err)
 	}
 }
+
+// After a guess, the plugin is asked although the cache has an answer. If it refuses, the cache must not let the password in again later.
+func TestRefusedCredentialsLeaveTheCache(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "good")
+	key := question{c.plugin.Description(), sha256.Sum256([]byte("revoked")), "192.0.2.1"}
+	c.accepted.Add(key, accepted{contract.Result{Principal: "alice"}, time.Now().Add(time.Hour)})
+	r := request("X-Test", "revoked")
+	r.SetBasicAuth("alice", "short") // the guard doesn't know it, so the plugin is asked
+	if got, err := c.Authenticate(r); err != nil || got.Rejected == "" {
+		t.Fatalf("got %+v, %v; want a rejection", got, err)
+	}
+	if got, _ := c.Authenticate(request("X-Test", "revoked")); got.Principal != "" {
+		t.Error("the cache accepts credentials that the plugin has refused")
+	}
+}
