@@ -225,6 +225,12 @@ func TestKeysAreRotated(t *testing.T) {
 		if served = next; try(refreshAfter, first) == nil {
 			t.Error("a removed key is accepted")
 		}
+		if served = ""; try(refreshAfter, second) == nil {
+			t.Error("the last key is accepted after it was removed")
+		}
+		if served = next; try(retryAfter, second) != nil {
+			t.Error("a key is refused after an empty set")
+		}
 		if served = "down"; try(time.Hour, second) != nil {
 			t.Error("a short outage locks everybody out")
 		}

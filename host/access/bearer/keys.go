@@ -85,6 +85,9 @@ func keysIn(path string, log *slog.Logger, parse func([]byte) (*jose.JSONWebKeyS
 	return k, err
 }
 
+// errNoKeys is the error for a JWKS with an empty list of keys.
+var errNoKeys = errors.New("the JWKS has no keys")
+
 // publicKeys parses a JWKS. It leaves out shared keys: whoever can read the set could sign with them.
 func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
 	if partsIn(data) > maxSetParts {
@@ -98,6 +101,9 @@ func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
 	}
 	if all.Keys == nil { // a single key
 		all.Keys = []json.RawMessage{data}
+	}
+	if len(all.Keys) == 0 {
+		return nil, errNoKeys
 	}
 	set := &jose.JSONWebKeySet{}
 	for _, text := range all.Keys {
@@ -240,6 +246,9 @@ func (k *Keys) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	set, err := k.read(ctx)
+	if errors.Is(err, errNoKeys) { // this is no outage: the issuer has revoked its last key
+		set, err = &jose.JSONWebKeySet{}, nil
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err == nil {
