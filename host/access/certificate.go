@@ -3,6 +3,7 @@ package access
 import (
 	"crypto/x509"
 	"errors"
+	"math/big"
 	"net/http"
 	"slices"
 )
@@ -13,6 +14,9 @@ type Certificates struct {
 	// CAs sign the certificates of clients. The listener must verify certificates with them. It may trust others, too, such as
 	// the CA of agents.
 	CAs []*x509.Certificate
+	// Revoked are the serial numbers of clients' certificates that are refused. A policy that denies one isn't enough: its holder would still
+	// share the principal's limits.
+	Revoked []*big.Int
 }
 
 // Authenticate implements Authenticator.
@@ -21,9 +25,13 @@ func (c Certificates) Authenticate(r *http.Request) (Principal, error) {
 		return Anonymous, ErrNoCredentials
 	}
 	for _, chain := range r.TLS.VerifiedChains {
-		if slices.ContainsFunc(c.CAs, chain[len(chain)-1].Equal) {
-			return holder(chain), nil
+		if !slices.ContainsFunc(c.CAs, chain[len(chain)-1].Equal) {
+			continue
 		}
+		if slices.ContainsFunc(c.Revoked, func(serial *big.Int) bool { return serial.Cmp(chain[0].SerialNumber) == 0 }) {
+			return Anonymous, errors.New("the certificate has been revoked")
+		}
+		return holder(chain), nil
 	}
 	return Anonymous, errors.New("the certificate isn't from a CA for clients")
 }

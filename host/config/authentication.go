@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/big"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 
@@ -28,6 +30,8 @@ type Authentication struct {
 	Scopes                      []string
 	// CAFile has the CAs of clients for "certificate", and otherwise those of the issuer's server.
 	CAFile string
+	// RevokedSerials are the serial numbers of the clients' certificates that "certificate" refuses.
+	RevokedSerials []*big.Int
 	// Name is that of the plugin, or what the sign-in page calls the provider.
 	Name string
 
@@ -59,7 +63,7 @@ func (a *Authentication) fields() []field {
 				return nil
 			}))
 	case "certificate":
-		return []field{prefix, ca.must()}
+		return []field{prefix, ca.must(), serials("revoked_serials", &a.RevokedSerials)}
 	case "plugin":
 		return []field{prefix, filled("name", &a.Name).must()}
 	}
@@ -71,6 +75,21 @@ func filled(name string, to *string) field {
 	return text(name, to).and(func() error {
 		if *to == "" {
 			return errors.New("must not be empty")
+		}
+		return nil
+	})
+}
+
+// serials is a list of serial numbers in hexadecimal, with or without colons.
+func serials(name string, to *[]*big.Int) field {
+	var all []string
+	return texts(name, &all).and(func() error {
+		for _, one := range all {
+			serial, ok := new(big.Int).SetString(strings.ReplaceAll(one, ":", ""), 16)
+			if !ok {
+				return fmt.Errorf(`must have hexadecimal numbers such as "0B:AD" or "bad", not %q`, one)
+			}
+			*to = append(*to, serial)
 		}
 		return nil
 	})

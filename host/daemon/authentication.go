@@ -61,7 +61,7 @@ func authenticator(c *config.Authentication, plugins *pluginhost.Host, turns *be
 		return access.FromPlugin(pluginauthenticator.New(p), log), nil
 	case "certificate":
 		cas, err := readCAs(c.CAFile)
-		return access.Certificates{CAs: cas}, c.At("ca_file", err)
+		return access.Certificates{CAs: cas, Revoked: c.RevokedSerials}, c.At("ca_file", err)
 	}
 	basic, err := access.LoadBasic(c.CredentialsFile, log)
 	return basic, c.At("credentials_file", err)

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
@@ -224,9 +225,13 @@ func TestClientCertificates(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for ca, name := range map[string]string{"machines": "127.0.0.1", "people": "operator", "strangers": "operator"} {
-		if _, err := certificate.Init(dir+"/"+ca, []certificate.Machine{{name}}, time.Now()); err != nil {
+		if _, err := certificate.Init(dir+"/"+ca, []certificate.Machine{{name}, {"revoked"}}, time.Now()); err != nil {
 			t.Fatal(err)
 		}
+	}
+	revoked, err := tls.LoadX509KeyPair(dir+"/people/revoked/cert.pem", dir+"/people/revoked/key.pem")
+	if err != nil {
+		t.Fatal(err)
 	}
 	for _, required := range []bool{false, true} {
 		c := cluster.New(t, cluster.Site{NoAuthorizer: true, Master: fmt.Sprintf(`tls {
@@ -235,7 +240,10 @@ func TestClientCertificates(t *testing.T) {
   ca_file   = "%[1]s/machines/ca.pem"
   require_client_certificate = %[2]v
 }
-authentication "certificate" { ca_file = "%[1]s/people/ca.pem" }`, dir, required)})
+authentication "certificate" {
+  ca_file         = "%[1]s/people/ca.pem"
+  revoked_serials = ["bad", "00:%[3]X"]
+}`, dir, required, revoked.Leaf.SerialNumber)})
 		shared := cluster.Write(t, dir, "shared.hcl", strings.Replace(c.MasterConfig(), "/people/", "/machines/", 1))
 		if r := c.Mezzo("config", "validate", shared); !strings.Contains(r.Stdout+r.Stderr, "cluster's own CA") {
 			t.Errorf("no warning about a shared CA: %s", r)
@@ -251,7 +259,7 @@ authentication "certificate" { ca_file = "%[1]s/people/ca.pem" }`, dir, required
 			}
 			return nil
 		})
-		for _, who := range []string{"/machines/127.0.0.1", "/strangers/operator"} {
+		for _, who := range []string{"/machines/127.0.0.1", "/strangers/operator", "/people/revoked"} {
 			if r := as(who); r.Status == 0 {
 				t.Errorf("%s: %s", who, r)
 			}
