@@ -4,6 +4,7 @@ package disk
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -102,7 +103,10 @@ func (i *Isolator) startProject(ctx context.Context, h *handle) error {
 		}
 	}
 	for n, f := range h.Folders {
-		added, err := i.join(ctx, h.tenant(), f, h.Project)
+		added, err := i.join(ctx, h.tenant(), f, h.Project, remakeLink)
+		if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+			return sdk.Errorf(sdk.ResourceExhausted, "the downloaded files exceed the quota, or the disk is full: request more disk")
+		}
 		if err != nil {
 			return sdk.Errorf(sdk.FailedPrecondition, "put %s into project %d: %w", f, h.Project, err)
 		}
@@ -210,8 +214,8 @@ func (a *attributes) call(f *os.File, request uintptr) error {
 }
 
 // join puts a folder with everything in it into a project, and returns its size. New files inherit the project. Links lead to nothing
-// outside of the folder.
-func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32) (bytes uint64, err error) {
+// outside of the folder. They keep their project, unless visitLink is remakeLink.
+func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32, visitLink linkVisitor) (bytes uint64, err error) {
 	err = i.joins.Do(ctx, tenant, walksPerTenant, func() error {
 		all, err := newWalk(path)
 		if err != nil {
@@ -219,6 +223,7 @@ func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32
 		}
 		defer all.close()
 		all.visit = func(folder *os.File, name string) error { return joinFile(folder, name, project) }
+		all.visitLink = visitLink
 		err = setProject(all.levels[0].folder, project)
 		for done := false; !done && err == nil; {
 			if err = ctx.Err(); err == nil {
@@ -246,6 +251,37 @@ func joinFile(folder *os.File, name string, project uint32) error {
 	}
 	defer f.Close()
 	return setProject(f, project)
+}
+
+// remakeLink replaces a symbolic link with a copy, which inherits the folder's project. A link can't be opened to change its project, and
+// one with a long target takes a block. So an archive of links could otherwise take gigabytes that no quota counts.
+func remakeLink(folder *os.File, name string, uid, gid int) error {
+	at, draft := int(folder.Fd()), ".link-"+rand.Text()
+	var target [unix.PathMax]byte
+	n, err := unix.Readlinkat(at, name, target[:])
+	if err != nil {
+		return err
+	}
+	if err := unix.Symlinkat(string(target[:n]), at, draft); err != nil {
+		return err
+	}
+	if err := chownLink(at, draft, uid, gid); err != nil {
+		return err
+	}
+	return unix.Renameat(at, draft, at, name)
+}
+
+// chownLink changes the owner of a symbolic link, but never that of a file that has taken its place.
+func chownLink(folder int, name string, uid, gid int) error {
+	link, err := unix.Openat(folder, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(link) //nolint:errcheck // it only names the link
+	if _, err := unix.Readlinkat(link, "", make([]byte, 1)); err != nil {
+		return err
+	}
+	return unix.Fchownat(link, "", uid, gid, unix.AT_EMPTY_PATH)
 }
 
 func setProject(f *os.File, project uint32) error {

@@ -190,6 +190,40 @@ func TestProjectDownloads(t *testing.T) {
 	}
 }
 
+// A symbolic link can't change its project, but those in a download take space, too.
+func TestProjectDownloadedLinks(t *testing.T) {
+	at := mountXFS(t, "loop,prjquota")
+	i := newIsolator(t, Config{Method: methodXFS, OverQuota: denyWrites, FirstID: 7, LastID: 8})
+	target := strings.Repeat("x", 1000) // too long for the inode, so each link takes a block of 4 KiB
+	download := func(id string, links int) isolator.Spec {
+		s := specOf(t, filepath.Join(at, id), 1)
+		s.Container.ID = id
+		makeFile(t, 0, s.Sandbox, "links", "file")
+		for n := range links {
+			name := filepath.Join(s.Sandbox, "links", fmt.Sprint(n))
+			if err := errors.Join(os.Symlink(target, name), os.Lchown(name, 12, 34)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return s
+	}
+	if _, err := i.Prepare(t.Context(), download("many", 300)); err == nil || !strings.Contains(err.Error(), "request more disk") {
+		t.Errorf("with more links than fit into the quota: got error %v", err)
+	}
+	few := download("few", 100)
+	c, _ := i.start(t, few)
+	if u, _ := i.usageOf(t, c); *u.DiskUsedBytes < 100*4096 {
+		t.Errorf("100 links count as %d bytes", *u.DiskUsedBytes)
+	}
+	var stat unix.Stat_t
+	name := filepath.Join(few.Sandbox, "links", "0")
+	to, err := os.Readlink(name)
+	all, _ := os.ReadDir(filepath.Dir(name))
+	if err = errors.Join(err, unix.Lstat(name, &stat)); err != nil || to != target || stat.Uid != 12 || stat.Gid != 34 || len(all) != 101 {
+		t.Errorf("one of %d files leads to %.10q and belongs to %d:%d: %v", len(all), to, stat.Uid, stat.Gid, err)
+	}
+}
+
 func TestNoProjectQuotas(t *testing.T) {
 	at := mountXFS(t, "loop")
 	i := newIsolator(t, Config{Method: methodXFS, OverQuota: killTask, FirstID: 7, LastID: 8})
@@ -242,7 +276,7 @@ func TestJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, before := &sampling{Context: t.Context()}, heap()
-	if _, err := i.join(ctx, "tenant", box, 7); err != nil || ctx.most == 0 || ctx.most-before > 100<<10 {
+	if _, err := i.join(ctx, "tenant", box, 7, nil); err != nil || ctx.most == 0 || ctx.most-before > 100<<10 {
 		t.Errorf("join held %d bytes: %v", ctx.most-before, err)
 	}
 	for name, project := range want {

@@ -82,7 +82,7 @@ func (i *Isolator) limitVolume(ctx context.Context, c *container, v *volume) err
 	if err := i.setQuota(folder, v.Project, 0); err != nil {
 		return err
 	}
-	if _, err := i.join(ctx, c.tenant(), v.Folder, v.Project); err != nil {
+	if _, err := i.join(ctx, c.tenant(), v.Folder, v.Project, nil); err != nil { // its links stay, because tasks may be using it
 		return err
 	}
 	binary.BigEndian.PutUint32(id[:], v.Project)

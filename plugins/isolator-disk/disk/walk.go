@@ -36,7 +36,11 @@ type walk struct {
 	buffer [1024]byte // for reading names; its size limits how many of them each level keeps
 	// visit, if set, gets each regular file, and each folder with the name "" before the folder is read.
 	visit func(folder *os.File, name string) error
+	// visitLink, if set, gets each symbolic link with its owner.
+	visitLink linkVisitor
 }
+
+type linkVisitor func(folder *os.File, name string, uid, gid int) error
 
 type level struct {
 	folder *os.File
@@ -123,6 +127,9 @@ func (w *walk) add(folder *os.File, name string) error {
 	w.bytes += size(&stat)
 	if stat.Mode&unix.S_IFMT == unix.S_IFREG && w.visit != nil {
 		return w.visit(folder, name)
+	}
+	if stat.Mode&unix.S_IFMT == unix.S_IFLNK && w.visitLink != nil {
+		return w.visitLink(folder, name, int(stat.Uid), int(stat.Gid))
 	}
 	if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
 		return nil
