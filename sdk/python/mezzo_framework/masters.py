@@ -36,7 +36,8 @@ class StatusError(Exception):
 class Masters:
     """The addresses of a cluster's masters, each HOST:PORT or a URL, and the credentials for them.
 
-    With tls, addresses without a scheme use HTTPS. token_file is read for each request, so that it can be renewed.
+    Addresses without a scheme use HTTPS if tls is set, or if another one begins with https://. token_file is read for
+    each request, so that it can be renewed.
     """
 
     def __init__(
@@ -47,7 +48,8 @@ class Masters:
         token_file: str = "",
         tls: ssl.SSLContext | None = None,
     ):
-        self._urls = [a if "://" in a else f"{'https' if tls else 'http'}://{a}" for a in addresses]
+        scheme = "https" if tls or any(a.lower().startswith("https://") for a in addresses) else "http"
+        self._urls = [a if "://" in a else f"{scheme}://{a}" for a in addresses]
         for url in map(urlsplit, self._urls or [""]):
             if url.scheme not in ("http", "https") or not url.hostname or url.port == 0 or url.path.strip("/"):
                 raise ValueError(f"master's address {url.geturl()!r}: want HOST:PORT or http://HOST:PORT")
