@@ -212,7 +212,11 @@ func (c *Client) Send(ctx context.Context, u *url.URL, req Request) (*http.Respo
 	}
 	if refusesHTTP(resp) {
 		drain(resp)
-		return nil, &setupError{"it uses HTTPS; pass --ca-file FILE with the certificate of the cluster's CA"}
+		text := "it uses HTTPS; pass --ca-file FILE with the certificate of the cluster's CA"
+		if r.Header.Get("Authorization") != "" {
+			text += ". Your credentials were sent unencrypted, so replace them if you don't trust the network"
+		}
+		return nil, &setupError{text}
 	}
 	return resp, nil
 }

@@ -62,3 +62,23 @@ func TestConnectionTrouble(t *testing.T) {
 		}
 	}
 }
+
+// The client learns too late that a master uses HTTPS. Its user must hear that others may have seen the secret.
+func TestUnencryptedCredentials(t *testing.T) {
+	t.Parallel()
+	secure := httptest.NewUnstartedServer(nil)
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	defer secure.Close()
+	for principal, want := range map[string]bool{"": false, "web": true} {
+		c, err := New(Config{Masters: []string{secure.Listener.Addr().String()}, Principal: principal})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = c.Operator(t.Context(), &master.Call{Type: master.Call_GET_TASKS.Enum()})
+		c.Close()
+		if err == nil || strings.Contains(err.Error(), "sent unencrypted") != want {
+			t.Errorf("principal %q: %v", principal, err)
+		}
+	}
+}
