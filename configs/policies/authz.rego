@@ -87,6 +87,16 @@ deny contains sprintf("your team may use only these roles and those below them: 
 	every role in roles { not within(name, role) }
 }
 
+# A role below a team's own can be another team's.
+deny contains "the role belongs to another team; to share it, an administrator can list it for both teams in data.json" if {
+	input.action == "register_framework"
+	input.subject.authenticated
+	not admin
+	some role in data.teams[input.subject.principal].roles
+	within(input.object.name, role)
+	not own_role(input.object.name)
+}
+
 # A framework keeps its roles while it's subscribed. If data.json gives one to another team, the framework must not reach that team's
 # volumes and secrets. Agents check this, too, so their data.json must list the roles.
 deny contains "your team no longer has this role; subscribe with one that data.json lists for it" if {
@@ -381,9 +391,25 @@ users contains input.subject.claims.executor_user if {
 	unprivileged_executor
 }
 
+# Secrets, volumes and quotas go by role, so a team with eng must not get another team's eng/web. The longest role in data.json decides who
+# owns a role. To share one, list it for several teams.
 own_role(name) if {
 	some role in data.teams[input.subject.principal].roles
-	within(name, role)
+	name == role
+}
+
+own_role(name) if {
+	some role in data.teams[input.subject.principal].roles
+	startswith(name, concat("", [role, "/"]))
+	not listed_below(name, role)
+}
+
+listed_below(name, role) if {
+	some team in data.teams
+	some longer in team.roles
+	startswith(name, longer) # this rules out most teams faster than within does
+	startswith(longer, concat("", [role, "/"]))
+	within(name, longer)
 }
 
 within(name, role) if name == role

@@ -14,7 +14,10 @@ teams := {
 	"batch": {"roles": ["batch"], "volumes": ["local/batch-"], "images": ["debian:stable", "registry.example.com/batch/"]},
 	"research": {"roles": ["research"], "users": ["research"], "gpus": true, "capabilities": ["CAP_NET_RAW"], "seccomp_profiles": ["perf.json"], "limits": ["mem"]},
 	"web-shop": {"users": ["shop"], "volumes": ["local/web-shop-", "nfs/web-shop-"]},
+	"platform": {"roles": ["eng", "eng/web/proxy", "batch"], "users": ["platform"], "reserve": true},
 }
+
+platform := {"principal": "platform", "authenticated": true, "claims": {}}
 
 # allowed is true if a subject may do something. The tests use their own data instead of data.json.
 allowed(subject, action, object) if {
@@ -52,6 +55,26 @@ test_teams_register_in_their_own_roles if {
 	allowed(web, "register_framework", {})
 	denied(web, "register_framework", {"name": "*"}) == {"your team may use only these roles and those below them: eng/web"}
 	not allowed({"principal": "stranger", "authenticated": true}, "register_framework", {})
+}
+
+test_a_team_keeps_the_roles_below_its_own_that_no_other_team_has[role] if {
+	some role in ["eng", "eng/tools", "eng/website", "eng/web/proxy", "eng/web/proxy/blue", "batch", "batch/night"]
+	allowed(platform, "register_framework", {"name": role})
+	allowed(platform, "run_task", {"user": "platform", "framework": {"principal": "platform"}, "role": role, "volume_roles": [role]})
+}
+
+test_the_longest_role_decides_who_owns_a_role[role] if {
+	some role in ["eng/web", "eng/web/blue"]
+	allowed(web, "register_framework", {"name": role})
+	allowed(operator, "register_framework", {"name": role})
+	denied(platform, "register_framework", {"name": role}) == {"the role belongs to another team; to share it, an administrator can list it for both teams in data.json"}
+	task := {"user": "platform", "framework": {"principal": "platform"}}
+	not allowed(platform, "run_task", object.union(task, {"role": role}))
+	not allowed(platform, "run_task", object.union(task, {"role": "eng/web/proxy", "volume_roles": [role]}))
+	not allowed(platform, "reserve_resources", {"role": role, "principal": "platform"})
+	not allowed(platform, "create_volume", {"role": role})
+	not allowed(platform, "destroy_mount_disk", {"role": role})
+	not allowed(web, "register_framework", {"name": "eng/web/proxy"})
 }
 
 test_teams_control_only_their_own_tasks[action] if {

@@ -71,6 +71,28 @@ func TestRoleGivenToAnotherTeam(t *testing.T) {
 	}
 }
 
+// A role gives access to its secrets and volumes, so a team must not get another team's role just because it's below its own.
+func TestRoleBelowAnotherTeams(t *testing.T) {
+	c := configure(t, cluster.Site{})
+	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
+		"shop": {"roles": ["eng/shop"], "users": ["nobody"]}, "mallory": {"roles": ["eng"], "users": ["nobody"]}}}`)
+	c.Start()
+	run := func(who cluster.Login, role string) cluster.Result {
+		return c.MezzoAs(who, "run", "--user", "nobody", "--role", role, "--", "true")
+	}
+	for _, role := range []string{"eng/shop", "eng/shop/blue"} {
+		if r := run(mallory, role); !strings.Contains(r.Stderr, "belongs to another team") {
+			t.Errorf("the other team in %s: %s", role, r)
+		}
+		if r := run(shop, role); r.Status != 0 {
+			t.Errorf("the owner in %s: %s", role, r)
+		}
+	}
+	if r := run(mallory, "eng/shopping"); r.Status != 0 {
+		t.Errorf("a role that no other team has: %s", r)
+	}
+}
+
 // Each ancestor of a role is listed too, so deep roles make the longest list of roles that a tenant can have.
 func TestReadsOfDeepRoles(t *testing.T) {
 	c := start(t, cluster.Site{})
