@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -34,6 +35,16 @@ func TestSlowKeys(t *testing.T) {
 	} {
 		if _, err := publicKeys([]byte(c.key)); (err == nil) != c.used {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// An issuer written in Go may publish null for an empty list. Other JSON, such as a proxy's error, must not revoke keys.
+func TestWhatCountsAsNoKeys(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]bool{`{"keys":[]}`: true, `{"keys":null}`: true, `{"error":"down"}`: false, `{}`: false, `null`: false} {
+		if _, err := publicKeys([]byte(text)); err == nil || errors.Is(err, errNoKeys) != want {
+			t.Errorf("%s: got error %v", text, err)
 		}
 	}
 }

@@ -96,11 +96,9 @@ func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
 	var all struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
+	all.Keys = []json.RawMessage{bytes.Clone(data)} // a single key, unless Unmarshal finds the field and overwrites this copy
 	if err := json.Unmarshal(data, &all); err != nil {
 		return nil, fmt.Errorf("parse JWKS: %w", err)
-	}
-	if all.Keys == nil { // a single key
-		all.Keys = []json.RawMessage{data}
 	}
 	if len(all.Keys) == 0 {
 		return nil, errNoKeys
