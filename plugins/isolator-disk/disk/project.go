@@ -213,8 +213,8 @@ func (a *attributes) call(f *os.File, request uintptr) error {
 	return nil
 }
 
-// join puts a folder with everything in it into a project, and returns its size. New files inherit the project. Links lead to nothing
-// outside of the folder. They keep their project, unless visitLink is remakeLink.
+// join puts a folder with everything in it into a project, and returns its size. New files inherit the project. It doesn't follow
+// symbolic links, and can't change their project. It passes them to visitLink, which may be nil.
 func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32, visitLink linkVisitor) (bytes uint64, err error) {
 	err = i.joins.Do(ctx, tenant, walksPerTenant, func() error {
 		all, err := newWalk(path)
