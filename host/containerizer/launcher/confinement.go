@@ -57,7 +57,7 @@ func (l *Launcher) confinement(s containerizer.Spec, m *merged) (isolator.Confin
 		return out, nil
 	}
 	var err error
-	out.Seccomp, err = profileFor(l.config.Privileges, s.Linux, p.Capabilities)
+	out.Seccomp, err = m.profileFor(l.config.Privileges, s.Linux, p.Capabilities)
 	return out, err
 }
 

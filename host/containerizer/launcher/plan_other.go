@@ -43,7 +43,7 @@ func findDevices(paths []string) ([]isolator.Device, error) {
 	return nil, nil
 }
 
-func profileFor(Privileges, containerizer.Linux, *initproto.Capabilities) (string, error) {
+func (*merged) profileFor(Privileges, containerizer.Linux, *initproto.Capabilities) (string, error) {
 	return "", nil
 }
 

@@ -28,10 +28,7 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *initpr
 	if asked.Unconfined || name == "" && (len(m.RootFS) == 0 || asked.Privileged) {
 		return "", nil
 	}
-	key := programKey{name: name}
-	if has != nil {
-		key.bounding = has.Bounding
-	}
+	key := programKey{name: name, bounding: m.profileCapabilities(asked, has)}
 	path, err := profilePath(site.SeccompDir, name)
 	if err == nil && name != "" {
 		var info os.FileInfo
@@ -47,6 +44,19 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *initpr
 		return "", fmt.Errorf("seccomp profile %q: %w", name, err)
 	}
 	return program, nil
+}
+
+// profileCapabilities returns the capabilities that select a profile's rules. That's the bounding set, unless an ordinary user merely inherits it
+// from the agent. Docker's profile allows user namespaces with CAP_SYS_ADMIN, and making one doesn't need that capability.
+func (m *merged) profileCapabilities(asked containerizer.Linux, has *initproto.Capabilities) uint64 {
+	if has == nil {
+		return 0
+	}
+	if m.owner == nil || asked.Bounding != nil || m.Capabilities != nil {
+		return has.Bounding
+	}
+	usual, _ := capabilityBits(containerizer.DefaultCapabilities) // all of them are known
+	return has.Bounding & (has.Effective | usual)
 }
 
 // profilePath returns the path of a profile, or nothing for the built-in one.
@@ -88,16 +98,12 @@ func readProfile(path string, bounding uint64) (*specs.LinuxSeccomp, error) {
 }
 
 // profileFor returns a profile as a launcher needs it. It's for containers whose calls are checked.
-func profileFor(site Privileges, asked containerizer.Linux, has *initproto.Capabilities) (string, error) {
+func (m *merged) profileFor(site Privileges, asked containerizer.Linux, has *initproto.Capabilities) (string, error) {
 	path, err := profilePath(site.SeccompDir, cmp.Or(asked.SeccompProfile, site.SeccompProfile))
 	if err != nil {
 		return "", err
 	}
-	var bounding uint64
-	if has != nil {
-		bounding = has.Bounding
-	}
-	profile, err := readProfile(path, bounding)
+	profile, err := readProfile(path, m.profileCapabilities(asked, has))
 	if err != nil {
 		return "", err
 	}

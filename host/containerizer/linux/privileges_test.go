@@ -168,6 +168,39 @@ func TestNoUserNamespacesWithoutImage(t *testing.T) {
 	}
 }
 
+// Docker's profile allows user namespaces with CAP_SYS_ADMIN. That must not apply to a user who has it only in the agent's bounding set.
+func TestProfileRulesForCapabilities(t *testing.T) {
+	t.Parallel()
+	const profile = `{"defaultAction": "SCMP_ACT_ALLOW",
+		"syscalls": [{"names": ["unshare"], "action": "SCMP_ACT_ERRNO", "excludes": {"caps": ["CAP_SYS_ADMIN"]}}]}`
+	folder, none, admin := t.TempDir(), []string{}, []string{"CAP_SYS_ADMIN"}
+	if err := os.WriteFile(filepath.Join(folder, "site.json"), []byte(profile), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		site launcher.Privileges
+		asks containerizer.Linux
+		want string
+	}{
+		"asks for none":      {asks: containerizer.Linux{Effective: none}, want: "cannot\n"},
+		"site gives none":    {site: launcher.Privileges{Effective: none}, want: "cannot\n"},
+		"site lets some ask": {site: launcher.Privileges{Bounding: admin}, want: "cannot\n"},
+		"asks for it":        {site: launcher.Privileges{Bounding: admin}, asks: containerizer.Linux{Effective: admin}, want: "can\n"},
+		"asks for the limit": {site: launcher.Privileges{Bounding: admin}, asks: containerizer.Linux{Bounding: admin}, want: "can\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c.site.SeccompDir, c.site.SeccompProfile = folder, "site.json"
+			r := newRig(t, func(config *launcher.Config) { config.Privileges = c.site })
+			spec := r.shell("c", "unshare -U true 2>/dev/null && echo can || echo cannot")
+			spec.User, spec.Linux = "nobody", c.asks
+			if _, stdout, stderr := r.runToEnd(spec); stdout != c.want {
+				t.Errorf("stdout %q, want %q; stderr %q", stdout, c.want, stderr)
+			}
+		})
+	}
+}
+
 func TestNoNewPrivs(t *testing.T) {
 	t.Parallel()
 	for _, on := range []bool{false, true} {
