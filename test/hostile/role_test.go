@@ -5,6 +5,8 @@ package hostile
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -119,5 +121,34 @@ func TestReadsOfDeepRoles(t *testing.T) {
 	}
 	if n := readAll(t, "http://"+c.Address+"/roles", "identity"); n < 10<<20 {
 		t.Errorf("the list of roles is only %d bytes long, so the reads were no attack", n)
+	}
+}
+
+// The guide has a rule that lets teams divide their roles. It must not let them set the quota of another team's role below their own.
+func TestQuotaBelowAnotherTeams(t *testing.T) {
+	guide, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "quota.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rule, _ := strings.Cut(string(guide), "```rego\n")
+	rule, _, _ = strings.Cut(rule, "```")
+	c := configure(t, cluster.Site{})
+	cluster.Write(t, c.Site.Policies, "quota.rego", "package mezzo.authz\n\n"+rule)
+	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
+		"shop": {"roles": ["eng/shop", "eng/eu/shop"]}, "mallory": {"roles": ["eng"]}}}`)
+	c.Start()
+	for role, want := range map[string]int{
+		"eng/tools": http.StatusOK, "eng": http.StatusForbidden, "eng/shop": http.StatusForbidden, "eng/shop/blue": http.StatusForbidden,
+		"eng/eu": http.StatusForbidden, "eng/eu/tools": http.StatusOK,
+	} {
+		for _, call := range []string{
+			`{"type":"UPDATE_QUOTA","update_quota":{"force":true,"quota_configs":[{"role":%q,"limits":{"cpus":{"value":0}}}]}}`,
+			`{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{"role":%q,"weight":0.01}]}}`,
+		} {
+			body := fmt.Appendf(nil, call, role)
+			if r := cluster.Ask(t, http.MethodPost, c.Address, "/api/v1", cluster.JSON.Media, body, mallory.Header()...); r.Status != want {
+				t.Errorf("%s: got %d %s, want %d", body, r.Status, r.Body, want)
+			}
+		}
 	}
 }
