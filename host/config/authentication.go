@@ -146,3 +146,17 @@ func (r *reader) checkAuthentication() {
 			"This plugin protects nothing. Add authentication \"plugin\" { name = %q } to the master or agent block.", p.Name))
 	}
 }
+
+// prefixWarnings returns a warning for each prefix that begins with another one. That isn't an error, because the operator may trust the
+// block with the shorter prefix, just like one without any.
+func prefixWarnings(blocks []*Authentication) (warnings []string) {
+	for _, short := range blocks {
+		for _, long := range blocks {
+			if short.Prefix != "" && short.Prefix != long.Prefix && strings.HasPrefix(long.Prefix, short.Prefix) {
+				warnings = append(warnings, fmt.Sprintf("whoever chooses names for the authentication block with the prefix %q can pose as "+
+					"the users and groups of %q: change the prefixes so that neither begins with the other", short.Prefix, long.Prefix))
+			}
+		}
+	}
+	return warnings
+}

@@ -167,6 +167,12 @@ func (r *reader) finish() {
 	r.checkAuthentication()
 	s.Warnings = append(s.Warnings, s.openWarnings()...)
 	s.Warnings = append(s.Warnings, s.secretWarnings()...)
+	if s.Master != nil {
+		s.Warnings = append(s.Warnings, prefixWarnings(s.Master.Authentication)...)
+	}
+	if s.Agent != nil {
+		s.Warnings = append(s.Warnings, prefixWarnings(s.Agent.Authentication)...)
+	}
 	for _, p := range s.Plugins {
 		if p.User == "nobody" {
 			s.Warnings = append(s.Warnings, fmt.Sprintf("%s %q runs as nobody. Tasks can run as nobody, too, and could kill the plugin: "+
