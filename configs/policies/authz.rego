@@ -92,10 +92,14 @@ deny contains "the role belongs to another team; to share it, an administrator c
 	input.action == "register_framework"
 	input.subject.authenticated
 	not admin
+	not asks_for_own_role
 	some role in data.teams[input.subject.principal].roles
-	within(input.object.name, role)
-	not own_role(input.object.name)
+	startswith(input.object.name, concat("", [role, "/"]))
+	count(roles_below[role]) > 0 # this only keeps the filter small
 }
+
+# This is a rule of its own because `not own_role(...)` can't always become a filter. Without one, each role of a framework takes a decision.
+asks_for_own_role if own_role(input.object.name)
 
 # A framework keeps its roles while it's subscribed. If data.json gives one to another team, the framework must not reach that team's
 # volumes and secrets. Agents check this, too, so their data.json must list the roles.
@@ -254,7 +258,7 @@ deny contains sprintf("your team may not use the persistent volumes of the role 
 	input.subject.authenticated
 	not admin
 	some role in input.object.volume_roles
-	not own_role(role)
+	not own_volume_role(role)
 	not role in volume_roles
 }
 
@@ -404,12 +408,31 @@ own_role(name) if {
 	not listed_below(name, role)
 }
 
+listed_below(name, role) if name in roles_below[role]
+
 listed_below(name, role) if {
-	some team in data.teams
-	some longer in team.roles
-	startswith(name, longer) # this rules out most teams faster than within does
-	startswith(longer, concat("", [role, "/"]))
-	within(name, longer)
+	some prefix in prefixes_below[role]
+	startswith(name, prefix)
+}
+
+# This gives the same answer as own_role. It can't become a filter, but it doesn't loop over other teams' roles, which would
+# take seconds for a task with a thousand volume_roles.
+own_volume_role(name) if {
+	some role in data.teams[input.subject.principal].roles
+	within(name, role)
+	not strings.any_prefix_match(concat("", [name, "/"]), prefixes_below[role])
+}
+
+# These are rules, not functions, so that OPA searches the teams once for a decision instead of once for each name.
+roles_below[role] := below if {
+	some role in data.teams[input.subject.principal].roles
+	prefix := concat("", [role, "/"])
+	below := {longer | longer := data.teams[_].roles[_]; startswith(longer, prefix)}
+}
+
+prefixes_below[role] := prefixes if {
+	below := roles_below[role]
+	prefixes := [concat("", [longer, "/"]) | some longer in below]
 }
 
 within(name, role) if name == role
