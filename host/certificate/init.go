@@ -16,6 +16,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 )
 
 // The files that Init writes. The CA's certificate and key are in the folder itself. Each machine has a folder in it,
@@ -69,7 +71,7 @@ func Init(dir string, machines []Machine, now time.Time) (*Written, error) {
 			return nil, fmt.Errorf("two machines are called %s", m[0])
 		}
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := ownfolder.Make("the CA's folder", dir, 0o700); err != nil { // another user could put their own CA there
 		return nil, err
 	}
 	ca, created, err := openAuthority(dir, now)

@@ -108,3 +108,15 @@ func TestInitNeedsTheKeyOfItsCA(t *testing.T) {
 		t.Errorf("missing key: got %v", err)
 	}
 }
+
+func TestInitRefusesAnOpenFolder(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "tls")
+	initialize(t, dir, now, Machine{"stranger"})
+	if err := os.Chmod(dir, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Init(dir, []Machine{{"master1"}}, now); err == nil || !strings.Contains(err.Error(), "all users can write") {
+		t.Errorf("got %v, want an error: anybody could have put that CA there", err)
+	}
+}

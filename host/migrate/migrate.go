@@ -1,7 +1,7 @@
 // Package migrate converts the flags, ACLs and credentials of a Mesos master or agent to a configuration for Mezzo, and
 // reports what becomes of each flag. It runs nothing that it reads, and changes none of Mesos's files.
 //
-// It may import host/config, and only the command line imports it.
+// It may import host/config and internal/ownfolder, and only the command line imports it.
 package migrate
 
 import (
@@ -16,6 +16,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclwrite"
+
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 )
 
 // Options say what to migrate.
@@ -83,6 +85,9 @@ func (m *Migration) Write() error {
 	}
 	m.files[filepath.Base(m.Config())] = file{m.text(), 0o600} // some flags contain secrets
 	m.add("report.txt", []byte(m.Report.String()), 0o644)
+	if err := ownfolder.Make("the configuration's folder", m.options.Dir, 0o755); err != nil { // another user could replace the files
+		return err
+	}
 	for name := range m.files {
 		if path := filepath.Join(m.options.Dir, name); exists(path) {
 			return fmt.Errorf("nothing was written, because %s exists; choose another folder", path)

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -171,5 +172,17 @@ func TestACLsUseFieldsThatExist(t *testing.T) {
 				t.Errorf("%s has no field %q", name, field)
 			}
 		}
+	}
+}
+
+func TestWriteRefusesAnOpenFolder(t *testing.T) {
+	t.Parallel()
+	m := migration(t, Options{Daemon: "master", Args: []string{"--work_dir=/var/lib/mesos"}}, nil)
+	dir := filepath.Dir(m.Config())
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.Chmod(dir, 0o777)); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Write(); err == nil || exists(m.Config()) {
+		t.Errorf("got %v, want an error and no file: anybody could replace the configuration", err)
 	}
 }

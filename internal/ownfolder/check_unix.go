@@ -25,11 +25,11 @@ func Check(dir string) error {
 	for _, info := range []fs.FileInfo{link, folder} {
 		owner := int(info.Sys().(*syscall.Stat_t).Uid) //nolint:forcetypeassert // it always is on Unix
 		if owner != 0 && owner != os.Geteuid() {
-			return fmt.Errorf("%s belongs to user %d, who could take over this daemon; change its owner, or remove it if you didn't create it", dir, owner)
+			return fmt.Errorf("%s belongs to user %d, who could take over Mezzo; change its owner, or remove it if you didn't create it", dir, owner)
 		}
 	}
 	if folder.Mode()&0o002 != 0 {
-		return fmt.Errorf("all users can write to %s, so they could take over this daemon; use another folder, "+
+		return fmt.Errorf("all users can write to %s, so they could take over Mezzo; use another folder, "+
 			"or give it the mode 0711 and remove what they have put there", dir)
 	}
 	return nil
