@@ -78,7 +78,7 @@ type ChangeRoles struct {
 	from, to *Roles
 	op       registry.PutRoles
 	lowered  map[string][]string // by role, the resources whose limit has gone down
-	reorder  bool                // a role with frameworks has a new weight
+	reorder  map[string]bool     // the parents of roles that have frameworks and a new weight; "" for top-level roles
 }
 
 // ChangeQuotas prepares new quotas for some roles. Unless force is set, they must fit the cluster as it is.
@@ -104,7 +104,7 @@ func (s *State) ChangeWeights(changes map[string]float64) (ChangeRoles, error) {
 	if to.Weights = withWeights(to.Weights, changes); len(to.Weights) > quota.MaxRoles {
 		return ChangeRoles{}, fmt.Errorf("%d roles would have a weight; the limit is %d", len(to.Weights), quota.MaxRoles)
 	}
-	ev := ChangeRoles{from: s.roles, to: &to, op: registry.PutRoles{Weights: maps.Clone(changes)}}
+	ev := ChangeRoles{from: s.roles, to: &to, op: registry.PutRoles{Weights: maps.Clone(changes)}, reorder: map[string]bool{}}
 	for role, weight := range changes {
 		if weight == 1 && to.configured[role] == 0 {
 			ev.op.Weights[role] = 0
@@ -113,7 +113,10 @@ func (s *State) ChangeWeights(changes map[string]float64) (ChangeRoles, error) {
 	for f := range s.Frameworks() {
 		for _, role := range f.Roles {
 			for name := range quota.Lineage(role) {
-				ev.reorder = ev.reorder || to.Weight(name) != s.roles.Weight(name)
+				if to.Weight(name) != s.roles.Weight(name) {
+					parent, _ := resource.ParentRole(name)
+					ev.reorder[parent] = true
+				}
 			}
 		}
 	}
@@ -135,15 +138,25 @@ func (ev ChangeRoles) handle(m *Master) {
 			m.updateAllocator(allocator.WeightsChanged{Weights: ev.to.Weights})
 		}
 		m.info("roles changed", slog.Int("quotas", len(ev.op.Quotas)), slog.Int("weights", len(ev.op.Weights)), slog.String("principal", ev.Principal))
-		if ev.reorder || len(ev.lowered) > 0 {
+		if len(ev.reorder) > 0 || len(ev.lowered) > 0 {
 			m.offers.each("", func(o *Offer) {
-				if !o.accepted && (ev.reorder || ev.limits(o)) {
+				if !o.accepted && (ev.reorders(o) || ev.limits(o)) {
 					m.returnOffer(o, true, nil)
 				}
 			})
 		}
 		m.replyWhenDone(ev.Reply)
 	})
+}
+
+// reorders reports whether a new weight affects an offer. Roles compete only with those that have the same parent.
+func (ev ChangeRoles) reorders(o *Offer) bool {
+	for role := range quota.Lineage(o.Role) {
+		if ev.reorder[role] {
+			return true
+		}
+	}
+	return ev.reorder[""]
 }
 
 // limits reports whether an offer has something whose limit has gone down.

@@ -50,3 +50,24 @@ func TestReportedRolesAreValid(t *testing.T) {
 		}
 	}
 }
+
+// A team that may set the weights of its subroles must not be able to keep taking other teams' offers away.
+func TestWeightsRescindOffersBelowTheParent(t *testing.T) {
+	t.Parallel()
+	for role, left := range map[string]int{"eng/web/a": 2, "eng/web": 1, "eng": 0, "eng/unused": 4} {
+		r := newRig(t)
+		_, agent := r.agent("h1")
+		for _, role := range []string{"eng/web/a", "eng/web", "eng/webshop", "ops"} {
+			info := framework(role)
+			info.Role = &role //nolint:staticcheck // without MULTI_ROLE
+			_, id := r.subscribe(info)
+			r.mustOffer(id, role, agent, "mem:1")
+		}
+		change, _ := r.m.State().ChangeWeights(map[string]float64{role: 2})
+		r.step(change)
+		r.settle()
+		if got := r.m.offers.len(); got != left {
+			t.Errorf("a new weight for %s leaves %d offers, want %d", role, got, left)
+		}
+	}
+}

@@ -124,8 +124,8 @@ func TestReadsOfDeepRoles(t *testing.T) {
 	}
 }
 
-// The guide has a rule that lets teams divide their roles. It must not let them set the quota of another team's role below their own.
-func TestQuotaBelowAnotherTeams(t *testing.T) {
+// The guide has a rule that lets teams divide their roles. It must not let them change anything that affects another team's offers.
+func TestTeamsDivideTheirRoles(t *testing.T) {
 	guide, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "quota.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -135,20 +135,19 @@ func TestQuotaBelowAnotherTeams(t *testing.T) {
 	c := configure(t, cluster.Site{})
 	cluster.Write(t, c.Site.Policies, "quota.rego", "package mezzo.authz\n\n"+rule)
 	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
-		"shop": {"roles": ["eng/shop", "eng/eu/shop"]}, "mallory": {"roles": ["eng"]}}}`)
+		"shop": {"roles": ["eng/shop", "eng/eu/shop"]}, "mallory": {"roles": ["eng", "eng/tools"]}}}`)
 	c.Start()
-	for role, want := range map[string]int{
-		"eng/tools": http.StatusOK, "eng": http.StatusForbidden, "eng/shop": http.StatusForbidden, "eng/shop/blue": http.StatusForbidden,
-		"eng/eu": http.StatusForbidden, "eng/eu/tools": http.StatusOK,
-	} {
-		for _, call := range []string{
-			`{"type":"UPDATE_QUOTA","update_quota":{"force":true,"quota_configs":[{"role":%q,"limits":{"cpus":{"value":0}}}]}}`,
-			`{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{"role":%q,"weight":0.01}]}}`,
-		} {
-			body := fmt.Appendf(nil, call, role)
-			if r := cluster.Ask(t, http.MethodPost, c.Address, "/api/v1", cluster.JSON.Media, body, mallory.Header()...); r.Status != want {
-				t.Errorf("%s: got %d %s, want %d", body, r.Status, r.Body, want)
-			}
+	expect := func(call, role string, want int) {
+		body := fmt.Appendf(nil, call, role)
+		if r := cluster.Ask(t, http.MethodPost, c.Address, "/api/v1", cluster.JSON.Media, body, mallory.Header()...); r.Status != want {
+			t.Errorf("%s: got %d %s, want %d", body, r.Status, r.Body, want)
 		}
+	}
+	for role, want := range map[string]int{
+		"eng/tools/a": http.StatusOK, "eng/tools": http.StatusForbidden, "eng": http.StatusForbidden, "eng/shop": http.StatusForbidden,
+		"eng/shop/blue": http.StatusForbidden, "eng/eu": http.StatusForbidden, "eng/eu/tools": http.StatusForbidden,
+	} {
+		expect(`{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{"role":%q,"weight":0.01}]}}`, role, want)
+		expect(`{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[{"role":%q,"guarantees":{"cpus":{"value":1}}}]}}`, role, http.StatusForbidden)
 	}
 }
