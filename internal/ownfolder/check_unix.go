@@ -29,8 +29,8 @@ func Check(dir string) error {
 		}
 	}
 	if folder.Mode()&0o002 != 0 {
-		return fmt.Errorf("all users can write to %s, so they could take over Mezzo; use another folder, "+
-			"or give it the mode 0711 and remove what they have put there", dir)
+		return fmt.Errorf("all users can write to %s, so they could take over Mezzo; use another folder. "+
+			"If only Mezzo uses this one, you can instead give it the mode 0711 and remove what they have put there", dir)
 	}
 	return nil
 }
