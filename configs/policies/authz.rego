@@ -98,7 +98,7 @@ deny contains "the role belongs to another team; to share it, an administrator c
 	count(roles_below[role]) > 0 # this only keeps the filter small
 }
 
-# This is a rule of its own because `not own_role(...)` can't always become a filter. Without one, each role of a framework takes a decision.
+# This is a separate rule because `not own_role(...)` can't always become a filter. Without a filter, OPA must decide each role separately.
 asks_for_own_role if own_role(input.object.name)
 
 # A framework keeps its roles while it's subscribed. If data.json gives one to another team, the framework must not reach that team's

@@ -14,7 +14,7 @@ type Certificates struct {
 	// CAs sign the certificates of clients. The listener must verify certificates with them. It may trust others, too, such as
 	// the CA of agents.
 	CAs []*x509.Certificate
-	// Revoked are the serial numbers of clients' certificates that are refused. A policy that denies one isn't enough: its holder would still
+	// Revoked lists the serial numbers of the certificates to refuse. Denying one in a policy isn't enough: its holder would still
 	// share the principal's limits.
 	Revoked []*big.Int
 }

@@ -15,7 +15,7 @@ type Task struct {
 	ID, Role, State, Agent string
 	// AgentUser is the user that all tasks on the agent run as. It is empty if tasks run as their own users.
 	AgentUser string
-	// AgentAttributes are set for a task that is to be launched.
+	// AgentAttributes are set only when a launch is authorized.
 	AgentAttributes []resource.Attribute
 	// Info returns the task's description. It is called at most once, and only if a policy needs it.
 	Info      func() *mesos.TaskInfo

@@ -2,8 +2,6 @@ package config
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -20,17 +18,22 @@ func TestNestedPrefixesAreWarnedOf(t *testing.T) {
 			for _, prefix := range prefixes {
 				text += fmt.Sprintf("authentication \"basic\" {\n credentials_file = \"/c\"\n prefix = %q\n}\n", prefix)
 			}
-			file := filepath.Join(t.TempDir(), "daemon.hcl")
-			if err := os.WriteFile(file, []byte(text+"}\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			s, err := Load(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := load(t, text+"}\n")
 			if strings.Contains(strings.Join(s.Warnings, "\n"), "can pose as") != warned {
 				t.Errorf("%s\nwarnings: %q", text, s.Warnings)
 			}
+		}
+	}
+}
+
+// A typo must not leave a certificate valid.
+func TestBadSerialIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, serial := range []string{"", "0xBAD", "serial=0BAD"} {
+		got := loadError(t, fmt.Sprintf("plugin \"allocator\" \"drf\" {}\nmaster {\n data_dir = \"/d\"\n"+
+			"authentication \"certificate\" {\n ca_file = \"/a\"\n revoked_serials = [%q]\n}\n}\n", serial))
+		if !strings.Contains(got, "hexadecimal") {
+			t.Errorf("%q: %s", serial, got)
 		}
 	}
 }

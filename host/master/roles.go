@@ -149,7 +149,7 @@ func (ev ChangeRoles) handle(m *Master) {
 	})
 }
 
-// reorders reports whether a new weight affects an offer. Roles compete only with those that have the same parent.
+// reorders reports whether a new weight affects an offer. A role competes only with its siblings.
 func (ev ChangeRoles) reorders(o *Offer) bool {
 	for role := range quota.Lineage(o.Role) {
 		if ev.reorder[role] {

@@ -88,23 +88,32 @@ func keysIn(path string, log *slog.Logger, parse func([]byte) (*jose.JSONWebKeyS
 // errNoKeys is the error for a JWKS with an empty list of keys.
 var errNoKeys = errors.New("the JWKS has no keys")
 
+// splitKeys returns the keys of a JWKS. JSON without the field "keys" counts as a single key.
+func splitKeys(data []byte) (keys []json.RawMessage, err error) {
+	var set struct {
+		Keys json.RawMessage `json:"keys"`
+	}
+	if err := json.Unmarshal(data, &set); err != nil || set.Keys == nil {
+		return []json.RawMessage{data}, err
+	}
+	err = json.Unmarshal(set.Keys, &keys)
+	return keys, err
+}
+
 // publicKeys parses a JWKS. It leaves out shared keys: whoever can read the set could sign with them.
 func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
 	if partsIn(data) > maxSetParts {
 		return nil, fmt.Errorf("the JWKS has more than %d fields and list items", maxSetParts)
 	}
-	var all struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	all.Keys = []json.RawMessage{bytes.Clone(data)} // a single key, unless Unmarshal finds the field and overwrites this copy
-	if err := json.Unmarshal(data, &all); err != nil {
+	keys, err := splitKeys(data)
+	if err != nil {
 		return nil, fmt.Errorf("parse JWKS: %w", err)
 	}
-	if len(all.Keys) == 0 {
+	if len(keys) == 0 {
 		return nil, errNoKeys
 	}
 	set := &jose.JSONWebKeySet{}
-	for _, text := range all.Keys {
+	for _, text := range keys {
 		if key, err := publicKey(text); err == nil && usable(key.Key) { // a kind that we don't know must not spoil the others
 			set.Keys = append(set.Keys, key)
 		}
@@ -244,7 +253,7 @@ func (k *Keys) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	set, err := k.read(ctx)
-	if errors.Is(err, errNoKeys) { // this is no outage: the issuer has revoked its last key
+	if errors.Is(err, errNoKeys) { // this isn't an outage: the issuer has revoked its last key
 		set, err = &jose.JSONWebKeySet{}, nil
 	}
 	k.mu.Lock()

@@ -116,7 +116,7 @@ func (c *Client) authenticate(r *http.Request, patience time.Duration) (contract
 		c.accepted.Add(q, accepted{result, time.Now().Add(min(result.ValidFor, maxValid))})
 		c.passwords.Accepted(address, authorization)
 	} else {
-		c.accepted.Remove(q) // after a guess, the plugin is asked even if an earlier answer is still valid
+		c.accepted.Remove(q) // a wrong guess makes requests bypass the cache, so it may still have an older answer
 	}
 	return result, nil
 }

@@ -213,8 +213,8 @@ func (a *attributes) call(f *os.File, request uintptr) error {
 	return nil
 }
 
-// join puts a folder with everything in it into a project, and returns its size. New files inherit the project. It doesn't follow
-// symbolic links, and can't change their project. It passes them to visitLink, which may be nil.
+// join puts a folder with everything in it into a project, and returns its size. New files inherit the project. Symbolic links
+// aren't followed, and keep their project. If visitLink isn't nil, join calls it for each link.
 func (i *Isolator) join(ctx context.Context, tenant, path string, project uint32, visitLink linkVisitor) (bytes uint64, err error) {
 	err = i.joins.Do(ctx, tenant, walksPerTenant, func() error {
 		all, err := newWalk(path)
@@ -253,8 +253,8 @@ func joinFile(folder *os.File, name string, project uint32) error {
 	return setProject(f, project)
 }
 
-// remakeLink replaces a symbolic link with a copy, which inherits the folder's project. A link can't be opened to change its project, and
-// one with a long target takes a block. So an archive of links could otherwise take gigabytes that no quota counts.
+// remakeLink replaces a symbolic link with a copy, which inherits the folder's project. There is no other way to change a link's
+// project. A link with a long target takes a whole block, so an archive of links could fill gigabytes outside the quota.
 func remakeLink(folder *os.File, name string, uid, gid int) error {
 	at, draft := int(folder.Fd()), ".link-"+rand.Text()
 	var target [unix.PathMax]byte
@@ -271,7 +271,7 @@ func remakeLink(folder *os.File, name string, uid, gid int) error {
 	return unix.Renameat(at, draft, at, name)
 }
 
-// chownLink changes the owner of a symbolic link, but never that of a file that has taken its place.
+// chownLink changes the owner of a symbolic link. It fails if a task has replaced the link with another kind of file.
 func chownLink(folder int, name string, uid, gid int) error {
 	link, err := unix.Openat(folder, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
