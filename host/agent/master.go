@@ -223,7 +223,9 @@ func (a *Agent) registered(m *linkv1.Registered) {
 	}
 	a.cancelTimer(TimerID{Kind: TimerRegister})
 	if m.PingIntervalNanoseconds > 0 && m.MaxMissedPings > 0 {
-		a.link.pingTimeout = time.Duration(m.PingIntervalNanoseconds) * time.Duration(m.MaxMissedPings)
+		// With a timeout of just one interval, the agent would reconnect whenever a ping took longer to arrive than the one before.
+		interval := time.Duration(m.PingIntervalNanoseconds)
+		a.link.pingTimeout = max(interval*time.Duration(m.MaxMissedPings), interval+interval/2)
 	}
 	a.resetPingTimer()
 	if a.agentID != "" {

@@ -78,6 +78,23 @@ func TestPing(t *testing.T) {
 	r.expect()
 }
 
+// Even if the master allows only one missed ping, a ping can be a little late.
+func TestLatePing(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.connect()
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Registered{Registered: &linkv1.Registered{
+		AgentId: testAgent, PingIntervalNanoseconds: int64(10 * time.Second), MaxMissedPings: 1,
+	}}})
+	r.step(Synced{ID: 1})
+	if r.pass(14 * time.Second); !r.a.State().Registered {
+		t.Error("the agent gave up on the master when its ping was 4 s late")
+	}
+	if r.pass(time.Second); r.a.State().Registered {
+		t.Error("the agent still waits for a ping that is half an interval late")
+	}
+}
+
 func TestFencing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -28,7 +28,6 @@ func (w *world) planSaturation() {
 	p := &w.plan
 	p.saturated, p.machines, p.schedulers, p.faults = true, 2, len(greedyRoles), nil
 	p.slowMessages, p.lazy, p.sloppy, p.executors = 0, 0, 0, 0
-	p.master.MaxMissedPings = 3 // with one, agents reconnect all the time, and tasks are lost
 	w.registry.Weights["a/x"], w.registry.Weights["b"] = float64(2+w.rng.IntN(3)), []float64{0.25, 0.5, 3}[w.rng.IntN(3)]
 }
 
