@@ -205,6 +205,32 @@ func TestTeardown(t *testing.T) {
 	checkWholeOffers(t, other, 1)
 }
 
+// A new master doesn't know of a teardown. If the agent is killed, too, it still ends the tasks, and the framework doesn't come back.
+func TestTeardownSurvivesCrashes(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "8s"`})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	f.Run(stubborn("goes"))
+	readied(t, c, f, "goes", "ready")
+	pids := pidsOf(cluster.ProcessesOf(t, f.Latest("goes")))
+	f.Teardown()
+	other := cluster.Subscribe(t, c)
+	other.Run(cluster.Sleeper("stays")) // the agent saves in order, so now it has saved the teardown
+	c.Master.Kill()
+	a.Kill()
+	c.Master.Start()
+	a.Start()
+	c.Wait()
+	gone(t, pids)
+	var list struct{ Frameworks []listedFramework }
+	if err := c.Get("/frameworks", &list); err != nil {
+		t.Fatal(err)
+	}
+	if len(list.Frameworks) != 1 || list.Frameworks[0].ID != other.ID.GetValue() {
+		t.Errorf("the frameworks are %+v, want only %s", list.Frameworks, other.ID.GetValue())
+	}
+}
+
 // Declined resources aren't offered again until the filter ends or the framework revives.
 func TestOffersAreFiltered(t *testing.T) {
 	t.Parallel()
