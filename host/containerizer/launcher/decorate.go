@@ -2,8 +2,17 @@ package launcher
 
 import (
 	"context"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/hook"
+)
+
+const (
+	// hookCallsAtOnce is how many launches of one principal are at the hooks at a time. Its ends have the same limit. If a hook takes its
+	// calls one by one, other principals have to wait behind these.
+	hookCallsAtOnce = 8
+	// hookTurn is how long a call keeps its turn. A call that takes longer is probably waiting for a hook that is down.
+	hookTurn = 10 * time.Second
 )
 
 // decorate lets the hook plugins change a container.
@@ -11,10 +20,15 @@ func (l *Launcher) decorate(ctx context.Context, c *container, _ *merged) error 
 	if l.config.Hooks == nil {
 		return nil
 	}
-	ctx, stop := l.withTimeout(ctx)
-	defer stop()
 	c.wait("hook plugins")
 	defer c.wait("")
+	done, err := l.decorating.takeBriefly(ctx, c, hookCallsAtOnce, hookTurn)
+	if err != nil {
+		return err
+	}
+	defer done()
+	ctx, stop := l.withTimeout(ctx)
+	defer stop()
 	return l.config.Hooks.DecorateContainer(ctx, &c.spec)
 }
 
@@ -24,9 +38,15 @@ func (l *Launcher) announceEnd(c *container) error {
 		return nil
 	}
 	r := hook.ContainerEndedRequest{Container: c.id, Framework: c.record.Framework, Executor: c.record.Executor, Task: c.record.Task}
+	tenant, log := c.record.tenant(), l.log(c) // so that the container's memory is freed while the call waits
 	l.spawn(func() {
+		// Nothing limits how many ends can wait here. So after the timeout, the call is made without a turn.
+		ctx, stop := l.withTimeout(l.ctx)
+		defer stop()
+		done, _ := l.announcing.takeBrieflyFor(ctx, tenant, hookCallsAtOnce, hookTurn)
+		defer done()
 		if err := l.config.Hooks.ContainerEnded(l.ctx, r); err != nil {
-			l.log(c).Warn("hook missed the end of a container", "error", err)
+			log.Warn("hook missed the end of a container", "error", err)
 		}
 	})
 	return nil

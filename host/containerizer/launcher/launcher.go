@@ -24,51 +24,53 @@ import (
 
 // Launcher is a containerizer. Its methods are safe for concurrent use.
 type Launcher struct {
-	config    Config
-	folder    string
-	boot      string
-	began     time.Time
-	null      *os.File
-	program   *os.File // holds the copy of mezzo-init in memory
-	events    chan containerizer.Event
-	cache     *cache // nil without one
-	isolators []*isolatorState
-	volumes   *volumes
-	shippers  shippers
-	images    *image.Store // nil if containers can't have images
-	layers    tally        // see claimLayers
-	backlog   tally        // see checkBacklog
-	devices   []isolator.Device
-	own       *initRuntime
-	spares    spares
-	backings  backings
-	launching turns
-	creating  turns // see takePluginStartTurn
-	stopping  turns // for signals to plugins' containers; see takePluginEndTurn
-	cleaning  turns // for their clean-ups
-	signaling turns
-	ending    turns
-	reporting turns
-	releasing turns
-	holding   turns
-	probing   probe.Budget
-	fetching  turns
-	storing   turns
-	pulling   turns
-	mounting  turns
-	removing  turns
-	borrowing turns
-	looking   turns
-	searching turns
-	visiting  turns
-	dialing   turns
-	entering  turns
-	recalling turns
-	tailing   turns
-	placing   turn.Lines // by container; see inSandbox
-	group     sync.WaitGroup
-	ctx       context.Context //nolint:containedctx // the life of the launcher, ended by Close
-	cancel    context.CancelCauseFunc
+	config     Config
+	folder     string
+	boot       string
+	began      time.Time
+	null       *os.File
+	program    *os.File // holds the copy of mezzo-init in memory
+	events     chan containerizer.Event
+	cache      *cache // nil without one
+	isolators  []*isolatorState
+	volumes    *volumes
+	shippers   shippers
+	images     *image.Store // nil if containers can't have images
+	layers     tally        // see claimLayers
+	backlog    tally        // see checkBacklog
+	devices    []isolator.Device
+	own        *initRuntime
+	spares     spares
+	backings   backings
+	launching  turns
+	creating   turns // see takePluginStartTurn
+	stopping   turns // for signals to plugins' containers; see takePluginEndTurn
+	cleaning   turns // for their clean-ups
+	signaling  turns
+	ending     turns
+	reporting  turns
+	releasing  turns
+	holding    turns
+	probing    probe.Budget
+	fetching   turns
+	storing    turns
+	pulling    turns
+	mounting   turns
+	removing   turns
+	borrowing  turns
+	looking    turns
+	searching  turns
+	visiting   turns
+	dialing    turns
+	entering   turns
+	recalling  turns
+	tailing    turns
+	decorating turns
+	announcing turns
+	placing    turn.Lines // by container; see inSandbox
+	group      sync.WaitGroup
+	ctx        context.Context //nolint:containedctx // the life of the launcher, ended by Close
+	cancel     context.CancelCauseFunc
 
 	// Locks are taken in this order: mu, a container's mu, that of its process, spawning.
 	spawning   sync.Mutex
