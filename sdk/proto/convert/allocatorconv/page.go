@@ -27,11 +27,11 @@ func encodeEach(number protowire.Number, updates []allocator.Update) iter.Seq[[]
 		var each func([]allocator.Update) bool
 		each = func(updates []allocator.Update) bool {
 			for _, u := range updates {
-				var parts []allocator.Update
-				if b = appendUpdate(b[:0], number, u); len(b) > maxUpdate {
-					parts = split(u)
-				}
-				if len(parts) > 1 && !each(parts) || len(parts) <= 1 && !yield(b) {
+				if parts := split(u); len(parts) > 1 {
+					if !each(parts) {
+						return false
+					}
+				} else if b = appendUpdate(b[:0], number, u); !yield(b) {
 					return false
 				}
 			}
@@ -41,34 +41,62 @@ func encodeEach(number protowire.Number, updates []allocator.Update) iter.Seq[[]
 	}
 }
 
-// split returns smaller updates that together mean the same, if there are any.
+// split returns smaller updates that together mean the same, if u is too long and there are any. It estimates the length, because
+// tasks can have 100,000 copies of shared volumes, and nobody gets offers while those are encoded.
 func split(u allocator.Update) (parts []allocator.Update) {
 	switch u := u.(type) {
 	case allocator.AgentAdded:
+		size := 0
+		for _, use := range u.Uses {
+			size += len(use.Framework) + use.Resources.Size()
+		}
+		if size <= maxUpdate {
+			return nil
+		}
 		parts = append(parts, allocator.AgentAdded{Agent: u.Agent})
 		for _, use := range u.Uses {
 			parts = append(parts, allocator.Allocated{Framework: use.Framework, Agent: u.Agent.ID, Resources: use.Resources})
 		}
 	case allocator.Allocated:
-		for _, u.Resources = range halves(u.Resources) {
+		for _, u.Resources = range pages(u.Resources) {
 			parts = append(parts, u)
 		}
 	case allocator.Recovered:
-		for _, u.Resources = range halves(u.Resources) {
+		for _, u.Resources = range pages(u.Resources) {
 			parts = append(parts, u)
 		}
 	}
 	return parts
 }
 
-// halves divides resources in two, or returns nil if it can't.
-func halves(r resource.Resources) []resource.Resources {
-	all := slices.Collect(r.All())
-	if len(all) == 1 {
-		x := &all[0]
-		x.Ranges, x.Set, x.Scalar = x.Ranges[:len(x.Ranges)/2], x.Set[:len(x.Set)/2], 0
+// pages divides resources that are too long for one update. It returns nil if they aren't, or if it can't.
+func pages(r resource.Resources) (all []resource.Resources) {
+	if r.Size() <= maxUpdate {
+		return nil
 	}
-	first, err := resource.New(all[:(len(all)+1)/2]...)
+	if r.Len() == 1 {
+		return halves(r)
+	}
+	var page []resource.Resource
+	size, left := 0, r.Len()
+	for x := range r.All() {
+		page, size, left = append(page, x), size+x.Size(), left-1
+		if size >= pageSize || left <= 1 { // the last one gets its own page, so there are at least two
+			part, err := resource.New(page...)
+			if err != nil {
+				return nil
+			}
+			all, page, size = append(all, part), page[:0], 0
+		}
+	}
+	return all
+}
+
+// halves divides the ranges or the set of a single resource in two, or returns nil if it can't.
+func halves(r resource.Resources) []resource.Resources {
+	x := slices.Collect(r.All())[0]
+	x.Ranges, x.Set, x.Scalar = x.Ranges[:len(x.Ranges)/2], x.Set[:len(x.Set)/2], 0
+	first, err := resource.New(x)
 	if err != nil || first.IsEmpty() {
 		return nil
 	}

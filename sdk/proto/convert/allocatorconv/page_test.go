@@ -41,6 +41,30 @@ func TestLongUpdatesAreSplit(t *testing.T) {
 	}
 }
 
+// Nobody gets offers while the master encodes a snapshot, so it must not encode a long update again for each split.
+func TestLongUpdatesAreEncodedOnce(t *testing.T) {
+	long := strings.Repeat("x", 255)
+	volume := resource.Resource{
+		Name: "disk", Scalar: 1, Role: "a", Shared: true, Reservations: []resource.Reservation{{Type: resource.Static, Role: "a"}},
+		Disk: &resource.Disk{Persistence: &resource.Persistence{ID: long}, Volume: &resource.Volume{ContainerPath: long}},
+	}
+	allocationsForEach := func(copies int) float64 {
+		used, err := resource.New(slices.Repeat([]resource.Resource{volume}, copies)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		added := allocator.AgentAdded{Agent: allocator.Agent{ID: "x"}, Uses: []allocator.Use{{Framework: "f", Resources: used}}}
+		frames := allocatorconv.SnapshotFrames(allocator.Snapshot{Updates: []allocator.Update{added}}, 1<<20)
+		if got, _ := receive(t, frames); used.Size() > 2<<20 && !got.Equal(used) {
+			t.Errorf("the snapshot has %d of %d copies", got.Len(), copies)
+		}
+		return testing.AllocsPerRun(1, func() { _ = slices.Collect(frames) }) / float64(copies)
+	}
+	if short, long := allocationsForEach(1000), allocationsForEach(10_000); long > 1.5*short {
+		t.Errorf("each copy takes %.1f allocations in a long update, and %.1f in a short one", long, short)
+	}
+}
+
 func receive(t *testing.T, frames iter.Seq[allocatorconv.Frame]) (sum resource.Resources, sequences []uint64) {
 	t.Helper()
 	var d allocatorconv.Decoder
