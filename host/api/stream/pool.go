@@ -31,6 +31,13 @@ func (p *Pool) Leave() (empty bool) {
 	return p.streams == 0
 }
 
+// used returns how many bytes the streams have together.
+func (p *Pool) used() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.bytes
+}
+
 // take reserves size bytes for a stream that already has some, and reports whether it could.
 func (p *Pool) take(size, has int) bool {
 	p.mu.Lock()

@@ -30,8 +30,9 @@ type Limit struct {
 // overhead is roughly how much more memory an event takes than its binary encoding: most are short, with many fields.
 const overhead = 600
 
-// Events are encoded while more than packAt bytes wait, and then take packedOverhead besides their encoding.
-const packAt, packedOverhead = 2 << 20, 80
+// Events are encoded while more than packAt bytes wait in their pool, and then take packedOverhead besides their encoding. Keep packAt
+// small: a decoded event with many empty parts takes up to 75 times as much memory as it counts for.
+const packAt, packedOverhead = 256 << 10, 80
 
 // maxBuffer is the maximum size of the buffers that a stream keeps between events, in bytes.
 const maxBuffer = 64 << 10
@@ -71,10 +72,10 @@ type queued struct {
 	size    int
 }
 
-// pack prepares an event for the queue. Once the client is behind, events wait in protobuf, which takes much less memory.
+// pack prepares an event for the queue. Once the pool's clients are behind, events wait in protobuf, which takes much less memory.
 func (s *Stream) pack(m proto.Message) queued {
 	s.mu.Lock()
-	behind := s.bytes > packAt && !s.closed
+	behind := !s.closed && s.pool.used() > packAt
 	s.mu.Unlock()
 	if behind {
 		if encoded, err := proto.Marshal(m); err == nil { // otherwise, Serve reports the error

@@ -278,6 +278,26 @@ func TestBacklogIsPacked(t *testing.T) {
 	}
 }
 
+// A decoded event can take 75 times its size, so the streams of a pool keep only a few of those together.
+func TestPoolLimitsDecodedEvents(t *testing.T) {
+	t.Parallel()
+	pool, decoded := NewPool(DefaultLimit().Bytes), 0
+	for range 100 {
+		s := New(DefaultLimit(), pool)
+		for range 10 {
+			s.Send(event(string(make([]byte, 8<<10))))
+		}
+		for _, q := range s.queue {
+			if q.encoded == nil {
+				decoded += q.size
+			}
+		}
+	}
+	if decoded > 300<<10 {
+		t.Errorf("%d KiB of events wait in decoded form", decoded>>10)
+	}
+}
+
 // stalled is a response whose writes wait until a channel is closed.
 type stalled struct {
 	*httptest.ResponseRecorder
