@@ -71,3 +71,19 @@ func TestOnlySoManyLargeUpdatesWait(t *testing.T) {
 		t.Errorf("%d updates are waiting, want 10: small updates and those without a UUID must be kept", n)
 	}
 }
+
+// An empty item of a list takes 2 bytes in protobuf, but over 100 once it's decoded.
+func TestUpdatesWithManyPartsAreLarge(t *testing.T) {
+	t.Parallel()
+	f, status := New(nil, Config{}), &mesos.TaskStatus{Uuid: []byte("id"), ContainerStatus: &mesos.ContainerStatus{}}
+	const parts = 1000
+	for range parts {
+		status.ContainerStatus.NetworkInfos = append(status.ContainerStatus.NetworkInfos, &mesos.NetworkInfo{})
+	}
+	for range 500 {
+		f.enqueue(&scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: status}})
+	}
+	if n, most := len(f.inbox.all()), maxUnread/(100*parts); n > most {
+		t.Errorf("%d updates wait, want at most %d", n, most)
+	}
+}

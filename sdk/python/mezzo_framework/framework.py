@@ -21,6 +21,7 @@ _TICK = 0.25  # seconds between attempts, and between looks for questions that a
 _FLUSH_SECONDS = 3
 _MAX_UNREAD = 16 << 20  # bytes of droppable events that wait for a handler; nothing else slows down an executor
 _EVENT_OVERHEAD = 2 << 10  # about how much memory an empty message takes
+_OBJECT_OVERHEAD = 128  # about how much memory a decoded object takes, even if it's just {} in JSON
 _SMALL_UPDATE = 4 << 10  # up to this size an update is always kept, because its agent takes seconds to repeat it
 # Only the text tells a subscription that the master doesn't know from an invalid call.
 _DISOWNED = ("Framework cannot be found", "Framework is not subscribed", "The stream ID")
@@ -37,7 +38,8 @@ def _droppable_size(event: Message) -> int:
     """
     if "message" not in event and "uuid" not in event.get("update", {}).get("status", {}):
         return 0
-    size = len(json.dumps(event))
+    text = json.dumps(event)
+    size = len(text) + _OBJECT_OVERHEAD * text.count("{")
     return size + _EVENT_OVERHEAD if "message" in event or size > _SMALL_UPDATE else 0
 
 

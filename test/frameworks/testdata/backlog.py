@@ -10,6 +10,7 @@ STATUS = {"task_id": {"value": "t"}, "state": "TASK_RUNNING", "uuid": "id"}
 LARGE = {
     "message": {"type": "MESSAGE", "message": {"data": DATA}},
     "update": {"type": "UPDATE", "update": {"status": {**STATUS, "data": DATA}}},
+    "parts": {"type": "UPDATE", "update": {"status": {**STATUS, "data": "", "container_status": {"network_infos": [{}] * 16000}}}},
 }[sys.argv[1]]
 busy, sent = threading.Semaphore(0), threading.Semaphore(0)
 
