@@ -17,6 +17,8 @@ type Change struct {
 	// Forgotten is the size of a removed operation, which older states keep in memory. If it's set, the only other field is
 	// Framework.Principal.
 	Forgotten int
+
+	labels int // how many an added task's executor has; states keep them decoded
 }
 
 // Size returns roughly how many bytes stay in memory because of the change.
@@ -27,7 +29,8 @@ func (c Change) Size() int {
 	}
 	statuses := c.Statuses // the earlier ones and the description are shared with earlier changes
 	if c.Added {           // the description from the master's message, its record, and the decoded parts
-		size, statuses = size+3*len(c.Task.Info), c.Task.Statuses
+		const labelSize = 96 // even if it's empty
+		size, statuses = size+max(3*len(c.Task.Info), len(c.Task.Info)+labelSize*c.labels), c.Task.Statuses
 	}
 	for _, s := range statuses {
 		size += len(s)
@@ -75,7 +78,7 @@ func (v *view) recordTasks(e *executor, now *Executor) {
 	}
 	for _, t := range slices.Concat(completed, now.Terminated, now.Tasks, now.Queued) {
 		if was := known[t.ID]; was == nil {
-			v.record(Change{Framework: f, Task: t, Added: true})
+			v.record(Change{Framework: f, Task: t, Added: true, labels: len(now.Labels.GetLabels())})
 		} else if statuses := newStatuses(was.Statuses, t.Statuses); len(statuses) > 0 {
 			v.record(Change{Framework: f, Task: t, Statuses: statuses})
 		}

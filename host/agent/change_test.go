@@ -121,3 +121,23 @@ func TestForgottenOperationsAreCounted(t *testing.T) {
 		t.Errorf("the changes are %+v", changes)
 	}
 }
+
+// A reader of an old state keeps its decoded labels in memory. They take over 20 times as much as in the description.
+func TestLabelsCountAsDecoded(t *testing.T) {
+	t.Parallel()
+	const labels = 5000
+	r := newRig(t)
+	r.register()
+	r.a.Changes()
+	r.say(runMessage("f1", "t1", with(func(ti *mesos.TaskInfo) {
+		ti.Labels = &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, labels)}
+	})))
+	_, changes := r.a.Changes()
+	size := 0
+	for _, change := range changes {
+		size += change.Size()
+	}
+	if size < 88*labels {
+		t.Errorf("%d labels count as %d bytes", labels, size)
+	}
+}
