@@ -16,6 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
+const slackPlugin = "oversubscription-slack"
+
 // borrowed returns normal CPUs with revocable memory.
 func borrowed(mem float64) []*mesos.Resource {
 	r := cluster.Scalar("mem", mem)
@@ -55,16 +57,26 @@ func awaitBetween(t *testing.T, address, name string, least, most float64) {
 	})
 }
 
-// startLender starts a task that holds all 256 MB of an agent, and uses most of them once the result is called.
-func startLender(t *testing.T, f *cluster.Framework) (wake func()) {
+// withSlack starts a cluster whose agent has 256 MB, and is quick to lend them.
+func withSlack(t *testing.T) *cluster.Cluster {
+	t.Helper()
+	c := withExamples(t, "", map[string]string{slackPlugin: "interval = \"200ms\"\nwindow = \"400ms\"\nheadroom = 0.15"})
+	c.Site.Resources = "cpus:4;mem:256;disk:4096"
+	cluster.Write(t, c.Agents[0].Dir, "agent.hcl", c.AgentConfig(c.Agents[0]))
+	c.Start()
+	return c
+}
+
+// lender returns a task that holds some memory, and uses most of it once wake is called.
+func lender(t *testing.T, mem float64) (_ *mesos.TaskInfo, wake func()) {
 	t.Helper()
 	pipe := filepath.Join(t.TempDir(), "wake")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f.Run(cluster.Shell("lender", "read x <"+pipe+"; dd if=/dev/zero bs=210M count=1 | sleep 100000",
-		cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", 256))))
-	return func() {
+	task := cluster.Shell("lender", fmt.Sprintf("read x <%s; dd if=/dev/zero bs=%.0fM count=1 | sleep 100000", pipe, mem-46),
+		cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", mem)))
+	return task, func() {
 		cluster.Eventually(t, "the lender wakes up", func() error {
 			file, err := os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 			if err != nil {
@@ -78,15 +90,12 @@ func startLender(t *testing.T, f *cluster.Framework) (wake func()) {
 // Tasks borrow what another leaves unused. They outlive the plugin, the agent and the master, until the lender needs its memory.
 func TestOversubscription(t *testing.T) {
 	t.Parallel()
-	const plugin = "oversubscription-slack"
-	c := withExamples(t, "", map[string]string{plugin: "interval = \"200ms\"\nwindow = \"400ms\"\nheadroom = 0.15"})
-	c.Site.Resources = "cpus:4;mem:256;disk:4096"
+	c := withSlack(t)
 	a := c.Agents[0]
-	cluster.Write(t, a.Dir, "agent.hcl", c.AgentConfig(a))
-	c.Start()
 	mustSay(t, c.Mezzo("run", "--revocable", "--", "true"), 125, "no agent has 0.1 CPUs to lend")
 	f := cluster.Subscribe(t, c, cluster.Capable(mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES))
-	wake := startLender(t, f)
+	task, wake := lender(t, 256)
+	f.Run(task)
 	lends := func() { awaitBetween(t, c.Address, "master/mem_revocable_total", 128, 192) }
 	lends()
 	ids := []string{
@@ -105,7 +114,7 @@ func TestOversubscription(t *testing.T) {
 		return nil
 	})
 
-	up := takeDown(t, c, a.Address, plugin)
+	up := takeDown(t, c, a.Address, slackPlugin)
 	awaitBetween(t, c.Address, "master/mem_revocable_total", 0, 0)
 	up()
 	lends()
@@ -131,4 +140,26 @@ func TestOversubscription(t *testing.T) {
 	if h := f.History("lender"); slices.ContainsFunc(h, func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) }) {
 		t.Errorf("the lender has ended: %v", h)
 	}
+}
+
+// The executor's cgroups don't count what a task with its own cgroups uses. That memory must not look idle.
+func TestOversubscriptionMeasuresTasksWithOwnCgroups(t *testing.T) {
+	t.Parallel()
+	c := withSlack(t)
+	f := cluster.Subscribe(t, c)
+	task, wake := lender(t, 224)
+	task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), LinuxInfo: &mesos.LinuxInfo{ShareCgroups: new(false)}}
+	f.LaunchGroup(cluster.DefaultExecutor("group"), task)
+	f.Await("lender", mesos.TaskState_TASK_RUNNING)
+	awaitBetween(t, c.Address, "master/mem_revocable_total", 128, 192)
+	wake()
+	awaitBetween(t, c.Address, "master/mem_revocable_total", 0, 32)
+	type topLine struct {
+		Mem float64 `json:"used_mem"`
+	}
+	if r := c.Mezzo("top", "-o", "json"); decode[[]topLine](t, r.Stdout)[0].Mem < 128 {
+		t.Errorf("mezzo top doesn't show the task's memory: %s", r)
+	}
+	f.Kill("lender", 0)
+	f.Await("lender", mesos.TaskState_TASK_KILLED) // it hasn't just ended
 }

@@ -59,6 +59,9 @@ type container struct {
 	attached             *attachments
 	parent               *container          // nil for a root
 	children             map[*container]bool // whose end hasn't been emitted; guarded by the launcher's mu
+	// lastCPU is the CPU time that the parent's usage includes for this container. endedCPU is the sum of that for children that have
+	// ended, so that the parent's time never goes back. Both are guarded by the launcher's mu; see withChildren.
+	lastCPU, endedCPU cpuTime
 	// addedMounts is how many persistent volumes this agent has mounted in the running container, minus those that it has unmounted.
 	addedMounts atomic.Int64
 	recordSize  atomic.Int64 // of its last checkpoint, in bytes

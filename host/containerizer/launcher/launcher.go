@@ -297,39 +297,6 @@ func (l *Launcher) updateIsolators(ctx context.Context, c *container, r resource
 	return first
 }
 
-// Usage asks every isolator about all containers at once and merges the answers. If an isolator can't answer, Usage
-// returns its error together with the other isolators' figures. If no isolator measures a container's CPU time, the
-// figures come from the operating system's process list.
-func (l *Launcher) Usage(ctx context.Context, ids []string) (map[string]containerizer.Usage, error) {
-	usage := make(map[string]containerizer.Usage, len(ids))
-	var known []*container
-	for _, id := range ids {
-		if c := l.find(id); c != nil {
-			known = append(known, c)
-			usage[id] = containerizer.Usage{Timestamp: time.Now()}
-		}
-	}
-	var errs error
-	for _, i := range l.isolators {
-		list := make([]isolator.Container, 0, len(known))
-		for _, c := range known {
-			if c.knownTo(i) {
-				list = append(list, c.forIsolator(l.config.Instance, i))
-			}
-		}
-		figures, err := i.Isolator.Usage(ctx, isolator.UsageRequest{Containers: list})
-		if err != nil {
-			errs = errors.Join(errs, fmt.Errorf("read usage: %w", i.named(err)))
-		}
-		for id, u := range figures {
-			if into, ok := usage[id]; ok {
-				usage[id] = mergeUsage(into, u)
-			}
-		}
-	}
-	return usage, errors.Join(errs, addProcessUsage(usage, known))
-}
-
 // Status returns what is known about the containers; see containerizer.Containerizer.
 func (l *Launcher) Status(_ context.Context, ids []string) (map[string]containerizer.Status, error) {
 	status := make(map[string]containerizer.Status, len(ids))

@@ -163,5 +163,6 @@ func (l *Launcher) leaveParent(c *container) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		delete(c.parent.children, c)
+		c.parent.endedCPU = c.parent.endedCPU.plus(c.lastCPU)
 	}
 }

@@ -1,0 +1,52 @@
+package launcher
+
+import (
+	"context"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// evenUsage reports one second and one byte for every container.
+type evenUsage struct{ containerizer.Isolator }
+
+func (evenUsage) Usage(_ context.Context, r isolator.UsageRequest) (map[string]isolator.Usage, error) {
+	all := map[string]isolator.Usage{}
+	for _, c := range r.Containers {
+		all[c.ID] = isolator.Usage{CPUsUserTimeSecs: new(1.0), CPUsSystemTimeSecs: new(0.0), MemTotalBytes: new(uint64(1))}
+	}
+	return all, nil
+}
+
+// A group's usage has its tasks with their own cgroups once. Their CPU time stays when they end.
+func TestUsageOfGroup(t *testing.T) {
+	t.Parallel()
+	state := newIsolatorState(containerizer.IsolatorInstance{Name: "even", Isolator: evenUsage{}})
+	l := &Launcher{ctx: t.Context(), isolators: []*isolatorState{state}, containers: map[string]*container{}}
+	shared := map[string][]string{"even": {"/group"}}
+	for id, r := range map[string]record{
+		"group": {Covers: shared}, "own": {Parent: "group"}, "ends": {Parent: "group"},
+		"shares": {Parent: "group", Covers: shared}, "debug": {Parent: "group", Debug: true},
+	} {
+		l.containers[id] = l.newContainer(id, r)
+	}
+	for _, id := range []string{"own", "ends", "shares", "debug"} {
+		l.containers["group"].addChild(l.containers[id])
+	}
+	expect := func(ids []string, seconds float64, bytes uint64) {
+		t.Helper()
+		all, err := l.Usage(t.Context(), ids)
+		if err != nil || len(all) != len(ids) {
+			t.Fatalf("usage of %v: %v, %v", ids, all, err)
+		}
+		if u := all[ids[0]]; *u.CPUsUserTimeSecs != seconds || *u.MemTotalBytes != bytes {
+			t.Errorf("%s of %v: %g s and %d bytes, want %g and %d", ids[0], ids, *u.CPUsUserTimeSecs, *u.MemTotalBytes, seconds, bytes)
+		}
+	}
+	expect([]string{"group"}, 3, 3)
+	expect([]string{"group", "own"}, 3, 3)
+	expect([]string{"own", "group"}, 1, 1)
+	l.leaveParent(l.containers["ends"])
+	expect([]string{"group"}, 3, 2)
+}
