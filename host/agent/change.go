@@ -18,7 +18,7 @@ type Change struct {
 	// Framework.Principal.
 	Forgotten int
 
-	labels int // how many an added task's executor has; states keep them decoded
+	labels int // the number of labels on the executor, if it's added with this task; states keep them decoded
 }
 
 // Size returns roughly how many bytes stay in memory because of the change.
@@ -71,14 +71,19 @@ func (v *view) recordFramework(f *framework) *Framework {
 func (v *view) recordTasks(e *executor, now *Executor) {
 	f, known, completed := v.recordFramework(e.framework), map[string]*Task{}, e.forgotten
 	e.forgotten = nil
+	labels := len(now.Labels.GetLabels()) // the tasks share them, so only the first one counts them
 	if old, ok := e.framework.view.executors.Get([]byte(e.key)); ok {
+		if old.Labels == now.Labels {
+			labels = 0
+		}
 		for _, t := range slices.Concat(old.Terminated, old.Tasks, old.Queued) {
 			known[t.ID] = t
 		}
 	}
 	for _, t := range slices.Concat(completed, now.Terminated, now.Tasks, now.Queued) {
 		if was := known[t.ID]; was == nil {
-			v.record(Change{Framework: f, Task: t, Added: true, labels: len(now.Labels.GetLabels())})
+			v.record(Change{Framework: f, Task: t, Added: true, labels: labels})
+			labels = 0
 		} else if statuses := newStatuses(was.Statuses, t.Statuses); len(statuses) > 0 {
 			v.record(Change{Framework: f, Task: t, Statuses: statuses})
 		}

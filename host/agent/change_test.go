@@ -141,3 +141,28 @@ func TestLabelsCountAsDecoded(t *testing.T) {
 		t.Errorf("%d labels count as %d bytes", labels, size)
 	}
 }
+
+// An executor's tasks share its labels. If each counted them, a few tasks would end the event streams of everybody.
+func TestLabelsOfExecutorCountOnce(t *testing.T) {
+	t.Parallel()
+	const labels = 5000
+	r := newRig(t)
+	r.a.Changes()
+	labeled := with(func(ti *mesos.TaskInfo) {
+		ti.Executor.Labels = &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, labels)}
+	})
+	r.runExecutor(labeled)
+	for n := range 5 {
+		r.say(inExecutor(fmt.Sprint(n), false, labeled))
+	}
+	_, changes := r.a.Changes()
+	added, counted := 0, 0
+	for _, change := range changes {
+		if counted += change.labels; change.Added && change.Task != nil {
+			added++
+		}
+	}
+	if added != 6 || counted != labels {
+		t.Errorf("%d tasks count %d labels, want 6 and %d", added, counted, labels)
+	}
+}
