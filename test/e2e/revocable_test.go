@@ -161,5 +161,5 @@ func TestOversubscriptionMeasuresTasksWithOwnCgroups(t *testing.T) {
 		t.Errorf("mezzo top doesn't show the task's memory: %s", r)
 	}
 	f.Kill("lender", 0)
-	f.Await("lender", mesos.TaskState_TASK_KILLED) // it hasn't just ended
+	f.Await("lender", mesos.TaskState_TASK_KILLED) // so it was still running
 }

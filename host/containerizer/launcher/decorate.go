@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// hookCallsAtOnce is how many launches of one principal are at the hooks at a time. Its ends have the same limit. If a hook takes its
-	// calls one by one, other principals have to wait behind these.
+	// hookCallsAtOnce is how many DecorateContainer calls one principal can have in progress. ContainerEnded has the same limit. If a hook
+	// takes its calls one by one, other principals have to wait behind these.
 	hookCallsAtOnce = 8
 	// hookTurn is how long a call keeps its turn. A call that takes longer is probably waiting for a hook that is down.
 	hookTurn = 10 * time.Second

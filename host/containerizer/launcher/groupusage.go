@@ -16,10 +16,17 @@ func (t cpuTime) plus(o cpuTime) cpuTime { return cpuTime{t.user + o.user, t.sys
 
 // confinedApart returns the children of a default executor's container that have their own cgroups.
 func (l *Launcher) confinedApart(c *container) []*container {
-	if c.parent != nil || len(c.recorded().Covers) == 0 {
+	if c.parent != nil || !c.covered() {
 		return nil
 	}
-	return slices.DeleteFunc(l.childrenOf(c), func(child *container) bool { return len(child.recorded().Covers) > 0 })
+	return slices.DeleteFunc(l.childrenOf(c), (*container).covered)
+}
+
+// covered reports whether a container is in the cgroups of a default executor.
+func (c *container) covered() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.record.Covers) > 0
 }
 
 // withChildren returns a container's figures plus those of the children that confinedApart returned.

@@ -19,7 +19,7 @@ func (evenUsage) Usage(_ context.Context, r isolator.UsageRequest) (map[string]i
 	return all, nil
 }
 
-// A group's usage has its tasks with their own cgroups once. Their CPU time stays when they end.
+// A group's usage counts each task with its own cgroups once. Its CPU time stays in the total when it ends.
 func TestUsageOfGroup(t *testing.T) {
 	t.Parallel()
 	state := newIsolatorState(containerizer.IsolatorInstance{Name: "even", Isolator: evenUsage{}})

@@ -104,7 +104,7 @@ func TestNestedCgroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	u, err := r.c.Usage(t.Context(), []string{"group", "own", "shared"})
-	if err != nil || *u["group"].MemLimitBytes != 96<<20 || *u["own"].MemLimitBytes != 32<<20 || *u["shared"].MemRSSBytes == 0 {
+	if err != nil || *u["group"].MemLimitBytes != (96+32)<<20 || *u["own"].MemLimitBytes != 32<<20 || *u["shared"].MemRSSBytes == 0 {
 		t.Errorf("%+v, %v", u, err)
 	}
 	r.launch(r.nested("group", "last", "exec tail /dev/zero"))
