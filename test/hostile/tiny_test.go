@@ -61,3 +61,30 @@ func TestTinyTasks(t *testing.T) {
 	f.StepAside()
 	cluster.Subscribe(t, c, as(shop)).Run(tiny("shops"))
 }
+
+// No cgroup counts a network namespace, so a tiny task of a group that has one is limited like other tiny tasks.
+func TestTinyTasksWithNetworks(t *testing.T) {
+	c := start(t, cluster.Site{Agent: "max_small_containers_per_principal = 1", Isolators: func(c *cluster.Cluster) string {
+		return c.Plugin("isolator", "cni", fmt.Sprintf("config {\n    config_dir = %q\n  }", t.TempDir()))
+	}})
+	f := cluster.Subscribe(t, c, as(mallory))
+	launch := func(id string) *mesos.TaskStatus {
+		f.LaunchGroup(cluster.DefaultExecutor("pod"), cluster.Shell(id, "exec sleep 1000", cluster.Resources(cluster.Scalar("mem", 0.001)),
+			inContainer(&mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: new("none")}}})))
+		return f.AwaitStatus(id, "an outcome", func(s *mesos.TaskStatus) bool { return s.GetState() != mesos.TaskState_TASK_STARTING })
+	}
+	runs := func(id string) {
+		t.Helper()
+		if s := launch(id); s.GetState() != mesos.TaskState_TASK_RUNNING {
+			t.Fatalf("task %s: %v", id, s)
+		}
+	}
+	runs("backed") // by the executor's request
+	runs("small")
+	if s := launch("more"); s.GetState() != mesos.TaskState_TASK_FAILED || !strings.Contains(s.GetMessage(), "request at least 32 MB") {
+		t.Fatalf("the third task is %s: %s", s.GetState(), s.GetMessage())
+	}
+	f.Kill("small", 0)
+	f.Await("small", mesos.TaskState_TASK_KILLED)
+	runs("replacement")
+}

@@ -20,7 +20,7 @@ func (l *Launcher) launch(c *container) error {
 			return cause(c, err)
 		}
 	}
-	if c.spec.Debug || !c.sharesLimits() { // the rest may become guests, which aren't counted; see addNesting
+	if c.spec.Debug || !c.sharesLimits() { // the rest may become guests, which usually aren't counted; see addNesting
 		if err := l.back(c); err != nil {
 			return err
 		}

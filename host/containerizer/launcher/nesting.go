@@ -86,7 +86,7 @@ func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err e
 			return err
 		}
 	}
-	if !guest {
+	if !guest || m.hasNamespace(isolator.NetworkNamespace) { // the parent's limit covers neither another mezzo-init nor a network
 		if err := l.back(c); err != nil {
 			return err
 		}
