@@ -122,7 +122,7 @@ func TestForgottenOperationsAreCounted(t *testing.T) {
 	}
 }
 
-// A reader of an old state keeps its decoded labels in memory. They take over 20 times as much as in the description.
+// A reader of an old state keeps its decoded labels in memory. They take over 20 times as much space as encoded ones.
 func TestLabelsCountAsDecoded(t *testing.T) {
 	t.Parallel()
 	const labels = 5000
@@ -142,7 +142,7 @@ func TestLabelsCountAsDecoded(t *testing.T) {
 	}
 }
 
-// An executor's tasks share its labels. If each counted them, a few tasks would end the event streams of everybody.
+// An executor's tasks share its labels. If each task counted them, a few tasks could end everybody's event streams.
 func TestLabelsOfExecutorCountOnce(t *testing.T) {
 	t.Parallel()
 	const labels = 5000

@@ -91,7 +91,7 @@ func TestLatePing(t *testing.T) {
 		t.Error("the agent gave up on the master when its ping was 4 s late")
 	}
 	if r.pass(time.Second); r.a.State().Registered {
-		t.Error("the agent still waits for a ping that is half an interval late")
+		t.Error("the agent didn't reconnect when the ping was 5 s late")
 	}
 }
 

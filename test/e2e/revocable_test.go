@@ -142,7 +142,7 @@ func TestOversubscription(t *testing.T) {
 	}
 }
 
-// The executor's cgroups don't count what a task with its own cgroups uses. That memory must not look idle.
+// If a task has its own cgroups, the executor's cgroups don't count its memory. The agent still must not lend memory that the task is using.
 func TestOversubscriptionMeasuresTasksWithOwnCgroups(t *testing.T) {
 	t.Parallel()
 	c := withSlack(t)

@@ -62,7 +62,7 @@ func TestTinyTasks(t *testing.T) {
 	cluster.Subscribe(t, c, as(shop)).Run(tiny("shops"))
 }
 
-// No cgroup counts a network namespace, so a tiny task of a group that has one is limited like other tiny tasks.
+// Cgroups don't count the memory of a network namespace. So a tiny task with its own network counts as small, even in a group.
 func TestTinyTasksWithNetworks(t *testing.T) {
 	c := start(t, cluster.Site{Agent: "max_small_containers_per_principal = 1", Isolators: func(c *cluster.Cluster) string {
 		return c.Plugin("isolator", "cni", fmt.Sprintf("config {\n    config_dir = %q\n  }", t.TempDir()))

@@ -43,7 +43,7 @@ func TestPrincipalsTakeTurnsAtHooks(t *testing.T) {
 			count[<-asked]++
 		}
 		if count["busy"] != tasksAtOnce || count["other"] != 1 {
-			t.Errorf("tasks at the hooks by principal: %v, want busy:%d other:1", count, tasksAtOnce)
+			t.Errorf("hook calls in progress per principal: got %v, want busy:%d other:1", count, tasksAtOnce)
 		}
 		close(answer)
 		all.Wait()

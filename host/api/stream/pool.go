@@ -31,7 +31,7 @@ func (p *Pool) Leave() (empty bool) {
 	return p.streams == 0
 }
 
-// used returns how many bytes the streams have together.
+// used returns the total number of bytes that the pool's streams hold.
 func (p *Pool) used() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -30,8 +30,8 @@ type Limit struct {
 // overhead is roughly how much more memory an event takes than its binary encoding: most are short, with many fields.
 const overhead = 600
 
-// Events are encoded while more than packAt bytes wait in their pool, and then take packedOverhead besides their encoding. Keep packAt
-// small: a decoded event with many empty parts takes up to 75 times as much memory as it counts for.
+// Once a pool holds more than packAt bytes, new events are stored encoded. Each then takes packedOverhead plus its encoding. Keep packAt
+// small, because sizeOf badly underestimates a decoded event that has many empty parts.
 const packAt, packedOverhead = 256 << 10, 80
 
 // maxBuffer is the maximum size of the buffers that a stream keeps between events, in bytes.
@@ -72,7 +72,7 @@ type queued struct {
 	size    int
 }
 
-// pack prepares an event for the queue. Once the pool's clients are behind, events wait in protobuf, which takes much less memory.
+// pack prepares an event for the queue. If the pool's clients have fallen behind, it encodes the event, which saves a lot of memory.
 func (s *Stream) pack(m proto.Message) queued {
 	s.mu.Lock()
 	behind := !s.closed && s.pool.used() > packAt

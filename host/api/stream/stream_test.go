@@ -278,7 +278,7 @@ func TestBacklogIsPacked(t *testing.T) {
 	}
 }
 
-// A decoded event can take 75 times its size, so the streams of a pool keep only a few of those together.
+// A decoded event can take far more memory than its encoding, so a pool's streams keep only a few events decoded.
 func TestPoolLimitsDecodedEvents(t *testing.T) {
 	t.Parallel()
 	pool, decoded := NewPool(DefaultLimit().Bytes), 0
@@ -294,7 +294,7 @@ func TestPoolLimitsDecodedEvents(t *testing.T) {
 		}
 	}
 	if decoded > 300<<10 {
-		t.Errorf("%d KiB of events wait in decoded form", decoded>>10)
+		t.Errorf("the streams hold %d KiB of decoded events, want at most 300", decoded>>10)
 	}
 }
 

@@ -73,7 +73,7 @@ func enterOwnSandbox(plan *initproto.Plan, mounts []tree, machine accounts) erro
 		return err
 	}
 	defer top.close()
-	// If a later mount hid one of the sandbox's parent folders, checkEntered would check the mount's permissions instead of the folder's.
+	// A later mount could hide one of the sandbox's parent folders. checkEntered would then see that mount's permissions, not the folder's.
 	if !top.leadsTo(plan.Root.Sandbox, realSandbox) {
 		return errors.New("enter the sandbox: " + plan.Root.Sandbox + " no longer leads to it, because of the image's links or another mount")
 	}

@@ -94,7 +94,8 @@ func (a accounts) refuse(uid uint32, groups []uint32, reserved uint32) error {
 	return nil
 }
 
-// holderOf returns the owner of an id according to the machine's list, or "". reserved starts the range for user namespaces.
+// holderOf returns who owns an ID on the machine, or "" if nobody does. list is the machine's passwd or group file, and reserved is the
+// first ID of the range for user namespaces.
 func holderOf(id uint32, list string, reserved uint32) string {
 	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use them without an account
 	if id == 0 {

@@ -40,7 +40,7 @@ func (l *Launcher) announceEnd(c *container) error {
 	r := hook.ContainerEndedRequest{Container: c.id, Framework: c.record.Framework, Executor: c.record.Executor, Task: c.record.Task}
 	tenant, log := c.record.tenant(), l.log(c) // so that the container's memory is freed while the call waits
 	l.spawn(func() {
-		// Nothing limits how many ends can wait here. So after the timeout, the call is made without a turn.
+		// Any number of calls can be waiting here. So after the timeout, the call is made without a turn.
 		ctx, stop := l.withTimeout(l.ctx)
 		defer stop()
 		done, _ := l.announcing.takeBrieflyFor(ctx, tenant, hookCallsAtOnce, hookTurn)

@@ -30,7 +30,7 @@ func (s *stuckHooks) ContainerEnded(ctx context.Context, _ hook.ContainerEndedRe
 	return nil
 }
 
-// Hooks get only a few of a principal's containers at a time, and other principals don't wait. Even if the calls hang, no end is lost.
+// Hooks get only a few of a principal's containers at a time, and other principals don't wait. Even if the calls hang, hooks hear of every end.
 func TestHookCallsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

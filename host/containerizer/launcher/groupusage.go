@@ -51,7 +51,7 @@ func (l *Launcher) withChildren(c *container, children []*container, measured ma
 	return u
 }
 
-// addAmounts adds the figures that say how much is in use now, and their limits.
+// addAmounts adds a task's processes, memory and limits to its group's.
 func addAmounts(to, from *containerizer.Usage) {
 	add(&to.Processes, from.Processes)
 	add(&to.Threads, from.Threads)
@@ -77,7 +77,7 @@ func add[T uint32 | uint64 | float64](to **T, from *T) {
 	}
 }
 
-// addLimit is add for a limit. A group has none if one of its tasks has none.
+// addLimit is like add, but if a task has no limit, neither does its group.
 func addLimit[T uint64 | float64](to **T, from *T) {
 	if add(to, from); from == nil {
 		*to = nil

@@ -41,7 +41,7 @@ func encodeEach(number protowire.Number, updates []allocator.Update) iter.Seq[[]
 	}
 }
 
-// split returns smaller updates that together mean the same, if u is too long and there are any. It estimates the length, because
+// split breaks a long update into smaller ones with the same effect, or returns nil. It only estimates the length, because
 // tasks can have 100,000 copies of shared volumes, and nobody gets offers while those are encoded.
 func split(u allocator.Update) (parts []allocator.Update) {
 	switch u := u.(type) {

@@ -61,7 +61,7 @@ func TestLongUpdatesAreEncodedOnce(t *testing.T) {
 		return testing.AllocsPerRun(1, func() { _ = slices.Collect(frames) }) / float64(copies)
 	}
 	if short, long := allocationsForEach(1000), allocationsForEach(10_000); long > 1.5*short {
-		t.Errorf("each copy takes %.1f allocations in a long update, and %.1f in a short one", long, short)
+		t.Errorf("allocations per copy: %.1f in a long update, but %.1f in a short one", long, short)
 	}
 }
 
