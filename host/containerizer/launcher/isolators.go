@@ -323,6 +323,23 @@ func (l *Launcher) known(i *isolatorState) []isolator.Container {
 	return known
 }
 
+// endedAmong returns the IDs of the containers that have ended, or are nested in one that has. After a restart, the agent doesn't wait
+// long for either kind before it offers their resources again, and a task can keep a nested container from exiting.
+func (l *Launcher) endedAmong(all []isolator.Container) (ids []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, one := range all {
+		c := l.containers[one.ID]
+		for c != nil && !c.reached(ended) && c.recorded().Parent != "" {
+			c = c.parent // nil if it's forgotten
+		}
+		if c == nil || c.reached(ended) {
+			ids = append(ids, one.ID)
+		}
+	}
+	return ids
+}
+
 // recoverIsolators starts to recover every isolator in the background.
 func (l *Launcher) recoverIsolators() {
 	for _, i := range l.isolators {
@@ -334,7 +351,8 @@ func (l *Launcher) recoverIsolators() {
 func (l *Launcher) recoverIsolator(i *isolatorState) {
 	pause := backoff.Backoff{First: firstBackoff, Last: lastBackoff}
 	for {
-		unknown, err := i.Isolator.Recover(l.ctx, isolator.RecoverRequest{Instance: l.config.Instance, Containers: l.known(i)})
+		known := l.known(i)
+		unknown, err := i.Isolator.Recover(l.ctx, isolator.RecoverRequest{Instance: l.config.Instance, Containers: known, Ended: l.endedAmong(known)})
 		if err == nil {
 			l.chargeRecovered(i)
 			close(i.ready)

@@ -180,7 +180,7 @@ func (i *Isolator) started(ctx context.Context, conn grpc.ClientConnInterface, d
 	}
 	i.mu.Lock()
 	recovered := i.recovered
-	known := i.known.list()
+	known := i.known.request(i.instance)
 	i.mu.Unlock()
 	if !recovered {
 		return nil // the agent will call Recover

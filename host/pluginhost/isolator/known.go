@@ -1,6 +1,9 @@
 package isolator
 
 import (
+	"maps"
+	"slices"
+
 	contract "github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 )
@@ -20,11 +23,13 @@ type known struct {
 type ownedContainer struct {
 	contract.Container
 	principal string
+	ended     bool
 }
 
 func sizeOf(c contract.Container) int {
 	const tags = 32
-	return tags + len(c.ID) + len(c.Parent) + len(c.Instance) + len(c.Handle.Plugin) + len(c.Handle.Version) + len(c.Handle.Data)
+	// The ID appears a second time once the container has ended.
+	return tags + 2*len(c.ID) + len(c.Parent) + len(c.Instance) + len(c.Handle.Plugin) + len(c.Handle.Version) + len(c.Handle.Data)
 }
 
 // fits reports whether there is room to add or replace a container. A principal can have three quarters of the room that others leave.
@@ -45,8 +50,9 @@ func (k *known) put(c contract.Container, principal string) {
 	if k.byID == nil {
 		k.byID, k.byPrincipal = map[string]ownedContainer{}, map[string]int{}
 	}
+	ended := k.byID[c.ID].ended
 	k.remove(c.ID)
-	k.byID[c.ID] = ownedContainer{c, principal}
+	k.byID[c.ID] = ownedContainer{c, principal, ended}
 	k.size += sizeOf(c)
 	k.byPrincipal[principal] += sizeOf(c)
 }
@@ -63,10 +69,22 @@ func (k *known) remove(id string) {
 	}
 }
 
-func (k *known) list() []contract.Container {
-	all := make([]contract.Container, 0, len(k.byID))
-	for _, c := range k.byID {
-		all = append(all, c.Container)
+// end notes that a container has ended. It ignores unknown containers.
+func (k *known) end(id string) {
+	if c, found := k.byID[id]; found {
+		c.ended = true
+		k.byID[id] = c
 	}
-	return all
+}
+
+// request returns the containers for a Recover call, sorted by ID.
+func (k *known) request(instance string) contract.RecoverRequest {
+	r := contract.RecoverRequest{Instance: instance, Containers: make([]contract.Container, 0, len(k.byID))}
+	for _, id := range slices.Sorted(maps.Keys(k.byID)) {
+		r.Containers = append(r.Containers, k.byID[id].Container)
+		if k.byID[id].ended {
+			r.Ended = append(r.Ended, id)
+		}
+	}
+	return r
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -79,6 +78,9 @@ func (i *Isolator) Recover(ctx context.Context, r contract.RecoverRequest) ([]co
 	for _, c := range r.Containers {
 		i.known.put(c, "")
 	}
+	for _, id := range r.Ended {
+		i.known.end(id)
+	}
 	i.mu.Unlock()
 	return unknown, nil
 }
@@ -116,12 +118,8 @@ func (i *Isolator) recover(ctx context.Context, client isolatorv1.IsolatorServic
 }
 
 // restarted tells a new process of the plugin which containers exist, before it gets any other call.
-func (i *Isolator) restarted(ctx context.Context, client isolatorv1.IsolatorServiceClient, known []contract.Container) error {
-	i.mu.Lock()
-	instance := i.instance
-	i.mu.Unlock()
-	slices.SortFunc(known, func(a, b contract.Container) int { return strings.Compare(a.ID, b.ID) })
-	unknown, err := i.recover(ctx, client, contract.RecoverRequest{Instance: instance, Containers: known})
+func (i *Isolator) restarted(ctx context.Context, client isolatorv1.IsolatorServiceClient, known contract.RecoverRequest) error {
+	unknown, err := i.recover(ctx, client, known)
 	if err != nil {
 		return err
 	}
@@ -248,6 +246,9 @@ func (i *Isolator) Usage(ctx context.Context, r contract.UsageRequest) (map[stri
 
 // Cleanup undoes everything that the plugin did for a container.
 func (i *Isolator) Cleanup(ctx context.Context, r contract.CleanupRequest) error {
+	i.mu.Lock()
+	i.known.end(r.Container.ID)
+	i.mu.Unlock()
 	if err := i.cleanup(ctx, i.client, r); err != nil {
 		return err
 	}

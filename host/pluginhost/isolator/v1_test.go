@@ -149,6 +149,25 @@ func TestRestart(t *testing.T) {
 	}
 }
 
+// The plugin's next process learns which containers have ended, even if the agent hasn't repeated their Cleanup yet.
+func TestEndedContainersAreRemembered(t *testing.T) {
+	t.Parallel()
+	f, ctx := start(t, "good"), t.Context()
+	all := []contract.Container{container("earlier"), container("later"), container("running")}
+	if _, err := f.Recover(ctx, contract.RecoverRequest{Instance: "agent-1", Containers: all, Ended: []string{"earlier"}}); err != nil {
+		t.Fatal(err)
+	}
+	f.Charge("earlier", "mallory")
+	interrupted, stop := context.WithCancel(ctx)
+	stop()
+	if f.Cleanup(interrupted, contract.CleanupRequest{Container: container("later")}) == nil {
+		t.Fatal("the clean-up wasn't interrupted")
+	}
+	if got := f.known.request("agent-1"); len(got.Containers) != len(all) || !slices.Equal(got.Ended, []string{"earlier", "later"}) {
+		t.Errorf("the next process would get %+v", got)
+	}
+}
+
 // A container that can't be cleaned up doesn't keep the plugin from starting again.
 func TestRestartWithStuckContainer(t *testing.T) {
 	t.Parallel()
@@ -337,7 +356,7 @@ func TestKnownContainersFitIntoRecover(t *testing.T) {
 	if err := prepare("mallory", 20); err == nil || !strings.HasPrefix(err.Error(), f.plugin.String()) {
 		t.Errorf("got %v, want an error that names the plugin", err)
 	}
-	if _, err := f.Recover(ctx, contract.RecoverRequest{Instance: "agent-1", Containers: f.known.list()}); err != nil {
+	if _, err := f.Recover(ctx, f.known.request("agent-1")); err != nil {
 		t.Fatal(err)
 	}
 	f.restart()

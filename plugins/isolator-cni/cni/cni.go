@@ -63,8 +63,8 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	return i, nil
 }
 
-// Recover counts the addresses of the containers that are connected, or were when the machine stopped. It returns those that the
-// agent doesn't know.
+// Recover counts the addresses of the containers that are connected, or were when the machine stopped. It notes the port mappings of those
+// that have ended, and returns those that the agent doesn't know.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	// Containers can detach the folder only if it's mounted before they start. An error matters only to those with a network, which try again.
 	_ = i.shareNamespaces()
@@ -72,18 +72,27 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("list connected containers: %w", err)
 	}
-	known := make(map[string]bool, len(r.Containers))
+	running := make(map[string]bool, len(r.Containers)) // has all known containers
 	for _, c := range r.Containers {
-		known[c.ID] = true
+		running[c.ID] = true
+	}
+	for _, id := range r.Ended {
+		running[id] = false
 	}
 	var unknown []isolator.Container
 	for _, f := range folders {
 		found := isolator.Container{ID: f.Name(), Instance: r.Instance}
-		i.recount(found)
+		runs, known := running[found.ID]
+		if connected, _ := i.load(found); connected != nil { // one unreadable record must not stop all launches
+			i.recount(found, connected)
+			if !runs {
+				i.noteStale(found, connected)
+			}
+		}
 		if t, err := i.loadTenant(found); err == nil {
 			i.families.set(found.ID, t)
 		}
-		if !known[found.ID] {
+		if !known {
 			unknown = append(unknown, found)
 		}
 	}

@@ -79,12 +79,10 @@ func (h *holders) containersOf(principal string) (n uint32) {
 }
 
 // recount counts a container that an earlier process has connected.
-func (i *Isolator) recount(c isolator.Container) {
+func (i *Isolator) recount(c isolator.Container, r *record) {
 	i.holders.mu.Lock()
 	defer i.holders.mu.Unlock()
-	if r, _ := i.load(c); r != nil { // one unreadable record must not stop all launches
-		i.holders.add(c.ID, r)
-	}
+	i.holders.add(c.ID, r)
 }
 
 // admit counts a container, unless its principal already has its share of the addresses in one of the networks, or would have

@@ -29,6 +29,42 @@ func TestStaleMappingsAreRemovedForUpdates(t *testing.T) {
 	})
 }
 
+// After a restart, a port can have a new owner long before the agent asks to clean up the container that has mapped it.
+func TestStaleMappingsAreRecovered(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.bridge("blue", 0, map[string]any{"type": "portmap", "capabilities": map[string]bool{portsCapability: true}})
+	ports := map[string]uint32{"running": 31801, "ended": 31802, "unknown": 31803}
+	all := map[string]isolator.Container{}
+	for name, port := range ports {
+		s := f.spec("recovered-"+name, "blue")
+		s.Networks[0].Ports = []isolator.PortMapping{{HostPort: port, ContainerPort: 80, Protocol: "tcp"}}
+		f.prepare(s)
+		all[name] = s.Container
+	}
+	f.restart()
+	_, err := f.i.Recover(t.Context(), isolator.RecoverRequest{
+		Instance: f.instance, Containers: []isolator.Container{all["running"], all["ended"]}, Ended: []string{all["ended"].ID},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := f.spec("recovered-next")
+	if next.Resources, err = resource.Parse("ports:[31801-31803]", "*"); err != nil {
+		t.Fatal(err)
+	}
+	f.prepare(next)
+	rules, err := exec.Command("iptables-save").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, port := range ports {
+		if got, want := strings.Contains(string(rules), fmt.Sprint("--dport ", port)), name == "running"; got != want {
+			t.Errorf("the %s container's port is mapped: %v, want %v", name, got, want)
+		}
+	}
+}
+
 // testStaleMappings calls give whenever the next owner gets ports.
 func testStaleMappings(t *testing.T, name string, port uint32, give func(*fixture, isolator.Spec)) {
 	t.Helper()

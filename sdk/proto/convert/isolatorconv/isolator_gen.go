@@ -406,6 +406,7 @@ func RecoverRequestToProto(operationID string, x isolator.RecoverRequest) *v1.Re
 		OperationId: operationID,
 		Instance:    x.Instance,
 		Containers:  convert.List(x.Containers, ContainerToProto),
+		Ended:       x.Ended,
 	}
 }
 
@@ -414,6 +415,7 @@ func RecoverRequestFromProto(p *v1.RecoverRequest) isolator.RecoverRequest {
 	return isolator.RecoverRequest{
 		Instance:   p.GetInstance(),
 		Containers: convert.List(p.GetContainers(), ContainerFromProto),
+		Ended:      p.GetEnded(),
 	}
 }
 

@@ -1479,8 +1479,11 @@ type RecoverRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	OperationId string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
 	// The agent's own name, as in `Container`.
-	Instance      string       `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
-	Containers    []*Container `protobuf:"bytes,3,rep,name=containers,proto3" json:"containers,omitempty"`
+	Instance   string       `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	Containers []*Container `protobuf:"bytes,3,rep,name=containers,proto3" json:"containers,omitempty"`
+	// The IDs of the containers that have ended, or are nested in one that has. Their resources can go to other containers before
+	// their `Cleanup` is called. Older agents leave this empty.
+	Ended         []string `protobuf:"bytes,4,rep,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1532,6 +1535,13 @@ func (x *RecoverRequest) GetInstance() string {
 func (x *RecoverRequest) GetContainers() []*Container {
 	if x != nil {
 		return x.Containers
+	}
+	return nil
+}
+
+func (x *RecoverRequest) GetEnded() []string {
+	if x != nil {
+		return x.Ended
 	}
 	return nil
 }
@@ -4630,13 +4640,14 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04args\x18\x03 \x03(\tR\x04args\x12\x10\n" +
-	"\x03env\x18\x04 \x03(\tR\x03env\"\x8d\x01\n" +
+	"\x03env\x18\x04 \x03(\tR\x03env\"\xa3\x01\n" +
 	"\x0eRecoverRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12<\n" +
 	"\n" +
 	"containers\x18\x03 \x03(\v2\x1c.mezzo.isolator.v1.ContainerR\n" +
-	"containers\"I\n" +
+	"containers\x12\x14\n" +
+	"\x05ended\x18\x04 \x03(\tR\x05ended\"I\n" +
 	"\x0fRecoverResponse\x126\n" +
 	"\aunknown\x18\x01 \x03(\v2\x1c.mezzo.isolator.v1.ContainerR\aunknown\"`\n" +
 	"\x0ePrepareRequest\x12!\n" +
