@@ -13,7 +13,7 @@ import (
 // As in the Go client, only 16 MiB of messages and large updates wait for a handler.
 func TestPythonLimitsUnreadEvents(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"message", "update", "parts"} {
+	for _, kind := range []string{"message", "update", "parts", "groups"} {
 		cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-B", filepath.Join(cluster.Suite.Root, "test/frameworks/testdata/backlog.py"), kind)
 		cmd.Env = []string{"PYTHONPATH=" + filepath.Join(cluster.Suite.Root, "sdk", "python")}
 		if out, err := cmd.CombinedOutput(); err != nil || string(out) != "16 large, 2 small\n" {

@@ -36,10 +36,13 @@ def _droppable_size(event: Message) -> int:
 
     Mesos doesn't promise to deliver messages, and it repeats an update that has a UUID until that is acknowledged.
     """
-    if "message" not in event and "uuid" not in event.get("update", {}).get("status", {}):
+    status = event.get("update", {}).get("status", {})
+    if "message" not in event and "uuid" not in status:
         return 0
     text = json.dumps(event)
-    size = len(text) + _OBJECT_OVERHEAD * text.count("{")
+    networks = status.get("container_status", {}).get("network_infos", [])
+    groups = sum(len(n.get("groups", [])) for n in networks)  # strings, so counting braces misses them
+    size = len(text) + _OBJECT_OVERHEAD * (text.count("{") + groups)
     return size + _EVENT_OVERHEAD if "message" in event or size > _SMALL_UPDATE else 0
 
 

@@ -11,6 +11,7 @@ LARGE = {
     "message": {"type": "MESSAGE", "message": {"data": DATA}},
     "update": {"type": "UPDATE", "update": {"status": {**STATUS, "data": DATA}}},
     "parts": {"type": "UPDATE", "update": {"status": {**STATUS, "data": "", "container_status": {"network_infos": [{}] * 16000}}}},
+    "groups": {"type": "UPDATE", "update": {"status": {**STATUS, "data": "", "container_status": {"network_infos": [{"groups": ["ab"] * 16000}]}}}},
 }[sys.argv[1]]
 busy, sent = threading.Semaphore(0), threading.Semaphore(0)
 
