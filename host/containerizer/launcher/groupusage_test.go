@@ -2,6 +2,8 @@ package launcher
 
 import (
 	"context"
+	"encoding/json"
+	"reflect"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -49,4 +51,28 @@ func TestUsageOfGroup(t *testing.T) {
 	expect([]string{"own", "group"}, 1, 1)
 	l.leaveParent(l.containers["ends"])
 	expect([]string{"group"}, 3, 2)
+}
+
+// A group's limit is the sum of its parts' limits. If one of them has none, neither does the group. A task that isn't measured doesn't count.
+func TestLimitsOfGroup(t *testing.T) {
+	t.Parallel()
+	usage := func(cpus *float64, mem *uint64) (u containerizer.Usage) {
+		u.CPUsUserTimeSecs, u.CPUsSystemTimeSecs, u.CPUsLimit, u.MemLimitBytes = new(0.0), new(0.0), cpus, mem
+		return u
+	}
+	both, noCPUs, noMem := usage(new(1.0), new(uint64(10))), usage(nil, new(uint64(10))), usage(new(1.0), nil)
+	for name, c := range map[string]struct{ executor, first, second, want containerizer.Usage }{
+		"all have limits":       {both, both, both, usage(new(3.0), new(uint64(30)))},
+		"the first task":        {both, noCPUs, both, usage(nil, new(uint64(30)))},
+		"the last task":         {both, both, noMem, usage(new(3.0), nil)},
+		"the executor":          {noCPUs, both, both, usage(nil, new(uint64(30)))},
+		"a task is starting up": {both, containerizer.Usage{}, both, usage(new(2.0), new(uint64(20)))},
+	} {
+		measured := map[string]containerizer.Usage{"group": c.executor, "first": c.first, "second": c.second}
+		got := new(Launcher).withChildren(&container{id: "group"}, []*container{{id: "first"}, {id: "second"}}, measured)
+		if !reflect.DeepEqual(got, c.want) {
+			text, _ := json.Marshal([]any{got.CPUsLimit, got.MemLimitBytes})
+			t.Errorf("%s: the limits on cpus and mem are %s", name, text)
+		}
+	}
 }
