@@ -76,6 +76,8 @@ type container struct {
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
 	uncounted bool   // it no longer counts toward its principal's backlog
+	// lost are the persistent volumes in the record that the executor no longer has, but that aren't unmounted yet.
+	lost []attachment
 	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
 	endReportTurn func()
 	// While startSocket is open, mezzo-init doesn't exit; see takeExitTurn. Only the container's own goroutine sets it.

@@ -62,6 +62,9 @@ func (l *Launcher) launch(c *container) error {
 	if err := l.findVolumes(c, plan); err != nil {
 		return cause(c, err)
 	}
+	if err := c.checkHeld(plan); err != nil {
+		return err
+	}
 	return l.start(c, plan)
 }
 
@@ -126,6 +129,9 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	close(c.isolated)
 	l.watch(c, plan.active)
 	if err := h.ready(ctx); err != nil {
+		return err
+	}
+	if err := c.checkHeld(plan); err != nil { // again, now that they're mounted: a tenant can delay that
 		return err
 	}
 	if err := errors.Join(l.handOver(c.spec.Sandbox, plan.persistent), l.shareWithGroup(c, plan)); err != nil {

@@ -89,25 +89,22 @@ func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerize
 		if v.Propagation == "shared" && m.owner != nil { // the container's other volumes below it appear on the machine, too
 			return fmt.Errorf("mount %s of the agent's machine with the mount propagation BIDIRECTIONAL, which only root may use", v.HostPath)
 		}
-		source := filepath.Join(s.Sandbox, v.SandboxPath) // mezzo-init makes it if it's missing
-		if v.InParent {
-			if s.Parent == "" {
-				return fmt.Errorf("mount %s of the parent's sandbox: the container has no parent", v.SandboxPath)
-			}
-			shared := m.parent.path(v.SandboxPath)
-			source, v.ReadOnly = shared.Source, v.ReadOnly || shared.ReadOnly
+		if v.InParent && s.Parent == "" {
+			return fmt.Errorf("mount %s of the parent's sandbox: the container has no parent", v.SandboxPath)
 		}
-		if in, ok := m.inPersistent(v); ok {
-			source, v.ReadOnly = in.Source, v.ReadOnly || in.ReadOnly
-		}
+		from := m.inSandbox(s.Sandbox, v)
+		v.ReadOnly = v.ReadOnly || from.ReadOnly
 		if v.HostPath != "" {
-			source = v.HostPath
-			look(source)
+			from = sharedPath{Source: v.HostPath}
+			look(v.HostPath)
 			if err := c.checkHostPath(ctx, v); err != nil {
 				return fmt.Errorf("mount %s of the agent's machine at %s: %w", v.HostPath, v.Path, err)
 			}
 		}
-		mount := isolator.Mount{Type: "bind", Source: source, Destination: v.Path, Options: []string{"rbind", "nosuid", "nodev"}}
+		if from.ReadOnly = v.ReadOnly; from.In != "" {
+			m.inVolumes = append(m.inVolumes, from)
+		}
+		mount := isolator.Mount{Type: "bind", Source: from.Source, Destination: v.Path, Options: []string{"rbind", "nosuid", "nodev"}}
 		if v.Propagation != "" {
 			mount.Options = append(mount.Options, "r"+v.Propagation)
 		}
@@ -117,6 +114,19 @@ func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerize
 		m.volumes = append(m.volumes, mount)
 	}
 	return nil
+}
+
+// inSandbox returns where a volume's path in the container's sandbox, or in its parent's, is on the machine.
+func (m *merged) inSandbox(sandbox string, v containerizer.LocalVolume) sharedPath {
+	from := sharedPath{Source: filepath.Join(sandbox, v.SandboxPath)} // mezzo-init makes it if it's missing
+	if v.InParent {
+		from = m.parent.path(v.SandboxPath)
+	}
+	if in, ok := m.inPersistent(v); ok {
+		in.ReadOnly = in.ReadOnly || from.ReadOnly
+		return in
+	}
+	return from
 }
 
 const separator = string(filepath.Separator)

@@ -29,6 +29,7 @@ type merged struct {
 	active        []*isolatorState // those whose plans aren't passive
 
 	persistent, inherited []attachment // the container's persistent volumes, and its parent's
+	inVolumes             []sharedPath // the paths in persistent volumes that it mounts
 
 	parent     heritage   // of a nested container
 	parentPID  bool       // it asks for its parent's pid namespace

@@ -33,6 +33,8 @@ type heritage struct {
 type sharedPath struct {
 	Source   string `json:"source"`
 	ReadOnly bool   `json:"read_only,omitempty"`
+	// In is the folder of the persistent volume that Source lies in, if any; see checkHeld.
+	In string `json:"in,omitempty"`
 }
 
 func (h *heritage) path(inSandbox string) sharedPath {
@@ -117,7 +119,7 @@ func (m *merged) heritage(p *initproto.Plan) heritage {
 			continue // they come and go, so the record has them
 		}
 		if path, ok := strings.CutPrefix(v.Destination, m.sandbox(p.Dir)+separator); ok && v.Type == "bind" {
-			h.Volumes[path] = sharedPath{Source: v.Source, ReadOnly: slices.Contains(v.Options, "ro")}
+			h.Volumes[path] = sharedPath{Source: v.Source, ReadOnly: slices.Contains(v.Options, "ro"), In: m.volumeAround(v.Source)}
 		}
 	}
 	return h

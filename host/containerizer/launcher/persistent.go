@@ -93,7 +93,7 @@ func (l *Launcher) preparePersistent(ctx context.Context, c *container, plan *me
 func (c *container) setPersistent(all []attachment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.record.Persistent = all
+	c.record.Persistent, c.lost = all, nil
 }
 
 // makePlace makes a volume's mount point, or its link. It refuses links that an archive or an executor has put in the way.
@@ -130,10 +130,39 @@ func (m *merged) inPersistent(v containerizer.LocalVolume) (sharedPath, bool) {
 	}
 	for _, a := range all {
 		if below, ok := strings.CutPrefix(filepath.Clean(v.SandboxPath)+separator, a.Path+separator); ok {
-			return sharedPath{Source: filepath.Join(a.Source, below), ReadOnly: a.ReadOnly}, true
+			return sharedPath{Source: filepath.Join(a.Source, below), ReadOnly: a.ReadOnly, In: a.Source}, true
 		}
 	}
 	return sharedPath{}, false
+}
+
+// volumeAround returns the folder of the persistent volume that a mount's source lies in, or "".
+func (m *merged) volumeAround(source string) string {
+	if i := slices.IndexFunc(m.inVolumes, func(p sharedPath) bool { return p.Source == source }); i >= 0 {
+		return m.inVolumes[i].In
+	}
+	return ""
+}
+
+// checkHeld returns an error if a container mounts a path in a persistent volume that its executor has lost. By now, the path may
+// lead into another volume with the same role and ID.
+func (c *container) checkHeld(plan *merged) error {
+	for _, p := range plan.inVolumes {
+		if !c.holds(p) {
+			return errors.New("mount a path in a persistent volume: the executor no longer has the volume, or can only read it")
+		}
+	}
+	return nil
+}
+
+// holds reports whether the container or one above it has the right to mount a path in a persistent volume.
+func (c *container) holds(p sharedPath) bool {
+	c.mu.Lock()
+	found := slices.ContainsFunc(c.record.Persistent, func(a attachment) bool {
+		return a.Source == p.In && (p.ReadOnly || !a.ReadOnly) && !slices.Contains(c.lost, a)
+	})
+	c.mu.Unlock()
+	return found || c.parent != nil && c.parent.holds(p)
 }
 
 // Vacate kills the containers that still have the MOUNT disk with this root, and waits until they and their nested containers have ended.
@@ -183,6 +212,9 @@ func (l *Launcher) dropPersistent(ctx context.Context, c *container, r resource.
 			lost = append(lost, a)
 		}
 	}
+	c.mu.Lock()
+	c.lost = lost
+	c.mu.Unlock()
 	if len(lost) == 0 || c.reached(ended) {
 		return nil
 	}

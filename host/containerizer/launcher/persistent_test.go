@@ -233,3 +233,23 @@ func TestUpdateEndsWithContainer(t *testing.T) {
 		}
 	})
 }
+
+// An executor can delay the unmount of a volume that it has lost. Its nested containers can't mount the volume's path meanwhile.
+func TestLostVolumeIsNotPassedOn(t *testing.T) {
+	t.Parallel()
+	l, _, r := withLinkedVolume(t)
+	executor, child := l.find("c"), l.newContainer("child", record{})
+	executor.addChild(child)
+	executor.record.Launcher = "oci" // which keeps its volumes
+	plan := &merged{inVolumes: []sharedPath{{In: executor.record.Persistent[0].Source}}}
+	for _, has := range []resource.Resources{r, {}, r} {
+		updated := l.Update(t.Context(), "c", has, nil, nil)
+		if err := child.checkHeld(plan); (err != nil) != has.IsEmpty() {
+			t.Errorf("with the resources %q, got %v; the update returned %v", has, err, updated)
+		}
+	}
+	executor.record.Persistent[0].ReadOnly = true
+	if child.checkHeld(plan) == nil {
+		t.Error("the child can write to a volume that the executor can only read")
+	}
+}
