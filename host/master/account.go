@@ -49,7 +49,7 @@ const (
 	constraintOverhead = 512
 	regexOverhead      = 32 << 10
 	// textWeight is how many bytes each byte of constraints and minimums counts as. The allocator keeps a copy, and also needs room for the
-	// principal's filters and for garbage. For the same reason, regexOverhead is about twice what an expression can take.
+	// principal's filters and for garbage. For the same reason, regexOverhead is about twice what an ordinary expression can take.
 	textWeight = 4
 	// taskOverhead includes the task's indexes and usualResources.
 	taskOverhead   = 856
@@ -234,8 +234,8 @@ func sizeOf(info *mesos.FrameworkInfo, constraints *scheduler.OfferConstraints) 
 		for _, g := range role.GetGroups() {
 			for _, c := range g.GetAttributeConstraints() {
 				size += constraintOverhead
-				if c.GetPredicate().GetTextMatches() != nil || c.GetPredicate().GetTextNotMatches() != nil {
-					size += regexOverhead
+				if p := c.GetPredicate(); p.GetTextMatches() != nil || p.GetTextNotMatches() != nil {
+					size += regexSize(p.GetTextMatches().GetRegex() + p.GetTextNotMatches().GetRegex())
 				}
 			}
 		}

@@ -216,18 +216,31 @@ var (
 	wideRunes   = regexp.MustCompile(`[^\x00-\x7f]|\\x\{`)
 )
 
-// checkParsing returns an error if parsing an expression could take long, however small its program is. The parser copies a table for
-// each Unicode class, and to ignore case, it visits every character of a range.
-func (k *constraintCompiler) checkParsing(text string) error {
-	const most, perClass, withoutCase = 32 << 10, 256, 16
+// parsingCost estimates the work to parse an expression, in ordinary characters. The parser copies a table for each Unicode class, and to
+// ignore case, it visits every character of a range.
+func parsingCost(text string) int {
+	const perClass, withoutCase = 256, 16
 	cost := len(text) + perClass*(strings.Count(text, `\p`)+strings.Count(text, `\P`))
 	if ignoresCase.MatchString(text) {
-		if wideRunes.MatchString(text) && strings.Contains(text, "[") {
-			return mesosErrorf("Regex '%s' is too complex: with (?i) and a character class, it can have only ASCII characters", text)
-		}
 		cost *= withoutCase
 	}
-	if k.parsing += cost; k.parsing > most {
+	return cost
+}
+
+// regexSize returns how much of its principal's memory an expression counts as. A compiled character class keeps all the room that the
+// parser needed for it, even if few ranges are left. This also limits how long the allocator takes to parse all of a principal's expressions.
+func regexSize(text string) int {
+	const perCharacter = 128
+	return max(regexOverhead, perCharacter*parsingCost(text[:min(len(text), maxRegex)])) // longer ones are refused
+}
+
+// checkParsing returns an error if parsing an expression could take long, however small its program is.
+func (k *constraintCompiler) checkParsing(text string) error {
+	const most = 32 << 10
+	if ignoresCase.MatchString(text) && wideRunes.MatchString(text) && strings.Contains(text, "[") {
+		return mesosErrorf("Regex '%s' is too complex: with (?i) and a character class, it can have only ASCII characters", text)
+	}
+	if k.parsing += parsingCost(text); k.parsing > most {
 		return mesosErrorf("Regexes are too complex together: use fewer or shorter ones, and avoid (?i) and Unicode classes")
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 // These expressions have tiny programs, but take long to parse.
@@ -39,7 +40,11 @@ func TestLargeExpressions(t *testing.T) { //nolint:paralleltest // it measures t
 	for i := range rune(49) {
 		optional.WriteString(string(0x100+2*i) + "?")
 	}
-	for _, text := range []string{"(?:" + strings.Repeat(`[^\s\S]`, 142) + "){50}", optional.String(), `(){20}\p{Greek}`, `a{0,50}`} {
+	for _, text := range []string{
+		"(?:" + strings.Repeat(`[^\s\S]`, 142) + "){50}", optional.String(), `(){20}\p{Greek}`, `a{0,50}`,
+		// These classes end up with few ranges, but keep the room for all.
+		`x[\pC\PC\pC\PC]`, `(?i)x[\pL\PL]`, "x[" + strings.Repeat(`\W`, 500) + "]", "(?i)x[" + strings.Repeat(`\0-\777`, 40) + "]",
+	} {
 		if new(constraintCompiler).checkRegex(text) != nil {
 			continue
 		}
@@ -48,9 +53,19 @@ func TestLargeExpressions(t *testing.T) { //nolint:paralleltest // it measures t
 			all[i], _ = allocator.NewConstraint(allocator.SelectHostname, "", allocator.TextMatches, text)
 			all[i].Match(&allocator.Agent{}) // compiles it
 		}
-		if each := (heap() - before) / len(all); each > regexOverhead/2 {
-			t.Errorf("%.40s takes %d bytes", text, each)
+		if each, charged := (heap()-before)/len(all), chargeFor(text); each > charged/2 {
+			t.Errorf("%.40s takes %d bytes, but counts as %d", text, each, charged)
 		}
 		runtime.KeepAlive(all)
 	}
+}
+
+// chargeFor returns how much a constraint with the expression adds to a framework's size.
+func chargeFor(text string) int {
+	one := &scheduler.AttributeConstraint{Predicate: &scheduler.AttributeConstraint_Predicate{
+		Predicate: &scheduler.AttributeConstraint_Predicate_TextMatches_{TextMatches: &scheduler.AttributeConstraint_Predicate_TextMatches{Regex: &text}},
+	}}
+	return sizeOf(nil, &scheduler.OfferConstraints{RoleConstraints: map[string]*scheduler.OfferConstraints_RoleConstraints{"*": {
+		Groups: []*scheduler.OfferConstraints_RoleConstraints_Group{{AttributeConstraints: []*scheduler.AttributeConstraint{one}}},
+	}}}) - sizeOf(nil, nil)
 }
