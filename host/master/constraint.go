@@ -227,11 +227,11 @@ func parsingCost(text string) int {
 	return cost
 }
 
-// regexSize returns how much of its principal's memory an expression counts as. A compiled character class keeps all the room that the
-// parser needed for it, even if few ranges are left. This also limits how long the allocator takes to parse all of a principal's expressions.
+// regexSize returns how much a valid expression counts toward its principal's memory. A compiled character class keeps all the memory that
+// the parser needed for it, even if few ranges are left. This also limits how long the allocator takes to parse a principal's expressions.
 func regexSize(text string) int {
 	const perCharacter = 128
-	return max(regexOverhead, perCharacter*parsingCost(text[:min(len(text), maxRegex)])) // longer ones are refused
+	return max(regexOverhead, perCharacter*parsingCost(text))
 }
 
 // checkParsing returns an error if parsing an expression could take long, however small its program is.
