@@ -68,25 +68,26 @@ func TestJobsAndInstancesShareMemory(t *testing.T) {
 	newWorld(t).submit("%s", spec("a", port, "")+spec("b", port, "")+spec("c", port, ""))
 }
 
+func liveHeap() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc) //nolint:gosec // it fits
+}
+
 // Short items take many times more memory than JSON.
 func TestListsAndMapsCountAsTheirMemory(t *testing.T) { //nolint:paralleltest // it measures the process
 	list := func(item string) string { return "[" + strings.Repeat(item+",", 16) + item + "]" } // one more than a power of two
-	heap := func() int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // empties the pools
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc) //nolint:gosec // it fits
-	}
 	w := newWorld(t)
 	measure := func(fields string) (taken, counted int) {
-		before, versions := heap(), make([]*job.Version, 200)
+		before, versions := liveHeap(), make([]*job.Version, 200)
 		for n := range versions {
 			versions[n] = &job.Version{}
 			w.must(json.Unmarshal([]byte(`{"name": "a", `+fields+`}`), &versions[n].Spec))
 			w.must(versions[n].Spec.Normalize())
 		}
-		return (heap() - before) / len(versions), sizeOf(versions) / len(versions)
+		return (liveHeap() - before) / len(versions), sizeOf(versions) / len(versions)
 	}
 	const plain = `"task": {"command": "x"}`
 	measure(plain) // fills the caches of package json
@@ -199,5 +200,22 @@ func TestRulesQuoteOnlyTheStartOfAValue(t *testing.T) {
 	rules := new(patterns).compile([]job.Constraint{{Attribute: "rack", Is: strings.Repeat("x", 60_000)}})
 	if n := len(rules[0].broken); n > maxMessage {
 		t.Errorf("the description has %d bytes", n)
+	}
+}
+
+// A compiled character class keeps all the memory that the parser needed for it, even if it's left with a single range.
+func TestPatternsCountTheirMemory(t *testing.T) { //nolint:paralleltest // it measures the heap
+	for _, text := range []string{
+		"x[" + strings.Repeat(`\pC\PC`, 15) + "]", strings.Repeat(`x[\pC\PC]`, 15), `(?i)x[\pL\PL]`, "(?i)x[" + strings.Repeat(`\0-\777`, 70) + "]", strings.Repeat(`\pL`, 10),
+	} {
+		all, before := new(patterns), liveHeap()
+		for i := range 20 {
+			if all.get(job.Constraint{Like: fmt.Sprint(text, i)}).compiled == nil {
+				t.Fatalf("%.40s isn't valid", text)
+			}
+		}
+		if used := liveHeap() - before; used > all.size {
+			t.Errorf("20 expressions like %.40s take %d bytes, but count as %d", text, used, all.size)
+		}
 	}
 }

@@ -38,9 +38,11 @@ func (p *patterns) get(c job.Constraint) *pattern {
 		p.byText, p.size = map[string]*pattern{}, 0
 	}
 	if p.byText[text] == nil {
-		const stepSize, mostTables = 64, 80 << 10
+		// A compiled character class keeps all the memory that the parser needed for it, which grows with the cost.
+		const stepSize, leastTables, bytesPerCost = 64, 80 << 10, 8
+		tables := max(leastTables, bytesPerCost*c.PatternCost())
 		compiled, steps, _ := c.Pattern()
-		p.byText[text], p.size = &pattern{p, compiled, steps, map[string]bool{}}, p.size+mostTables+stepSize*steps
+		p.byText[text], p.size = &pattern{p, compiled, steps, map[string]bool{}}, p.size+tables+stepSize*steps
 	}
 	return p.byText[text]
 }

@@ -16,22 +16,26 @@ var (
 	wideRunes   = regexp.MustCompile(`[^\x00-\x7f]|\\x\{`)
 )
 
-// PatternCost estimates how long it takes to compile a job's regular expressions, without compiling them. An ordinary character
-// costs 1.
+// PatternCost adds up the PatternCost of a job's constraints and affinities.
 func (s *Spec) PatternCost() (sum int) {
-	// The parser copies a table for each Unicode class, and to ignore case, it visits every character of a range.
-	const perClass, withoutCase = 1024, 16
 	for _, c := range slices.Concat(s.Constraints, s.Affinities) {
-		text := c.Like + c.Unlike
-		cost := len(text) + perClass*(strings.Count(text, `\p`)+strings.Count(text, `\P`))
-		if ignoresCase.MatchString(text) {
-			if cost *= withoutCase; wideRunes.MatchString(text) && strings.Contains(text, "[") && strings.Contains(text, "-") {
-				cost += maxPatternCost
-			}
-		}
-		sum += cost
+		sum += c.PatternCost()
 	}
 	return sum
+}
+
+// PatternCost estimates how long it takes to compile Like or Unlike, without compiling it. An ordinary character costs 1.
+func (c Constraint) PatternCost() int {
+	// The parser copies a table for each Unicode class, and to ignore case, it visits every character of a range.
+	const perClass, withoutCase = 1024, 16
+	text := c.Like + c.Unlike
+	cost := len(text) + perClass*(strings.Count(text, `\p`)+strings.Count(text, `\P`))
+	if ignoresCase.MatchString(text) {
+		if cost *= withoutCase; wideRunes.MatchString(text) && strings.Contains(text, "[") && strings.Contains(text, "-") {
+			cost += maxPatternCost
+		}
+	}
+	return cost
 }
 
 // maxJobSteps limits the steps of a job's expressions together, so that trying them on an agent takes under a millisecond.
