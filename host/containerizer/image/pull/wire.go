@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,8 +29,21 @@ var http1 = sync.OnceValue(func() http.RoundTripper {
 	t.Protocols = &http.Protocols{}
 	t.Protocols.SetHTTP1(true)
 	t.TLSClientConfig = nil // the cloned config offers HTTP/2
+	dial := t.DialContext
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return dial(ctx, network, pinLocalhost(address))
+	}
 	return t
 })
+
+// pinLocalhost replaces the host localhost with 127.0.0.1. The name usually stands for ::1 as well, and Go tries that first. If a registry
+// listens only on 127.0.0.1, any user could take its port on ::1, and pose as it without TLS.
+func pinLocalhost(address string) string {
+	if port, ok := strings.CutPrefix(address, "localhost:"); ok {
+		return "127.0.0.1:" + port
+	}
+	return address
+}
 
 // RoundTrip implements http.RoundTripper.
 func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {

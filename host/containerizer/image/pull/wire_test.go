@@ -4,8 +4,11 @@ package pull
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 )
@@ -33,6 +36,25 @@ func TestPlainHTTP(t *testing.T) {
 			t.Errorf("%s: %v", url, err)
 		}
 	}
+}
+
+// A lookup could return ::1 first, where any user can listen on the port of a registry that has only 127.0.0.1.
+func TestLocalhostIsNotLookedUp(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+		DNSStart: func(lookup httptrace.DNSStartInfo) { t.Errorf("looked up %s", lookup.Host) },
+	})
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.Replace(server.URL, "127.0.0.1", "localhost", 1), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := newWire(&puller{job: image.Job{Sources: image.Sources{StallTimeout: time.Hour}}}).RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = response.Body.Close()
 }
 
 func TestCredentialsByRepository(t *testing.T) {
