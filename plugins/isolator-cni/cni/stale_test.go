@@ -40,6 +40,7 @@ func TestStaleMappingsAreRecovered(t *testing.T) {
 		s := f.spec("recovered-"+name, "blue")
 		s.Networks[0].Ports = []isolator.PortMapping{{HostPort: port, ContainerPort: 80, Protocol: "tcp"}}
 		f.prepare(s)
+		defer f.cleanup(s)
 		all[name] = s.Container
 	}
 	f.restart()
