@@ -302,6 +302,10 @@ func (a *Agent) dropAll(dropped []record.TaskContents, contents record.Contents)
 	}
 }
 
+// Keeps reports whether the agent continues with a recovered container. If it doesn't, the container's resources count as free at once.
+// Call it before the first Step.
+func (a *Agent) Keeps(container string) bool { return a.containers[container] != nil }
+
 // sortFound returns the containers that were found, by id. It destroys those that belong to no task.
 func (a *Agent) sortFound(all []containerizer.Recovered) map[string]containerizer.Recovered {
 	found := make(map[string]containerizer.Recovered, len(all))

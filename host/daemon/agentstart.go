@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -65,7 +66,18 @@ func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 		return nil, fmt.Errorf("recover containers: %w", err)
 	}
 	a.resumeDeletions(ctx)
-	return a.newMachine(conf, a.recoverLaunched(ctx, found), began)
+	found = a.recoverLaunched(ctx, found)
+	machine, err := a.newMachine(conf, found, began)
+	if err != nil {
+		return nil, err
+	}
+	// The state machine destroys these too, but isolators must know before the resources go to others; see launcher.Config.Recovered.
+	for _, c := range found {
+		if !machine.Keeps(c.ID) {
+			_ = a.containers.Kill(ctx, c.ID, syscall.SIGKILL) // fails only if the container is gone
+		}
+	}
+	return machine, nil
 }
 
 // newMachine creates the state machine from the records and from the containers that were found. began is when the recovery began.
@@ -108,7 +120,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.containerIsolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
-		Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(),
+		Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready,
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),

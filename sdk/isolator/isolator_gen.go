@@ -257,7 +257,7 @@ type RecoverRequest struct {
 	// The agent's own name, as in Container.
 	Instance   string
 	Containers []Container
-	// The IDs of the containers that have ended, or are nested in one that has. Their resources can go to other containers before
+	// The IDs of the containers that have ended or been killed, and of those nested in them. Their resources can go to other containers before
 	// their `Cleanup` is called. Older agents leave this empty.
 	Ended []string
 }

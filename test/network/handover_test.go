@@ -3,11 +3,16 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -83,6 +88,79 @@ func TestFlowsEndWithMapping(t *testing.T) {
 		t.Fatal(err)
 	}
 	hear("next")
+}
+
+// lockPipe takes a pipe from a Unix socket, and keeps it locked. Then no process that has the pipe open can exit.
+const lockPipe = `
+import os, socket, sys
+server = socket.socket(socket.AF_UNIX); server.bind(sys.argv[1]); server.listen()
+print("listening", flush=True)
+client, _ = server.accept()
+pipe = socket.recv_fds(client, 1, 1)[1][0]
+full, other = socket.socketpair()
+try:
+    while True: full.send(bytes(4096), socket.MSG_DONTWAIT)
+except BlockingIOError:
+    os.splice(pipe, full.fileno(), 1)`
+
+// givePipe sends a pipe to lockPipe. It prints a line once its own write blocks on the lock.
+const givePipe = `
+import os, socket, sys, threading, time
+r, w = os.pipe(); os.write(w, b"x")
+client = socket.socket(socket.AF_UNIX); client.connect(sys.argv[1]); socket.send_fds(client, [b"x"], [r])
+def write():
+    while True: os.write(w, b"x"); time.sleep(0.001)
+writer = threading.Thread(target=write); writer.start()
+while open(f"/proc/self/task/{writer.native_id}/stat").read().split()[2] != "D": time.sleep(0.001)
+print("locked", flush=True)`
+
+// A restarted agent doesn't wait for tasks without checkpointing. One that can't exit must not get the traffic of its port's next owner.
+func TestMappedPortOfAbandonedTask(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.bridge("abandoned", 56)
+	c := cluster.Start(t, cluster.Site{Isolators: s.isolator})
+	const port = 31956
+	folder, err := os.MkdirTemp("/tmp", "pipe") // unlike t.TempDir, tasks can enter it
+	if err == nil {
+		err = os.Chmod(folder, 0o777)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(folder) })
+	run := func(checkpoint bool, id, script string, changes ...cluster.Change) *cluster.Framework {
+		f := cluster.Subscribe(t, c, func(f *cluster.Framework) { f.Info.Checkpoint = &checkpoint })
+		task := cluster.Program(id, []string{"/usr/bin/python3", "-c", script, filepath.Join(folder, "socket")}, changes...)
+		if err := f.Accept(offerWithPort(f, port), task); err != nil {
+			t.Fatal(err)
+		}
+		f.Await(id, mesos.TaskState_TASK_RUNNING)
+		cluster.Eventually(t, id+" is ready", func() error {
+			if f.SandboxFile(c.Agents[0], id, "stdout") == "" {
+				return errors.New("it has printed nothing")
+			}
+			return nil
+		})
+		f.StepAside()
+		return f
+	}
+	locker := run(true, "locker", lockPipe)
+	stuck := run(false, "stuck", givePipe, joining("abandoned"), publishing(port, 80)).ContainerOf("stuck")
+	defer cluster.Eventually(t, "the stuck container is forgotten", func() error { // an agent that leaves doesn't wait for that
+		if _, err := os.Stat(filepath.Join("/run/mezzo", c.Agents[0].Instance(), stuck)); err == nil {
+			return errors.New("its status file exists")
+		}
+		return nil
+	})
+	defer locker.Kill("locker", 0)
+	c.Agents[0].End(syscall.SIGTERM)
+	c.Restart(c.Agents[0])
+	run(true, "next", "import time; print(1, flush=True); time.sleep(1000)", withPort(port))
+	rules, err := exec.Command("iptables-save").Output()
+	if err != nil || strings.Contains(string(rules), fmt.Sprint("--dport ", port)) {
+		t.Errorf("the port is still mapped (%v):\n%s", err, rules)
+	}
 }
 
 // offerWithPort declines offers until one has the port.

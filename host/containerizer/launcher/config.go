@@ -46,6 +46,9 @@ type Config struct {
 	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance
+	// Recovered is closed once the agent has killed the recovered containers that it gives up. Isolators get no call before that, so
+	// that they learn about those containers. If it's nil, they don't wait.
+	Recovered <-chan struct{}
 	// Volumes are the plugins that mount volumes for tasks.
 	Volumes []containerizer.VolumePlugin
 	// Persistent has the folders of the persistent volumes among a container's resources.

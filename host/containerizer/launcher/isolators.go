@@ -323,17 +323,18 @@ func (l *Launcher) known(i *isolatorState) []isolator.Container {
 	return known
 }
 
-// endedAmong returns the IDs of the containers that have ended, or are nested in one that has. After a restart, the agent doesn't wait
-// long for either kind before it offers their resources again, and a task can keep a nested container from exiting.
+// endedAmong returns the IDs of the containers that have ended or been killed, and of those nested in them. After a restart, the agent
+// may offer their resources without waiting for the clean-up, and a task can keep a killed container from exiting.
 func (l *Launcher) endedAmong(all []isolator.Container) (ids []string) {
+	over := func(c *container) bool { return c.reached(ended) || c.wasDestroyed() }
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, one := range all {
 		c := l.containers[one.ID]
-		for c != nil && !c.reached(ended) && c.recorded().Parent != "" {
+		for c != nil && !over(c) && c.recorded().Parent != "" {
 			c = c.parent // nil if it's forgotten
 		}
-		if c == nil || c.reached(ended) {
+		if c == nil || over(c) {
 			ids = append(ids, one.ID)
 		}
 	}
@@ -349,6 +350,13 @@ func (l *Launcher) recoverIsolators() {
 
 // recoverIsolator calls an isolator's Recover until it succeeds, and cleans up the containers that only the isolator knows.
 func (l *Launcher) recoverIsolator(i *isolatorState) {
+	if l.config.Recovered != nil {
+		select {
+		case <-l.config.Recovered:
+		case <-l.ctx.Done():
+			return
+		}
+	}
 	pause := backoff.Backoff{First: firstBackoff, Last: lastBackoff}
 	for {
 		known := l.known(i)

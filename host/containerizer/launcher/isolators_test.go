@@ -44,6 +44,7 @@ func TestIsolatorsLearnWhichContainersHaveEnded(t *testing.T) {
 	var all []*container
 	for id, parent := range map[string]string{
 		"running": "", "child": "running", "finished": "running", "ended": "", "stuck": "ended", "below": "stuck", "orphan": "forgotten",
+		"killed": "", "inside": "killed",
 	} {
 		l.containers[id] = l.newContainer(id, record{Parent: parent})
 		all = append(all, l.containers[id])
@@ -51,9 +52,10 @@ func TestIsolatorsLearnWhichContainersHaveEnded(t *testing.T) {
 	l.rebuildTrees(all)
 	l.containers["ended"].end()
 	l.containers["finished"].end()
+	l.containers["killed"].kill()
 	plugin := &recovering{}
 	l.recoverIsolator(newIsolatorState(containerizer.IsolatorInstance{Isolator: plugin}))
-	want := []string{"below", "ended", "finished", "orphan", "stuck"}
+	want := []string{"below", "ended", "finished", "inside", "killed", "orphan", "stuck"}
 	if got := slices.Sorted(slices.Values(plugin.request.Ended)); !slices.Equal(got, want) || len(plugin.request.Containers) != len(all) {
 		t.Errorf("%v of %d containers have ended, want %v of %d", got, len(plugin.request.Containers), want, len(all))
 	}

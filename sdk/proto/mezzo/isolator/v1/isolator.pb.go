@@ -1481,7 +1481,7 @@ type RecoverRequest struct {
 	// The agent's own name, as in `Container`.
 	Instance   string       `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
 	Containers []*Container `protobuf:"bytes,3,rep,name=containers,proto3" json:"containers,omitempty"`
-	// The IDs of the containers that have ended, or are nested in one that has. Their resources can go to other containers before
+	// The IDs of the containers that have ended or been killed, and of those nested in them. Their resources can go to other containers before
 	// their `Cleanup` is called. Older agents leave this empty.
 	Ended         []string `protobuf:"bytes,4,rep,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
