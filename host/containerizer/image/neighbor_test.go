@@ -47,7 +47,7 @@ func TestLookupSkipsUnusedLabels(t *testing.T) { //nolint:paralleltest // it cou
 	}
 }
 
-// Decoding a large configuration takes milliseconds, and each task can ask for a hundred images.
+// Decoding a large configuration takes milliseconds, and other tenants need the lock.
 func TestLookupDecodesWithoutLock(t *testing.T) {
 	t.Parallel()
 	s, name := open(t, t.TempDir()), newHub(t).push("app:1", "a")

@@ -58,6 +58,7 @@ type Request struct {
 	Appc         *Appc  // see Job
 	DockerConfig string // the task's own credentials; see Job
 	Refresh      bool   // ask the registry whether there is a newer one
+	Brief        bool   // the configuration isn't needed, so Cached doesn't read it
 	// Memory is how much memory the pull may use. Only requests with the same limit share a pull, because a pull can outlive the request that
 	// started it.
 	Memory memory.Limit
@@ -213,11 +214,24 @@ func (s *Store) Cached(container string, r Request) *Image {
 	if r.Refresh {
 		return nil
 	}
+	if r.Brief {
+		return s.useBrief(container, r.key())
+	}
 	found := &Image{}
 	if text := s.readAndUse(container, r.key()); text == nil || s.decode(text, found) != nil {
 		return nil // a pull writes it again
 	}
 	return found
+}
+
+// useBrief marks an image as used by a container and returns it without its configuration, or nil if it isn't cached.
+func (s *Store) useBrief(container, key string) *Image {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.images[key] != nil {
+		s.use(container, key)
+	}
+	return s.images[key]
 }
 
 // readAndUse marks an image as used by a container and returns its description, or nil if it isn't cached. Decoding can take milliseconds, so that's

@@ -40,7 +40,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if l.images == nil {
 		return fmt.Errorf("use image %q: that needs an agent that runs as root on Linux, with the linux launcher", want.Name)
 	}
-	found, err := l.findImage(ctx, c, want, plan.stderr)
+	found, err := l.findImage(ctx, c, want, false, plan.stderr)
 	if err != nil {
 		return err
 	}
@@ -80,12 +80,12 @@ func (l *Launcher) mountImage(ctx context.Context, c *container, destination str
 	return l.images.Mount(c.id, destination, i, func(job image.CopyJob) error { return l.copyImage(ctx, c, job) })
 }
 
-// findImage returns an image for the container, which is pulled if necessary.
-func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer.Image, log io.Writer) (*image.Image, error) {
+// findImage returns an image for the container, which is pulled if necessary. With brief, its configuration may be missing.
+func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer.Image, brief bool, log io.Writer) (*image.Image, error) {
 	if err := checkImageText(i); err != nil {
 		return nil, err
 	}
-	want := image.Request{Name: i.Name, Appc: (*image.Appc)(i.Appc), DockerConfig: i.DockerConfig, Refresh: i.Refresh}
+	want := image.Request{Name: i.Name, Appc: (*image.Appc)(i.Appc), DockerConfig: i.DockerConfig, Refresh: i.Refresh, Brief: brief}
 	if found := l.images.Cached(c.id, want); found != nil {
 		return found, nil
 	}

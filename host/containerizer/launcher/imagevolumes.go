@@ -22,7 +22,8 @@ func (l *Launcher) prepareImageVolumes(ctx context.Context, c *container, plan *
 	var all []*image.Image
 	layers := 0
 	for _, v := range c.spec.ImageVolumes {
-		found, err := l.findImage(ctx, c, &v.Image, plan.stderr)
+		// Decoding a hundred large configurations for each launch would starve the rest of the agent.
+		found, err := l.findImage(ctx, c, &v.Image, true, plan.stderr)
 		if err != nil {
 			return err
 		}

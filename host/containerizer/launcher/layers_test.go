@@ -4,6 +4,7 @@ package launcher
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"os"
@@ -31,27 +32,30 @@ func TestLongNamesOfVolumesCountAsLayers(t *testing.T) {
 	}
 }
 
+// An image's configuration can take milliseconds to decode. A task can have a hundred image volumes, and none needs it.
+func TestImageVolumesSkipConfigurations(t *testing.T) { //nolint:paralleltest // it counts allocations
+	large := &image.Image{Name: "large", Layers: []string{"a"}, Labels: map[string]string{}}
+	for i := range 2000 {
+		large.Labels[fmt.Sprint(i)] = "value"
+	}
+	l := launcherWith(t, large)
+	allocations := testing.AllocsPerRun(1, func() {
+		c := l.newContainer(rand.Text(), record{})
+		c.spec.ImageVolumes = []containerizer.ImageVolume{{Image: containerizer.Image{Name: large.Name}, Path: "/v"}}
+		if err := l.prepareImageVolumes(t.Context(), c, &merged{}); err != nil {
+			t.Error(err)
+		}
+	})
+	if int(allocations) > len(large.Labels) {
+		t.Errorf("a volume takes %v allocations", allocations)
+	}
+}
+
 // A principal's containers can mount only so many layers, as roots or as volumes. Those of an earlier agent count, too.
 func TestLayersInUseAreLimited(t *testing.T) {
 	t.Parallel()
 	tall := &image.Image{Name: "tall", Layers: slices.Repeat([]string{"sha256:" + strings.Repeat("a", 64)}, 500)}
-	folder := t.TempDir()
-	store, err := image.New(image.Config{
-		Folder: folder, Backend: "overlay", Log: slog.New(slog.DiscardHandler),
-		Pull: func(_ context.Context, _ image.Job, _ func(string), deliver func(*image.Image) error) error {
-			return deliver(tall)
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(filepath.Join(image.LayerFolder(folder, tall.Layers[0]), image.Content), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := store.Pull(t.Context(), "first", image.Request{Name: tall.Name}, func(string) {}); err != nil {
-		t.Fatal(err)
-	}
-	l := &Launcher{images: store, ctx: t.Context(), config: Config{Store: forgetful{}}}
+	l := launcherWith(t, tall)
 	launch := func(id, principal string, prepare func(context.Context, *container, *merged) error, fits bool) *container {
 		t.Helper()
 		c, want := l.newContainer(id, record{Principal: principal}), containerizer.Image{Name: tall.Name}
@@ -76,4 +80,26 @@ func TestLayersInUseAreLimited(t *testing.T) {
 	}
 	launch("after-an-end", "mallory", l.prepareImage, true)
 	launch("full-again", "mallory", l.prepareImage, false)
+}
+
+// launcherWith returns a launcher whose store has an image. All of its layers must be the same.
+func launcherWith(t *testing.T, i *image.Image) *Launcher {
+	t.Helper()
+	folder := t.TempDir()
+	store, err := image.New(image.Config{
+		Folder: folder, Backend: "overlay", Log: slog.New(slog.DiscardHandler),
+		Pull: func(_ context.Context, _ image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(i)
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.MkdirAll(filepath.Join(image.LayerFolder(folder, i.Layers[0]), image.Content), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := store.Pull(t.Context(), "first", image.Request{Name: i.Name}, func(string) {}); err != nil {
+		t.Fatal(err)
+	}
+	return &Launcher{images: store, ctx: t.Context(), config: Config{Store: forgetful{}}}
 }
