@@ -25,6 +25,25 @@ type attachment struct {
 	Bytes  uint64 `json:"bytes"`
 	Shared bool   `json:"shared,omitempty"`
 	Whole  bool   `json:"whole,omitempty"` // a MOUNT disk
+	// Folder tells the volume from later ones at the same Source. It's zero if that's unknown, and for a MOUNT disk, which Vacate protects.
+	Folder folderID `json:"folder,omitzero"`
+}
+
+// folderID identifies a folder in its file system. The inode isn't enough, because the next folder often gets the same one.
+type folderID struct {
+	Inode uint64 `json:"inode"`
+	Born  int64  `json:"born,omitempty"` // in nanoseconds; 0 if the file system doesn't know
+}
+
+// like reports whether two attachments are the same, except for their Folder.
+func (a attachment) like(b attachment) bool {
+	b.Folder = a.Folder
+	return a == b
+}
+
+// destroyed reports whether the volume's folder has been removed or replaced.
+func (a attachment) destroyed() bool {
+	return a.Folder != folderID{} && a.Folder != identify(a.Source)
 }
 
 // attachments returns the persistent volumes among resources, once their folders are ready.
@@ -41,7 +60,11 @@ func (l *Launcher) attachments(ctx context.Context, all resource.Resources) ([]a
 		if err != nil {
 			return nil, fmt.Errorf("open persistent volume %q: %w", r.Disk.Persistence.ID, err)
 		}
-		out = append(out, attachmentOf(r, source))
+		a := attachmentOf(r, source)
+		if !a.Whole {
+			a.Folder = identify(source)
+		}
+		out = append(out, a)
 	}
 	return slices.Compact(out), nil
 }
@@ -147,6 +170,9 @@ func (m *merged) volumeAround(source string) string {
 // checkHeld returns an error if a container mounts a path in a persistent volume that its executor has lost. By now, the path may
 // lead into another volume with the same role and ID.
 func (c *container) checkHeld(plan *merged) error {
+	if i := slices.IndexFunc(plan.persistent, attachment.destroyed); i >= 0 {
+		return fmt.Errorf("mount persistent volume %q: it was destroyed during the launch", plan.persistent[i].ID)
+	}
 	for _, p := range plan.inVolumes {
 		if !c.holds(p) {
 			return errors.New("mount a path in a persistent volume: the executor no longer has the volume, or can only read it")
@@ -158,10 +184,12 @@ func (c *container) checkHeld(plan *merged) error {
 // holds reports whether the container or one above it has the right to mount a path in a persistent volume.
 func (c *container) holds(p sharedPath) bool {
 	c.mu.Lock()
-	found := slices.ContainsFunc(c.record.Persistent, func(a attachment) bool {
-		return a.Source == p.In && (p.ReadOnly || !a.ReadOnly) && !slices.Contains(c.lost, a)
-	})
+	all, lost := c.record.Persistent, c.lost
 	c.mu.Unlock()
+	found := slices.ContainsFunc(all, func(a attachment) bool {
+		// A tenant can delay the Update that reports the loss until the volume has been destroyed and created again.
+		return a.Source == p.In && (p.ReadOnly || !a.ReadOnly) && !slices.Contains(lost, a) && !a.destroyed()
+	})
 	return found || c.parent != nil && c.parent.holds(p)
 }
 
@@ -205,7 +233,7 @@ func (l *Launcher) dropPersistent(ctx context.Context, c *container, r resource.
 	wanted := slices.Collect(r.PersistentVolumes().All())
 	for _, a := range c.recorded().Persistent {
 		if slices.ContainsFunc(wanted, func(v resource.Resource) bool {
-			return a == attachmentOf(v, a.Source) && l.config.Persistent.IsAt(v, a.Source)
+			return a.like(attachmentOf(v, a.Source)) && l.config.Persistent.IsAt(v, a.Source)
 		}) {
 			kept = append(kept, a)
 		} else {
@@ -251,11 +279,11 @@ func (l *Launcher) addPersistent(ctx context.Context, c *container, r resource.R
 	if err != nil || !c.getsVolumes() {
 		return err
 	}
-	if slices.ContainsFunc(had.Persistent, func(a attachment) bool { return !slices.Contains(want, a) }) {
+	if slices.ContainsFunc(had.Persistent, func(a attachment) bool { return !slices.ContainsFunc(want, a.like) }) {
 		return sdk.Errorf(sdk.ResourceExhausted, "it has the root of a MOUNT disk whose volume was destroyed")
 	}
 	if had.Launcher != "" {
-		if slices.Equal(want, had.Persistent) {
+		if slices.EqualFunc(want, had.Persistent, attachment.like) {
 			return nil
 		}
 		return fmt.Errorf("isolator %q has started it, so it can't get more persistent volumes: use a new executor", had.Launcher)

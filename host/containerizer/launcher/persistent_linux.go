@@ -103,3 +103,15 @@ func inContainer(c *container, path string, resolve uint64, do func(folder int) 
 		return do(folder)
 	})
 }
+
+// identify returns the ID of a folder, or zero if it can't be found.
+func identify(path string) (id folderID) {
+	var s unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &s) != nil {
+		return id
+	}
+	if id.Inode = s.Ino; s.Mask&unix.STATX_BTIME != 0 {
+		id.Born = s.Btime.Sec*1e9 + int64(s.Btime.Nsec)
+	}
+	return id
+}

@@ -10,3 +10,5 @@ import (
 
 func (*Launcher) mountInto(*container, attachment) error { return errors.ErrUnsupported }
 func unmountFrom(*container, attachment) error           { return errors.ErrUnsupported }
+
+func identify(string) folderID { return folderID{} }

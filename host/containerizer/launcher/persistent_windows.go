@@ -23,3 +23,6 @@ func (l *Launcher) mountInto(c *container, a attachment) error {
 func unmountFrom(c *container, a attachment) error {
 	return removeJunctions([]string{filepath.Join(c.recorded().Heritage.Sandbox, a.Path)})
 }
+
+// identify returns zero, because tenants must not share an agent on Windows anyway.
+func identify(string) folderID { return folderID{} }
