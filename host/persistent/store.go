@@ -51,7 +51,7 @@ const jobsAtOnce = 4
 // job is what remains to be done about a folder.
 type job struct {
 	delete, create bool
-	deletes        bool // or has done so
+	destroys       int // how many volumes at this folder have been destroyed since the job began
 	// began is closed when the job is no longer queued behind others.
 	began, done chan struct{}
 }
@@ -74,7 +74,10 @@ func (s *Store) Apply(ctx context.Context, c Change) <-chan struct{} {
 		s.jobs[c.Path] = j
 		go s.run(ctx, c.Folder, j, s.slots[q])
 	}
-	j.delete, j.deletes, j.create = j.delete || c.Destroyed, j.deletes || c.Destroyed, !c.Destroyed
+	j.delete, j.create = j.delete || c.Destroyed, !c.Destroyed
+	if c.Destroyed {
+		j.destroys++
+	}
 	return j.done
 }
 
@@ -141,12 +144,8 @@ func (s *Store) Open(ctx context.Context, volume resource.Resource, mounted bool
 		}
 	}
 	f := FolderOf(s.WorkDir, volume)
-	if ready := s.ready(f); ready != nil {
-		select {
-		case <-ready:
-		case <-ctx.Done():
-			return "", fmt.Errorf("wait until the data of earlier volumes is deleted, before using %s: %w", f.Path, context.Cause(ctx))
-		}
+	if err := s.await(ctx, f); err != nil {
+		return "", err
 	}
 	if f.Whole() {
 		return s.openWhole(f.Disk, mounted)
@@ -167,17 +166,29 @@ func (s *Store) IsAt(volume resource.Resource, path string) bool {
 	return path == real || f.Whole() && path == filepath.Join(real, ownFolder)
 }
 
-// ready returns a channel that is closed when a folder can be used, or nil if there is nothing to wait for. A new volume waits for its
-// place in the queue. Otherwise, a tenant could hold up its own deletions, and fill the same space again and again.
-func (s *Store) ready(f Folder) <-chan struct{} {
+// await waits until a folder can be used. A new volume waits for its place in the queue. Otherwise, a tenant could hold up its own deletions,
+// and fill the same space again and again.
+func (s *Store) await(ctx context.Context, f Folder) error {
+	s.mu.Lock()
+	j := s.jobs[f.Path]
+	if j == nil {
+		s.mu.Unlock()
+		return nil
+	}
+	ready, destroys := j.began, j.destroys
+	if destroys > 0 {
+		ready = j.done
+	}
+	s.mu.Unlock()
+	select {
+	case <-ready:
+	case <-ctx.Done():
+		return fmt.Errorf("wait until the data of earlier volumes is deleted, before using %s: %w", f.Path, context.Cause(ctx))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch j := s.jobs[f.Path]; {
-	case j == nil:
-		return nil
-	case j.deletes:
-		return j.done
-	default:
-		return j.began
+	if j.destroys != destroys { // the folder may be another tenant's by now
+		return errors.New("the volume was destroyed during the launch")
 	}
+	return nil
 }

@@ -113,3 +113,26 @@ func TestMountDiskNeedsItsOwnRoot(t *testing.T) {
 		}
 	}
 }
+
+// A tenant can make Open wait until the volume has been destroyed, and another one has its folder.
+func TestOpenDoesNotReturnNextVolume(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slow, opened := make(chan struct{}), make(chan error)
+		s := &Store{WorkDir: t.TempDir(), Log: slog.Default(), Deleted: func(Folder) error { <-slow; return nil }}
+		v := resource.Resource{Reservations: []resource.Reservation{{Role: "db"}}, Disk: &resource.Disk{Persistence: &resource.Persistence{ID: "v"}}}
+		for range 2 {
+			s.Apply(t.Context(), Change{Folder: FolderOf(s.WorkDir, v), Destroyed: true})
+			s.Apply(t.Context(), Change{Folder: FolderOf(s.WorkDir, v)})
+			go func() {
+				_, err := s.Open(t.Context(), v, true)
+				opened <- err
+			}()
+			synctest.Wait()
+		}
+		close(slow)
+		if one, other := <-opened, <-opened; (one == nil) == (other == nil) {
+			t.Errorf("got %v and %v, want an error for the destroyed volume only", one, other)
+		}
+	})
+}
