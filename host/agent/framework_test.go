@@ -106,6 +106,23 @@ func TestRemovalSurvivesRestart(t *testing.T) {
 	}
 }
 
+// A master that wasn't told about a removed framework can give its ID to another principal, whose calls must not reach the old executors.
+func TestCallsOfTheNextOwner(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.runExecutor(with(slowToEnd))
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
+	r.register()
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{FrameworkId: "f1", ExecutorId: "e"}}})
+	if len(r.did) > 0 {
+		t.Errorf("the message is delivered: %v", r.did)
+	}
+	r.killTask("t1", 0)
+	r.expect()
+	r.say(runMessage("f1", "t1"))
+	r.expect("update t1 TASK_DROPPED REASON_EXECUTOR_TERMINATED")
+}
+
 // An agent can die before it has killed all tasks of a large framework.
 func TestRestartFinishesRemoval(t *testing.T) {
 	t.Parallel()

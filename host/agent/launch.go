@@ -88,7 +88,7 @@ func (a *Agent) frameworkFor(m *linkv1.RunTask, fi *mesos.FrameworkInfo, tasks .
 // dropLaunch tells the master once that a launch won't happen. If that gets lost, the next registration shows it.
 func (a *Agent) dropLaunch(f *framework, m *linkv1.RunTask, tasks []*mesos.TaskInfo) {
 	for _, ti := range tasks {
-		if id := ti.GetTaskId().GetValue(); f.tasks[id] == nil {
+		if id := ti.GetTaskId().GetValue(); f.tasks[id] == nil || f.unreported {
 			a.sendDropped(f.id, id, m.GetNumber(), "The agent is still ending an earlier framework with this ID")
 		}
 	}

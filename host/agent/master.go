@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -185,6 +186,10 @@ func (a *Agent) obey() {
 
 // command handles the messages that a master sends only to a registered agent.
 func (a *Agent) command(msg *linkv1.ToAgent) {
+	id := cmp.Or(msg.GetKillTask().GetFrameworkId(), msg.GetMessage().GetFrameworkId(), msg.GetShutdownExecutor().GetFrameworkId())
+	if f := a.frameworks[id]; f != nil && f.unreported {
+		return // the master doesn't know this framework, so the message is from the next owner of its ID
+	}
 	switch m := msg.Body.(type) {
 	case *linkv1.ToAgent_RunTask:
 		a.runTask(m.RunTask)
