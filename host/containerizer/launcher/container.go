@@ -329,6 +329,7 @@ const isolatorPatience = 3 * time.Second
 // isolators still hold them.
 func (l *Launcher) cleanUpInBackground(c *container, patience time.Duration) <-chan error {
 	if patience > 0 {
+		l.awaitAgent() // isolators get no calls before that, so patience could run out before they report a limit
 		defer l.cleaning.takePluginEndTurn(l.ctx, c)()
 		defer l.takeEndTurn(c)()
 	}

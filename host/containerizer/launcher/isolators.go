@@ -348,14 +348,20 @@ func (l *Launcher) recoverIsolators() {
 	}
 }
 
-// recoverIsolator calls an isolator's Recover until it succeeds, and cleans up the containers that only the isolator knows.
-func (l *Launcher) recoverIsolator(i *isolatorState) {
+// awaitAgent waits until Config.Recovered or the launcher is closed.
+func (l *Launcher) awaitAgent() {
 	if l.config.Recovered != nil {
 		select {
 		case <-l.config.Recovered:
 		case <-l.ctx.Done():
-			return
 		}
+	}
+}
+
+// recoverIsolator calls an isolator's Recover until it succeeds, and cleans up the containers that only the isolator knows.
+func (l *Launcher) recoverIsolator(i *isolatorState) {
+	if l.awaitAgent(); l.ctx.Err() != nil {
+		return
 	}
 	pause := backoff.Backoff{First: firstBackoff, Last: lastBackoff}
 	for {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // starved is a mezzo-init that gets so little CPU time that it neither finishes its setup nor ends when it's killed.
@@ -113,6 +114,36 @@ func TestRecoverKeepsRunningContainersBehindSlowOnes(t *testing.T) {
 			if r.State != containerizer.Running || killed[r.ID] {
 				t.Errorf("recovered %+v, killed: %v", r, killed[r.ID])
 			}
+		}
+	})
+}
+
+// outOfMemory is an isolator whose containers have all run out of memory.
+type outOfMemory struct{ recovering }
+
+func (*outOfMemory) Cleanup(context.Context, isolator.CleanupRequest) error { return nil }
+
+func (*outOfMemory) Watch(_ context.Context, _ isolator.WatchRequest, report func(isolator.Limitation) error) error {
+	return report(isolator.Limitation{Reason: isolator.LimitationMemory})
+}
+
+// Isolators get no calls until the agent has recovered. However long that takes, they can still report what ended a container.
+func TestSlowRecoveryLosesNoLimitation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		recovered := make(chan struct{})
+		l, all := newStarved(t, 1, nil, nil)
+		l.config.Recovered, all[0].process = recovered, nil
+		l.isolators = []*isolatorState{newIsolatorState(containerizer.IsolatorInstance{Isolator: &outOfMemory{}})}
+		if err := appendStatus(all[0].file, initproto.AppendRecord(nil, initproto.Released, 0)); err != nil {
+			t.Fatal(err)
+		}
+		l.resumeAll(t.Context(), all)
+		l.recoverIsolators()
+		time.AfterFunc(2*isolatorPatience, func() { close(recovered) })
+		first := <-l.events
+		if _, ok := first.(containerizer.Limited); !ok {
+			t.Errorf("got %#v before the limitation", first)
 		}
 	})
 }
