@@ -268,6 +268,11 @@ func (l *Launcher) addPersistent(ctx context.Context, c *container, r resource.R
 	if r.PersistentVolumes().IsEmpty() {
 		return nil
 	}
+	select {
+	case <-hurry: // untilHurried could notice that too late, and a volume in r may be another tenant's by now
+		return containerizer.ErrHurried
+	default:
+	}
 	patient, stop := c.untilHurried(ctx, hurry)
 	defer stop(nil)
 	had := c.recorded()

@@ -253,3 +253,19 @@ func TestLostVolumeIsNotPassedOn(t *testing.T) {
 		t.Error("the child can write to a volume that the executor can only read")
 	}
 }
+
+// A tenant can delay an Update until the task with the volume has ended, and another tenant has created the next volume with that ID.
+func TestHurriedUpdateAddsNoVolume(t *testing.T) {
+	t.Parallel()
+	l, _, r := withLinkedVolume(t)
+	hurry := make(chan struct{})
+	close(hurry)
+	if err := l.Update(t.Context(), "c", resource.Resources{}, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	for range 2000 { // a race would be rare
+		if err := l.Update(t.Context(), "c", r, nil, hurry); !errors.Is(err, containerizer.ErrHurried) || len(l.find("c").recorded().Persistent) > 0 {
+			t.Fatalf("the container has %v; error: %v", l.find("c").recorded().Persistent, err)
+		}
+	}
+}
