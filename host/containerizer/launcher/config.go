@@ -46,8 +46,8 @@ type Config struct {
 	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance
-	// Recovered is closed once the agent has killed the recovered containers that it gives up. Isolators get no call before that, so
-	// that they learn about those containers. If it's nil, they don't wait.
+	// Recovered is closed once the agent has killed the recovered containers that it gives up. Isolators get no calls before that, so
+	// their Recover lists those containers as ended. If it's nil, they don't wait.
 	Recovered <-chan struct{}
 	// Volumes are the plugins that mount volumes for tasks.
 	Volumes []containerizer.VolumePlugin
