@@ -4,6 +4,7 @@ package docker
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -18,10 +19,10 @@ const longestTurn = time.Second
 // so that one with many volumes doesn't keep the others waiting. The zero value is ready.
 type turns struct{ users, drivers turn.Lines }
 
-// do calls f when it's the user's turn. Unmounts have no user, so together they count as a single user.
-func (t *turns) do(ctx context.Context, driver, user string, f func() error) error {
+// do calls f when it's the user's turn.
+func (t *turns) do(ctx context.Context, driver string, user uint32, f func() error) error {
 	const busy = "driver %q is busy with other volumes: %w"
-	leaveUser, err := t.users.Take(ctx, driver+"/"+user, 1)
+	leaveUser, err := t.users.Take(ctx, fmt.Sprint(driver, "/", user), 1)
 	if err != nil {
 		return sdk.Errorf(sdk.Unavailable, busy, driver, err)
 	}

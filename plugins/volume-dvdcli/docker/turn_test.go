@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// heldClient reports each mount, and holds it until the test releases it.
+// heldClient reports each mount and unmount, and holds it until the test releases it.
 type heldClient struct {
 	api
 	folder string
@@ -30,6 +30,11 @@ func (c heldClient) mount(_ context.Context, v record, _ map[string]string) (str
 	c.begun <- v.Name
 	<-c.finish
 	return c.folder, nil
+}
+
+func (c heldClient) unmount(ctx context.Context, v record) error {
+	_, err := c.mount(ctx, v, nil)
+	return err
 }
 
 // A driver gets one mount at a time, users take turns, and a mount that hangs holds up others only briefly.
@@ -60,6 +65,42 @@ func TestMountsTakeTurns(t *testing.T) {
 		began := time.Now()
 		if got := []string{<-c.begun, <-c.begun}; !slices.Equal(got, []string{"0", "4"}) || time.Since(began) != longestTurn {
 			t.Errorf("after %s, the driver has got %v", time.Since(began), got)
+		}
+	})
+}
+
+// A task can't start until its volume's last unmount is done, so that must not wait for all of another user's.
+func TestUnmountsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Config{Mode: "api"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := heldClient{folder: t.TempDir(), begun: make(chan string, 10), finish: make(chan struct{}, 1)}
+		v.client = c
+		users := []uint32{1, 1, 1, 1, 2}
+		for n, uid := range users {
+			c.finish <- struct{}{}
+			name := strconv.Itoa(n)
+			if _, err := v.Mount(t.Context(), volume.MountRequest{Instance: "agent", Volume: name, Name: name, Driver: "d", UID: uid}); err != nil {
+				t.Fatal(err)
+			}
+			<-c.begun
+		}
+		var all sync.WaitGroup
+		defer all.Wait()
+		defer close(c.finish)
+		for n := range users {
+			all.Go(func() {
+				if err := v.Unmount(t.Context(), volume.UnmountRequest{Instance: "agent", Volume: strconv.Itoa(n)}); err != nil {
+					t.Error(err)
+				}
+			})
+			synctest.Wait()
+		}
+		if got := []string{<-c.begun, <-c.begun}; !slices.Equal(got, []string{"0", "4"}) {
+			t.Errorf("the driver first gets %v", got)
 		}
 	})
 }

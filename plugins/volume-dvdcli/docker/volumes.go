@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"unicode"
@@ -61,6 +60,8 @@ type record struct {
 	Name   string `json:"name"`
 	// ID tells the driver who mounts the volume, because it counts that. It's never used twice.
 	ID string `json:"id"`
+	// UID is the user whose task it was mounted for. The unmount takes one of that user's turns.
+	UID uint32 `json:"uid,omitempty"`
 	// Path is empty until the driver has mounted the volume.
 	Path string `json:"path,omitempty"`
 	// Mounted says that there is a mount at Path. With some drivers it's just a folder.
@@ -149,14 +150,14 @@ func (v *Volumes) options(r volume.MountRequest) (map[string]string, error) {
 
 // mount mounts a volume that isn't mounted.
 func (v *Volumes) mount(ctx context.Context, r volume.MountRequest, options map[string]string) (_ volume.Mounted, err error) {
-	now := record{Driver: r.Driver, Name: r.Name, ID: "mezzo-" + rand.Text()}
+	now := record{Driver: r.Driver, Name: r.Name, ID: "mezzo-" + rand.Text(), UID: r.UID}
 	if err := v.client.create(ctx, now, options); err != nil {
 		return volume.Mounted{}, err
 	}
 	if err := v.records.Save(r.Instance, r.Volume, now); err != nil {
 		return volume.Mounted{}, err
 	}
-	if err := v.turns.do(ctx, r.Driver, strconv.Itoa(int(r.UID)), func() (err error) {
+	if err := v.turns.do(ctx, r.Driver, r.UID, func() (err error) {
 		now.Path, err = v.client.mount(ctx, now, options)
 		return err
 	}); err != nil {
@@ -198,7 +199,7 @@ func (v *Volumes) Recover(_ context.Context, r volume.RecoverRequest) ([]string,
 // when it starts. A driver that answers with an error may have forgotten the volume, or may never have mounted it. So the error
 // only counts if there is still a mount that works.
 func (v *Volumes) undo(ctx context.Context, old record) error {
-	err := v.turns.do(ctx, old.Driver, "", func() error { return v.client.unmount(ctx, old) })
+	err := v.turns.do(ctx, old.Driver, old.UID, func() error { return v.client.unmount(ctx, old) })
 	if err != nil && !sdk.CodeOf(err).Final() {
 		if _, again := v.waiting.LoadOrStore(old.ID, true); !again {
 			v.logger.Warn("volume is not unmounted yet; waiting for its driver", "driver", old.Driver, "volume", old.Name, "error", err)
