@@ -20,7 +20,10 @@ const longestTurn = time.Second
 type turns struct{ users, drivers turn.Lines }
 
 // do calls f when it's the user's turn.
-func (t *turns) do(ctx context.Context, driver string, user uint32, f func() error) error {
+//
+// f's context lasts for the whole turn, even if ctx ends. A driver goes on with a call that we hang up on, so a tenant could otherwise make
+// calls overlap by killing its tasks.
+func (t *turns) do(ctx context.Context, driver string, user uint32, f func(context.Context) error) error {
 	const busy = "driver %q is busy with other volumes: %w"
 	leaveUser, err := t.users.Take(ctx, fmt.Sprint(driver, "/", user), 1)
 	if err != nil {
@@ -33,6 +36,15 @@ func (t *turns) do(ctx context.Context, driver string, user uint32, f func() err
 	}
 	leave := sync.OnceFunc(func() { leaveDriver(); leaveUser() })
 	defer leave()
-	defer time.AfterFunc(longestTurn, leave).Stop()
-	return f()
+	call, hangUp := context.WithCancel(context.WithoutCancel(ctx))
+	defer hangUp()
+	defer time.AfterFunc(longestTurn, func() {
+		leave()
+		select {
+		case <-ctx.Done():
+			hangUp()
+		case <-call.Done():
+		}
+	}).Stop()
+	return f(call)
 }

@@ -26,10 +26,14 @@ type heldClient struct {
 
 func (heldClient) create(context.Context, record, map[string]string) error { return nil }
 
-func (c heldClient) mount(_ context.Context, v record, _ map[string]string) (string, error) {
+func (c heldClient) mount(ctx context.Context, v record, _ map[string]string) (string, error) {
 	c.begun <- v.Name
-	<-c.finish
-	return c.folder, nil
+	select {
+	case <-c.finish:
+		return c.folder, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
 }
 
 func (c heldClient) unmount(ctx context.Context, v record) error {
@@ -101,6 +105,26 @@ func TestUnmountsTakeTurns(t *testing.T) {
 		}
 		if got := []string{<-c.begun, <-c.begun}; !slices.Equal(got, []string{"0", "4"}) {
 			t.Errorf("the driver first gets %v", got)
+		}
+	})
+}
+
+// A driver goes on with a mount that its caller has given up. If that ended the turn, a tenant could make calls overlap by killing its tasks.
+func TestCanceledMountKeepsItsTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Config{Mode: "api"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := heldClient{begun: make(chan string, 1)}
+		v.client = c
+		ctx, cancel := context.WithCancel(t.Context())
+		began := time.Now()
+		time.AfterFunc(longestTurn/10, cancel)
+		_, err = v.Mount(ctx, volume.MountRequest{Instance: "agent", Volume: "a", Name: "a", Driver: "d"})
+		if err == nil || len(c.begun) != 1 || time.Since(began) != longestTurn {
+			t.Errorf("after %s and %d calls, Mount returns %v", time.Since(began), len(c.begun), err)
 		}
 	})
 }

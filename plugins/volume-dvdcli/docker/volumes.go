@@ -157,7 +157,7 @@ func (v *Volumes) mount(ctx context.Context, r volume.MountRequest, options map[
 	if err := v.records.Save(r.Instance, r.Volume, now); err != nil {
 		return volume.Mounted{}, err
 	}
-	if err := v.turns.do(ctx, r.Driver, r.UID, func() (err error) {
+	if err := v.turns.do(ctx, r.Driver, r.UID, func(ctx context.Context) (err error) {
 		now.Path, err = v.client.mount(ctx, now, options)
 		return err
 	}); err != nil {
@@ -199,7 +199,7 @@ func (v *Volumes) Recover(_ context.Context, r volume.RecoverRequest) ([]string,
 // when it starts. A driver that answers with an error may have forgotten the volume, or may never have mounted it. So the error
 // only counts if there is still a mount that works.
 func (v *Volumes) undo(ctx context.Context, old record) error {
-	err := v.turns.do(ctx, old.Driver, old.UID, func() error { return v.client.unmount(ctx, old) })
+	err := v.turns.do(ctx, old.Driver, old.UID, func(ctx context.Context) error { return v.client.unmount(ctx, old) })
 	if err != nil && !sdk.CodeOf(err).Final() {
 		if _, again := v.waiting.LoadOrStore(old.ID, true); !again {
 			v.logger.Warn("volume is not unmounted yet; waiting for its driver", "driver", old.Driver, "volume", old.Name, "error", err)
