@@ -21,7 +21,7 @@ type turns struct{ users, drivers turn.Lines }
 
 // do calls f when it's the user's turn.
 //
-// f's context lasts for the whole turn, even if ctx ends. A driver goes on with a call that we hang up on, so a tenant could otherwise make
+// f's context lasts for the whole turn, even if ctx ends. A driver keeps working after its caller hangs up, so a tenant could otherwise make
 // calls overlap by killing its tasks.
 func (t *turns) do(ctx context.Context, driver string, user uint32, f func(context.Context) error) error {
 	const busy = "driver %q is busy with other volumes: %w"

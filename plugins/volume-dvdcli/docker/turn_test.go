@@ -109,7 +109,7 @@ func TestUnmountsTakeTurns(t *testing.T) {
 	})
 }
 
-// A driver goes on with a mount that its caller has given up. If that ended the turn, a tenant could make calls overlap by killing its tasks.
+// A driver keeps mounting after its caller hangs up. If that ended the turn, a tenant could make calls overlap by killing its tasks.
 func TestCanceledMountKeepsItsTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
