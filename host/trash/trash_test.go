@@ -118,8 +118,7 @@ func TestRemove(t *testing.T) {
 }
 
 // Remove leaves mounted file systems alone and removes the rest. After an unmount, it removes that folder too.
-func TestMount(t *testing.T) {
-	t.Parallel()
+func TestMount(t *testing.T) { //nolint:paralleltest // it unmounts; see newDisk
 	root, box := folder(t)
 	outside := t.TempDir()
 	kept := write(t, filepath.Join(outside, "kept"))
@@ -268,6 +267,8 @@ func TestRemoveWhileFilled(t *testing.T) {
 }
 
 // newDisk returns the root of a new file system, which the command makes.
+// The test must not run in parallel. A process that another test starts gets copies of this test's open files for a moment, and that
+// can make umount fail.
 func newDisk(t *testing.T, command string, args ...string) string {
 	t.Helper()
 	root, image := t.TempDir(), write(t, filepath.Join(t.TempDir(), "image"))
@@ -281,8 +282,7 @@ func newDisk(t *testing.T, command string, args ...string) string {
 }
 
 // On XFS, the owner of a folder can give it a project. It then refuses folders of other projects, even without quotas.
-func TestProjects(t *testing.T) {
-	t.Parallel()
+func TestProjects(t *testing.T) { //nolint:paralleltest // see newDisk
 	root := newDisk(t, "mkfs.xfs")
 	box := filepath.Join(root, "box")
 	if err := os.MkdirAll(filepath.Join(box, "a", "b", "c"), 0o755); err != nil {
@@ -296,11 +296,9 @@ func TestProjects(t *testing.T) {
 }
 
 // A task can fill the disk so that no file can be removed from the top folder, and no folder can be moved there.
-func TestFullDisk(t *testing.T) {
-	t.Parallel()
+func TestFullDisk(t *testing.T) { //nolint:paralleltest // see newDisk
 	for _, mkfs := range [][]string{{"mkfs.xfs"}, {"mkfs.ext4", "-m", "0", "-E", "lazy_itable_init,lazy_journal_init"}} {
 		t.Run(mkfs[0], func(t *testing.T) {
-			t.Parallel()
 			root, kept := newDisk(t, mkfs[0], mkfs[1:]...), write(t, filepath.Join(t.TempDir(), "kept"))
 			box := filepath.Join(root, "box")
 			inner := filepath.Join(box, "a", "b")
