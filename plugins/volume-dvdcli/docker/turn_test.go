@@ -18,7 +18,6 @@ import (
 
 // heldClient reports each mount and unmount, and holds it until the test releases it.
 type heldClient struct {
-	api
 	folder string
 	begun  chan string
 	finish chan struct{}
