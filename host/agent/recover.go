@@ -302,7 +302,7 @@ func (a *Agent) dropAll(dropped []record.TaskContents, contents record.Contents)
 	}
 }
 
-// Keeps reports whether the agent continues with a recovered container. If it doesn't, the container's resources count as free at once.
+// Keeps reports whether the agent keeps a recovered container. If not, it treats the container's resources as free right away.
 // Call it before the first Step.
 func (a *Agent) Keeps(container string) bool { return a.containers[container] != nil }
 

@@ -71,7 +71,7 @@ func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The state machine destroys these too, but isolators must know before the resources go to others; see launcher.Config.Recovered.
+	// The state machine would kill these containers, too, but only after isolators have recovered; see launcher.Config.Recovered.
 	for _, c := range found {
 		if !machine.Keeps(c.ID) {
 			_ = a.containers.Kill(ctx, c.ID, syscall.SIGKILL) // fails only if the container is gone

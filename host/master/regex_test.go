@@ -42,7 +42,7 @@ func TestLargeExpressions(t *testing.T) { //nolint:paralleltest // it measures t
 	}
 	for _, text := range []string{
 		"(?:" + strings.Repeat(`[^\s\S]`, 142) + "){50}", optional.String(), `(){20}\p{Greek}`, `a{0,50}`,
-		// These classes end up with few ranges, but keep the room for all.
+		// These classes end up with few ranges, but keep the memory for all that were parsed.
 		`x[\pC\PC\pC\PC]`, `(?i)x[\pL\PL]`, "x[" + strings.Repeat(`\W`, 500) + "]", "(?i)x[" + strings.Repeat(`\0-\777`, 40) + "]",
 	} {
 		if new(constraintCompiler).checkRegex(text) != nil {

@@ -114,7 +114,7 @@ func TestMountDiskNeedsItsOwnRoot(t *testing.T) {
 	}
 }
 
-// A tenant can make Open wait until the volume has been destroyed, and another one has its folder.
+// A tenant can make Open wait until the volume has been destroyed and a new volume has taken its folder.
 func TestOpenDoesNotReturnNextVolume(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -72,7 +72,7 @@ func TestOnlySoManyLargeUpdatesWait(t *testing.T) {
 	}
 }
 
-// An empty item of a list takes only 2 bytes in protobuf, but over 100 once it's decoded.
+// An empty list item takes only 2 bytes in protobuf, but more than 100 bytes in memory.
 func TestUpdatesWithManyPartsAreLarge(t *testing.T) {
 	t.Parallel()
 	f, status := New(nil, Config{}), &mesos.TaskStatus{Uuid: []byte("id"), ContainerStatus: &mesos.ContainerStatus{}}

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// parentsData mounts the folder data of a nested container's parent.
+// parentsData mounts the parent's "data" folder in a nested container.
 const parentsData = `"container":{"type":"MESOS","volumes":[{"mode":"RW","container_path":"data",` +
 	`"source":{"type":"SANDBOX_PATH","sandbox_path":{"type":"PARENT","path":"data"}}}]}`
 

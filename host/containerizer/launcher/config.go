@@ -46,8 +46,8 @@ type Config struct {
 	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance
-	// Recovered is closed once the agent has killed the recovered containers that it gives up. Isolators get no calls before that, so
-	// their Recover lists those containers as ended. If it's nil, they don't wait.
+	// After a restart, the agent kills the containers that it won't keep, and then closes Recovered. The launcher calls no isolator
+	// until then, so it can tell them that those containers have ended. If Recovered is nil, the launcher doesn't wait.
 	Recovered <-chan struct{}
 	// Volumes are the plugins that mount volumes for tasks.
 	Volumes []containerizer.VolumePlugin

@@ -76,7 +76,7 @@ type container struct {
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
 	uncounted bool   // it no longer counts toward its principal's backlog
-	// lost are the persistent volumes in the record that the executor no longer has, but that aren't unmounted yet.
+	// lost lists the persistent volumes that the executor no longer has. They stay in the record until they are unmounted.
 	lost []attachment
 	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
 	endReportTurn func()
@@ -329,7 +329,7 @@ const isolatorPatience = 3 * time.Second
 // isolators still hold them.
 func (l *Launcher) cleanUpInBackground(c *container, patience time.Duration) <-chan error {
 	if patience > 0 {
-		l.awaitAgent() // isolators get no calls before that, so patience could run out before they report a limit
+		l.awaitAgent() // otherwise, patience could run out before isolators have had a chance to report a limit
 		defer l.cleaning.takePluginEndTurn(l.ctx, c)()
 		defer l.takeEndTurn(c)()
 	}

@@ -51,7 +51,7 @@ func (l *Launcher) withChildren(c *container, children []*container, measured ma
 	return u
 }
 
-// addAmounts adds a task's processes, memory and limits to its group's.
+// addAmounts adds a task's processes, memory and limits to the totals of its group.
 func addAmounts(to, from *containerizer.Usage) {
 	add(&to.Processes, from.Processes)
 	add(&to.Threads, from.Threads)

@@ -72,7 +72,7 @@ func TestLimitsOfGroup(t *testing.T) {
 		got := new(Launcher).withChildren(&container{id: "group"}, []*container{{id: "first"}, {id: "second"}}, measured)
 		if !reflect.DeepEqual(got, c.want) {
 			text, _ := json.Marshal([]any{got.CPUsLimit, got.MemLimitBytes})
-			t.Errorf("%s: the limits on cpus and mem are %s", name, text)
+			t.Errorf("%s: wrong CPU and memory limits: %s", name, text)
 		}
 	}
 }

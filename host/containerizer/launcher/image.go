@@ -80,7 +80,7 @@ func (l *Launcher) mountImage(ctx context.Context, c *container, destination str
 	return l.images.Mount(c.id, destination, i, func(job image.CopyJob) error { return l.copyImage(ctx, c, job) })
 }
 
-// findImage returns an image for the container, which is pulled if necessary. With brief, its configuration may be missing.
+// findImage returns an image for the container, which is pulled if necessary. If brief is true, the result may lack its configuration.
 func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer.Image, brief bool, log io.Writer) (*image.Image, error) {
 	if err := checkImageText(i); err != nil {
 		return nil, err

@@ -323,8 +323,8 @@ func (l *Launcher) known(i *isolatorState) []isolator.Container {
 	return known
 }
 
-// endedAmong returns the IDs of the containers that have ended or been killed, and of those nested in them. After a restart, the agent
-// may offer their resources without waiting for the clean-up, and a task can keep a killed container from exiting.
+// endedAmong returns the IDs of ended and killed containers, including everything nested in them. Isolators need this list because a
+// restarted agent may offer those containers' resources before they are cleaned up. A task can even keep a killed container from exiting.
 func (l *Launcher) endedAmong(all []isolator.Container) (ids []string) {
 	over := func(c *container) bool { return c.reached(ended) || c.wasDestroyed() }
 	l.mu.Lock()
@@ -348,7 +348,7 @@ func (l *Launcher) recoverIsolators() {
 	}
 }
 
-// awaitAgent waits until Config.Recovered or the launcher is closed.
+// awaitAgent waits until the agent has recovered, or the launcher is closed.
 func (l *Launcher) awaitAgent() {
 	if l.config.Recovered != nil {
 		select {

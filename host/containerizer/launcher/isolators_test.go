@@ -26,7 +26,7 @@ func TestLimitationHasFewRanges(t *testing.T) {
 	}
 }
 
-// recovering is an isolator that keeps the request of Recover.
+// recovering is an isolator that remembers its Recover request.
 type recovering struct {
 	containerizer.Isolator
 	request isolator.RecoverRequest

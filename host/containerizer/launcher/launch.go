@@ -131,7 +131,7 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	if err := h.ready(ctx); err != nil {
 		return err
 	}
-	if err := c.checkHeld(plan); err != nil { // again, now that they're mounted: a tenant can delay that
+	if err := c.checkHeld(plan); err != nil { // check again, because a tenant can delay the mounts
 		return err
 	}
 	if err := errors.Join(l.handOver(c.spec.Sandbox, plan.persistent), l.shareWithGroup(c, plan)); err != nil {

@@ -116,7 +116,7 @@ func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerize
 	return nil
 }
 
-// inSandbox returns where a volume's path in the container's sandbox, or in its parent's, is on the machine.
+// inSandbox returns the machine's path for a volume that is in the container's sandbox or in its parent's.
 func (m *merged) inSandbox(sandbox string, v containerizer.LocalVolume) sharedPath {
 	from := sharedPath{Source: filepath.Join(sandbox, v.SandboxPath)} // mezzo-init makes it if it's missing
 	if v.InParent {

@@ -25,7 +25,7 @@ type attachment struct {
 	Bytes  uint64 `json:"bytes"`
 	Shared bool   `json:"shared,omitempty"`
 	Whole  bool   `json:"whole,omitempty"` // a MOUNT disk
-	// Folder distinguishes the volume from later ones at the same Source. It's zero if that's unknown, and for a MOUNT disk, which Vacate protects.
+	// Folder distinguishes the volume from later ones at the same Source. It's zero if unknown. MOUNT disks don't need it; see Vacate.
 	Folder folderID `json:"folder,omitzero"`
 }
 
@@ -167,8 +167,8 @@ func (m *merged) volumeAround(source string) string {
 	return ""
 }
 
-// checkHeld returns an error if a container mounts a persistent volume that has been destroyed, or a path in one that its executor has
-// lost. By now, the path may lead into another volume with the same role and ID.
+// checkHeld returns an error if a container would mount a persistent volume that has been destroyed, or that its executor has lost.
+// The volume's path may already belong to a new volume with the same role and ID.
 func (c *container) checkHeld(plan *merged) error {
 	if i := slices.IndexFunc(plan.persistent, attachment.destroyed); i >= 0 {
 		return fmt.Errorf("mount persistent volume %q: it was destroyed during the launch", plan.persistent[i].ID)

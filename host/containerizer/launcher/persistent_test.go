@@ -240,7 +240,7 @@ func TestLostVolumeIsNotPassedOn(t *testing.T) {
 	l, _, r := withLinkedVolume(t)
 	executor, child := l.find("c"), l.newContainer("child", record{})
 	executor.addChild(child)
-	executor.record.Launcher = "oci" // which keeps its volumes
+	executor.record.Launcher = "oci" // so Update can't unmount the volume
 	plan := &merged{inVolumes: []sharedPath{{In: executor.record.Persistent[0].Source}}}
 	for _, has := range []resource.Resources{r, {}, r} {
 		updated := l.Update(t.Context(), "c", has, nil, nil)

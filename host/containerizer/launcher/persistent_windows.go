@@ -24,5 +24,5 @@ func unmountFrom(c *container, a attachment) error {
 	return removeJunctions([]string{filepath.Join(c.recorded().Heritage.Sandbox, a.Path)})
 }
 
-// identify returns zero, because tenants must not share an agent on Windows anyway.
+// identify always returns zero, so replaced volumes go unnoticed. Windows agents aren't meant to be shared by tenants.
 func identify(string) folderID { return folderID{} }

@@ -28,7 +28,7 @@ type ownedContainer struct {
 
 func sizeOf(c contract.Container) int {
 	const tags = 32
-	// The ID appears a second time once the container has ended.
+	// Count the ID twice, because a Recover request repeats the IDs of ended containers.
 	return tags + 2*len(c.ID) + len(c.Parent) + len(c.Instance) + len(c.Handle.Plugin) + len(c.Handle.Version) + len(c.Handle.Data)
 }
 

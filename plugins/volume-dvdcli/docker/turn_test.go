@@ -40,16 +40,22 @@ func (c heldClient) unmount(ctx context.Context, v record) error {
 	return err
 }
 
+func withClient(t *testing.T, c heldClient) *Volumes {
+	t.Helper()
+	v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Config{Mode: "api"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v.client = c
+	return v
+}
+
 // A driver gets one mount at a time, users take turns, and a mount that hangs holds up others only briefly.
 func TestMountsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Config{Mode: "api"})
-		if err != nil {
-			t.Fatal(err)
-		}
 		c := heldClient{folder: t.TempDir(), begun: make(chan string, 10), finish: make(chan struct{})}
-		v.client = c
+		v := withClient(t, c)
 		var all sync.WaitGroup
 		defer all.Wait()
 		defer close(c.finish)
@@ -72,16 +78,12 @@ func TestMountsTakeTurns(t *testing.T) {
 	})
 }
 
-// A task can't start until its volume's last unmount is done, so that must not wait for all of another user's.
+// A task can't start while its volume is being unmounted. So an unmount must not wait behind all the unmounts of another user.
 func TestUnmountsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Config{Mode: "api"})
-		if err != nil {
-			t.Fatal(err)
-		}
 		c := heldClient{folder: t.TempDir(), begun: make(chan string, 10), finish: make(chan struct{}, 1)}
-		v.client = c
+		v := withClient(t, c)
 		users := []uint32{1, 1, 1, 1, 2}
 		for n, uid := range users {
 			c.finish <- struct{}{}
@@ -112,16 +114,12 @@ func TestUnmountsTakeTurns(t *testing.T) {
 func TestCanceledMountKeepsItsTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Config{Mode: "api"})
-		if err != nil {
-			t.Fatal(err)
-		}
 		c := heldClient{begun: make(chan string, 1)}
-		v.client = c
+		v := withClient(t, c)
 		ctx, cancel := context.WithCancel(t.Context())
 		began := time.Now()
 		time.AfterFunc(longestTurn/10, cancel)
-		_, err = v.Mount(ctx, volume.MountRequest{Instance: "agent", Volume: "a", Name: "a", Driver: "d"})
+		_, err := v.Mount(ctx, volume.MountRequest{Instance: "agent", Volume: "a", Name: "a", Driver: "d"})
 		if err == nil || len(c.begun) != 1 || time.Since(began) != longestTurn {
 			t.Errorf("after %s and %d calls, Mount returns %v", time.Since(began), len(c.begun), err)
 		}

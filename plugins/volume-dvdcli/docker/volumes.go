@@ -60,7 +60,7 @@ type record struct {
 	Name   string `json:"name"`
 	// ID tells the driver who mounts the volume, because it counts that. It's never used twice.
 	ID string `json:"id"`
-	// UID is the user whose task it was mounted for. The unmount takes one of that user's turns.
+	// UID is the user that the volume was mounted for. The unmount takes one of that user's turns.
 	UID uint32 `json:"uid,omitempty"`
 	// Path is empty until the driver has mounted the volume.
 	Path string `json:"path,omitempty"`

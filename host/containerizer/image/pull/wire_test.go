@@ -38,7 +38,7 @@ func TestPlainHTTP(t *testing.T) {
 	}
 }
 
-// A lookup could return ::1 first, where any user can listen on the port of a registry that has only 127.0.0.1.
+// A lookup could return ::1 first. If the registry listens only on 127.0.0.1, any user can take its port on ::1.
 func TestLocalhostIsNotLookedUp(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.NotFoundHandler())
