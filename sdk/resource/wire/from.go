@@ -11,16 +11,24 @@ import (
 // FromMesos converts and validates resources. Errors use Mesos's texts where it has one: Resource 'cpus:-1'
 // is invalid: Invalid scalar resource: value <= 0.
 func FromMesos(in []*mesos.Resource) (resource.Resources, error) {
-	out := make([]resource.Resource, 0, len(in))
+	out, size := make([]resource.Resource, 0, len(in)), 0
 	for _, m := range in {
 		r, err := ResourceFromMesos(m)
 		if err != nil {
 			return resource.Resources{}, err
 		}
-		out = append(out, r)
+		out, size = append(out, r), size+r.Size()
 	}
-	return resource.New(out...)
+	all, err := resource.New(out...)
+	if all.Size() > maxGrowth*size {
+		return resource.Resources{}, errors.New("a disk is listed several times with different paths or principals; make them the same")
+	}
+	return all, err
 }
+
+// maxGrowth limits how much larger resources can get when they're merged. All copies of a disk get the paths and the principal of the
+// first. Without a limit, one long path and a thousand short copies would take over 100 MB when they're printed or encoded.
+const maxGrowth = 4
 
 // ResourceFromMesos converts and validates one resource. An empty resource is an error.
 func ResourceFromMesos(m *mesos.Resource) (resource.Resource, error) {

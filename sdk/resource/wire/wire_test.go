@@ -2,6 +2,8 @@ package wire
 
 import (
 	"math"
+	"slices"
+	"strings"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -276,4 +278,18 @@ func FuzzFromMesos(f *testing.F) {
 			t.Fatalf("after a round trip: got %s, %v, want %s", again, err, r)
 		}
 	})
+}
+
+func TestCopiesWithDifferentPaths(t *testing.T) {
+	t.Parallel()
+	at := func(path string) []*mesos.Resource {
+		return []*mesos.Resource{{Name: proto.String("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: scalarTo(1), Disk: diskTo(&resource.Disk{
+			Persistence: &resource.Persistence{ID: "v"}, Volume: &resource.Volume{ContainerPath: path},
+		})}}
+	}
+	for length, valid := range map[int]bool{1: true, 255: true, 10_000: false} {
+		if _, err := FromMesos(slices.Concat(at(strings.Repeat("p", length)), slices.Repeat(at("d"), 1000))); (err == nil) != valid {
+			t.Errorf("first path with %d bytes: got error %v", length, err)
+		}
+	}
 }
