@@ -18,6 +18,7 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/nvml"
 )
 
 // If an executor outlives a task whose port it has mapped, it doesn't get the traffic of the port's next owner.
@@ -114,12 +115,16 @@ writer = threading.Thread(target=write); writer.start()
 while open(f"/proc/self/task/{writer.native_id}/stat").read().split()[2] != "D": time.sleep(0.001)
 print("locked", flush=True)`
 
-// A restarted agent doesn't wait for tasks without checkpointing. One that can't exit must not get the traffic of its port's next owner.
-func TestMappedPortOfAbandonedTask(t *testing.T) {
+// A restarted agent doesn't wait for tasks without checkpointing. One that can't exit must not get the traffic of its port's next owner,
+// and its GPU must not be offered until it's gone.
+func TestAbandonedTask(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.bridge("abandoned", 56)
-	c := cluster.Start(t, cluster.Site{Isolators: s.isolator})
+	driver := nvml.Install(t, nvml.GPU{UUID: "GPU-aaaa"})
+	c := cluster.Start(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
+		return c.Plugin("isolator", "gpu", fmt.Sprintf("config { driver_root = %q }", driver.Root)) + s.isolator(c)
+	}})
 	const port = 31956
 	folder, err := os.MkdirTemp("/tmp", "pipe") // unlike t.TempDir, tasks can enter it
 	if err == nil {
@@ -130,7 +135,7 @@ func TestMappedPortOfAbandonedTask(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(folder) })
 	run := func(checkpoint bool, id, script string, changes ...cluster.Change) *cluster.Framework {
-		f := cluster.Subscribe(t, c, func(f *cluster.Framework) { f.Info.Checkpoint = &checkpoint })
+		f := cluster.Subscribe(t, c, cluster.Capable(mesos.FrameworkInfo_Capability_GPU_RESOURCES), func(f *cluster.Framework) { f.Info.Checkpoint = &checkpoint })
 		task := cluster.Program(id, []string{"/usr/bin/python3", "-c", script, filepath.Join(folder, "socket")}, changes...)
 		if err := f.Accept(offerWithPort(f, port), task); err != nil {
 			t.Fatal(err)
@@ -146,7 +151,9 @@ func TestMappedPortOfAbandonedTask(t *testing.T) {
 		return f
 	}
 	locker := run(true, "locker", lockPipe)
-	stuck := run(false, "stuck", givePipe, joining("abandoned"), publishing(port, 80)).ContainerOf("stuck")
+	gpu := func(t *mesos.TaskInfo) { t.Resources = append(t.Resources, cluster.Scalar("gpus", 1)) }
+	stuck := run(false, "stuck", givePipe, joining("abandoned"), publishing(port, 80), gpu).ContainerOf("stuck")
+	defer awaitGPUs(t, c, 1)
 	defer cluster.Eventually(t, "the stuck container is forgotten", func() error { // an agent that leaves doesn't wait for that
 		if _, err := os.Stat(filepath.Join("/run/mezzo", c.Agents[0].Instance(), stuck)); err == nil {
 			return errors.New("its status file exists")
@@ -161,6 +168,22 @@ func TestMappedPortOfAbandonedTask(t *testing.T) {
 	if err != nil || strings.Contains(string(rules), fmt.Sprint("--dport ", port)) {
 		t.Errorf("the port is still mapped (%v):\n%s", err, rules)
 	}
+	awaitGPUs(t, c, 0)
+}
+
+// awaitGPUs waits until the master counts this many GPUs.
+func awaitGPUs(t *testing.T, c *cluster.Cluster, want float64) {
+	t.Helper()
+	cluster.Eventually(t, fmt.Sprintf("the cluster has %g GPUs", want), func() error {
+		var metrics map[string]float64
+		if err := cluster.GetJSON(c.Address, "/metrics/snapshot", &metrics); err != nil {
+			return err
+		}
+		if got := metrics["master/gpus_total"]; got != want {
+			return fmt.Errorf("it has %g", got)
+		}
+		return nil
+	})
 }
 
 // offerWithPort declines offers until one has the port.

@@ -132,7 +132,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 		}
 		held[c.ID] = h.GPUs
 	}
-	i.ledger.restore(held)
+	i.ledger.restore(held, r.Ended)
 	if err := i.memory.save(i.ledger.all()); err != nil {
 		i.log.Warn("can't save the list of GPUs; after a restart, the agent won't notice if one of them is missing", "error", err)
 	}

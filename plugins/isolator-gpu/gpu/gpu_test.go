@@ -216,3 +216,17 @@ func TestNestedGPUs(t *testing.T) {
 		}
 	}
 }
+
+// A GPU isn't abandoned as long as one of the containers that share it is running.
+func TestAbandonedGPUs(t *testing.T) {
+	t.Parallel()
+	l := newLedger(nil)
+	l.restore(map[string][]string{"running": {"a"}, "nested": {"a"}, "killed": {"b"}}, []string{"nested", "killed"})
+	if got := l.abandoned(); len(got) != 1 || got["b"] != "killed" {
+		t.Errorf("got %v, want only b", got)
+	}
+	l.release("killed")
+	if got := l.abandoned(); len(got) != 0 {
+		t.Errorf("after the clean-up, got %v", got)
+	}
+}

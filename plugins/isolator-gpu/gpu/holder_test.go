@@ -46,7 +46,7 @@ func withOwner(t *testing.T) (*Isolator, *listing) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { d.end.Store(true) })
-	i.ledger.restore(map[string][]string{"owner": {"a"}, "neighbor": {"b"}})
+	i.ledger.restore(map[string][]string{"owner": {"a"}, "neighbor": {"b"}}, nil)
 	return i, d
 }
 
@@ -217,7 +217,7 @@ func TestPrepareWaits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		i.ledger.restore(map[string][]string{"owner": {"a"}})
+		i.ledger.restore(map[string][]string{"owner": {"a"}}, nil)
 		r, _ := resource.Parse("gpus:1", "*")
 		next := func(when string, ok bool, least, most time.Duration) {
 			began := time.Now()

@@ -15,6 +15,7 @@ type ledger struct {
 
 	mu       sync.Mutex
 	held     map[string][]string // UUIDs by container, including containers that have none
+	ended    map[string]bool     // containers that had ended or been killed before restore, until they're released
 	restored bool
 }
 
@@ -30,10 +31,37 @@ func (l *ledger) all() []string {
 }
 
 // restore replaces everything that is known about containers.
-func (l *ledger) restore(held map[string][]string) {
+func (l *ledger) restore(held map[string][]string, ended []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.held, l.restored = held, true
+	l.held, l.ended, l.restored = held, map[string]bool{}, true
+	for _, container := range ended {
+		l.ended[container] = true
+	}
+}
+
+// abandoned maps each GPU that only ended containers have to one of them. The agent may count such a GPU as free, even if the container
+// can't exit.
+func (l *ledger) abandoned() map[string]string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.ended) == 0 {
+		return nil
+	}
+	by := map[string]string{}
+	for container := range l.ended {
+		for _, u := range l.held[container] {
+			by[u] = max(by[u], container) // always the same one, so that the report doesn't change
+		}
+	}
+	for container, uuids := range l.held {
+		if !l.ended[container] {
+			for _, u := range uuids {
+				delete(by, u)
+			}
+		}
+	}
+	return by
 }
 
 // take gives GPUs that work to a container. If it has some already, it keeps them.
@@ -94,6 +122,7 @@ func (l *ledger) release(container string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.held, container)
+	delete(l.ended, container)
 }
 
 // share lets a container use the GPUs of another one.

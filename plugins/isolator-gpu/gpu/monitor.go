@@ -168,8 +168,8 @@ func (m *monitor) problem(uuid string) error {
 	return s.broken
 }
 
-// contribution returns all GPUs, and which of them don't work.
-func (m *monitor) contribution() (isolator.Contribution, error) {
+// contribution returns all GPUs, and which of them tasks can't get. abandoned is the result of ledger.abandoned.
+func (m *monitor) contribution(abandoned map[string]string) (isolator.Contribution, error) {
 	var problems []string
 	for _, uuid := range m.missing {
 		problems = append(problems, uuid+" has disappeared")
@@ -177,6 +177,8 @@ func (m *monitor) contribution() (isolator.Contribution, error) {
 	for _, g := range m.gpus {
 		if err := m.problem(g.UUID); err != nil {
 			problems = append(problems, g.UUID+": "+err.Error())
+		} else if container := abandoned[g.UUID]; container != "" {
+			problems = append(problems, g.UUID+": waiting for the clean-up of container "+container)
 		}
 	}
 	all, err := gpus(len(m.gpus) + len(m.missing))
@@ -199,7 +201,7 @@ func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, e
 	look := time.NewTicker(checkInterval / 4)
 	defer look.Stop()
 	for last, reported := "", false; ; {
-		now, err := i.monitor.contribution()
+		now, err := i.monitor.contribution(i.ledger.abandoned())
 		if err != nil {
 			return err
 		}
