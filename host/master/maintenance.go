@@ -18,6 +18,9 @@ import (
 // MaxMachines limits the maintenance schedule.
 const MaxMachines = 50_000
 
+// machinesPerCommit keeps the commits of the schedule short, because a SUBSCRIBE has to wait for all commits before its own.
+const machinesPerCommit = 500
+
 // scheduleTurn is the name under which changes of the schedule take turns, like those of an agent. No agent can have it.
 const scheduleTurn = "/schedule"
 
@@ -110,7 +113,7 @@ func (m *Master) changeSchedule(c *scheduleChange, reply ReplyID) {
 	case len(c.Put)+len(c.Drop) == 0:
 		m.reply(reply, ReplyOK, "")
 	default:
-		m.changeAgent(scheduleTurn, c.ChangeSchedule, func() {
+		m.commitSchedule(c.Pages(machinesPerCommit), func() {
 			m.info("maintenance schedule changed", slog.Int("changed", len(c.Put)), slog.Int("removed", len(c.Drop)))
 			work.Each(m.budget, c.Put, func(x registry.Machine) { m.machines.put(&x) })
 			work.Each(m.budget, c.Drop, func(key string) { m.machines.remove(key) })
@@ -118,6 +121,17 @@ func (m *Master) changeSchedule(c *scheduleChange, reply ReplyID) {
 			m.replyWhenCommitted(reply)
 		})
 	}
+}
+
+// commitSchedule commits one page at a time, so that other commits can go in between. It calls then after the last one.
+func (m *Master) commitSchedule(pages []registry.ChangeSchedule, then func()) {
+	m.changeAgent(scheduleTurn, pages[0], func() {
+		if len(pages) > 1 {
+			m.commitSchedule(pages[1:], then)
+		} else {
+			then()
+		}
+	})
 }
 
 // machineOf returns the entry in the schedule that is about an agent, or nil. If there are several, one that is down counts, or else

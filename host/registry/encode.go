@@ -11,7 +11,7 @@ import (
 
 // FormatVersion is the version of the registry's formats on disk, for operations and snapshots. Older versions can be
 // read; newer ones return ErrNewerFormat.
-const FormatVersion = 3
+const FormatVersion = 4
 
 // ErrNewerFormat means that a newer release wrote the data on disk.
 var ErrNewerFormat = errors.New("written by a newer release of mezzo")

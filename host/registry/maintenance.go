@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"maps"
 	"strings"
 	"time"
 )
@@ -70,21 +71,56 @@ type Window struct {
 // Key identifies the machine. It begins with the host name and a space.
 func (m *Machine) Key() string { return strings.ToLower(m.Hostname) + " " + m.IP }
 
-// ChangeSchedule changes the maintenance schedule.
+// ChangeSchedule changes the maintenance schedule. Use Pages for a large change, because all other operations would wait for it.
 type ChangeSchedule struct {
 	Put []Machine `json:"put,omitempty"`
 	// Drop has the keys of machines.
 	Drop []string `json:"drop,omitempty"`
+	// Continued is set on all pages but the first, and More on all but the last.
+	Continued bool `json:"continued,omitempty"`
+	More      bool `json:"more,omitempty"`
+}
+
+// Pages splits the change into operations of up to n machines. Commit them in order, with no other change of the schedule in between.
+// None takes effect until the last one does.
+func (o ChangeSchedule) Pages(n int) (pages []ChangeSchedule) {
+	for more := true; more; {
+		drops := min(n, len(o.Drop))
+		puts := min(n-drops, len(o.Put))
+		more = drops+puts < len(o.Drop)+len(o.Put)
+		pages = append(pages, ChangeSchedule{Put: o.Put[:puts], Drop: o.Drop[:drops], Continued: len(pages) > 0, More: more})
+		o.Put, o.Drop = o.Put[puts:], o.Drop[drops:]
+	}
+	return pages
 }
 
 func (o ChangeSchedule) name() string { return "change_schedule" }
 
 func (o ChangeSchedule) apply(s *State) error {
+	if s.Draft != nil && !o.Continued { // an earlier leader didn't finish its change
+		s.Draft = nil
+		s.measure()
+	}
+	if s.Draft == nil && o.More {
+		s.Draft = maps.Clone(s.Machines)
+	}
+	machines := s.nextSchedule()
 	for _, key := range o.Drop {
-		drop(s, s.Machines, key)
+		drop(s, machines, key)
 	}
 	for _, m := range o.Put {
-		put(s, s.Machines, m.Key(), m)
+		put(s, machines, m.Key(), m)
+	}
+	if !o.More {
+		s.Machines, s.Draft = machines, nil
 	}
 	return nil
+}
+
+// nextSchedule returns the draft if there is one, or else the schedule.
+func (s *State) nextSchedule() map[string]Machine {
+	if s.Draft != nil {
+		return s.Draft
+	}
+	return s.Machines
 }

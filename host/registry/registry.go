@@ -28,6 +28,8 @@ type State struct {
 	Deactivated map[string]Deactivation `json:"deactivated,omitempty"`
 	// Machines is the maintenance schedule, by Machine.Key.
 	Machines map[string]Machine `json:"machines,omitempty"`
+	// Draft is the schedule with the pages of an unfinished ChangeSchedule applied, or nil.
+	Draft map[string]Machine `json:"draft,omitzero"`
 	// Frameworks has the frameworks that haven't been removed, by ID.
 	Frameworks map[string]Framework `json:"frameworks"`
 	// Quotas and Weights are what operators have set, by role.
@@ -85,7 +87,7 @@ func NewState() *State {
 // Clone returns a copy. It shares the encoded infos, which never change.
 func (s *State) Clone() *State {
 	return &State{
-		Deactivated: maps.Clone(s.Deactivated), Machines: maps.Clone(s.Machines),
+		Deactivated: maps.Clone(s.Deactivated), Machines: maps.Clone(s.Machines), Draft: maps.Clone(s.Draft),
 		Quotas: maps.Clone(s.Quotas), Weights: maps.Clone(s.Weights),
 		Agents: maps.Clone(s.Agents), Unreachable: maps.Clone(s.Unreachable), Gone: maps.Clone(s.Gone),
 		Certificates: maps.Clone(s.Certificates), Frameworks: maps.Clone(s.Frameworks), Members: maps.Clone(s.Members),
@@ -102,7 +104,7 @@ func (s *State) Apply(op Op) error {
 	return nil
 }
 
-// Size returns how many bytes the entries of the registry take in a snapshot.
+// Size returns how many bytes the entries of the registry take in a snapshot. While there is a Draft, it counts instead of Machines.
 func (s *State) Size() int { return s.size }
 
 // put adds or replaces an entry in one of the state's maps.
@@ -123,7 +125,7 @@ func drop[T any](s *State, from map[string]T, id string) {
 // measure finds out the size of a state that wasn't made with put.
 func (s *State) measure() {
 	s.size = sizeOf(s.Agents) + sizeOf(s.Unreachable) + sizeOf(s.Gone) + sizeOf(s.Certificates) + sizeOf(s.Frameworks) + sizeOf(s.Members)
-	s.size += sizeOf(s.Deactivated) + sizeOf(s.Machines)
+	s.size += sizeOf(s.Deactivated) + sizeOf(s.nextSchedule())
 	s.size += sizeOf(s.Quotas) + sizeOf(s.Weights)
 	if len(s.Secret) > 0 {
 		s.size += entrySize("secret", s.Secret)

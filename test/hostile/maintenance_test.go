@@ -23,6 +23,7 @@ func TestMaintenance(t *testing.T) {
 		who              *cluster.Framework
 		path, body, want string
 	}{
+		{admin, "/maintenance/schedule", window(list(50_000, `{"hostname":"%d.`+strings.Repeat("x", 70)+`"}`)), "200"},
 		{admin, "/maintenance/schedule", window(machines), "200"},
 		{f, "/maintenance/schedule", "{}", "403"},
 		{f, "/machine/down", "[" + machines + "]", "403"},

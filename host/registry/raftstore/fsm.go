@@ -28,6 +28,9 @@ type fsm struct {
 // entryOverhead more than its data.
 const leastLogged, entryOverhead = 2 << 20, 100
 
+// A snapshot with a draft would contain the maintenance schedule twice. So it waits for up to draftLogged bytes, enough for the rest of a large change.
+const draftLogged = 16 << 20
+
 func newFSM() *fsm { return &fsm{state: registry.NewState(), grown: make(chan struct{}, 1)} }
 
 // applied is the result of an operation.
@@ -51,11 +54,19 @@ func (f *fsm) Apply(l *raft.Log) any {
 		f.broken = fmt.Errorf("registry entry %d: %w", l.Index, err)
 		return applied{l.Term, f.broken}
 	}
-	if f.logged += entryOverhead + len(l.Data); f.logged > max(leastLogged, f.state.Size()/2) && len(f.grown) == 0 {
+	err = f.state.Apply(op)
+	if f.logged += entryOverhead + len(l.Data); f.snapshotDue() && len(f.grown) == 0 {
 		f.logged = 0
 		f.grown <- struct{}{}
 	}
-	return applied{l.Term, f.state.Apply(op)}
+	return applied{l.Term, err}
+}
+
+func (f *fsm) snapshotDue() bool {
+	if f.state.Draft != nil && f.logged < draftLogged {
+		return false
+	}
+	return f.logged > max(leastLogged, f.state.Size()/2)
 }
 
 // Snapshot implements raft.FSM.
