@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
 )
 
 // Config says how people can sign in.
@@ -63,6 +64,9 @@ func (a *API) Challenge(realm string) string { return a.config.Authenticator.Cha
 
 func (a *API) session(w http.ResponseWriter, r *http.Request, _ access.Principal) error {
 	w.Header().Set("Cache-Control", "no-store")
+	if origin.Foreign(w, r) {
+		return endpoint.Errorf(http.StatusForbidden, origin.Refusal)
+	}
 	switch r.Method {
 	case http.MethodDelete:
 		a.end(r)

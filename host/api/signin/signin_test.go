@@ -54,3 +54,18 @@ func TestSessionSaysThatAuthenticatorIsDown(t *testing.T) {
 		}
 	}
 }
+
+// The route has no realm, so the Mux doesn't check its origin.
+func TestOtherOriginsCantUseSession(t *testing.T) {
+	t.Parallel()
+	a := New(Config{Authenticator: access.NoAuthentication{}})
+	for from, allowed := range map[string]bool{"": true, "https://master": true, "http://master": false, "https://master:31000": false} {
+		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodDelete} {
+			r := httptest.NewRequest(method, "https://master/auth/session", nil)
+			r.Header.Set("Origin", from)
+			if err := a.session(httptest.NewRecorder(), r, access.Anonymous); (err == nil) != allowed {
+				t.Errorf("%s from %q: got %v", method, from, err)
+			}
+		}
+	}
+}
