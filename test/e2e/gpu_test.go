@@ -246,9 +246,13 @@ func TestGPUsInUse(t *testing.T) {
 	c := cluster.Start(t, s)
 	a, f := c.Agents[0], gpuUser(t, c)
 	pids := map[string]int{}
+	// The stand-in's GPUs can only be opened with O_PATH.
+	holder := []string{"/usr/bin/python3", "-c", `import os, sys
+os.set_inheritable(os.open(sys.argv[1], os.O_PATH), True)
+os.execl("/bin/sleep", "/bin/sleep", "100000")`, d.Root + "/dev/nvidia0"}
 	for _, task := range []*mesos.TaskInfo{
 		cluster.Program("owner", []string{"/bin/sleep", "100000"}, gpus(1)),
-		cluster.Program("early", []string{"/bin/sleep", "100000"}), cluster.Program("late", []string{"/bin/sleep", "100000"}),
+		cluster.Program("early", holder), cluster.Program("late", holder),
 	} {
 		id := task.GetTaskId().GetValue()
 		f.Run(task)

@@ -133,6 +133,21 @@ func TestUsersThatEnded(t *testing.T) {
 	}
 }
 
+// While the driver lists a process that has ended, the kernel can give its ID to another tenant's process.
+func TestReusedProcessID(t *testing.T) {
+	t.Parallel()
+	i, d := withOwner(t)
+	bystander := hold(t, i, "/dev/urandom", 65534)
+	d.pid.Store(int64(bystander.Process.Pid))
+	release(t, i)
+	if _, err := i.ledger.take("next", 1, i.monitor.works); err == nil {
+		t.Error("the next task got a GPU that is still in use")
+	}
+	if end(bystander) {
+		t.Error("a process that never had the GPU was killed")
+	}
+}
+
 // With cgroups version 1, a process seems to leave its container when its first thread exits. Its other threads can still use a GPU.
 func TestIntruderWithoutFirstThread(t *testing.T) {
 	t.Parallel()
@@ -172,7 +187,7 @@ ctypes.CDLL(None).pthread_exit(0)`, folder)
 			t.Errorf("the search finds %v, want %d", got, pid)
 		}
 	})
-	intruder, _, err := i.inspect("a", pid)
+	intruder, _, err := i.inspect("a", pid, time.Now())
 	_, _ = input.Close(), cmd.Wait()
 	if status := cmd.ProcessState.ExitCode(); !intruder || err != nil || status != int(syscall.SIGKILL) {
 		t.Errorf("got %t, %v; the process ended with %d, want it killed", intruder, err, status)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/procfolder"
 )
 
 // errKept means that a GPU was passed on by the task that had it.
@@ -21,8 +23,9 @@ var errKept = errors.New("a process has kept it open")
 // compute count: a desktop draws with every GPU.
 func (i *Isolator) evict(uuid string, search bool) (busy error) {
 	users := i.driver.Users(uuid)
+	deadline := time.Now().Add(thoroughSearch)
 	for _, pid := range users.all() {
-		intruder, free, err := i.inspect(uuid, pid)
+		intruder, free, err := i.inspect(uuid, pid, deadline)
 		switch {
 		case err == nil && free && (intruder || slices.Contains(users.Computing, pid)):
 			busy = fmt.Errorf("no task has it, but process %d uses it", pid)
@@ -36,8 +39,10 @@ func (i *Isolator) evict(uuid string, search bool) (busy error) {
 	if !search {
 		return busy
 	}
-	for _, pid := range i.holders(uuid, time.Now()) {
-		if intruder, free, _ := i.inspect(uuid, pid); intruder && free {
+	holders := i.holders(uuid, time.Now())
+	deadline = time.Now().Add(thoroughSearch)
+	for _, pid := range holders {
+		if intruder, free, _ := i.inspect(uuid, pid, deadline); intruder && free {
 			busy = fmt.Errorf("no task has it, but %w: %d", errKept, pid)
 		}
 	}
@@ -47,12 +52,18 @@ func (i *Isolator) evict(uuid string, search bool) (busy error) {
 func (u Users) all() []int { return slices.Concat(u.Computing, u.Drawing) }
 
 // inspect kills a process if its container wasn't given a GPU, and reports whether the GPU is free. An error means that it has ended.
-func (i *Isolator) inspect(uuid string, pid int) (intruder, free bool, err error) {
+//
+// A process that doesn't have the GPU open counts as ended, too. A task can keep the driver listing an old ID until the kernel gives that
+// ID to another tenant's process. The deadline is for hasOpen.
+func (i *Isolator) inspect(uuid string, pid int, deadline time.Time) (intruder, free bool, err error) {
 	process, _ := os.FindProcess(pid) // first, so that the signal can't hit a later process with this ID; it never fails on Linux
 	defer process.Release()           //nolint:errcheck // it only closes a descriptor
 	names, err := i.ledger.placeOf(pid)
 	container, free := i.ledger.judge(uuid, names)
 	if container != "" {
+		if !hasOpen(procfolder.Of(pid), i.ledger.ownDevices(uuid), deadline) {
+			return true, free, os.ErrProcessDone
+		}
 		i.log.Warn("killing a process that uses a GPU that its container wasn't given", "gpu", uuid, "container", container, "pid", pid)
 		_ = process.Kill() // it may have ended
 	}
