@@ -18,6 +18,9 @@ const (
 	leastToDrop, fewWaiting = 2000, 32
 	// intake is the most connections that Accept takes from the kernel at a time, so that it returns even if a flood never pauses.
 	intake = 256
+	// lookupSize is the most connections whose sources are looked up together. One at a time would slow down dropping a flood. A full
+	// queue briefly has this many extra descriptors.
+	lookupSize = 32
 	// batch is how many connections Accept returns from long lines before it lets their goroutines run.
 	batch = 8
 	// recheck is how often Accept looks for connections while it holds back a source.
@@ -124,7 +127,7 @@ func (q *queue) await() (net.Conn, error) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.wrap(conn, q.owners.source(ends{addrPort(conn.RemoteAddr()), addrPort(conn.LocalAddr())})), nil
+	return q.wrap(conn, q.owners.sources(ends{addrPort(conn.RemoteAddr()), addrPort(conn.LocalAddr())})[0]), nil
 }
 
 // next returns the connection whose turn it is. If there is none, empty says whether the kernel had none either.
@@ -173,22 +176,39 @@ func (q *queue) isStuck(room int) bool {
 
 // fill moves connections from the kernel into the lines, and returns how many it took.
 func (q *queue) fill(listener int) (taken int) {
-	for room := min(q.room(), q.most); taken < intake && !q.isStuck(room); taken++ {
-		full := q.waiting >= room
+	for room := min(q.room(), q.most); taken < intake && !q.isStuck(room); {
+		full, want := q.waiting >= room, room-q.waiting
+		if full {
+			want = len(q.longest.fds) - fewWaiting // as many as it may drop
+		}
+		want = min(want, lookupSize, intake-taken)
+		fds, conns, got := acceptUpTo(listener, want)
+		for i, source := range q.owners.sources(conns...) {
+			if q.push(source, fds[i]); full {
+				q.dropLast(q.longest)
+			}
+		}
+		if taken += got; got < want {
+			break
+		}
+	}
+	return taken
+}
+
+// acceptUpTo takes up to n connections from the kernel, and returns those that haven't been reset.
+func acceptUpTo(listener, n int) (fds []int, conns []ends, taken int) {
+	for ; taken < n; taken++ {
 		fd, _, err := syscall.Accept4(listener, syscall.SOCK_CLOEXEC)
 		if err != nil {
 			break
 		}
-		between, connected := endsOf(fd)
-		if !connected {
+		if between, connected := endsOf(fd); connected {
+			fds, conns = append(fds, fd), append(conns, between)
+		} else {
 			_ = syscall.Close(fd)
-			continue
-		}
-		if q.push(q.owners.source(between), fd); full {
-			q.dropLast(q.longest)
 		}
 	}
-	return taken
+	return fds, conns, taken
 }
 
 func (q *queue) push(source string, fd int) {

@@ -184,7 +184,7 @@ func TestIPv6NetworkHasFewSources(t *testing.T) {
 	count := func(format string, n int) int {
 		sources, server := map[string]bool{}, netip.MustParseAddrPort("[2001:db8:ffff::1]:5050")
 		for i := range n {
-			sources[new(owners).source(ends{netip.MustParseAddrPort(fmt.Sprintf(format, i)), server})] = true
+			sources[new(owners).sources(ends{netip.MustParseAddrPort(fmt.Sprintf(format, i)), server})[0]] = true
 		}
 		return len(sources)
 	}

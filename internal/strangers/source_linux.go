@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"net"
 	"net/netip"
-	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -54,40 +54,30 @@ func endsOf(fd int) (_ ends, connected bool) {
 	return ends{convert(client), convert(server)}, true
 }
 
-// owners asks the kernel which user a local client runs as; see sock_diag(7).
-type owners struct {
-	fd   int // -1 if sock_diag is unavailable
-	self int
+func (c ends) isRemote() bool {
+	return !c.client.Addr().IsLoopback() && !c.server.Addr().IsLoopback() && c.client.Addr() != c.server.Addr()
 }
 
-func newOwners() *owners {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
-	if err != nil {
-		fd = -1
-	}
-	return &owners{fd: fd, self: os.Geteuid()}
-}
-
-func (o *owners) close() {
-	if o.fd >= 0 {
-		_ = unix.Close(o.fd)
-		o.fd = -1
-	}
-}
-
-// source returns the Source of a connection. A local client can use any local address, so its user is the source instead. Root
+// sources returns the Source of each connection. A local client can use any local address, so its user is the source instead. Root
 // and this process's user have no reason to cheat, so they're still identified by address.
-func (o *owners) source(c ends) string {
-	if ip := c.client.Addr(); ip.IsLoopback() || c.server.Addr().IsLoopback() || ip == c.server.Addr() {
-		uid, ok := o.user(c)
-		if !ok {
-			return "unknown user"
+func (o *owners) sources(conns ...ends) []string {
+	uids := o.users(slices.DeleteFunc(slices.Clone(conns), ends.isRemote))
+	sources := make([]string, len(conns))
+	for i, c := range conns {
+		uid := unknownUser
+		if !c.isRemote() && uids != nil {
+			uid, uids = uids[0], uids[1:]
 		}
-		if uid != 0 && uid != o.self {
-			return userSource(uid)
+		switch {
+		case c.isRemote() || uid == 0 || uid == o.self:
+			sources[i] = remoteSource(c.client.Addr())
+		case uid == unknownUser:
+			sources[i] = "unknown user"
+		default:
+			sources[i] = userSource(uid)
 		}
 	}
-	return remoteSource(c.client.Addr())
+	return sources
 }
 
 // perGroup is how many sources an IPv6 /64 or a block of user IDs has.
@@ -118,8 +108,8 @@ func remoteSource(ip netip.Addr) string {
 	return network.String() + " part " + strconv.Itoa(int(sum%perGroup))
 }
 
-// user returns the owner of a client's socket. It returns false if the client has closed it.
-func (o *owners) user(c ends) (uid int, ok bool) {
+// queryUser returns the owner of a client's socket, or unknownUser if the client has closed it.
+func queryUser(fd int, c ends) int {
 	family := byte(unix.AF_INET6)
 	if c.client.Addr().Is4() {
 		family = unix.AF_INET
@@ -131,15 +121,17 @@ func (o *owners) user(c ends) (uid int, ok bool) {
 	copy(id[4:], c.client.Addr().AsSlice())
 	copy(id[20:], c.server.Addr().AsSlice())
 	binary.NativeEndian.PutUint64(id[40:], 1<<64-1) // any cookie
-	if _, err := unix.Write(o.fd, b); err != nil {
-		return 0, false
+	if _, err := unix.Write(fd, b); err != nil {
+		return unknownUser
 	}
 	var answer [unix.SizeofNlMsghdr + 72]byte // the kernel drops what follows struct inet_diag_msg
-	n, _ := unix.Read(o.fd, answer[:])
+	n, _ := unix.Read(fd, answer[:])
 	if n < len(answer) || binary.NativeEndian.Uint16(answer[4:]) != unix.SOCK_DIAG_BY_FAMILY {
-		return 0, false
+		return unknownUser
 	}
 	found := answer[unix.SizeofNlMsghdr:]
-	inode := binary.NativeEndian.Uint32(found[68:]) // a closed socket has none, and may appear to belong to root
-	return int(binary.NativeEndian.Uint32(found[64:])), inode != 0
+	if inode := binary.NativeEndian.Uint32(found[68:]); inode == 0 {
+		return unknownUser // a closed socket has none, and may appear to belong to root
+	}
+	return int(binary.NativeEndian.Uint32(found[64:]))
 }
