@@ -15,6 +15,9 @@ type Question struct {
 	Object map[string]any `json:"object"`
 }
 
+// Size returns the approximate size of the question's object, in bytes.
+func (q Question) Size() int { return sizeOf(q.Object) }
+
 // Opinion answers a Question.
 type Opinion struct {
 	Allowed bool   `json:"allowed,omitempty"`

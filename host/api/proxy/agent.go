@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -47,7 +48,7 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 		defer leave()
 		ctx := context.WithValue(r.Context(), principalKey{}, c.Who)
 		if c.Request != "" {
-			ctx = access.WithSecond(ctx, secondOpinion(inTurn(ask, turns, c.Who), c.Request))
+			ctx = access.WithSecond(ctx, inTurn(secondOpinion(ask, c.Request), turns, c.Who))
 		}
 		r = r.WithContext(ctx)
 		r.RemoteAddr = c.Address
@@ -57,24 +58,24 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 }
 
 // inTurn lets a principal ask one question at a time. A tunnel has room for only a few, and a principal can make its own
-// take as long as it likes, by keeping the master's authorizer busy.
-func inTurn(ask Ask, turns *access.Shares, who access.Principal) Ask {
+// take as long as it likes, by keeping the master's authorizer busy. Waiting questions aren't encoded yet, so they take little memory.
+func inTurn(ask access.Second, turns *access.Shares, who access.Principal) access.Second {
 	if who.Name == "" {
 		return ask
 	}
-	return func(ctx context.Context, request string, question []byte) ([]byte, error) {
+	return func(ctx context.Context, q access.Question) (access.Opinion, error) {
 		release, err := turns.Take(ctx, who, 1)
 		if err != nil {
-			return nil, err
+			return access.Opinion{}, err
 		}
 		defer release()
-		return ask(ctx, request, question)
+		return ask(ctx, q)
 	}
 }
 
 func secondOpinion(ask Ask, request string) access.Second {
 	return func(ctx context.Context, q access.Question) (o access.Opinion, err error) {
-		question, err := json.Marshal(q)
+		question, err := encodeQuestion(q)
 		if err != nil {
 			return o, fmt.Errorf("encode question for the master: %w", err)
 		}
@@ -87,6 +88,18 @@ func secondOpinion(ask Ask, request string) access.Second {
 		}
 		return o, err
 	}
+}
+
+// encodeQuestion refuses a question that is too long for the master without encoding it. A task can have megabytes of labels.
+func encodeQuestion(q access.Question) ([]byte, error) {
+	if q.Size() > maxQuestion {
+		return nil, errLongQuestion
+	}
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // each "<" would take six bytes
+	err := e.Encode(q)
+	return text.Bytes(), err
 }
 
 // Callers accepts the principals that the master has authenticated, and everything that another authenticator accepts.

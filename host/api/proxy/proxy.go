@@ -60,6 +60,8 @@ const (
 	maxDepth, maxExponents = 100, 1000
 )
 
+var errLongQuestion = fmt.Errorf("the object has more than %d bytes", maxQuestion)
+
 // Config configures a Proxy.
 type Config struct {
 	// Connection returns the ID of an agent's connection, or an *endpoint.Error.
@@ -170,7 +172,7 @@ func (p *Proxy) Answer(ctx context.Context, request string, question []byte, adm
 		return nil, errors.New("the request has ended")
 	}
 	if len(question) > maxQuestion {
-		return nil, fmt.Errorf("the object has more than %d bytes", maxQuestion)
+		return nil, errLongQuestion
 	}
 	size, err := decodedSize(question)
 	if err != nil {
