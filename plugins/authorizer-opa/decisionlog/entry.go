@@ -70,6 +70,7 @@ func (l *Log) encode(revision string, in, result object) []byte {
 	for _, pointer := range l.config.Mask {
 		entry = erase(entry, pointer)
 	}
+	entry = eraseHuge(entry)
 	data, err := json.Marshal(entry)
 	if len(data) > maxEntry {
 		const pointers = 1 << 10 // room for listing every field as erased
@@ -82,13 +83,46 @@ func (l *Log) encode(revision string, in, result object) []byte {
 	return data
 }
 
+// fieldsOf returns the fields of an entry's object, or nil.
+func fieldsOf(entry object) object {
+	in, _ := entry["input"].(object)
+	fields, _ := in["object"].(object)
+	return fields
+}
+
+// eraseHuge removes the object's fields that could never fit. A task can have megabytes of text, which can be six times as long in JSON.
+func eraseHuge(entry object) object {
+	fields := fieldsOf(entry)
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if textSize(fields[name]) > maxEntry {
+			entry = erase(entry, "/input/object/"+name)
+		}
+	}
+	return entry
+}
+
+// textSize returns how many bytes of text a value has.
+func textSize(value any) (size int) {
+	switch v := value.(type) {
+	case string:
+		size = len(v)
+	case []any:
+		for _, item := range v {
+			size += textSize(item)
+		}
+	case object:
+		for name, field := range v {
+			size += len(name) + textSize(field)
+		}
+	}
+	return size
+}
+
 // eraseLargest removes the object's largest fields until the entry is at least excess bytes smaller. It keeps the rest, so that a tenant
 // can't hide a task's user or volumes by adding a large label.
 func eraseLargest(entry object, excess int) object {
-	in, _ := entry["input"].(object)
-	fields, _ := in["object"].(object)
 	sizes := map[string]int{}
-	for name, value := range fields {
+	for name, value := range fieldsOf(entry) {
 		data, _ := json.Marshal(value) // it worked for the whole entry
 		sizes[name] = len(data)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -65,5 +66,17 @@ func TestMaskWithTypos(t *testing.T) {
 		if checkMask([]string{pointer}) == nil {
 			t.Errorf("%q is accepted", pointer)
 		}
+	}
+}
+
+func TestHugeFieldsAreNotEncoded(t *testing.T) { //nolint:paralleltest // it measures allocations
+	padding := strings.Repeat("<", 2<<20)
+	task := object{"user": "root", "labels": object{padding: ""}, "volumes": []any{padding}}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	entry := string(new(Log).encode("", object{"object": task}, nil))
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; used > 1<<20 || !strings.Contains(entry, `"object":{"user":"root"}`) {
+		t.Errorf("allocated %d bytes for %.500s", used, entry)
 	}
 }
