@@ -106,7 +106,7 @@ func (a *Agent) trimUpdates(t *task, u update) {
 }
 
 // chargeUpdates charges a principal for the updates of a task that it can make large. Without a custom executor, that's only the
-// last one: its message can quote an image or a server.
+// last one: its message can quote an image or a server. sizeOf counts the networks in the others.
 func (a *Agent) chargeUpdates(t *task) {
 	size, statuses := 0, t.stream.statuses
 	switch {

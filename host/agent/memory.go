@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"github.com/mezzo-cluster/mezzo/host/wirecheck"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -31,7 +32,22 @@ func (t *task) overhead() int {
 func sizeOf(info []byte) int {
 	const perPart = 160
 	parts, _ := wirecheck.Check(info, (*mesos.TaskInfo)(nil).ProtoReflect().Descriptor()) // the master has checked it
-	return 2*len(info) + perPart*parts
+	return 2*len(info) + perPart*parts + liveStatuses*networksSize(info)
+}
+
+// liveStatuses is how many statuses the agent keeps for a command that hasn't ended: TASK_STARTING, TASK_RUNNING, the latest one about its
+// checks, and TASK_KILLING.
+const liveStatuses = 4
+
+// networksSize returns the size of a task's network_infos, which each of its statuses repeats.
+func networksSize(info []byte) (size int) {
+	const container, networkInfos = 9, 7 // field numbers
+	for f := protofield.Scan(protofield.Find(info, container)); f.Next(); {
+		if f.Number == networkInfos {
+			size += len(f.Value)
+		}
+	}
+	return size
 }
 
 // charge adds to the memory that a framework's principal uses, or subtracts from it.

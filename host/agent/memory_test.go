@@ -176,3 +176,19 @@ func TestBorrowedMemory(t *testing.T) {
 	r.step(Borrowed{})
 	r.run("again", large)
 }
+
+// Each status of a task repeats its networks, and the agent keeps several.
+func TestNetworksCountForEachStatus(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	const size = 16_000
+	r.launch("task", with(func(ti *mesos.TaskInfo) {
+		ti.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{
+			{Name: new("first"), Groups: []string{strings.Repeat("g", size)}}, {Name: new("second")},
+		}}
+	}))
+	if got := r.a.memory[""]; got < 6*size {
+		t.Errorf("the task counts as %d bytes, want two copies of its networks for the description and four for statuses", got)
+	}
+}
