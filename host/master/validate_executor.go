@@ -151,6 +151,24 @@ func checkGroupSize(tasks []*mesos.TaskInfo) error {
 	return nil
 }
 
+// Limits for the copies of an executor in the tasks of one group. They're made in one step, and sent to the agent in one message.
+const (
+	maxCopiedParts = 10_000
+	maxCopiedBytes = 2 << 20
+)
+
+// checkCopies checks that each task of a group can get a copy of the executor. It must be in the form that is stored, which can be ten times
+// as long as in the call.
+func checkCopies(e *mesos.ExecutorInfo, tasks int) error {
+	encoded := encode(e)
+	parts, _ := wirecheck.Check(encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
+	if parts*tasks > maxCopiedParts || len(encoded)*tasks > maxCopiedBytes {
+		return mesosErrorf("Each task gets a copy of the executor, and together they have more than %d bytes or %d parts (resources, labels and so on): "+
+			"use a smaller executor, or several groups", maxCopiedBytes, maxCopiedParts)
+	}
+	return nil
+}
+
 // checkGroup validates a LAUNCH_GROUP with at least one task.
 func (x *acceptance) checkGroup(op *mesos.Offer_Operation) (*launching, error) {
 	if op.GetId() != nil {
@@ -175,6 +193,9 @@ func (x *acceptance) checkGroup(op *mesos.Offer_Operation) (*launching, error) {
 		return nil, mesosErrorf("Task group is invalid: %w", err)
 	}
 	next, total, err := x.checkExecutor(e, total)
+	if err == nil {
+		err = checkCopies(e, len(tasks))
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@
 package hostile
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -62,5 +63,30 @@ func TestUnequalCopiesOfDisk(t *testing.T) {
 				t.Error("the allocator was disconnected")
 			}
 		})
+	}
+}
+
+// Each task of a group gets a copy of the executor, after the master has added the role to each of its resources. That could take long,
+// and make the launch too large for the agent.
+func TestCopiesOfExecutor(t *testing.T) {
+	c := start(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:2000;disk(mallory):1000"})
+	long := strings.Repeat("x", 240)
+	f := cluster.Subscribe(t, c, inRole(mallory, "mallory/"+long), cluster.Capable(mesos.FrameworkInfo_Capability_SHARED_RESOURCES))
+	v := mallorysVolume("v", 1)
+	v.Shared = &mesos.Resource_SharedInfo{}
+	f.MustOperate(f.Roomy(), cluster.Create(v))
+
+	volumes, labels := cluster.CustomExecutor("volumes", "true"), cluster.CustomExecutor("labels", "true")
+	volumes.Resources = append(volumes.Resources, slices.Repeat([]*mesos.Resource{v}, 195)...)
+	labels.Labels = &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, 1100)}
+	for _, e := range []*mesos.ExecutorInfo{volumes, labels} {
+		var tasks []*mesos.TaskInfo
+		for i := range 40 {
+			tasks = append(tasks, cluster.Shell(fmt.Sprint(e.GetExecutorId().GetValue(), i), "true", cluster.Resources(cluster.Scalar("cpus", 0.01))))
+		}
+		f.LaunchGroup(e, tasks...)
+		if s := f.End(tasks[0].GetTaskId().GetValue(), "ERROR"); !strings.Contains(s.GetMessage(), "copy of the executor") {
+			t.Error(s.GetMessage())
+		}
 	}
 }
