@@ -87,7 +87,7 @@ type Master struct {
 	budget *work.Budget
 	// backlogs has the unfinished work by subject, and queue the order in which subjects get their next step.
 	backlogs map[subject]*work.Backlog[Event]
-	queue    []subject
+	queue    []queued
 	// reconcilingAgents counts the agents with a backlog.
 	reconcilingAgents int
 }

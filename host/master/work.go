@@ -1,6 +1,10 @@
 package master
 
-import "github.com/mezzo-cluster/mezzo/host/work"
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/host/work"
+)
 
 // A step touches a limited number of objects (Config.StepBudget). Reading an object of the state, changing one and
 // emitting an effect each count as one. Work that needs more continues in later steps, and the master handles other
@@ -22,6 +26,19 @@ const (
 	subjectAllocator
 )
 
+// queued is a subject that waits for another step. The principal is that of a framework, and otherwise empty.
+type queued struct {
+	subject
+	principal string
+}
+
+func (m *Master) principalOf(p subject) string {
+	if f := m.frameworks.tree.get(p.id); f != nil && p.kind == subjectFramework {
+		return f.Principal
+	}
+	return ""
+}
+
 // dispatch handles an event, or queues it if an earlier event about the same subject isn't finished.
 func (m *Master) dispatch(ev Event) {
 	p := ev.subject(m)
@@ -39,7 +56,7 @@ func (m *Master) dispatch(ev Event) {
 	if b == nil {
 		b = &work.Backlog[Event]{}
 		m.backlogs[p] = b
-		m.queue = append(m.queue, p)
+		m.queue = append(m.queue, queued{p, m.principalOf(p)})
 		if p.kind == subjectAgent {
 			m.reconcilingAgents++
 		}
@@ -106,16 +123,35 @@ func (m *Master) workTimer(string) {
 	for len(m.queue) > 0 && !m.budget.Full() {
 		p := m.queue[0]
 		m.queue = m.queue[1:]
-		if m.backlogs[p].Continue(m.budget, func(ev Event) { ev.handle(m) }) {
-			delete(m.backlogs, p)
+		if m.backlogs[p.subject].Continue(m.budget, func(ev Event) { ev.handle(m) }) {
+			delete(m.backlogs, p.subject)
 			if p.kind == subjectAgent {
 				m.reconcilingAgents--
 			}
 		} else {
 			m.queue = append(m.queue, p)
 		}
+		if m.budget.Full() && p.principal != "" {
+			m.queueLast(p.principal)
+		}
 	}
 	if len(m.queue) > 0 {
 		m.continueLater()
 	}
+}
+
+// queueLast moves all of a principal's frameworks to the end of the queue. Otherwise, others would wait a step for each of them.
+func (m *Master) queueLast(principal string) {
+	var others []queued
+	start := len(m.queue)
+	for _, q := range slices.Backward(m.queue) { // in place, because a principal can have thousands
+		if q.principal == principal {
+			start--
+			m.queue[start] = q
+		} else {
+			others = append(others, q)
+		}
+	}
+	slices.Reverse(others)
+	copy(m.queue, others)
 }

@@ -2,6 +2,7 @@ package master
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -314,5 +315,32 @@ func TestIndexesCountAsSteps(t *testing.T) {
 	m.offers.remove("o")
 	if n := m.Touched(); n != 4 {
 		t.Errorf("a change of two indexes and back counts as %d steps, want 4", n)
+	}
+}
+
+// A tenant must not get more steps than others by using more frameworks.
+func TestPrincipalsTakeTurns(t *testing.T) {
+	t.Parallel()
+	stepsBehind := func(frameworks int) (steps int) {
+		r := newRig(t)
+		r.paced = true
+		reconcile := func(principal string, tasks int, reply ReplyID) {
+			stream, id := r.subscribe(tenant(principal))
+			r.step(Call{Framework: id, Stream: stream, Reply: reply, Call: &scheduler.Call{
+				Type:      scheduler.Call_RECONCILE.Enum(),
+				Reconcile: &scheduler.Call_Reconcile{Tasks: slices.Repeat([]*scheduler.Call_Reconcile_Task{{TaskId: taskID("t")}}, tasks)},
+			}})
+		}
+		for range frameworks {
+			reconcile("mallory", 10_000, 0)
+		}
+		reconcile("alice", 1000, 1)
+		for len(r.replies) == 0 && r.more() {
+			steps++
+		}
+		return steps
+	}
+	if one, several := stepsBehind(1), stepsBehind(16); several > one {
+		t.Errorf("a call takes %d steps behind one framework, but %d behind several of the same principal", one, several)
 	}
 }
