@@ -32,17 +32,23 @@ func (t *task) overhead() int {
 func sizeOf(info []byte) int {
 	const perPart = 160
 	parts, _ := wirecheck.Check(info, (*mesos.TaskInfo)(nil).ProtoReflect().Descriptor()) // the master has checked it
-	return 2*len(info) + perPart*parts + liveStatuses*networksSize(info)
+	return 2*len(info) + perPart*parts + liveStatuses*repeatedSize(info)
 }
 
 // liveStatuses is how many statuses the agent keeps for a command that hasn't ended: TASK_STARTING, TASK_RUNNING, the latest one about its
 // checks, and TASK_KILLING.
 const liveStatuses = 4
 
-// networksSize returns the size of a task's network_infos, which each of its statuses repeats.
-func networksSize(info []byte) (size int) {
-	const container, networkInfos = 9, 7 // field numbers
-	for f := protofield.Scan(protofield.Find(info, container)); f.Next(); {
+// repeatedSize returns how many bytes of a task's description each of its statuses can repeat: its own networks, or its executor's.
+func repeatedSize(info []byte) int {
+	const container, executor, executorContainer = 9, 5, 11 // field numbers
+	return max(networksSize(protofield.Find(info, container)), networksSize(protofield.Find(info, executor, executorContainer)))
+}
+
+// networksSize returns the size of the network_infos in an encoded ContainerInfo.
+func networksSize(container []byte) (size int) {
+	const networkInfos = 7 // field number
+	for f := protofield.Scan(container); f.Next(); {
 		if f.Number == networkInfos {
 			size += len(f.Value)
 		}

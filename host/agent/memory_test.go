@@ -192,3 +192,16 @@ func TestNetworksCountForEachStatus(t *testing.T) {
 		t.Errorf("the task counts as %d bytes, want two copies of its networks for the description and four for statuses", got)
 	}
 }
+
+// The statuses of a task in a group repeat its executor's networks.
+func TestNetworksOfExecutorCountForEachStatus(t *testing.T) {
+	t.Parallel()
+	const size = 16_000
+	info := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("pod")}, Container: &mesos.ContainerInfo{
+		Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Groups: []string{strings.Repeat("g", size)}}},
+	}}
+	task := &mesos.TaskInfo{Name: new("task"), TaskId: &mesos.TaskID{Value: new("task")}, AgentId: &mesos.AgentID{Value: new("agent")}, Executor: info}
+	if got := sizeOf(encode(task)); got < 6*size {
+		t.Errorf("the task counts as %d bytes, want two copies of the networks for the description and four for statuses", got)
+	}
+}
