@@ -32,7 +32,7 @@ func (i *Isolator) evict(uuid string, search bool) (busy error) {
 		case err != nil && slices.Contains(i.driver.Users(uuid).all(), pid): // so it hasn't ended just now
 			// The driver names the process that started to use the GPU, whoever has the descriptor now.
 			if search = true; free {
-				busy = fmt.Errorf("no task has it, but %w: the driver still lists process %d, which has ended", errKept, pid)
+				busy = fmt.Errorf("no task has it, but %w: the driver still lists process %d, which has ended or hides its descriptor", errKept, pid)
 			}
 		}
 	}
