@@ -157,13 +157,13 @@ const (
 	maxCopiedBytes = 2 << 20
 )
 
-// checkCopies checks that each task of a group can get a copy of the executor. It must be in the form that is stored, which can be ten times
-// as long as in the call.
+// checkCopies checks that each task of a group can get a copy of the executor. Call it after checkExecutor, which adds roles and can make
+// the executor ten times as large.
 func checkCopies(e *mesos.ExecutorInfo, tasks int) error {
 	encoded := encode(e)
 	parts, _ := wirecheck.Check(encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
 	if parts*tasks > maxCopiedParts || len(encoded)*tasks > maxCopiedBytes {
-		return mesosErrorf("Each task gets a copy of the executor, and together they have more than %d bytes or %d parts (resources, labels and so on): "+
+		return mesosErrorf("Each task gets a copy of the executor, and the copies add up to more than %d bytes or %d parts (resources, labels and so on): "+
 			"use a smaller executor, or several groups", maxCopiedBytes, maxCopiedParts)
 	}
 	return nil

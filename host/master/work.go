@@ -26,7 +26,7 @@ const (
 	subjectAllocator
 )
 
-// queued is a subject that waits for another step. The principal is that of a framework, and otherwise empty.
+// queued is a subject that waits for another step. Only frameworks have a principal.
 type queued struct {
 	subject
 	principal string

@@ -104,7 +104,7 @@ func (s *State) Apply(op Op) error {
 	return nil
 }
 
-// Size returns how many bytes the entries of the registry take in a snapshot. While there is a Draft, it counts instead of Machines.
+// Size returns how many bytes the entries of the registry take in a snapshot. If there is a Draft, Size counts that and leaves out Machines.
 func (s *State) Size() int { return s.size }
 
 // put adds or replaces an entry in one of the state's maps.

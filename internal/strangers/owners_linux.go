@@ -15,8 +15,8 @@ import (
 const (
 	// sampleEvery is the average time between checks for a blocked query.
 	sampleEvery = 10 * time.Millisecond
-	// Blocked queries may take 1/blockedShare of the time, and mostBlocked in a row. A timeout for each query wouldn't be enough, because
-	// many short waits add up.
+	// Accept waits for blocked queries at most 1/blockedShare of the time, and about mostBlocked without a break. A timeout for each
+	// query wouldn't be enough, because many short waits add up.
 	blockedShare, mostBlocked = 10, 100 * time.Millisecond
 
 	unknownUser = -1
@@ -95,7 +95,7 @@ func (o *owners) users(conns []ends) []int {
 
 func (o *owners) waitedEnough() bool { return time.Until(o.repaid) > blockedShare*mostBlocked }
 
-// takeSample counts the wait for a query if it's blocked. Waiting for a CPU doesn't count, or a flood would put all users in its own line.
+// takeSample counts the wait for a query if it's blocked. Waiting for a CPU doesn't count, or a flood could make all local users share its line.
 func (o *owners) takeSample() {
 	if thread := o.thread.Load(); thread != 0 && isBlocked(thread) {
 		o.repaid = time.Now().Add(max(time.Until(o.repaid), 0) + blockedShare*sampleEvery)

@@ -40,8 +40,8 @@ func (l *ledger) restore(held map[string][]string, ended []string) {
 	}
 }
 
-// abandoned maps each GPU that only ended containers have to one of them. The agent may count such a GPU as free, even if the container
-// can't exit.
+// abandoned returns the GPUs that are held only by ended containers, with one such container for each. The agent may count these GPUs as
+// free, even if the container can't exit.
 func (l *ledger) abandoned() map[string]string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
