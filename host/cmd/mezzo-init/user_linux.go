@@ -63,8 +63,8 @@ func lookUpUser(plan *initproto.Plan, machine accounts) error {
 	if err != nil {
 		return err
 	}
-	entry := find(image.users, name, 4)
-	if entry == nil {
+	entry, ok := find(image.users, name)
+	if !ok {
 		return errors.New("user \"" + name + "\" is neither in the image nor on this machine")
 	}
 	uid, err1 := strconv.ParseUint(entry[2], 10, 32)
@@ -72,7 +72,11 @@ func lookUpUser(plan *initproto.Plan, machine accounts) error {
 	if err1 != nil || err2 != nil {
 		return errors.New("user \"" + name + "\" has invalid ids in the image's /etc/passwd")
 	}
-	groups := append(groupsOf(image.groups, name), uint32(gid))
+	groups, err := groupsOf(image.groups, name)
+	if err != nil {
+		return err
+	}
+	groups = append(groups, uint32(gid))
 	if err := machine.refuse(uint32(uid), groups, plan.Root.Reserved); err != nil {
 		return errors.New("user \"" + name + "\" is only in the image, which " + err.Error() + "; make an account for the user here")
 	}
@@ -102,8 +106,8 @@ func holderOf(id uint32, list string, reserved uint32) string {
 		return "root"
 	}
 	for line := range strings.Lines(list) {
-		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 4)
-		if len(fields) < 3 {
+		fields, count := fieldsOf(line)
+		if count < 3 {
 			continue
 		}
 		if n, err := strconv.ParseUint(fields[2], 10, 32); err == nil && uint32(n) == id {
@@ -147,37 +151,51 @@ func (r root) readList(path string, proc root, most int64) (string, error) {
 	return string(b[:n]), nil
 }
 
-// find returns the fields of an entry with at least n of them, or nil.
-func find(list, name string, n int) []string {
+// fieldsOf returns up to four fields of a line, and their number. It allocates nothing, because the collector is off.
+func fieldsOf(line string) (fields [4]string, count int) {
+	line = strings.TrimSuffix(line, "\n")
+	for more := true; more && count < len(fields); count++ {
+		fields[count], line, more = strings.Cut(line, ":")
+	}
+	return fields, count
+}
+
+// find returns the first four fields of a user's entry.
+func find(list, name string) (_ [4]string, ok bool) {
 	for line := range strings.Lines(list) {
-		if strings.HasPrefix(line, name+":") {
-			if fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", n+1); len(fields) >= n {
-				return fields
-			}
+		if fields, count := fieldsOf(line); count == len(fields) && fields[0] == name {
+			return fields, true
 		}
 	}
-	return nil
+	return [4]string{}, false
 }
 
 // groupsOf returns the groups that list the user as a member.
-func groupsOf(list, name string) []uint32 {
-	var groups []uint32
+func groupsOf(list, name string) (groups []uint32, _ error) {
+	const most = 1000 // each is compared with all of the machine's groups
+	found := 0
 	for line := range strings.Lines(list) {
-		if !strings.Contains(line, name) { // the collector is off, so make no garbage
+		fields, _ := fieldsOf(line)
+		if !hasMember(fields[3], name) {
 			continue
 		}
-		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 5)
-		if len(fields) < 4 {
-			continue
+		if found++; found > most {
+			return nil, errors.New("user \"" + name + "\" is in more than " + strconv.Itoa(most) + " groups in the image's /etc/group")
 		}
-		gid, err := strconv.ParseUint(fields[2], 10, 32)
-		for member := range strings.SplitSeq(fields[3], ",") {
-			if member == name && err == nil {
-				groups = append(groups, uint32(gid))
-			}
+		if gid, err := strconv.ParseUint(fields[2], 10, 32); err == nil {
+			groups = append(groups, uint32(gid))
 		}
 	}
-	return groups
+	return groups, nil
+}
+
+func hasMember(members, name string) bool {
+	for member := range strings.SplitSeq(members, ",") {
+		if member == name {
+			return true
+		}
+	}
+	return false
 }
 
 // handOver gives everything in the working directory that belongs to one user to another one. The first one may have fetched files.
