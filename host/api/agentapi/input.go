@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
 	"github.com/mezzo-cluster/mezzo/host/stdin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
@@ -68,11 +69,23 @@ func (t *target) hadInput() bool {
 	x := t.executor
 	for _, task := range slices.Concat(x.Queued, x.Tasks, x.Terminated, x.Completed) {
 		if x.CommandTask || task.Container == t.id {
-			info, _ := task.TaskInfo() // the agent has launched it
-			return info.GetContainer().GetTtyInfo() != nil || stdin.Wanted(info.GetLabels())
+			return asksForInput(task.Info)
 		}
 	}
 	return false
+}
+
+// asksForInput reports whether an encoded TaskInfo has a terminal, or labels for which stdin.Wanted is true. It decodes nothing, because a
+// task can have megabytes, and many calls can ask at once.
+func asksForInput(info []byte) bool {
+	const infoContainer, infoLabels, containerTerminal, labelKey, labelValue = 9, 10, 10, 1, 2
+	wanted := false
+	for label := protofield.Scan(protofield.Find(info, infoLabels)); label.Next(); {
+		if string(protofield.Find(label.Bytes(), labelKey)) == stdin.Label {
+			wanted = string(protofield.Find(label.Bytes(), labelValue)) == "true"
+		}
+	}
+	return wanted || protofield.Find(info, infoContainer, containerTerminal) != nil
 }
 
 // lateInput is an input that ended before its client came. That's common with short commands, and no error.

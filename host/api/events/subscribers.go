@@ -26,6 +26,9 @@ const (
 	maxLarge = 4 << 20
 	// maxUnsent is how many bytes each principal can have in the outboxes of its streams.
 	maxUnsent = 4 << 20
+	// maxWorking is how many of a principal's streams can create events at a time, however many CPUs there are. Even a short event can
+	// take megabytes while it's decoded.
+	maxWorking = 4
 )
 
 var errTooMany = errors.New("there are too many subscribers")
@@ -50,7 +53,7 @@ type subscriber struct {
 // NewSubscribers returns Subscribers with room for most. Each takes 1 from reading until it has read its snapshot.
 func NewSubscribers(most int, reading *endpoint.Allowance, log *slog.Logger) *Subscribers {
 	return &Subscribers{
-		most: most, atOnce: max(1, runtime.GOMAXPROCS(0)/2), log: log,
+		most: most, atOnce: min(max(1, runtime.GOMAXPROCS(0)/2), maxWorking), log: log,
 		reading: reading, large: endpoint.NewAllowance(maxLarge), unsent: access.NewShares(maxUnsent),
 	}
 }
@@ -92,8 +95,9 @@ func (s *Subscribers) remove(one *subscriber, why error) {
 	s.all = slices.DeleteFunc(s.all, func(other *subscriber) bool { return other == one })
 }
 
-// inTurn calls work, which must not wait for the client. It limits a principal's streams to half of the CPUs. Every change wakes all of them,
-// and other requests would otherwise wait behind a hundred busy goroutines. Subscribers without a name don't wait for each other.
+// inTurn calls work, which must not wait for the client. It limits a principal's streams to half of the CPUs, up to maxWorking.
+// Every change wakes all of them, and other requests would otherwise wait behind a hundred busy goroutines.
+// Subscribers without a name don't wait for each other.
 func (s *Subscribers) inTurn(ctx context.Context, who access.Principal, work func() error) error {
 	if who.Name == "" {
 		return work()
