@@ -7,7 +7,6 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"runtime"
 	"slices"
 	"sync"
 
@@ -92,7 +91,7 @@ func New(c Config) *Endpoints {
 	e := &Endpoints{
 		Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, streams: endpoint.NewAllowance(maxStreams),
 		fast: access.NewShares(maxFast), listing: endpoint.NewAllowance(1), viewing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
-		deciding: endpoint.NewAllowance(int64(max(1, runtime.GOMAXPROCS(0)/2))),
+		deciding: endpoint.NewAllowance(int64(endpoint.MaxDecoding())),
 	}
 	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // these methods copy some of the fields above
 	return e

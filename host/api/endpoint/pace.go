@@ -19,6 +19,10 @@ const (
 	maxOwnTurnWait = time.Second
 )
 
+// MaxDecoding returns how many of a principal's requests may decode stored tasks at a time. That's half of the CPUs, but at most four:
+// each task can take megabytes, and a principal's memory must not grow with the machine.
+func MaxDecoding() int { return min(max(1, runtime.GOMAXPROCS(0)/2), 4) }
+
 // Pacer limits long responses to half of the CPUs, where they take turns piece by piece. The same limit applies to each principal's responses
 // of any length, because even a short one can be expensive. While all CPUs are busy, Go looks at the network only every 10 ms, and each step
 // of a launch would wait that long. A response that waits for its client has no turn.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"runtime"
 	"slices"
 	"sync"
 
@@ -26,9 +25,6 @@ const (
 	maxLarge = 4 << 20
 	// maxUnsent is how many bytes each principal can have in the outboxes of its streams.
 	maxUnsent = 4 << 20
-	// maxWorking is how many of a principal's streams can create events at a time, however many CPUs there are. Even a short event can
-	// take megabytes while it's decoded.
-	maxWorking = 4
 )
 
 var errTooMany = errors.New("there are too many subscribers")
@@ -53,7 +49,7 @@ type subscriber struct {
 // NewSubscribers returns Subscribers with room for most. Each takes 1 from reading until it has read its snapshot.
 func NewSubscribers(most int, reading *endpoint.Allowance, log *slog.Logger) *Subscribers {
 	return &Subscribers{
-		most: most, atOnce: min(max(1, runtime.GOMAXPROCS(0)/2), maxWorking), log: log,
+		most: most, atOnce: endpoint.MaxDecoding(), log: log,
 		reading: reading, large: endpoint.NewAllowance(maxLarge), unsent: access.NewShares(maxUnsent),
 	}
 }
@@ -95,7 +91,7 @@ func (s *Subscribers) remove(one *subscriber, why error) {
 	s.all = slices.DeleteFunc(s.all, func(other *subscriber) bool { return other == one })
 }
 
-// inTurn calls work, which must not wait for the client. It limits a principal's streams to half of the CPUs, up to maxWorking.
+// inTurn calls work, which must not wait for the client. It limits a principal's streams to a few CPUs.
 // Every change wakes all of them, and other requests would otherwise wait behind a hundred busy goroutines.
 // Subscribers without a name don't wait for each other.
 func (s *Subscribers) inTurn(ctx context.Context, who access.Principal, work func() error) error {
