@@ -84,12 +84,13 @@ type ChangeSchedule struct {
 // Pages splits the change into operations of up to n machines. Commit them in order, with no other change of the schedule in between.
 // None takes effect until the last one does.
 func (o ChangeSchedule) Pages(n int) (pages []ChangeSchedule) {
+	machines, keys := o.Put, o.Drop
 	for more := true; more; {
-		drops := min(n, len(o.Drop))
-		puts := min(n-drops, len(o.Put))
-		more = drops+puts < len(o.Drop)+len(o.Put)
-		pages = append(pages, ChangeSchedule{Put: o.Put[:puts], Drop: o.Drop[:drops], Continued: len(pages) > 0, More: more})
-		o.Put, o.Drop = o.Put[puts:], o.Drop[drops:]
+		drops := min(n, len(keys))
+		puts := min(n-drops, len(machines))
+		more = drops+puts < len(keys)+len(machines)
+		pages = append(pages, ChangeSchedule{Put: machines[:puts], Drop: keys[:drops], Continued: len(pages) > 0, More: more})
+		machines, keys = machines[puts:], keys[drops:]
 	}
 	return pages
 }
