@@ -98,7 +98,12 @@ func (l *Launcher) emptyNamespace(first *osProcess) error {
 	if first.ended() {      // another process may have the number by now
 		return nil
 	}
-	files := []uintptr{namespace.Fd(), l.null.Fd(), l.null.Fd()}
+	null, err := openNull() // not l.null, because Close doesn't wait for sweeps
+	if err != nil {
+		return err
+	}
+	defer null.Close() //nolint:errcheck // mezzo-init has its copy
+	files := []uintptr{namespace.Fd(), null.Fd(), null.Fd()}
 	p, err := forkProcess(l.config.InitPath, []string{initName, initproto.SweepArg}, initEnv, files, 0, "")
 	if err != nil {
 		return err
