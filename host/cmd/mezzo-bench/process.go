@@ -1,7 +1,10 @@
 package main
 
 import (
+	"errors"
+	"io/fs"
 	"slices"
+	"syscall"
 
 	"github.com/prometheus/procfs"
 )
@@ -97,6 +100,9 @@ func memoryBelow(pid int, keep func(pid int) bool) (memory, error) {
 			continue
 		}
 		m, err := memoryOf(p)
+		if p != pid && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH)) {
+			continue // it has ended
+		}
 		if err != nil {
 			return memory{}, err
 		}
