@@ -151,7 +151,7 @@ func checkGroupSize(tasks []*mesos.TaskInfo) error {
 	return nil
 }
 
-// Limits for the copies of an executor in the tasks of one group. They're made in one step, and sent to the agent in one message.
+// Each task of a group gets a copy of the executor. These limits keep the copies within one step, and one message to the agent.
 const (
 	maxCopiedParts = 10_000
 	maxCopiedBytes = 2 << 20

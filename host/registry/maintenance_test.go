@@ -47,7 +47,7 @@ func TestScheduleInPages(t *testing.T) {
 	})
 }
 
-// applyAndRestore applies an operation, and returns the state as it's read from a snapshot.
+// applyAndRestore applies an operation, takes a snapshot, and returns the restored state.
 func applyAndRestore(t *rapid.T, s *registry.State, op registry.Op) *registry.State {
 	if err := s.Apply(op); err != nil {
 		t.Fatal(err)

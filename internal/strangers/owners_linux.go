@@ -24,7 +24,7 @@ const (
 
 // owners asks the kernel which user a local client runs as; see sock_diag(7). It isn't safe for concurrent use.
 //
-// Older kernels, such as Linux 6.1, answer one query at a time, and any user can make its own take very long. Nothing interrupts that wait, so
+// Older kernels, such as Linux 6.1, answer one query at a time, and any user can stall a query for seconds. Nothing interrupts that wait, so
 // another goroutine makes the queries.
 type owners struct {
 	self    int
