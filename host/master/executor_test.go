@@ -97,3 +97,28 @@ func TestNoAcknowledgementBeforeTheFirstUpdate(t *testing.T) {
 		t.Error("the agent got no acknowledgement of its update")
 	}
 }
+
+// The tasks of a group share their executor while the master takes out their secrets.
+func TestEachTaskOfGroupGetsExecutorsSecrets(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	conn, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	op := grouping("e", command("a", agent, "cpus:0.1"), command("b", agent, "cpus:0.1"))
+	e := op.GetLaunchGroup().GetExecutor()
+	e.Type, e.Command = mesos.ExecutorInfo_CUSTOM.Enum(), &mesos.CommandInfo{Value: new("true")}
+	e.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{
+		Name: new("KEY"), Type: mesos.Environment_Variable_SECRET.Enum(),
+		Secret: &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte("hidden")}},
+	}}}
+	r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:64;disk:1")}, op))
+	runs := r.links[conn][len(r.links[conn])-1].GetRunGroup().GetTasks()
+	if len(runs) != 2 {
+		t.Fatalf("the agent got %d tasks, want 2", len(runs))
+	}
+	for _, run := range runs {
+		if fmt.Sprintf("%s", run.GetSecrets()) != "[hidden]" || strings.Contains(string(run.GetTaskInfo()), "hidden") {
+			t.Errorf("got the secrets %q with the task %q", run.GetSecrets(), run.GetTaskInfo())
+		}
+	}
+}

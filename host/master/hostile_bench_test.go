@@ -2,6 +2,7 @@ package master
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,9 @@ func BenchmarkHostile(b *testing.B) {
 		"group with labels": func(d *discard) Event {
 			return d.event(acceptingOps([]string{d.offered(d.agents[0], small)}, groupWithLabels(d.agents[0])))
 		},
+		"largest group": func(d *discard) Event {
+			return d.event(acceptingOps([]string{d.offered(d.agents[0], mustParse("cpus:1;mem:64;disk:1"))}, largestGroup(d.agents[0])))
+		},
 		"suppressed roles": func(*discard) Event { return Subscribe{Info: proto.CloneOf(many), Suppressed: roles[:MaxRoles]} },
 		"too many roles": func(*discard) Event {
 			info := proto.CloneOf(many)
@@ -69,6 +73,7 @@ func BenchmarkHostile(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
 				d := newDiscard(b, 1)
+				d.m.secret = []byte("secret") // so that launches are signed
 				ev := event(d)
 				b.StartTimer()
 				for work := true; work; work = d.m.Unfinished() {
@@ -83,6 +88,19 @@ func BenchmarkHostile(b *testing.B) {
 			b.ReportMetric(float64(steps)/float64(b.N), "steps/op")
 		})
 	}
+}
+
+// largestGroup returns a valid group that is close to the limits for bytes and parts, both with its tasks and with the copies of its executor.
+func largestGroup(agent string) *mesos.Offer_Operation {
+	labels := &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("k")}}, 220)}
+	var tasks []*mesos.TaskInfo
+	for i := range maxGroup {
+		task := command(fmt.Sprint(i), agent, smallText)
+		task.Labels, task.Data, tasks = labels, make([]byte, 100_000), append(tasks, task)
+	}
+	op := grouping("e", tasks...)
+	op.LaunchGroup.Executor.Labels, op.LaunchGroup.Executor.Data = labels, make([]byte, 50_000)
+	return op
 }
 
 // event returns a call from the benchmark's framework.

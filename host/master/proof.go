@@ -22,11 +22,8 @@ import (
 // proofSize is the length of a proof in bytes.
 const proofSize = 16
 
-// Size thresholds for a task's description, in bytes. A step handles only one large task. A huge one is condensed before it is signed.
-const (
-	largeTask = 16 << 10
-	hugeTask  = 256 << 10
-)
+// largeTask is the size in bytes above which a task's description ends the step, and is condensed before it is signed.
+const largeTask = 16 << 10
 
 // keepSecret takes the secret from the registry. If there is none yet, it stores the configured one.
 func (m *Master) keepSecret() {
@@ -45,7 +42,7 @@ func (m *Master) proofOf(principal, framework string, task []byte) []byte {
 	if len(m.secret) == 0 {
 		return nil
 	}
-	if len(task) > hugeTask {
+	if len(task) > largeTask {
 		task = append([]byte{0}, m.condense(task)...) // no TaskInfo begins with a zero byte
 	}
 	return m.sign(ownedID(principal, framework), task)[:proofSize]
@@ -69,7 +66,7 @@ func (m *Master) sign(prefix string, data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// condense returns a keyed hash (GMAC) of data. SHA-256 would block the loop for 25 ms on the largest task, and GMAC is about twenty times
+// condense returns a keyed hash (GMAC) of data. SHA-256 would block the loop for 25 ms on the largest task or group, and GMAC is about twenty times
 // as fast. The nonce is always the same, which is only safe because the result is signed and never revealed.
 func (m *Master) condense(data []byte) []byte {
 	block, _ := aes.NewCipher(m.sign("condense", nil)) // the key has a valid length

@@ -172,7 +172,7 @@ func TestOnlyUnprovenUpdatesWait(t *testing.T) {
 func TestProofsCoverWholeTasks(t *testing.T) {
 	t.Parallel()
 	m, other := newRig(t, withSecret).m, newRig(t, func(c *Config) { c.Secret = []byte("another secret") }).m
-	for _, size := range []int{100, hugeTask, hugeTask + 1} {
+	for _, size := range []int{100, largeTask, largeTask + 1} {
 		task := bytes.Repeat([]byte("x"), size)
 		proof := m.proofOf("p", "f", task)
 		if !bytes.Equal(proof, m.proofOf("p", "f", task)) || bytes.Equal(proof, m.proofOf("p", "g", task)) ||

@@ -204,9 +204,9 @@ func (x *acceptance) checkGroup(op *mesos.Offer_Operation) (*launching, error) {
 	}
 	l := &launching{executor: next}
 	for i, t := range tasks {
-		t.Executor = proto.CloneOf(e)
+		t.Executor = e
 		l.add(x, t, needs[i])
-		t.Executor = nil // the call may stay in memory for many steps
+		_ = secret.Give(t, l.runs[i].GetSecrets()) // the next task needs the executor's secrets too, and copying the executor is slow
 	}
 	return l, nil
 }
