@@ -79,6 +79,19 @@ func TestStaticReservationsStay(t *testing.T) {
 	}
 }
 
+// The limits on paths apply to a source, too. Otherwise, merging its parts could copy a long path many times.
+func TestSourceIsCheckedLikeResources(t *testing.T) {
+	t.Parallel()
+	source := messages(parse("disk:1"))
+	source[0].Disk = &mesos.Resource_DiskInfo{Volume: &mesos.Volume{Mode: mesos.Volume_RW.Enum(), ContainerPath: new("path")}}
+	_, err := Of(&mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{
+		Source: source, Resources: messages(push(parse("disk:1"), "eng")),
+	}})
+	if err == nil || err.Error() != "Invalid source: Non-persistent volume not supported" {
+		t.Errorf("got error %v", err)
+	}
+}
+
 // The master's loop doesn't read operations that are too large to succeed.
 func TestLargeOperation(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,7 @@
 package conversion
 
 import (
+	"cmp"
 	"slices"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -36,7 +37,7 @@ func reserve(op *mesos.Offer_Operation_Reserve) (Conversion, error) {
 		return Conversion{From: from, To: to}, err
 	}
 	from, err := wire.FromMesos(op.GetSource())
-	switch {
+	switch err := cmp.Or(err, checkVolumes(from)); {
 	case err != nil:
 		return Conversion{}, refuse("Invalid source: %w", err)
 	case from.Unallocate().Equal(to.Unallocate()):
