@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/grpc"
 
@@ -117,6 +118,9 @@ const unusedTimeout = 5 * time.Second
 
 // Mount mounts a volume and returns its path on this machine. It sets the request's instance itself.
 func (d *Driver) Mount(ctx context.Context, r contract.MountRequest) (string, error) {
+	if err := cmp.Or(checkText(r.StageSecrets), checkText(r.PublishSecrets)); err != nil {
+		return "", err
+	}
 	d.mu.Lock()
 	d.used[r.Volume] = true
 	r.Instance = d.instance
@@ -130,6 +134,16 @@ func (d *Driver) Mount(ctx context.Context, r contract.MountRequest) (string, er
 		return "", d.plugin.Bug("volume %q: %w", r.Volume, err)
 	}
 	return mounted.Path, nil
+}
+
+// checkText names a secret that protobuf can't carry. gRPC's own error doesn't say which field is wrong.
+func checkText(secrets map[string]string) error {
+	for name, value := range secrets {
+		if !utf8.ValidString(value) {
+			return sdk.Errorf(sdk.InvalidArgument, "the secret %q isn't UTF-8 text, which volume drivers require", name)
+		}
+	}
+	return nil
 }
 
 // Unmount unmounts a volume, if it's mounted.

@@ -90,6 +90,17 @@ func TestWrongPathIsABug(t *testing.T) {
 	}
 }
 
+func TestSecretsMustBeText(t *testing.T) {
+	t.Parallel()
+	d, _ := start(t, "good")
+	binary := map[string]string{"key": "\xff"}
+	for _, r := range []contract.MountRequest{{Volume: "v", StageSecrets: binary}, {Volume: "v", PublishSecrets: binary}} {
+		if _, err := d.Mount(t.Context(), r); err == nil || !strings.Contains(err.Error(), `the secret "key" isn't UTF-8 text`) {
+			t.Errorf("Mount: got error %v", err)
+		}
+	}
+}
+
 // Volumes count as used before they are mounted. No matter how many there are, the plugin recovers, and nothing in use is unmounted.
 func TestRecoverWithMoreNamesThanFit(t *testing.T) {
 	t.Parallel()
