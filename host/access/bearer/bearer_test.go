@@ -89,6 +89,8 @@ func TestBadTokens(t *testing.T) {
 		"expired":              {with("exp", 1), "expired"},
 		"eternal":              {with("exp", nil), "claim exp"},
 		"early":                {with("nbf", time.Now().Add(time.Hour).Unix()), "before"},
+		"early beyond int64":   {with("nbf", 1e30), "claim nbf"},
+		"early beyond Time":    {with("nbf", 1<<63-1024), "claim nbf"},
 		"issuer":               {with("iss", "them"), "issuer"},
 		"audience":             {with("aud", []string{"wiki"}), "audience"},
 		"no audience":          {with("aud", nil), "audience"},

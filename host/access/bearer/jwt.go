@@ -135,6 +135,9 @@ func (a *audience) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, &(*a)[0])
 }
 
+// maxSeconds limits a token's start time. Much larger numbers overflow, and become times in the past.
+const maxSeconds = 1 << 40
+
 func (j *JWT) validate(token jwt.Claims) error {
 	switch begins, expires := token.NotBefore.Time(), token.Expiry.Time(); {
 	case j.Issuer != "" && token.Issuer != j.Issuer:
@@ -145,6 +148,8 @@ func (j *JWT) validate(token jwt.Claims) error {
 		return errors.New("the token doesn't say when it expires (claim exp)")
 	case time.Until(expires) <= 0:
 		return fmt.Errorf("the token expired at %s", expires.UTC().Format(time.RFC3339))
+	case token.NotBefore != nil && (*token.NotBefore < -maxSeconds || *token.NotBefore > maxSeconds):
+		return errors.New("the token's start time is out of range (claim nbf)")
 	case time.Until(begins) > clockSkew:
 		return fmt.Errorf("the token isn't valid before %s", begins.UTC().Format(time.RFC3339))
 	}
