@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	images "github.com/mezzo-cluster/mezzo/host/containerizer/image"
@@ -80,7 +81,7 @@ func (r *rig) keptFor(spec func() containerizer.Spec) (live, ended int) {
 			failures = append(failures, failed)
 		}
 	}
-	live = liveHeap() - before
+	live = keptSince(before)
 	_ = r.c.Kill(r.t.Context(), ids[0], syscall.SIGKILL)
 	for _, id := range ids {
 		for cleaned := false; !cleaned; {
@@ -88,7 +89,17 @@ func (r *rig) keptFor(spec func() containerizer.Spec) (live, ended int) {
 		}
 		defer r.c.Destroy(r.t.Context(), id)
 	}
-	return live, liveHeap() - before
+	return live, keptSince(before)
+}
+
+// keptSince returns how much the heap has grown. If that's too much, it measures again for a while: a launch can report a failed
+// pull before the image's description has been freed.
+func keptSince(before int) int {
+	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		if kept := liveHeap() - before; kept <= keptBytes || time.Now().After(deadline) {
+			return kept
+		}
+	}
 }
 
 func liveHeap() int {
