@@ -184,7 +184,7 @@ func TestFolders(t *testing.T) {
 	h := newHub(t)
 	s := open(t, t.TempDir(), func(c *image.Config) { c.Sources.Registry = dir })
 	for name, want := range map[string]string{
-		"team/app:2": "archive second", "oci:1": "layout1", "oci:2": "layout2", h.push("app", "remote"): "remote",
+		"team/app:2": "archive second", "oci:1": "layout1", "oci:2": "layout2", "library/oci:2": "layout2", h.push("app", "remote"): "remote",
 	} {
 		if got := content(t, s, mustPull(t, s, name)); got != want {
 			t.Errorf("%s: the container sees %q", name, got)
@@ -194,6 +194,9 @@ func TestFolders(t *testing.T) {
 	mustFail(t, "a tag that the layout lacks", err, `no image with the tag "3"`)
 	_, err = pullNow(t, s, image.Request{Name: "absent"})
 	mustFail(t, "an image that the folder lacks", err, "absent:latest.tar", "OCI layout")
+	// A policy that allows library/ must not allow the images of all teams.
+	_, err = pullNow(t, s, image.Request{Name: "library/team/app:2"})
+	mustFail(t, "a team's image as one of the library", err, "library/team/app:2.tar")
 }
 
 // Policies allow images by the beginning of their names, so a name can't lead back. Nor can it lead out of the folder with images.

@@ -27,7 +27,11 @@ func (p *puller) findInFolder(folder string) (*source, error) {
 	if !ok {
 		return nil, fmt.Errorf("images from the folder %s have tags, and %q has a digest", folder, p.job.Name)
 	}
-	repository := strings.TrimPrefix(tag.RepositoryStr(), "library/") // which names on Docker Hub get
+	// As on Docker Hub, library/app is the same as app. But library/team/app isn't team/app, which a policy may deny.
+	repository := tag.RepositoryStr()
+	if strings.Count(repository, "/") == 1 {
+		repository = strings.TrimPrefix(repository, "library/")
+	}
 	archive := filepath.Join(folder, repository+":"+tag.TagStr()+".tar")
 	if info, err := os.Stat(archive); err == nil {
 		return findInArchive(archive, info)
