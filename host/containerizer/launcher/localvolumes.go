@@ -147,20 +147,17 @@ func (c *Config) checkHostPath(ctx context.Context, v containerizer.LocalVolume)
 			return fmt.Errorf("the agent's folder %s is below the path, so its mount propagation can't be BIDIRECTIONAL", own)
 		}
 	}
-	path, err := realPath(v.HostPath)
+	err := refuseLinks(v.HostPath) // policies decide by path
 	if errors.Is(err, os.ErrNotExist) && c.createPath(v.HostPath) {
-		path, err = realPath(v.HostPath)
+		err = refuseLinks(v.HostPath)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case path != v.HostPath: // policies decide by path
-		return fmt.Errorf("the path leads through a symbolic link: use %s", path)
 	}
 	if v.Propagation == "shared" {
-		return checkShared(path)
+		return checkShared(v.HostPath)
 	}
-	return holdPath(ctx, path)
+	return holdPath(ctx, v.HostPath)
 }
 
 // createPath makes a missing folder of the machine if the site wants that. It reports whether it could.

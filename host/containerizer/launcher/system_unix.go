@@ -27,6 +27,24 @@ func shellLine(script string) (path string, args []string) {
 // realPath returns a path without links.
 var realPath = filepath.EvalSymlinks
 
+// refuseLinks returns an error if a clean, absolute path is missing or leads through a link. It doesn't read the link. Tasks see the error,
+// and a link to /proc would show them the names of other tasks' files.
+func refuseLinks(path string) error {
+	for end := 1; end <= len(path); end++ {
+		if end < len(path) && path[end] != '/' {
+			continue
+		}
+		info, err := os.Lstat(path[:end])
+		if err != nil {
+			return err
+		}
+		if info.Mode()&os.ModeSymlink != 0 {
+			return fmt.Errorf("%s is a symbolic link: use the path that it leads to", path[:end])
+		}
+	}
+	return nil
+}
+
 // holdPath does nothing on Unix, where mounts don't follow links.
 func holdPath(context.Context, string) error { return nil }
 

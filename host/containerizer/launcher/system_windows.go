@@ -87,6 +87,15 @@ func realPath(path string) (string, error) {
 	return pathOf(f)
 }
 
+// refuseLinks returns an error if a path is missing or isn't its own realPath.
+func refuseLinks(path string) error {
+	real, err := realPath(path)
+	if err == nil && real != path {
+		return fmt.Errorf("the path leads through a symbolic link: use %s", real)
+	}
+	return err
+}
+
 func pathOf(f *os.File) (string, error) {
 	buffer := make([]uint16, windows.MAX_LONG_PATH)
 	_, err := windows.GetFinalPathNameByHandle(handleOf(f), &buffer[0], uint32(len(buffer)), 0)

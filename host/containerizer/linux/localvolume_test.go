@@ -65,6 +65,30 @@ func TestHostPaths(t *testing.T) {
 	}
 }
 
+// The agent looks up host paths as root. If its errors said where links lead, a task could learn the names of other tasks' files.
+func TestHostPathErrorsHideLinkTargets(t *testing.T) {
+	t.Parallel()
+	own, others := machineFolder(t), t.TempDir()
+	open, err := os.Create(others + "/confidential")
+	if err := errors.Join(err, os.Symlink("confidential-too", others+"/link"), os.Symlink("/", own+"/top")); err != nil {
+		t.Fatal(err)
+	}
+	defer open.Close()
+	r := newRigFor(t, false, func(*launcher.Config) {})
+	for id, path := range map[string]string{"open": fmt.Sprint("/proc/self/fd/", open.Fd()), "dangling": others + "/link"} {
+		spec := r.shell(id, "true")
+		spec.LocalVolumes = []containerizer.LocalVolume{{HostPath: own + "/top" + path, Path: "v"}}
+		if err := r.c.Launch(t.Context(), spec); err != nil {
+			t.Fatal(err)
+		}
+		if failed := want[containerizer.Failed](r, id); strings.Contains(failed.Message, "confidential") {
+			t.Errorf("%s: message %q", id, failed.Message)
+		}
+		want[containerizer.Cleaned](r, id)
+		r.c.Destroy(t.Context(), id)
+	}
+}
+
 func TestHostPathRefusals(t *testing.T) {
 	t.Parallel()
 	folder := machineFolder(t)
@@ -75,11 +99,11 @@ func TestHostPathRefusals(t *testing.T) {
 	for _, image := range []bool{false, true} {
 		r := newRigFor(t, image, func(*launcher.Config) {})
 		for says, v := range map[string]containerizer.LocalVolume{
-			"no such file or directory":              {HostPath: folder + "/missing", Path: "v"},
-			"symbolic link: use " + folder + "/file": {HostPath: folder + "/link", Path: "v"},
-			"belongs to the agent":                   {HostPath: r.sandbox("x"), Path: "v"},
-			"can't be BIDIRECTIONAL":                 {HostPath: r.folder, Path: "v", Propagation: "shared"},
-			"needs a shared mount":                   {HostPath: folder + "/below", Path: "v", Propagation: "shared"},
+			"no such file or directory":         {HostPath: folder + "/missing", Path: "v"},
+			folder + "/link is a symbolic link": {HostPath: folder + "/link", Path: "v"},
+			"belongs to the agent":              {HostPath: r.sandbox("x"), Path: "v"},
+			"can't be BIDIRECTIONAL":            {HostPath: r.folder, Path: "v", Propagation: "shared"},
+			"needs a shared mount":              {HostPath: folder + "/below", Path: "v", Propagation: "shared"},
 		} {
 			if err := os.MkdirAll(r.sandbox("x"), 0o755); err != nil {
 				t.Fatal(err)
@@ -288,7 +312,7 @@ func TestMissingHostPaths(t *testing.T) {
 			want[containerizer.Started](r, spec.ID)
 			want[containerizer.Exited](r, spec.ID)
 		} else if failed := want[containerizer.Failed](r, spec.ID); !strings.Contains(failed.Message, "no such file or directory") &&
-			!strings.Contains(failed.Message, "belongs to the agent") {
+			!strings.Contains(failed.Message, "is a symbolic link") && !strings.Contains(failed.Message, "belongs to the agent") {
 			t.Errorf("%s: %q", path, failed.Message)
 		}
 		want[containerizer.Cleaned](r, spec.ID)
