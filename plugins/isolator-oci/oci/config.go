@@ -3,6 +3,7 @@
 package oci
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +11,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/go-containerregistry/pkg/name"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -91,29 +89,24 @@ func (c Config) choose(s isolator.Spec) (string, error) {
 		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %.100q, but this agent only has %s",
 			c.Label, byLabel, strings.Join(slices.Sorted(maps.Keys(c.Runtimes)), ", "))
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.Runtimes)) {
-		if s.Image == nil || !slices.ContainsFunc(c.Runtimes[name].Images, func(pattern string) bool { return matches(pattern, s.Image.Name) }) {
-			continue
-		}
-		if labelled && byLabel != name {
-			return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %q, but on this agent the image %s always runs with %q",
-				c.Label, byLabel, s.Image.Name, name)
-		}
-		return name, nil
+	if s.Image == nil {
+		return byLabel, nil
 	}
-	return byLabel, nil
+	// A pattern that might mean the image must not win over one that does: its runtime may be the weaker one.
+	name := cmp.Or(c.byImage(s.Image.Name, matches), c.byImage(s.Image.Name, mayMatch), byLabel)
+	if labelled && byLabel != name {
+		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %q, but on this agent the image %s always runs with %q",
+			c.Label, byLabel, s.Image.Name, name)
+	}
+	return name, nil
 }
 
-// matches reports whether a pattern matches the name of an image as it's written, or in full.
-func matches(pattern, image string) bool {
-	parts := strings.Split(pattern, "*")
-	for i := range parts {
-		parts[i] = regexp.QuoteMeta(parts[i])
+// byImage returns the first runtime that has a pattern for an image, or nothing.
+func (c Config) byImage(image string, match func(pattern, image string) bool) string {
+	for _, name := range slices.Sorted(maps.Keys(c.Runtimes)) {
+		if slices.ContainsFunc(c.Runtimes[name].Images, func(pattern string) bool { return match(pattern, image) }) {
+			return name
+		}
 	}
-	expression := regexp.MustCompile("^(?s:" + strings.Join(parts, ".*") + ")$")
-	full := image
-	if r, err := name.ParseReference(image); err == nil {
-		full = strings.Replace(r.Name(), name.DefaultRegistry, "docker.io", 1)
-	}
-	return expression.MatchString(image) || expression.MatchString(full)
+	return ""
 }

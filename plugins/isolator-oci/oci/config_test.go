@@ -41,6 +41,28 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+// A task can't avoid a runtime by spelling its image differently.
+func TestChooseByOtherSpellings(t *testing.T) {
+	t.Parallel()
+	digest := "@sha256:" + strings.Repeat("0", 64)
+	c := Config{Label: "runtime", Runtimes: map[string]Settings{
+		"crun":  {Images: []string{"example.com/untrusted/audited:1"}},
+		"runsc": {Images: []string{"example.com/untrusted/*", "example.com:5000/app:*", "redis:7", "nginx", "Example.org:443/*"}},
+	}}
+	for image, want := range map[string]string{
+		"EXAMPLE.com/untrusted/a": "runsc", "example.com./untrusted/a": "runsc", "example.com:443/untrusted/a": "runsc",
+		"example.com:0443/untrusted/a": "runsc", "example.com:/untrusted/a": "runsc", "example.com:05000/app": "runsc", "example.org/a": "runsc",
+		"library/redis:7": "runsc", "registry-1.docker.io/library/redis:7": "runsc", "nginx:latest": "runsc",
+		"example.com:5000/app" + digest: "runsc", "redis:8" + digest: "runsc",
+		"example.com/untrusted/audited:1": "crun", "example.com/untrusted/audited" + digest: "runsc",
+		"redis:8": "", "nginx:1": "", "example.com/redis:7": "", "example.com:5000/untrusted/a": "", "example.com:5000/other" + digest: "",
+	} {
+		if got, err := c.choose(isolator.Spec{Image: &isolator.Image{Name: image}}); got != want || err != nil {
+			t.Errorf("%s: got %q, %v; want %q", image, got, err, want)
+		}
+	}
+}
+
 // Runtimes log in several formats.
 func TestLastWords(t *testing.T) {
 	t.Parallel()
