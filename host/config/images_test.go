@@ -14,3 +14,13 @@ func TestAppcCredentialsNeedAWholeHost(t *testing.T) {
 		}
 	}
 }
+
+// In an image's name, a host without a dot or a port is an account on Docker Hub, which could be anybody's.
+func TestRegistriesCantLookLikeAccounts(t *testing.T) {
+	t.Parallel()
+	for host, valid := range map[string]bool{"harbor": false, "harbor:443": true, "harbor.example.com": true, "localhost": true} {
+		if err := checkHosts(host); (err == nil) != valid {
+			t.Errorf("%s: %v", host, err)
+		}
+	}
+}
