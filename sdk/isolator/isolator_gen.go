@@ -133,6 +133,8 @@ type Image struct {
 	Cmd        []string
 	WorkingDir string
 	Labels     map[string]string
+	// The host that the agent pulls from if a name has none. It's empty if the agent uses a folder, or Docker Hub by default.
+	DefaultRegistry string
 }
 
 // Terminal is the terminal that the command runs in.

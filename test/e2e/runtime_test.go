@@ -242,10 +242,12 @@ func TestBadRuntimes(t *testing.T) {
 		}
 		return fmt.Sprintf("path = %q", path)
 	}
-	image := serveRegistry(t, nil) + "/app:1"
+	registry := serveRegistry(t, nil)
+	image := registry + "/app:1"
 	push(t, image, busybox(t, v1.Config{Env: []string{"PATH=/bin"}}))
 	const create = `case "$*" in *" create "*) ;; *) exit;; esac; while [ "$1" != --pid-file ]; do shift; done; `
-	c := cluster.Start(t, cluster.Site{Agent: `launch_timeout = "10s"`, Isolators: withRuntimes(t, map[string]string{
+	agent := fmt.Sprintf("launch_timeout = \"10s\"\n  images { registry = %q }", registry)
+	c := cluster.Start(t, cluster.Site{Agent: agent, Isolators: withRuntimes(t, map[string]string{
 		"missing": `path = "/no/such/runtime"`, "fails": script("fails", "echo the moon is too close >&2; exit 4\n"),
 		"hangs": script("hangs", create+"sleep 1000\n"), "lies": script("lies", create+"echo 1 >$2\n"), "silent": script("silent", create),
 		"strict": script("strict", "echo this is strict >&2; exit 5\n") + "\n      images = [\"127.0.0.1:*/app:*\"]",
@@ -262,7 +264,8 @@ func TestBadRuntimes(t *testing.T) {
 		"missing": {byRuntime("missing"), "no such file or directory"}, "fails": {byRuntime("fails"), "the moon is too close"},
 		"hangs": {byRuntime("hangs"), "not within the launch timeout"}, "lies": {byRuntime("lies"), "says that it started process 1, which isn't true"},
 		"silent": {byRuntime("silent"), "doesn't say which process it started"}, "by-image": {inImage(image), "this is strict"},
-		"around": {func(t *mesos.TaskInfo) { inImage(image)(t); byRuntime("runc")(t) }, `always runs with "strict"`},
+		"no-host": {inImage("app:1"), "this is strict"},
+		"around":  {func(t *mesos.TaskInfo) { inImage(image)(t); byRuntime("runc")(t) }, `always runs with "strict"`},
 	}
 	for id, one := range tasks {
 		f.Launch(cluster.Shell(id, "true", one.change))

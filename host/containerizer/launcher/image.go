@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	goruntime "runtime"
 	"slices"
 
@@ -63,6 +64,9 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	plan.image = &isolator.Image{
 		Name: want.Name, Digest: found.Digest, User: found.User, Env: found.Env, Entrypoint: found.Entrypoint, Cmd: found.Cmd,
 		WorkingDir: found.WorkingDir, Labels: found.Labels,
+	}
+	if registry := l.config.Images.Sources.Registry; !filepath.IsAbs(registry) {
+		plan.image.DefaultRegistry = registry
 	}
 	root, err := l.mountImage(ctx, c, "/", found)
 	plan.RootFS = []isolator.Mount{root}

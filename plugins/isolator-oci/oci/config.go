@@ -93,7 +93,8 @@ func (c Config) choose(s isolator.Spec) (string, error) {
 		return byLabel, nil
 	}
 	// A pattern that might mean the image must not win over one that does: its runtime may be the weaker one.
-	name := cmp.Or(c.byImage(s.Image.Name, matches), c.byImage(s.Image.Name, mayMatch), byLabel)
+	names := namesOf(s.Image)
+	name := cmp.Or(c.byImage(names, matches), c.byImage(names, mayMatch), byLabel)
 	if labelled && byLabel != name {
 		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %q, but on this agent the image %s always runs with %q",
 			c.Label, byLabel, s.Image.Name, name)
@@ -101,11 +102,13 @@ func (c Config) choose(s isolator.Spec) (string, error) {
 	return name, nil
 }
 
-// byImage returns the first runtime that has a pattern for an image, or nothing.
-func (c Config) byImage(image string, match func(pattern, image string) bool) string {
-	for _, name := range slices.Sorted(maps.Keys(c.Runtimes)) {
-		if slices.ContainsFunc(c.Runtimes[name].Images, func(pattern string) bool { return match(pattern, image) }) {
-			return name
+// byImage returns the first runtime that has a pattern for one of an image's names, or "".
+func (c Config) byImage(names []string, match func(pattern, image string) bool) string {
+	for _, image := range names {
+		for _, name := range slices.Sorted(maps.Keys(c.Runtimes)) {
+			if slices.ContainsFunc(c.Runtimes[name].Images, func(pattern string) bool { return match(pattern, image) }) {
+				return name
+			}
 		}
 	}
 	return ""

@@ -63,6 +63,18 @@ func TestChooseByOtherSpellings(t *testing.T) {
 	}
 }
 
+func TestChooseWithDefaultRegistry(t *testing.T) {
+	t.Parallel()
+	c := Config{Label: "runtime", Runtimes: map[string]Settings{"runsc": {Images: []string{"example.com/long/*", "short/*"}}}}
+	for image, want := range map[string]string{
+		"long/a": "runsc", "example.com:443/short/a": "runsc", "other/a": "", "example.org/short/a": "", "docker.io/long/a": "",
+	} {
+		if got, err := c.choose(isolator.Spec{Image: &isolator.Image{Name: image, DefaultRegistry: "example.com"}}); got != want || err != nil {
+			t.Errorf("%s: got %q, %v; want %q", image, got, err, want)
+		}
+	}
+}
+
 // Runtimes log in several formats.
 func TestLastWords(t *testing.T) {
 	t.Parallel()

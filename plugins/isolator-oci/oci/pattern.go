@@ -8,7 +8,20 @@ import (
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
+
+// namesOf returns an image's name as the task wrote it. For an image on the agent's default registry, it adds the name with and without that host.
+func namesOf(image *isolator.Image) []string {
+	names := []string{image.Name}
+	if r, err := name.ParseReference(image.Name, name.WithDefaultRegistry(image.DefaultRegistry)); err == nil {
+		if short, ok := strings.CutPrefix(withPlainHost(r.Name()), withPlainHost(image.DefaultRegistry+"/")); ok {
+			return append(names, r.Name(), short)
+		}
+	}
+	return names
+}
 
 // matches reports whether a pattern matches the name of an image as it's written, or in full.
 func matches(pattern, image string) bool {

@@ -189,28 +189,30 @@ func VolumeFromProto(p *v1.Volume) isolator.Volume {
 // ImageToProto encodes a value of the type Image.
 func ImageToProto(x isolator.Image) *v1.Image {
 	return &v1.Image{
-		Name:       x.Name,
-		Digest:     x.Digest,
-		User:       x.User,
-		Env:        x.Env,
-		Entrypoint: x.Entrypoint,
-		Cmd:        x.Cmd,
-		WorkingDir: x.WorkingDir,
-		Labels:     x.Labels,
+		Name:            x.Name,
+		Digest:          x.Digest,
+		User:            x.User,
+		Env:             x.Env,
+		Entrypoint:      x.Entrypoint,
+		Cmd:             x.Cmd,
+		WorkingDir:      x.WorkingDir,
+		Labels:          x.Labels,
+		DefaultRegistry: x.DefaultRegistry,
 	}
 }
 
 // ImageFromProto decodes a message. nil is an empty one.
 func ImageFromProto(p *v1.Image) isolator.Image {
 	return isolator.Image{
-		Name:       p.GetName(),
-		Digest:     p.GetDigest(),
-		User:       p.GetUser(),
-		Env:        p.GetEnv(),
-		Entrypoint: p.GetEntrypoint(),
-		Cmd:        p.GetCmd(),
-		WorkingDir: p.GetWorkingDir(),
-		Labels:     p.GetLabels(),
+		Name:            p.GetName(),
+		Digest:          p.GetDigest(),
+		User:            p.GetUser(),
+		Env:             p.GetEnv(),
+		Entrypoint:      p.GetEntrypoint(),
+		Cmd:             p.GetCmd(),
+		WorkingDir:      p.GetWorkingDir(),
+		Labels:          p.GetLabels(),
+		DefaultRegistry: p.GetDefaultRegistry(),
 	}
 }
 

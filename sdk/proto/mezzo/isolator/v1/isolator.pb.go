@@ -683,13 +683,15 @@ type Image struct {
 	Digest string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	User   string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	// name=value
-	Env           []string          `protobuf:"bytes,4,rep,name=env,proto3" json:"env,omitempty"`
-	Entrypoint    []string          `protobuf:"bytes,5,rep,name=entrypoint,proto3" json:"entrypoint,omitempty"`
-	Cmd           []string          `protobuf:"bytes,6,rep,name=cmd,proto3" json:"cmd,omitempty"`
-	WorkingDir    string            `protobuf:"bytes,7,opt,name=working_dir,json=workingDir,proto3" json:"working_dir,omitempty"`
-	Labels        map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Env        []string          `protobuf:"bytes,4,rep,name=env,proto3" json:"env,omitempty"`
+	Entrypoint []string          `protobuf:"bytes,5,rep,name=entrypoint,proto3" json:"entrypoint,omitempty"`
+	Cmd        []string          `protobuf:"bytes,6,rep,name=cmd,proto3" json:"cmd,omitempty"`
+	WorkingDir string            `protobuf:"bytes,7,opt,name=working_dir,json=workingDir,proto3" json:"working_dir,omitempty"`
+	Labels     map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The host that the agent pulls from if a name has none. It's empty if the agent uses a folder, or Docker Hub by default.
+	DefaultRegistry string `protobuf:"bytes,9,opt,name=default_registry,json=defaultRegistry,proto3" json:"default_registry,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Image) Reset() {
@@ -776,6 +778,13 @@ func (x *Image) GetLabels() map[string]string {
 		return x.Labels
 	}
 	return nil
+}
+
+func (x *Image) GetDefaultRegistry() string {
+	if x != nil {
+		return x.DefaultRegistry
+	}
+	return ""
 }
 
 // Terminal is the terminal that the command runs in.
@@ -4568,7 +4577,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"whole_disk\x18\t \x01(\bR\twholeDisk\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa5\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd0\x02\n" +
 	"\x05Image\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x12\n" +
@@ -4580,7 +4589,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x03cmd\x18\x06 \x03(\tR\x03cmd\x12\x1f\n" +
 	"\vworking_dir\x18\a \x01(\tR\n" +
 	"workingDir\x12<\n" +
-	"\x06labels\x18\b \x03(\v2$.mezzo.isolator.v1.Image.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\b \x03(\v2$.mezzo.isolator.v1.Image.LabelsEntryR\x06labels\x12)\n" +
+	"\x10default_registry\x18\t \x01(\tR\x0fdefaultRegistry\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
