@@ -228,7 +228,8 @@ func only[T any](kind, ref, list string, found []T, describe func(T) []string) (
 func ShellWord(s string) string {
 	switch {
 	case strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar }):
-		return strconv.Quote(s) // shells don't understand this, but it is safe to print
+		// Shells don't understand these escapes, but the result must still be safe to paste.
+		return strings.NewReplacer("$", `\x24`, "`", `\x60`, "!", `\x21`).Replace(strconv.Quote(s))
 	case s == "" || strings.ContainsFunc(s, func(r rune) bool {
 		blank := unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) // some letters look like spaces
 		return blank || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:/@%+=,", r)

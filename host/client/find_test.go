@@ -62,3 +62,18 @@ func TestOnly(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// Administrators paste IDs with their quotes, and shells run commands even within double quotes.
+func TestShellWordRunsNothing(t *testing.T) {
+	t.Parallel()
+	for id, want := range map[string]string{
+		"$(id)":       `'$(id)'`,
+		"$(id)\u200b": `"\x24(id)\u200b"`,
+		"`id`\xff":    `"\x60id\x60\xff"`,
+		"!!\u200b":    `"\x21\x21\u200b"`,
+	} {
+		if got := ShellWord(id); got != want {
+			t.Errorf("%q: got %s, want %s", id, got, want)
+		}
+	}
+}
