@@ -17,6 +17,8 @@ const (
 	// requestSize is the approximate maximum size of a request to the authorizer, in bytes, unless a single object is
 	// larger. Plugins accept 16 MiB.
 	requestSize = 4 << 20
+	// valueSize is what each value in a request counts as, besides its text. It takes that much memory, even though it's short on the wire.
+	valueSize = 128
 )
 
 // RetryAfter is when clients should retry a request that failed because the authorizer is down.
@@ -34,6 +36,8 @@ type Control struct {
 	asking *Shares
 	// sent limits their size together to requestSize. The authorizer needs many times as much memory.
 	sent *Shares
+	// building lets one request of each principal be built and wait for room in sent. Its size isn't known before it's in memory.
+	building *Shares
 }
 
 // maxAsking returns how many requests of one principal the authorizer may have at a time. That leaves half of the CPUs to
@@ -42,7 +46,7 @@ func maxAsking() int64 { return int64(max(1, runtime.NumCPU()/2)) }
 
 // NewControl returns a Control that asks auth. If auth is nil, everything is allowed.
 func NewControl(auth authorizer.Authorizer) *Control {
-	return &Control{auth: auth, cache: newCache(), asking: NewShares(maxAsking()), sent: NewShares(requestSize)}
+	return &Control{auth: auth, cache: newCache(), asking: NewShares(maxAsking()), sent: NewShares(requestSize), building: NewShares(1)}
 }
 
 // Enabled reports whether there is an authorizer. Agents must check requests even if there is none; see WithSecond.
@@ -218,14 +222,11 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 		return authorizer.Answer{}, err
 	}
 	defer release()
-	request, size := nextRequest(who, action, objects) // only now, because it takes memory
-	if who.Name != "" {
-		release, err := c.sent.Take(ctx, who, int64(min(size, requestSize)))
-		if err != nil {
-			return authorizer.Answer{}, err
-		}
-		defer release()
+	request, done, err := c.admitNext(ctx, who, action, objects)
+	if err != nil {
+		return authorizer.Answer{}, err
 	}
+	defer done()
 	answer, err := c.auth.Authorize(ctx, request)
 	if err != nil {
 		return answer, unavailable(ctx, err)
@@ -236,6 +237,22 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 	return answer, nil
 }
 
+// admitNext returns the next request once the principal has room for it. Call done when the authorizer has answered.
+func (c *Control) admitNext(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (_ authorizer.Request, done func(), _ error) {
+	if who.Name == "" {
+		request, _ := nextRequest(who, action, objects)
+		return request, func() {}, nil
+	}
+	built, err := c.building.Take(ctx, who, 1)
+	if err != nil {
+		return authorizer.Request{}, nil, err
+	}
+	defer built()
+	request, size := nextRequest(who, action, objects)
+	done, err = c.sent.Take(ctx, who, int64(min(size, requestSize)))
+	return request, done, err
+}
+
 // nextRequest returns a request with as many of the first objects as fit, and its approximate size.
 func nextRequest(who Principal, action authorizer.Action, objects []Object) (request authorizer.Request, size int) {
 	objects = objects[:min(len(objects), batch)]
@@ -243,7 +260,7 @@ func nextRequest(who Principal, action authorizer.Action, objects []Object) (req
 	_, request.Filtering = objects[0].(partial)
 	for i, o := range objects {
 		fields := fieldMap(o)
-		if size += sizeOf(fields); i > 0 && size > requestSize {
+		if size += sizeOf(fields, valueSize); i > 0 && size > requestSize {
 			break
 		}
 		request.Objects = append(request.Objects, authorizer.Object{Kind: o.Kind(), Fields: fields})
@@ -251,19 +268,19 @@ func nextRequest(who Principal, action authorizer.Action, objects []Object) (req
 	return request, size
 }
 
-// sizeOf returns the approximate size of a value in a request, in bytes.
-func sizeOf(value any) int {
-	size := 16
+// sizeOf returns the approximate size of a value in a request, in bytes. It adds overhead for the value and for each one inside it.
+func sizeOf(value any, overhead int) int {
+	size := overhead
 	switch v := value.(type) {
 	case string:
 		size += len(v)
 	case []any:
 		for _, x := range v {
-			size += sizeOf(x)
+			size += sizeOf(x, overhead)
 		}
 	case map[string]any:
 		for name, x := range v {
-			size += len(name) + sizeOf(x)
+			size += len(name) + sizeOf(x, overhead)
 		}
 	}
 	return size

@@ -16,7 +16,7 @@ type Question struct {
 }
 
 // Size returns the approximate size of the question's object, in bytes.
-func (q Question) Size() int { return sizeOf(q.Object) }
+func (q Question) Size() int { return sizeOf(q.Object, 16) }
 
 // Opinion answers a Question.
 type Opinion struct {

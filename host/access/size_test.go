@@ -2,12 +2,15 @@ package access
 
 import (
 	"context"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // silent is an authorizer that counts requests, and never answers.
@@ -36,6 +39,31 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 		synctest.Wait()
 		if got := auth.asked.Load(); got != 3 {
 			t.Errorf("the authorizer got %d requests at a time, want 2 of one principal and 1 of the other", got)
+		}
+	})
+}
+
+// Each task in a request has a copy of its framework's labels. More CPUs must not multiply the copies that wait in memory.
+func TestFewRequestsAreBuilt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		control := NewControl(&silent{})
+		control.asking = NewShares(32)
+		all := &mesos.Labels{}
+		for i := range 1000 {
+			all.Labels = append(all.Labels, &mesos.Label{Key: new(strconv.Itoa(i))})
+		}
+		var copies atomic.Int32
+		f := &Framework{Labels: func() *mesos.Labels { copies.Add(1); return all }}
+		objects := slices.Repeat([]Object{f}, many)
+		for range 32 {
+			go func() {
+				_, _ = control.Decide(t.Context(), Principal{Name: "greedy"}, authorizer.ViewFramework, objects...)
+			}()
+		}
+		synctest.Wait()
+		if got := copies.Load(); got > many {
+			t.Errorf("%d copies of the labels are in memory, want at most %d", got, many)
 		}
 	})
 }
