@@ -86,6 +86,10 @@ func (e *Endpoint) mayUpdate(ctx context.Context, c caller, call *scheduler.Call
 	return denied, revision, err
 }
 
+// acceptsAtOnce is how many ACCEPT calls of a principal are authorized at a time. Between its questions, each keeps the framework's decoded
+// labels, which can be hundreds of times as large as the call.
+const acceptsAtOnce = 16
+
 // mayAccept checks the tasks of an ACCEPT for the offers that the framework holds now. If it holds none of them,
 // mayAccept denies everything: an offer that is made later, and whose ID can be guessed, may be for another role and
 // agent.
@@ -111,19 +115,19 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, call *scheduler.Call
 	if denied, err = e.decorate(ctx, c, offer, call); err != nil || !e.Control.Enabled() {
 		return denied, "", err
 	}
+	if c.who.Name != "" {
+		done, err := e.accepting.Take(ctx, c.who.Name, acceptsAtOnce)
+		if err != nil {
+			return nil, "", err
+		}
+		defer done()
+	}
 	for _, q := range questions(f, offer, launch, accept) {
 		v, err := e.Control.Decide(ctx, c.who, q.Action, q.Objects...)
 		if err != nil {
 			return nil, "", err
 		}
-		revision = v.Revision
-		for i, d := range v.Decisions {
-			if !d.Allowed {
-				place := q.places[i]
-				place.Reason = withReason(place.Reason, d.Reason)
-				denied = append(denied, place)
-			}
-		}
+		denied, revision = append(denied, q.denials(v, accept)...), v.Revision
 	}
 	slices.SortStableFunc(denied, func(a, b master.Denial) int {
 		return cmp.Or(cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Task, b.Task))
@@ -137,6 +141,23 @@ type question struct {
 	view.Permission
 
 	places []master.Denial
+}
+
+// denials returns a Denial for each object that is denied. Operations other than LAUNCH fail as a whole, so only their first Denial has
+// the policy's reason. Otherwise, a reason that quotes a group's executor would stay in memory once for each task.
+func (q question) denials(v access.Verdict, accept *scheduler.Call_Accept) (denied []master.Denial) {
+	for i, d := range v.Decisions {
+		if d.Allowed {
+			continue
+		}
+		place := q.places[i]
+		first := len(denied) == 0 || denied[len(denied)-1].Operation != place.Operation
+		if first || accept.GetOperations()[place.Operation].GetType() == mesos.Offer_Operation_LAUNCH {
+			place.Reason = withReason(place.Reason, d.Reason)
+		}
+		denied = append(denied, place)
+	}
+	return denied
 }
 
 // questions returns what the authorizer has to decide about an ACCEPT.

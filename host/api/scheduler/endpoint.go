@@ -53,6 +53,7 @@ type Endpoint struct {
 	// broadcasts counts the descriptions of frameworks that are sent to agents.
 	broadcasts *access.Meter
 	decorating turn.Lines // see tasksAtOnce
+	accepting  turn.Lines // see acceptsAtOnce
 }
 
 // New returns an Endpoint.
