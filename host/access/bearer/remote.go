@@ -70,10 +70,15 @@ func newClient(roots *x509.CertPool, maxBody int64) *http.Client {
 	}
 }
 
+// dial returns a connection that is reset when it's closed. Otherwise, it would keep its port for a minute, and a flood of fake sign-ins
+// could leave no ports for real ones.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: readTimeout}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only if the connection is gone
 	}
 	return &limitedConn{Conn: conn}, nil
 }

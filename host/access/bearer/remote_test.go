@@ -70,3 +70,26 @@ func TestIssuersKeepFewConnections(t *testing.T) {
 		})
 	}
 }
+
+// A connection that ends without a reset keeps its port for a minute.
+func TestClosedConnectionsKeepNoPorts(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	ours, err := dial(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	theirs, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer theirs.Close()
+	_ = ours.Close()
+	if _, err := io.ReadAll(theirs); err == nil {
+		t.Error("the connection ended without a reset")
+	}
+}
