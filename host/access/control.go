@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -42,7 +43,7 @@ type Control struct {
 
 // maxAsking returns how many requests of one principal the authorizer may have at a time. That leaves half of the CPUs to
 // the others: a request about many tasks can take a second.
-func maxAsking() int64 { return int64(max(1, runtime.NumCPU()/2)) }
+func maxAsking() int64 { return int64(max(1, runtime.GOMAXPROCS(0)/2)) }
 
 // NewControl returns a Control that asks auth. If auth is nil, everything is allowed.
 func NewControl(auth authorizer.Authorizer) *Control {
@@ -227,7 +228,7 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 		return authorizer.Answer{}, err
 	}
 	defer done()
-	answer, err := c.auth.Authorize(ctx, request)
+	answer, err := c.authorize(ctx, request)
 	if err != nil {
 		return answer, unavailable(ctx, err)
 	}
@@ -235,6 +236,19 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 		return answer, &UnavailableError{Err: fmt.Errorf("it returned %d decisions for %d objects", len(answer.Decisions), len(request.Objects))}
 	}
 	return answer, nil
+}
+
+// hangUpGrace is how long a request to the authorizer can go on after its caller has given up.
+const hangUpGrace = 2 * time.Second
+
+// authorize waits for the answer even if ctx ends. The authorizer can't interrupt all of its work, so a principal could otherwise get
+// around its limits by hanging up.
+func (c *Control) authorize(ctx context.Context, request authorizer.Request) (authorizer.Answer, error) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(hangUpGrace, cancel) })()
+	answer, err := c.auth.Authorize(longer, request)
+	return answer, cmp.Or(ctx.Err(), err)
 }
 
 // admitNext returns the next request once the principal has room for it. Call done when the authorizer has answered.

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -29,6 +30,7 @@ func (s *slow) Authorize(ctx context.Context, r authorizer.Request) (authorizer.
 func TestOnePrincipalAsksLittleAtATime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // requests outlive their callers
 		auth := &slow{asked: map[string]int{}}
 		control := access.NewControl(auth)
 		ask := func(who string) error {
@@ -39,7 +41,7 @@ func TestOnePrincipalAsksLittleAtATime(t *testing.T) {
 			go func() { _ = ask("greedy") }()
 			synctest.Wait()
 		}
-		if most := max(1, runtime.NumCPU()/2); auth.asked["greedy"] != most {
+		if most := max(1, runtime.GOMAXPROCS(0)/2); auth.asked["greedy"] != most {
 			t.Errorf("the authorizer got %d requests at a time, want %d", auth.asked["greedy"], most)
 		}
 		if err := ask("modest"); err != nil {

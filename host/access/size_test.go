@@ -2,12 +2,14 @@ package access
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -32,6 +34,7 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 		auth := &silent{}
 		control := NewControl(auth)
 		control.asking = NewShares(32)
+		t.Cleanup(func() { time.Sleep(2 * hangUpGrace) })
 		large := &Endpoint{Path: strings.Repeat("x", requestSize*2/5)}
 		for _, who := range []string{"greedy", "greedy", "greedy", "greedy", "other"} {
 			go func() { _, _ = control.Check(t.Context(), Principal{Name: who}, authorizer.GetEndpointWithPath, large) }()
@@ -49,6 +52,7 @@ func TestFewRequestsAreBuilt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		control := NewControl(&silent{})
 		control.asking = NewShares(32)
+		t.Cleanup(func() { time.Sleep(2 * hangUpGrace) })
 		all := &mesos.Labels{}
 		for i := range 1000 {
 			all.Labels = append(all.Labels, &mesos.Label{Key: new(strconv.Itoa(i))})
@@ -64,6 +68,32 @@ func TestFewRequestsAreBuilt(t *testing.T) {
 		synctest.Wait()
 		if got := copies.Load(); got > many {
 			t.Errorf("%d copies of the labels are in memory, want at most %d", got, many)
+		}
+	})
+}
+
+// The authorizer may go on with a request after its client has hung up. So the principal's next request must still wait, but not forever.
+func TestHangingUpDoesNotEndTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		auth := &silent{}
+		control := NewControl(auth)
+		control.asking = NewShares(1)
+		hangUp := func() {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			if err := control.CheckRead(ctx, Principal{Name: "greedy"}, "/"); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got error %v, want the context's", err)
+			}
+		}
+		for round := range int32(2) {
+			for range 10 {
+				go hangUp()
+				time.Sleep(10 * time.Millisecond)
+			}
+			if time.Sleep(hangUpGrace); auth.asked.Load() != round+1 {
+				t.Errorf("the authorizer got %d requests, want %d", auth.asked.Load(), round+1)
+			}
 		}
 	})
 }
