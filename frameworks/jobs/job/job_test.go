@@ -124,6 +124,15 @@ func TestCronWhenClocksChange(t *testing.T) {
 	}
 }
 
+// On the Chatham Islands, clocks go back from 3:45 to 2:45. A time in the past would make the job due again in every step.
+func TestCronNeverGoesBack(t *testing.T) {
+	t.Parallel()
+	c, change := Cron{Schedule: "10 3 * * *", TimeZone: "Pacific/Chatham"}, time.Date(2027, 4, 3, 14, 0, 0, 0, time.UTC)
+	if next, err := c.Next(change); err != nil || !next.Equal(change.Add(25*time.Minute)) {
+		t.Errorf("after %s: got %s, %v, want 25 minutes later", change, next, err)
+	}
+}
+
 func TestDiff(t *testing.T) {
 	t.Parallel()
 	version := func(fields, secret string) *Version {

@@ -237,6 +237,10 @@ func (c *Cron) Next(after time.Time) (time.Time, error) {
 		return time.Time{}, errors.New("it has no minute or no hour")
 	}
 	next := schedule.Next(after)
+	// The library can return a time in the past if clocks have just gone back in the middle of an hour.
+	for from := after; !next.IsZero() && !next.After(after); next = schedule.Next(from) {
+		from = from.Add(time.Second).Truncate(time.Minute).Add(time.Minute - time.Second) // the next end of a minute
+	}
 	if next.IsZero() {
 		return next, errors.New("there is no such day")
 	}
