@@ -2,11 +2,13 @@ package scheduler
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -36,8 +38,8 @@ func TestQueueKeepsTheOrderOfArrival(t *testing.T) {
 		if len(order) != 20 || !slices.IsSorted(order) {
 			t.Errorf("got order %v, want 0 to 19", order)
 		}
-		if len(queues.last) != 0 {
-			t.Errorf("%d queues are left, want 0", len(queues.last))
+		if len(queues.all) != 0 {
+			t.Errorf("%d queues are left, want 0", len(queues.all))
 		}
 	})
 }
@@ -83,5 +85,20 @@ func TestFrameworksDoNotWaitForEachOther(t *testing.T) {
 			t.Error(err)
 		}
 		call.done()
+	}
+}
+
+// A client can send and cancel any number of calls while its first one waits.
+func TestCanceledCallIsFreed(t *testing.T) {
+	t.Parallel()
+	queues := newCallQueues()
+	defer queues.join("p", "f", revive).done()
+	call := queues.join("p", "f", scheduler.Call_SUBSCRIBE)
+	defer queues.join("p", "f", revive).done()
+	canceled := weak.Make(call)
+	call.done()
+	runtime.GC()
+	if canceled.Value() != nil {
+		t.Error("the canceled call is still in memory")
 	}
 }
