@@ -34,7 +34,7 @@ type target struct {
 	// plan, if it isn't nil, prepares the event once the caller is authorized. Such changes are made one at a time, and
 	// are a lot of work for the allocator.
 	plan func(*master.State) error
-	// event returns the event that changes it. principal is the caller's name.
+	// event returns the event that changes it. principal is the caller's name. It must not keep object or needs in memory.
 	event func(principal string, reply master.ReplyID) master.Event
 }
 
@@ -50,8 +50,17 @@ func (e *Endpoints) submit(c call) endpoint.Handler {
 	}
 }
 
+// maxAuthorizing is how many changes of a principal are looked up and authorized at a time. What policies decide about can be thousands of
+// times as large as the call, such as a decoded task or all machines in the schedule.
+const maxAuthorizing = 4
+
 // carryOut changes what find returns, and responds once the state machine has accepted the change.
 func (e *Endpoints) carryOut(w http.ResponseWriter, r *http.Request, who access.Principal, c call, find func(*master.State) (*target, error)) error {
+	authorized, err := e.authorizing.Admit(r.Context(), who)
+	if err != nil {
+		return err
+	}
+	defer authorized()
 	s, err := e.Changes.State()
 	if err != nil {
 		return err
@@ -66,8 +75,13 @@ func (e *Endpoints) carryOut(w http.ResponseWriter, r *http.Request, who access.
 	}
 	send := change.Change{
 		Who: who, Address: r.RemoteAddr, Name: name, Object: t.name,
-		Authorize: func(ctx context.Context) (change.Decision, error) { return e.authorize(ctx, who, c.action, t) },
-		Event:     func(reply master.ReplyID) master.Event { return t.event(who.Name, reply) },
+		Authorize: func(ctx context.Context) (change.Decision, error) {
+			defer authorized()
+			d, err := e.authorize(ctx, who, c.action, t)
+			t.object, t.needs = nil, nil // the call may have to wait again
+			return d, err
+		},
+		Event: func(reply master.ReplyID) master.Event { return t.event(who.Name, reply) },
 	}
 	if t.plan != nil {
 		var done func()

@@ -55,10 +55,11 @@ func teardown(s *master.State, c *operator.Call) (*target, error) {
 	if f == nil {
 		return nil, unknown
 	}
+	owner := f.Principal
 	return &target{
 		name: "framework " + access.ID(id), object: view.FrameworkObject(f), unknown: unknown,
 		event: func(principal string, reply master.ReplyID) master.Event {
-			return master.Teardown{Framework: id, Owner: f.Principal, Principal: principal, Reply: reply}
+			return master.Teardown{Framework: id, Owner: owner, Principal: principal, Reply: reply}
 		},
 	}, nil
 }
@@ -103,12 +104,13 @@ func killForm(s *master.State, form url.Values) (*target, error) {
 	if t, f := cmp.Or(s.Task(framework, id), s.UnreachableTask(framework, id)), s.Framework(framework); t != nil && f != nil {
 		object, listed = view.TaskObject(s, t, view.FrameworkObject(f)), true
 	}
+	owner := object.Framework.Principal
 	return &target{
 		name: "task " + access.ID(id) + " of framework " + access.ID(framework), object: object, unknown: unknown,
 		mustSee: listed, hidden: !listed,
 		event: func(principal string, reply master.ReplyID) master.Event {
 			return master.KillTask{
-				Framework: framework, Task: id, Owner: object.Framework.Principal, Principal: principal, Policy: policy, Orphan: !listed, Reply: reply,
+				Framework: framework, Task: id, Owner: owner, Principal: principal, Policy: policy, Orphan: !listed, Reply: reply,
 			}
 		},
 	}, nil

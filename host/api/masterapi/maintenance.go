@@ -179,10 +179,11 @@ func (l *machineList) target(action master.MaintenanceAction, needs authorizer.A
 	for objects := range slices.Chunk(l.objects, 100) {
 		pages = append(pages, view.Permission{Action: needs, Objects: objects})
 	}
+	machines := l.machines
 	return &target{
 		name: "machines " + cmp.Or(excerpt.List(names), "(none)"), needs: pages,
 		event: func(_ string, reply master.ReplyID) master.Event {
-			return master.ChangeMaintenance{Action: action, Machines: l.machines, Reply: reply}
+			return master.ChangeMaintenance{Action: action, Machines: machines, Reply: reply}
 		},
 	}
 }

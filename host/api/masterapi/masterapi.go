@@ -63,13 +63,15 @@ type Endpoints struct {
 	calls []call
 	// planning has an element while a change with a plan is being made.
 	planning chan struct{}
+	// authorizing limits changes to maxAuthorizing.
+	authorizing *endpoint.Allowance
 	// downloads is for fileapi.Reader.
 	downloads *endpoint.Allowance
 }
 
 // New returns Endpoints.
 func New(c Config) *Endpoints {
-	e := &Endpoints{Config: c, planning: make(chan struct{}, 1), downloads: endpoint.NewAllowance(1)}
+	e := &Endpoints{Config: c, planning: make(chan struct{}, 1), authorizing: endpoint.NewAllowance(maxAuthorizing), downloads: endpoint.NewAllowance(1)}
 	e.calls = e.table()
 	return e
 }
