@@ -36,6 +36,8 @@ type Launch struct {
 	Spec containerizer.Spec
 	// Available is what the outermost container has, without allocations. All nested ones together can't ask for more.
 	Available resource.Resources
+	// Refund is called once the launch is refused or the container is cleaned up. It may be nil.
+	Refund func()
 }
 
 // Launch returns when the container has started. If it fails to, nothing is left of it. A session is destroyed when ctx ends, also
@@ -51,7 +53,11 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 		// removal wait. No standalone container has a dot in its name.
 		c.Sandbox = filepath.Join(t.config.Folder, "nested."+c.ID, "sandbox")
 	}
+	if refund := l.Refund; refund != nil {
+		go func() { <-c.cleaned; refund() }()
+	}
 	if err := t.makeRoom(c, &l); err != nil {
+		c.cleaned.reach()
 		return nil, err
 	}
 	l.Spec.ID, l.Spec.Sandbox = c.ID, c.Sandbox

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -85,6 +86,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who access.
 	if err := endpoint.Require(message, "type", c.needs); err != nil {
 		return err
 	}
+	dropOtherFields(message)
 	media, err := acceptMedia(r, c)
 	if err != nil {
 		return err
@@ -117,6 +119,16 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who access.
 		return c.write(w, r, who, message, media)
 	}
 	return endpoint.Errorf(http.StatusNotImplemented, "This release does not implement %s", message.GetType())
+}
+
+// dropOtherFields clears the fields that belong to other types of calls. A call can wait for as long as a container runs.
+func dropOtherFields(c *agent.Call) {
+	m := c.ProtoReflect()
+	for field := range m.Range {
+		if name := string(field.Name()); name != "type" && !strings.EqualFold(name, c.GetType().String()) {
+			m.Clear(field)
+		}
+	}
 }
 
 // admit waits until a call may begin, if its kind has a limit. Call release after the response is written.

@@ -36,11 +36,11 @@ func (e *Endpoints) attachInput(w http.ResponseWriter, r *http.Request, who acce
 		return err
 	}
 	input, err := e.Agent.Attacher().Input(r.Context(), t.id)
-	if errors.Is(err, containerizer.ErrUnknownContainer) || errors.Is(err, containerizer.ErrNoInput) && t.hadInput() {
+	if errors.Is(err, containerizer.ErrUnknownContainer) || errors.Is(err, containerizer.ErrNoInput) && t.hadInput {
 		input, err = lateInput{}, nil
 	}
 	if err != nil {
-		return attachError(t.Name, err)
+		return attachError(t.name, err)
 	}
 	detach := sync.OnceFunc(func() { _ = input.Close() })
 	defer detach()

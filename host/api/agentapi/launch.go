@@ -69,6 +69,11 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 	case lacking != "" && !l.Spec.Debug: // somebody may need a shell to make room
 		return nil, endpoint.Unavailable(access.RetryAfter, "The agent refuses new containers: %s", lacking)
 	}
+	if !l.Spec.Debug { // a session ends with its call, which is counted
+		if l.Refund, err = e.charge(who.Name, asked); err != nil {
+			return nil, err
+		}
+	}
 	c, err := e.Agent.Launched().Launch(r.Context(), l.Launch)
 	switch {
 	case err == nil, errors.Is(err, adhoc.ErrExists):
@@ -79,6 +84,19 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 		return nil, endpoint.Errorf(http.StatusTooManyRequests, "Too many containers: %v", err)
 	}
 	return nil, endpoint.BadRequest("%v", err)
+}
+
+// charge counts a large description toward a principal's memory. A container keeps it even if the client hangs up. refund may be nil.
+func (e *Endpoints) charge(principal string, asked *v1.Call_LaunchContainer) (refund func(), err error) {
+	const free, copies = 8 << 10, 3
+	if size := copies * (proto.Size(asked) - free); size > 0 {
+		if !e.Calls.Budget.AddBuffer(principal, size) {
+			return nil, endpoint.Errorf(http.StatusTooManyRequests, "The containers, tasks and open requests of principal '%s' take too much of "+
+				"the agent's memory; pass large data by URI", principal)
+		}
+		refund = func() { e.Calls.Budget.AddBuffer(principal, -size) }
+	}
+	return refund, nil
 }
 
 // permitLaunch finds a container's parent, and returns an error unless the caller may launch the container. The error is adhoc.ErrExists if

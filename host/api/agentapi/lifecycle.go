@@ -109,7 +109,7 @@ func (e *Endpoints) killContainer(_ http.ResponseWriter, r *http.Request, who ac
 		return err
 	}
 	if err = e.Agent.Launched().Kill(r.Context(), t.id, signal); errors.Is(err, containerizer.ErrUnknownContainer) {
-		return notFound(t.Name)
+		return notFound(t.name)
 	}
 	return err
 }
@@ -129,10 +129,10 @@ func (e *Endpoints) removeContainer(_ http.ResponseWriter, r *http.Request, who 
 	case err != nil:
 		return err
 	case t.launched == nil:
-		return endpoint.BadRequest("Container %s belongs to a task or an executor; the agent removes it after gc_delay", t.Name)
+		return endpoint.BadRequest("Container %s belongs to a task or an executor; the agent removes it after gc_delay", t.name)
 	}
 	if err = e.Agent.Launched().Remove(r.Context(), t.launched); errors.Is(err, adhoc.ErrRunning) {
-		return endpoint.Errorf(http.StatusConflict, "Container %s has not terminated yet", t.Name)
+		return endpoint.Errorf(http.StatusConflict, "Container %s has not terminated yet", t.name)
 	}
 	return err
 }

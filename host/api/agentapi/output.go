@@ -60,7 +60,7 @@ func (e *Endpoints) attachOutput(w http.ResponseWriter, r *http.Request, who acc
 		return err
 	}
 	if t.launched != nil && t.launched.Session() {
-		return attachError(t.Name, containerizer.ErrAttached)
+		return attachError(t.name, containerizer.ErrAttached)
 	}
 	life, err := e.life(t)
 	if err != nil {
@@ -68,7 +68,7 @@ func (e *Endpoints) attachOutput(w http.ResponseWriter, r *http.Request, who acc
 	}
 	output, err := e.Agent.Attacher().Output(r.Context(), t.id, r.URL.Query().Get("replay") == "true")
 	if err != nil {
-		return attachError(t.Name, err)
+		return attachError(t.name, err)
 	}
 	e.sendOutput(w, r, who, media, output, life)
 	return nil

@@ -57,7 +57,7 @@ func (q question) action() authorizer.Action {
 }
 
 // permitted returns the container that a call is about, if the caller may make the call.
-func (e *Endpoints) permitted(r *http.Request, who access.Principal, call *agent.Call, id *mesos.ContainerID, nested, standalone authorizer.Action) (*target, error) {
+func (e *Endpoints) permitted(r *http.Request, who access.Principal, call *agent.Call, id *mesos.ContainerID, nested, standalone authorizer.Action) (*handle, error) {
 	name, err := nameOf(call, strings.ToLower(call.GetType().String()), id)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,8 @@ func (e *Endpoints) permitted(r *http.Request, who access.Principal, call *agent
 	if t == nil {
 		return nil, notFound(name)
 	}
-	return t, e.permit(r, who, call, question{nested: nested, standalone: standalone, container: &t.Container, private: t.private()})
+	h := &handle{name: t.Name, id: t.id, launched: t.launched, hadInput: nested == authorizer.AttachContainerInput && t.hadInput()}
+	return h, e.permit(r, who, call, question{nested: nested, standalone: standalone, container: &t.Container, private: t.private()})
 }
 
 // permit returns an error unless the caller may make a call, and writes the audit record.

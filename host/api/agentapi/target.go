@@ -28,6 +28,14 @@ type target struct {
 	ended       bool
 }
 
+// handle is what a call keeps of its target once it's authorized. The call may then wait for a long time, and a target would keep all of
+// its executor's tasks in memory, even after they've ended.
+type handle struct {
+	name, id string
+	launched *adhoc.Container
+	hadInput bool // only set for calls that attach to the input
+}
+
 // private reports whether a client other than an executor has launched the container.
 func (t *target) private() bool { return t.launched != nil && t.launched.Private }
 
@@ -147,14 +155,14 @@ func (t *target) withLaunched(c *adhoc.Container) *target {
 }
 
 // life returns the life of a container. The error is a 404.
-func (e *Endpoints) life(t *target) (*adhoc.Life, error) {
+func (e *Endpoints) life(t *handle) (*adhoc.Life, error) {
 	if t.launched != nil {
 		return t.launched.Life, nil
 	}
 	if l := e.Agent.Launched().LifeOf(t.id); l != nil {
 		return l, nil
 	}
-	return nil, notFound(t.Name)
+	return nil, notFound(t.name)
 }
 
 // launchedSandbox is like sandbox.resolve for the containers that the executor's own principal has launched in it. directory is

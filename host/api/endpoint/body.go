@@ -73,6 +73,8 @@ const (
 	longBody = 256 << 10
 	// firstBytes is how much of a body without a length is read before it counts as the longest possible.
 	firstBytes = 8 << 10
+	// smallCall is the decoded size up to which a call doesn't count toward Calls.Medium, so that a principal can always kill a container.
+	smallCall = 8 << 10
 	// maxHeavy is how many heavy calls a principal may have in progress. A call is heavy if its decoded size is at least longBody. Each one
 	// keeps a CPU busy while it's checked and authorized, which delays every step of other calls.
 	maxHeavy = 2
@@ -86,6 +88,8 @@ type Calls struct {
 	// Budget is charged while a body is decoded, if the body and the decoded call together exceed freeDecoding. It may be nil. Set it
 	// before the first call.
 	Budget *Budget
+	// Medium limits the decoded size of a principal's calls that are neither small nor heavy. It may be nil. Set it before the first call.
+	Medium *Allowance
 
 	short, long, decoded, heavy *Allowance
 	// starts paces calls again if their bodies arrive late. Mux paces requests, but a client can send many headers first, then all bodies.
@@ -195,10 +199,20 @@ func (c *Calls) pace(ctx context.Context, who access.Principal) error {
 // admit waits until a principal has room for another call with the given decoded size.
 func (c *Calls) admit(ctx context.Context, who access.Principal, size int64, heavy bool) (done func(), err error) {
 	release, err := c.decoded.Take(ctx, who, size)
-	if err != nil || !heavy {
-		return release, err
+	switch {
+	case err != nil:
+		return nil, err
+	case heavy:
+		return c.admitHeavy(ctx, who, release)
+	case c.Medium == nil || size <= smallCall:
+		return release, nil
 	}
-	return c.admitHeavy(ctx, who, release)
+	leave, err := c.Medium.Take(ctx, who, size)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return func() { leave(); release() }, nil
 }
 
 // admitHeavy waits until a principal may have another heavy call. release frees the call's memory. It's called by done, or

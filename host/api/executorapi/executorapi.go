@@ -109,8 +109,14 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who access.Principal
 	return nil
 }
 
+// caller is what a call keeps of its executor while it waits. An agent.Executor would keep all of its tasks in memory, even after they've ended.
+type caller struct {
+	principal, container string
+	infoSize             int
+}
+
 // find returns the executor that a call is from.
-func (x *API) find(who access.Principal, call *executorv1.Call) (*agent.Executor, error) {
+func (x *API) find(who access.Principal, call *executorv1.Call) (*caller, error) {
 	var e *agent.Executor
 	f := x.agent.State().Framework(call.GetFrameworkId().GetValue())
 	if f != nil {
@@ -124,7 +130,7 @@ func (x *API) find(who access.Principal, call *executorv1.Call) (*agent.Executor
 	case e == nil:
 		return nil, refusal(agent.AnswerUnknown)
 	}
-	return e, nil
+	return &caller{principal: e.Principal, container: e.Container, infoSize: len(e.Info)}, nil
 }
 
 // forward passes an UPDATE or a MESSAGE to the agent. An executor that is faster than its framework has to wait.
@@ -134,7 +140,7 @@ func (x *API) forward(ctx context.Context, who access.Principal, call *executorv
 		return err
 	}
 	for wait, until := poll, time.Now().Add(patience); ; wait *= 2 {
-		answer, err := x.ask(ctx, e, agent.ExecutorCall{ID: x.newID(), Container: e.Container, Call: call})
+		answer, err := x.ask(ctx, e, agent.ExecutorCall{ID: x.newID(), Container: e.container, Call: call})
 		if err != nil {
 			return err
 		}
@@ -170,14 +176,14 @@ func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who access.Princ
 		return err
 	}
 	// The call may be tiny, but the agent decodes the executor's description and sends it back.
-	if err := x.awaitRate(r.Context(), e.Principal, len(e.Info)); err != nil {
+	if err := x.awaitRate(r.Context(), e.principal, e.infoSize); err != nil {
 		return err
 	}
 	id := x.newID()
-	s, leave := x.open(id, e.Principal)
+	s, leave := x.open(id, e.principal)
 	defer leave()
-	defer x.agent.Post(agent.ExecutorGone{Stream: id, Container: e.Container})
-	answer, err := x.ask(r.Context(), e, agent.ExecutorCall{ID: id, Container: e.Container, Call: call})
+	defer x.agent.Post(agent.ExecutorGone{Stream: id, Container: e.container})
+	answer, err := x.ask(r.Context(), e, agent.ExecutorCall{ID: id, Container: e.container, Call: call})
 	if err != nil && r.Context().Err() == nil { // the agent wasn't asked
 		return err
 	}

@@ -25,8 +25,8 @@ func (x *API) newID() agent.CallID {
 const maxAsking = 4
 
 // ask passes an executor's call to the agent and waits for the answer.
-func (x *API) ask(ctx context.Context, from *agent.Executor, call agent.ExecutorCall) (agent.Answer, error) {
-	done, err := x.asking.Take(ctx, access.Principal{Name: from.Principal + ofExecutors}, 1)
+func (x *API) ask(ctx context.Context, from *caller, call agent.ExecutorCall) (agent.Answer, error) {
+	done, err := x.asking.Take(ctx, access.Principal{Name: from.principal + ofExecutors}, 1)
 	if err != nil {
 		return 0, err
 	}

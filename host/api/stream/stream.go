@@ -234,14 +234,15 @@ func (s *Stream) writeAll(w http.ResponseWriter, conn *Conn, media endpoint.Medi
 			counted = size
 		}
 		conn.more = i+1 < len(batch) && len(record) < maxBuffer
-		if err := s.write(w, control, record); err != nil {
-			return err
-		}
-		if cap(record) > maxBuffer {
+		// Keep only one copy of a long event while waiting for the client.
+		out, size := record, m.size
+		if batch[i] = (queued{}); cap(record) > maxBuffer {
 			body, record = nil, nil
 		}
-		batch[i] = queued{}
-		s.written(m.size)
+		if err := s.write(w, control, out); err != nil {
+			return err
+		}
+		s.written(size)
 	}
 	return nil
 }
