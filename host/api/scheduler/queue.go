@@ -29,13 +29,12 @@ type callQueue struct {
 
 // queuedCall is a call's place in a queue.
 type queuedCall struct {
-	queues *callQueues
-	key    queueKey
-	kind   scheduler.Call_Type
-	place  *list.Element // nil unless it's in a queue
-	first  chan struct{} // closed when all earlier calls are done; nil if there were none
-	// afterUpdate is set if there was an UPDATE_FRAMEWORK among the earlier calls.
-	afterUpdate bool
+	queues  *callQueues
+	key     queueKey
+	kind    scheduler.Call_Type
+	place   *list.Element // nil unless it's in a queue
+	first   chan struct{} // closed when all earlier calls are done; nil if there were none
+	updated chan struct{} // closed when all earlier UPDATE_FRAMEWORK calls are done; nil if there were none
 }
 
 // join adds a call to the queue of a principal's framework. The caller must call done on the result. A new framework
@@ -52,7 +51,10 @@ func (q *callQueues) join(principal, framework string, kind scheduler.Call_Type)
 		queue = &callQueue{}
 		q.all[call.key] = queue
 	} else {
-		call.first, call.afterUpdate = make(chan struct{}), queue.updates > 0
+		call.first = make(chan struct{})
+	}
+	if queue.updates > 0 {
+		call.updated = make(chan struct{})
 	}
 	if kind == scheduler.Call_UPDATE_FRAMEWORK {
 		queue.updates++
@@ -72,15 +74,15 @@ func (c *queuedCall) wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// awaitUpdates waits until all earlier calls are done, if one of them is an UPDATE_FRAMEWORK.
+// awaitUpdates waits until all earlier UPDATE_FRAMEWORK calls are done.
 func (c *queuedCall) awaitUpdates() {
-	if c.afterUpdate {
-		<-c.first
+	if c.updated != nil {
+		<-c.updated
 	}
 }
 
-// done removes the call from the queue. Later calls still wait for the earlier ones. It is idempotent. Nothing of the call may stay
-// behind: a client can send and cancel any number of calls while an earlier one waits.
+// done removes the call from the queue. Later calls still wait for the earlier ones. It is idempotent. The queue must keep nothing
+// of the call: a client can send and cancel any number of calls while an earlier one waits.
 func (c *queuedCall) done() {
 	if c.place == nil {
 		return
@@ -89,14 +91,33 @@ func (c *queuedCall) done() {
 	defer c.queues.mu.Unlock()
 	queue := c.queues.all[c.key]
 	wasFirst := queue.calls.Front() == c.place
-	queue.calls.Remove(c.place)
-	c.place = nil
 	if c.kind == scheduler.Call_UPDATE_FRAMEWORK {
 		queue.updates--
+		c.endUpdate()
 	}
+	queue.calls.Remove(c.place)
+	c.place = nil
 	if queue.calls.Len() == 0 {
 		delete(c.queues.all, c.key)
 	} else if next, ok := queue.calls.Front().Value.(*queuedCall); ok && wasFirst {
 		close(next.first)
+	}
+}
+
+// endUpdate wakes the calls that wait for no other UPDATE_FRAMEWORK than c. The caller holds the lock.
+func (c *queuedCall) endUpdate() {
+	if c.updated != nil {
+		select {
+		case <-c.updated:
+		default: // they also wait for an earlier one
+			return
+		}
+	}
+	for place := c.place.Next(); place != nil; place = place.Next() {
+		next, _ := place.Value.(*queuedCall)
+		close(next.updated)
+		if next.kind == scheduler.Call_UPDATE_FRAMEWORK {
+			return
+		}
 	}
 }

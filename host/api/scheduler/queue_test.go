@@ -102,3 +102,27 @@ func TestCanceledCallIsFreed(t *testing.T) {
 		t.Error("the canceled call is still in memory")
 	}
 }
+
+// ACCEPT calls wait for all earlier updates, but are then authorized in parallel.
+func TestAcceptsWaitOnlyForUpdates(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queues := newCallQueues()
+		var updates []*queuedCall
+		ready := make(chan struct{}, 6)
+		for range 3 {
+			updates = append(updates, queues.join("p", "f", scheduler.Call_UPDATE_FRAMEWORK))
+			for range 2 {
+				accept := queues.join("p", "f", scheduler.Call_ACCEPT)
+				go func() { accept.awaitUpdates(); ready <- struct{}{} }()
+			}
+		}
+		for _, step := range []struct{ update, want int }{{1, 0}, {0, 4}, {2, 6}} {
+			updates[step.update].done()
+			synctest.Wait()
+			if len(ready) != step.want {
+				t.Errorf("after update %d: %d calls are ready, want %d", step.update, len(ready), step.want)
+			}
+		}
+	})
+}
