@@ -92,9 +92,10 @@ func (c Config) choose(s isolator.Spec) (string, error) {
 	if s.Image == nil {
 		return byLabel, nil
 	}
-	// A pattern that might mean the image must not win over one that does: its runtime may be the weaker one.
 	names := namesOf(s.Image)
-	name := cmp.Or(c.byImage(names, matches), c.byImage(names, mayMatch), byLabel)
+	loosely := func(pattern, image string) bool { return mayMatch(pattern, image, s.Image.DefaultRegistry) }
+	// Exact matches come first, because a loose match could choose a weaker runtime.
+	name := cmp.Or(c.byImage(names, matches), c.byImage(names, loosely), byLabel)
 	if labelled && byLabel != name {
 		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %q, but on this agent the image %s always runs with %q",
 			c.Label, byLabel, s.Image.Name, name)

@@ -75,6 +75,15 @@ func TestChooseWithDefaultRegistry(t *testing.T) {
 	}
 }
 
+// Without its host, an image on the default registry looks like one on Docker Hub.
+func TestDefaultRegistryIsNotDockerHub(t *testing.T) {
+	t.Parallel()
+	c := Config{Label: "runtime", Runtimes: map[string]Settings{"runsc": {Images: []string{"docker.io/*"}}}}
+	if got, err := c.choose(isolator.Spec{Image: &isolator.Image{Name: "example.com/team/app", DefaultRegistry: "example.com"}}); got != "" || err != nil {
+		t.Errorf("got %q, %v; want no runtime", got, err)
+	}
+}
+
 // Runtimes log in several formats.
 func TestLastWords(t *testing.T) {
 	t.Parallel()

@@ -12,13 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// namesOf returns an image's name as the task wrote it. For an image on the agent's default registry, it adds the name with and without that host.
+// namesOf returns an image's name as the task wrote it. If the agent has a default registry, it adds the full name that the agent pulls.
 func namesOf(image *isolator.Image) []string {
 	names := []string{image.Name}
-	if r, err := name.ParseReference(image.Name, name.WithDefaultRegistry(image.DefaultRegistry)); err == nil {
-		if short, ok := strings.CutPrefix(withPlainHost(r.Name()), withPlainHost(image.DefaultRegistry+"/")); ok {
-			return append(names, r.Name(), short)
-		}
+	if r, err := name.ParseReference(image.Name, name.WithDefaultRegistry(image.DefaultRegistry)); err == nil && image.DefaultRegistry != "" {
+		return append(names, r.Name())
 	}
 	return names
 }
@@ -29,13 +27,14 @@ func matches(pattern, image string) bool {
 }
 
 // mayMatch reports whether a pattern matches another name that the image may have: a short one, or any tag in place of a digest.
-func mayMatch(pattern, image string) bool {
+func mayMatch(pattern, image, defaultRegistry string) bool {
 	full, _, byDigest := strings.Cut(fullName(image), "@")
 	if colon := strings.LastIndexByte(pattern, ':'); byDigest && colon > strings.LastIndexByte(pattern, '/') {
 		pattern = pattern[:colon]
 	}
 	return slices.ContainsFunc([]string{full, strings.TrimSuffix(full, ":latest")}, func(long string) bool {
-		return matchesAny(withPlainHost(pattern), long, strings.TrimPrefix(long, "docker.io/"), strings.TrimPrefix(long, "docker.io/library/"))
+		return matchesAny(withPlainHost(pattern), long, strings.TrimPrefix(long, "docker.io/"), strings.TrimPrefix(long, "docker.io/library/"),
+			strings.TrimPrefix(long, withPlainHost(defaultRegistry+"/")))
 	})
 }
 
