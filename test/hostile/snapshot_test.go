@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -36,6 +37,8 @@ func TestWaitingCallsKeepNoTasks(t *testing.T) {
 
 // The same goes for an update that waits until the framework has acknowledged earlier ones.
 func TestWaitingUpdatesKeepNoTasks(t *testing.T) {
+	var waiting sync.WaitGroup
+	t.Cleanup(waiting.Wait) // runs after the agent has stopped
 	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
 	b := newBystander(t, c)
 	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf), cluster.NotAcknowledging)
@@ -47,16 +50,17 @@ func TestWaitingUpdatesKeepNoTasks(t *testing.T) {
 	}
 	b.endures(func() {
 		for round := range 18 {
-			withLargeTasks(f, p, round, func() { go update() })
+			withLargeTasks(f, p, round, func() { waiting.Go(update) })
 		}
 	})
 }
 
 // launchSlowly launches a nested container whose download never ends, and returns the URI.
 func launchSlowly(t *testing.T, a *cluster.Agent, name string) string {
-	asked := make(chan struct{}, 10)
+	asked := make(chan struct{})
+	began := sync.OnceFunc(func() { close(asked) })
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		asked <- struct{}{}
+		began()
 		<-t.Context().Done()
 	}))
 	t.Cleanup(server.Close)
