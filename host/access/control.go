@@ -37,7 +37,7 @@ type Control struct {
 	asking *Shares
 	// sent limits their size together to requestSize. The authorizer needs many times as much memory.
 	sent *Shares
-	// building lets one request of each principal be built and wait for room in sent. Its size isn't known before it's in memory.
+	// building limits each principal to one request that is being built or waits for room in sent. Its size is unknown until it's built.
 	building *Shares
 }
 
@@ -241,8 +241,8 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 // hangUpGrace is how long a request to the authorizer can go on after its caller has given up.
 const hangUpGrace = 2 * time.Second
 
-// authorize waits for the answer even if ctx ends. The authorizer can't interrupt all of its work, so a principal could otherwise get
-// around its limits by hanging up.
+// authorize waits for the answer for up to hangUpGrace after ctx ends. The authorizer can't interrupt all of its work, so a principal
+// could otherwise get around its limits by hanging up.
 func (c *Control) authorize(ctx context.Context, request authorizer.Request) (authorizer.Answer, error) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()

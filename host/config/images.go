@@ -103,7 +103,7 @@ func checkHosts(hosts ...string) error {
 			return fmt.Errorf("%q is not a registry's host, such as \"registry.example.com:5000\"", h)
 		}
 		if !strings.ContainsAny(h, ".:") && h != "localhost" {
-			return fmt.Errorf("%q would be taken for an account on Docker Hub; add the registry's domain or port, as in %q", h, h+":443")
+			return fmt.Errorf("%q looks like an account on Docker Hub; add the registry's domain or port, as in %q", h, h+":443")
 		}
 	}
 	return nil

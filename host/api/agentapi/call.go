@@ -121,7 +121,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who access.
 	return endpoint.Errorf(http.StatusNotImplemented, "This release does not implement %s", message.GetType())
 }
 
-// dropOtherFields clears the fields that belong to other types of calls. A call can wait for as long as a container runs.
+// dropOtherFields clears the fields that belong to other types of calls. Otherwise, they'd stay in memory while the call waits.
 func dropOtherFields(c *agent.Call) {
 	m := c.ProtoReflect()
 	for field := range m.Range {

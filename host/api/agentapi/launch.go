@@ -86,7 +86,7 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 	return nil, endpoint.BadRequest("%v", err)
 }
 
-// charge counts a large description toward a principal's memory. A container keeps it even if the client hangs up. refund may be nil.
+// charge counts a large description toward a principal's memory, because the container keeps it after the call. refund may be nil.
 func (e *Endpoints) charge(principal string, asked *v1.Call_LaunchContainer) (refund func(), err error) {
 	const free, copies = 8 << 10, 3
 	if size := copies * (proto.Size(asked) - free); size > 0 {

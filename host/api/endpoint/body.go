@@ -73,7 +73,7 @@ const (
 	longBody = 256 << 10
 	// firstBytes is how much of a body without a length is read before it counts as the longest possible.
 	firstBytes = 8 << 10
-	// smallCall is the decoded size up to which a call doesn't count toward Calls.Medium, so that a principal can always kill a container.
+	// smallCall is the decoded size up to which a call doesn't count toward Calls.Medium. Calls that wait for or kill a container are smaller.
 	smallCall = 8 << 10
 	// maxHeavy is how many heavy calls a principal may have in progress. A call is heavy if its decoded size is at least longBody. Each one
 	// keeps a CPU busy while it's checked and authorized, which delays every step of other calls.

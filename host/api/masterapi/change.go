@@ -50,8 +50,8 @@ func (e *Endpoints) submit(c call) endpoint.Handler {
 	}
 }
 
-// maxAuthorizing is how many changes of a principal are looked up and authorized at a time. What policies decide about can be thousands of
-// times as large as the call, such as a decoded task or all machines in the schedule.
+// maxAuthorizing is how many changes of a principal are looked up and authorized at a time. The objects for policies, such as a decoded
+// task or all machines in the schedule, can be thousands of times as large as the call.
 const maxAuthorizing = 4
 
 // carryOut changes what find returns, and responds once the state machine has accepted the change.

@@ -236,7 +236,8 @@ func (s *Stream) writeAll(w http.ResponseWriter, conn *Conn, media endpoint.Medi
 		conn.more = i+1 < len(batch) && len(record) < maxBuffer
 		// Keep only one copy of a long event while waiting for the client.
 		out, size := record, m.size
-		if batch[i] = (queued{}); cap(record) > maxBuffer {
+		batch[i] = queued{}
+		if cap(record) > maxBuffer {
 			body, record = nil, nil
 		}
 		if err := s.write(w, control, out); err != nil {
