@@ -35,6 +35,7 @@ type described struct {
 	proof        []byte // of the master that launched it
 	size         int    // the memory that its principal is charged for, without tasks
 	history      int    // the same for its completed tasks
+	inherited    int    // the same for its first task; see chargeFirstTask
 
 	first   *mesos.TaskInfo // describes its container, with secrets, until that is launched
 	allowed bool            // to be launched
@@ -164,6 +165,11 @@ func (e *executor) takesTasks() bool {
 	return e.stage == stageAlive && e.stop == 0 && e.container != nil && e.container.phase <= phaseRunning
 }
 
+// starting reports whether an executor's container is being authorized or launched.
+func (e *executor) starting() bool {
+	return e.stage == stageAlive && e.container != nil && e.container.phase < phaseRunning
+}
+
 func (e *executor) timer(kind TimerKind) TimerID { return TimerID{Kind: kind, Key: e.container.id} }
 
 // unsettle makes the agent look at an executor again, once it's done with the current event.
@@ -195,6 +201,7 @@ func (a *Agent) settleAll() {
 // settle takes the next step in the life of an executor, if there is one to take.
 func (a *Agent) settle(e *executor) {
 	e.subtractReleased() // so that the ended tasks can be freed
+	a.refundFirstTask(e)
 	switch {
 	case e.framework.executors[e.key] != e:
 	case a.countUnpaid(e):
@@ -250,7 +257,7 @@ func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 		a.authorize(c.id, f, first, encode(runas.Judged(ti)))
 	}
 	_ = secret.Give(ti, t.secrets) // it worked when the task arrived
-	e.first = runas.Executor(ti)
+	e.first, t.first = runas.Executor(ti), true
 	e.role, e.user = t.facts.role(), runas.Task(e.first, x.user, a.cfg.TaskUser)
 	for e.custom && len(e.tokenKey) < 32 {
 		part := a.randomUUID()
@@ -302,6 +309,7 @@ func (a *Agent) keepCompleted(t *task) {
 		a.keepSandbox(c.record())
 	}
 	t.group.tasks = slices.DeleteFunc(t.group.tasks, func(other *task) bool { return other == t })
+	a.chargeFirstTask(t)
 	e.history += t.size
 	a.charge(f, t.size)
 	n := 0

@@ -444,3 +444,32 @@ func TestExecutorsEndWhileAuthorizing(t *testing.T) {
 		}
 	}
 }
+
+// An executor's launch has the labels and secrets of its first task, and a slow download can outlast that task.
+func TestFirstTaskCountsUntilExecutorStarts(t *testing.T) {
+	t.Parallel()
+	const large = 3 << 20
+	for name, end := range map[string]func(id string) containerizer.Event{
+		"started": func(id string) containerizer.Event { return containerizer.Started{ID: id, Pid: 42} },
+		"failed":  func(id string) containerizer.Event { return containerizer.Failed{ID: id} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			r.register()
+			r.say(inExecutor("t1", true, with(func(ti *mesos.TaskInfo) {
+				ti.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(strings.Repeat("x", large))}}}
+			})))
+			r.say(inExecutor("t2", false))
+			r.killTask("t1")
+			r.ack("t1")
+			if got := r.a.memory[""]; got < large {
+				t.Errorf("during the launch, the principal is charged %d bytes", got)
+			}
+			r.container(end(r.a.State().Framework("f1").Executor("e").Container))
+			if got := r.a.memory[""]; got <= 0 || got >= large {
+				t.Errorf("after the launch, the principal is charged %d bytes", got)
+			}
+		})
+	}
+}

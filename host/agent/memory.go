@@ -73,6 +73,23 @@ func (a *Agent) chargePrincipal(principal string, bytes int) {
 	}
 }
 
+// chargeFirstTask keeps charging for a forgotten task if its executor's launch still has the task's labels and secrets. The tenant's own
+// server can keep that launch waiting.
+func (a *Agent) chargeFirstTask(t *task) {
+	if e := t.executor; t.first && e.starting() {
+		e.inherited = t.size
+		a.charge(e.framework, e.inherited)
+	}
+}
+
+// refundFirstTask undoes chargeFirstTask once the launch is over.
+func (a *Agent) refundFirstTask(e *executor) {
+	if e.inherited > 0 && !e.starting() {
+		a.charge(e.framework, -e.inherited)
+		e.inherited = 0
+	}
+}
+
 // NearLimit reports whether a principal uses more than half of its memory. Only the goroutine that calls Step may call it.
 func (a *Agent) NearLimit() bool { return a.large > 0 }
 

@@ -25,6 +25,7 @@ type task struct {
 	question string   // the id of its Authorize effect, if any
 	facts    facts
 	state    mesos.TaskState
+	first    bool  // its executor was launched for it
 	held     bool  // it hasn't ended, and its resources are in Agent.used
 	withheld bool  // it has ended, but its updates wait and its resources stay in Agent.used; see mustWithhold
 	kill     *kill // nil if it isn't being killed
