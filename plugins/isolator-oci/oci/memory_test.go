@@ -33,7 +33,7 @@ import (
 // A principal can have 5,000 containers on an agent, and must not take 200 MB from the plugin. Garbage can double what this test counts.
 func TestMemoryOfContainers(t *testing.T) {
 	t.Parallel()
-	const containers, workers = 24, 64
+	const containers, workers = 48, 64
 	// The test counts the part of the stacks that is in use. Their full size varies with the runtime's threads and reserves. The
 	// collector shrinks a stack that is three quarters empty, so 4 KiB in use means a stack of 16 KiB at most.
 	mostHeap, mostStacks := 8<<10, 4<<10
