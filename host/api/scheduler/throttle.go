@@ -57,15 +57,28 @@ func (all Throttles) wait(ctx context.Context, principal string, call scheduler.
 		return nil
 	}
 	l, ok := t.join(principal)
-	defer t.leave(principal, l)
 	if !ok {
+		t.leave(principal, l)
 		return endpoint.Unavailable(time.Second, "Message %s dropped: capacity(%d) exceeded; the master's rate_limit allows %.3g calls a second",
 			call, t.capacity, float64(t.limiter.Limit()))
 	}
 	select {
 	case l.scheduled <- struct{}{}:
-		defer func() { <-l.scheduled }()
-		return t.limiter.Wait(ctx)
+	case <-ctx.Done():
+		t.leave(principal, l)
+		return ctx.Err()
+	}
+	// A scheduled call keeps its place even if its client hangs up. The limiter can't take it back once later calls are scheduled, so
+	// a principal could otherwise book everybody's time for hours.
+	due := make(chan struct{})
+	time.AfterFunc(t.limiter.Reserve().Delay(), func() {
+		<-l.scheduled
+		t.leave(principal, l)
+		close(due)
+	})
+	select {
+	case <-due:
+		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
