@@ -194,42 +194,6 @@ func heldOffer(state *master.State, c caller, accept *scheduler.Call_Accept) *ma
 	return nil
 }
 
-// launches returns an object for each task and executor that an ACCEPT launches, and a Denial to use if it is denied.
-func launches(f *master.Framework, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) (objects []access.Object, places []master.Denial) {
-	for op, operation := range accept.GetOperations() {
-		tasks := operation.GetLaunch().GetTaskInfos()
-		executor := (*mesos.ExecutorInfo)(nil)
-		if operation.GetType() == mesos.Offer_Operation_LAUNCH_GROUP {
-			tasks = operation.GetLaunchGroup().GetTaskGroup().GetTasks()
-			executor = operation.GetLaunchGroup().GetExecutor()
-		}
-		for i, info := range tasks {
-			info = inGroup(info, executor)
-			ask := func(what string, info *mesos.TaskInfo) {
-				task := launch(info)
-				objects = append(objects, task)
-				places = append(places, master.Denial{Operation: op, Task: i, Reason: fmt.Sprintf(
-					"Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(info, f.User, task.AgentUser))})
-			}
-			ask("task", info)
-			if info.GetExecutor() != nil && (executor == nil || i == 0) {
-				ask("the executor of task", runas.Judged(info))
-			}
-		}
-	}
-	return objects, places
-}
-
-// inGroup returns a task with the executor of its task group. group is nil if there is none.
-func inGroup(info *mesos.TaskInfo, group *mesos.ExecutorInfo) *mesos.TaskInfo {
-	if group == nil || info.GetExecutor() != nil {
-		return info
-	}
-	info = proto.CloneOf(info)
-	info.Executor = group
-	return info
-}
-
 func withReason(text, reason string) string {
 	if reason == "" {
 		return text
