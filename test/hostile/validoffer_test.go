@@ -1,0 +1,68 @@
+//go:build linux
+
+package hostile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// With a valid offer, an ACCEPT's operations become objects for policies. They must fit even if the principal has used up its budget.
+func TestLargestAcceptsOnFullBudget(t *testing.T) {
+	for name, ops := range largestOperations() {
+		if name != "groups" && !*exact { // the others are slow
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000"})
+			b := newBystander(t, c)
+			f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+			b.endures(func() {
+				fillWithTasks(f, "large", masterFull, 6)
+				for i := range 8 {
+					ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
+				}
+				accept := &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{f.Offer(nil).GetId()}, Operations: ops}
+				err := f.Send(&scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept})
+				if err != nil && !errors.Is(err, context.DeadlineExceeded) { // 48,000 executors take longer to authorize than this client waits
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// largestOperations returns lists of operations that each have about as many messages as a call can have.
+func largestOperations() map[string][]*mesos.Offer_Operation {
+	const messages = 240_000
+	repeat := func(op *mesos.Offer_Operation, each int) []*mesos.Offer_Operation {
+		return slices.Repeat([]*mesos.Offer_Operation{op}, messages/each)
+	}
+	var reserved []*mesos.Resource
+	for i := range 100 {
+		r := cluster.Scalar(fmt.Sprint(i), 1)
+		r.Role, r.Reservation = new("mallory"), &mesos.Resource_ReservationInfo{} //nolint:staticcheck // the old format is shorter
+		reserved = append(reserved, r)
+	}
+	executor := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("e")}}
+	task := &mesos.TaskInfo{Name: new(""), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")}}
+	withExecutor := &mesos.TaskInfo{Name: task.Name, TaskId: task.GetTaskId(), AgentId: task.GetAgentId(), Executor: executor}
+	task.Resources = slices.Repeat([]*mesos.Resource{{Name: new(""), Type: mesos.Value_SCALAR.Enum()}}, 5000)
+	return map[string][]*mesos.Offer_Operation{
+		"short reservations": repeat(cluster.Reserve(reserved[0]), 5),
+		"long reservations":  repeat(cluster.Reserve(reserved...), 302),
+		"executors": repeat(&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
+			TaskInfos: slices.Repeat([]*mesos.TaskInfo{withExecutor}, 100),
+		}}, 502),
+		"groups": repeat(&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{
+			Executor: executor, TaskGroup: &mesos.TaskGroupInfo{Tasks: []*mesos.TaskInfo{task}},
+		}}, 5000),
+	}
+}
