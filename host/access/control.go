@@ -244,6 +244,9 @@ const hangUpGrace = 2 * time.Second
 // authorize waits for the answer for up to hangUpGrace after ctx ends. The authorizer can't interrupt all of its work, so a principal
 // could otherwise get around its limits by hanging up.
 func (c *Control) authorize(ctx context.Context, request authorizer.Request) (authorizer.Answer, error) {
+	if request.Subject.Principal == "" { // such callers don't take turns
+		return c.auth.Authorize(ctx, request)
+	}
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(hangUpGrace, cancel) })()
