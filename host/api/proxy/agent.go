@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -51,10 +52,29 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 			ctx = access.WithSecond(ctx, inTurn(secondOpinion(ask, c.Request), turns, c.Who))
 		}
 		r = r.WithContext(ctx)
-		r.RemoteAddr = c.Address
+		r.RemoteAddr, r.Body = c.Address, liveBody{r.Body, ctx}
 		api.ServeHTTP(keepOpen{w}, r)
 		w.Header().Del("Connection")
 	})
+}
+
+// liveBody is a body that can't be read after its client has hung up. By then, Go's server has added the buffered data back to the
+// tunnel's window, and reading would add it again. At 2 GiB, the window overflows, which ends everybody's requests.
+type liveBody struct {
+	io.ReadCloser
+
+	ctx context.Context //nolint:containedctx // ends with the request
+}
+
+// maxRead limits what a read adds to the window if the client hangs up during it.
+const maxRead = 16 << 10
+
+// Read implements io.Reader.
+func (b liveBody) Read(p []byte) (int, error) {
+	if err := b.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return b.ReadCloser.Read(p[:min(len(p), maxRead)])
 }
 
 // inTurn lets a principal ask one question at a time. A tunnel has room for only a few, and a principal can make its own
