@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -222,13 +221,12 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 	if err != nil {
 		return authorizer.Answer{}, err
 	}
-	defer release()
 	request, done, err := c.admitNext(ctx, who, action, objects)
 	if err != nil {
+		release()
 		return authorizer.Answer{}, err
 	}
-	defer done()
-	answer, err := c.authorize(ctx, request)
+	answer, err := c.authorize(ctx, request, func() { done(); release() })
 	if err != nil {
 		return answer, unavailable(ctx, err)
 	}
@@ -241,17 +239,28 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 // hangUpGrace is how long a request to the authorizer can go on after its caller has given up.
 const hangUpGrace = 2 * time.Second
 
-// authorize waits for the answer for up to hangUpGrace after ctx ends. The authorizer can't interrupt all of its work, so a principal
-// could otherwise get around its limits by hanging up.
-func (c *Control) authorize(ctx context.Context, request authorizer.Request) (authorizer.Answer, error) {
-	if request.Subject.Principal == "" { // such callers don't take turns
+// authorize sends a request, and calls endTurn when it's over. If ctx ends, authorize returns at once, but the request goes on for up to
+// hangUpGrace. The authorizer can't interrupt all of its work, so a principal could otherwise get around its limits by hanging up.
+func (c *Control) authorize(ctx context.Context, request authorizer.Request, endTurn func()) (authorizer.Answer, error) {
+	if request.Subject.Principal == "" || ctx.Done() == nil { // the caller has no turn, or can't hang up
+		defer endTurn()
 		return c.auth.Authorize(ctx, request)
 	}
+	var answer authorizer.Answer
+	var err error
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(hangUpGrace, cancel) })()
-	answer, err := c.auth.Authorize(longer, request)
-	return answer, cmp.Or(ctx.Err(), err)
+	go func() {
+		defer cancel()
+		defer endTurn()
+		answer, err = c.auth.Authorize(longer, request)
+	}()
+	select {
+	case <-longer.Done():
+		return answer, err
+	case <-ctx.Done():
+		time.AfterFunc(hangUpGrace, cancel)
+		return authorizer.Answer{}, ctx.Err()
+	}
 }
 
 // admitNext returns the next request once the principal has room for it. Call done when the authorizer has answered.

@@ -99,6 +99,7 @@ func TestWaitingPageEndsWhenTasksChange(t *testing.T) {
 		if slots[0].view.shown.frame != nil {
 			t.Error("other pages with the same view get the error, too")
 		}
+		time.Sleep(time.Minute) // the request to the authorizer outlives the page
 	})
 }
 
