@@ -101,5 +101,5 @@ func launcherWith(t *testing.T, i *image.Image) *Launcher {
 	if _, err := store.Pull(t.Context(), "first", image.Request{Name: i.Name}, func(string) {}); err != nil {
 		t.Fatal(err)
 	}
-	return &Launcher{images: store, ctx: t.Context(), config: Config{Store: forgetful{}}}
+	return &Launcher{images: store, ctx: t.Context(), config: Config{Store: forgetful{}, Images: &image.Config{}}}
 }
