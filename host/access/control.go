@@ -17,7 +17,7 @@ const (
 	// requestSize is the approximate maximum size of a request to the authorizer, in bytes, unless a single object is
 	// larger. Plugins accept 16 MiB.
 	requestSize = 4 << 20
-	// valueSize is what each value in a request counts as, besides its text. It takes that much memory, even though it's short on the wire.
+	// valueSize is roughly how much memory a value in a request takes, not counting its text.
 	valueSize = 128
 )
 

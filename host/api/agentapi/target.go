@@ -28,7 +28,7 @@ type target struct {
 	ended       bool
 }
 
-// handle is what a call keeps of its target once it's authorized. The call may then wait for a long time, and a target would keep all of
+// handle identifies the container of an authorized call. The call may then wait for a long time, and a target would keep all of
 // its executor's tasks in memory, even after they've ended.
 type handle struct {
 	name, id string

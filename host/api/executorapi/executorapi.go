@@ -109,7 +109,7 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who access.Principal
 	return nil
 }
 
-// caller is what a call keeps of its executor while it waits. An agent.Executor would keep all of its tasks in memory, even after they've ended.
+// caller identifies the executor of a waiting call. An agent.Executor would keep all of its tasks in memory, even after they've ended.
 type caller struct {
 	principal, container string
 	infoSize             int

@@ -34,7 +34,8 @@ type target struct {
 	// plan, if it isn't nil, prepares the event once the caller is authorized. Such changes are made one at a time, and
 	// are a lot of work for the allocator.
 	plan func(*master.State) error
-	// event returns the event that changes it. principal is the caller's name. It must not keep object or needs in memory.
+	// event returns the event that changes it. principal is the caller's name. The function must not refer to the
+	// policy objects, so that they can be freed after authorization.
 	event func(principal string, reply master.ReplyID) master.Event
 }
 

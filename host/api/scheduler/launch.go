@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// launches returns an object for each task and executor that an ACCEPT launches, and a Denial to use if it is denied. Use all of the objects
-// on one goroutine.
+// launches returns an object for each task and executor that an ACCEPT launches, and a Denial to use if it is denied. The objects share a
+// cache, so they aren't safe for concurrent use.
 func launches(f *master.Framework, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) (objects []access.Object, places []master.Denial) {
 	cache := &launchCache{describe: launch}
 	for op, operation := range accept.GetOperations() {
@@ -41,8 +41,8 @@ func launches(f *master.Framework, launch func(*mesos.TaskInfo) *access.Task, ac
 	return objects, places
 }
 
-// launchObject is a task, or its executor, as policies see it. Its description is built when it's needed: all of them together could
-// take as much memory as the call, and no limit counts that.
+// launchObject is a task, or its executor, as policies see it. Its description is built on demand, because keeping all
+// descriptions could double the call's memory.
 type launchObject struct {
 	cache      *launchCache
 	info       *mesos.TaskInfo
