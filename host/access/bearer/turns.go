@@ -77,7 +77,9 @@ func (t *Turns) forget(token string) {
 func (t *Turns) remove(hash [sha256.Size]byte) {
 	principal := t.accepted[hash]
 	delete(t.accepted, hash)
-	if i := slices.Index(t.tokens[principal], hash); i >= 0 {
+	if i := slices.Index(t.tokens[principal], hash); i == 0 {
+		t.tokens[principal] = t.tokens[principal][1:] // a full cache does this for each new token, so don't move the rest
+	} else if i > 0 {
 		t.tokens[principal] = slices.Delete(t.tokens[principal], i, i+1)
 	}
 	if len(t.tokens[principal]) == 0 {
