@@ -79,6 +79,7 @@ func TestDefaultProfile(t *testing.T) {
 		{"clone3", unix.SYS_CLONE3, nil, missing, allow},
 		{"a TCP socket", unix.SYS_SOCKET, []uint64{unix.AF_INET}, allow, allow},
 		{"a socket to the hypervisor", unix.SYS_SOCKET, []uint64{unix.AF_VSOCK}, denied, denied},
+		{"the same with bits that the kernel ignores", unix.SYS_SOCKET, []uint64{1<<32 | unix.AF_VSOCK}, denied, denied},
 		{"personality", unix.SYS_PERSONALITY, []uint64{8}, allow, allow},
 		{"personality of write", unix.SYS_PERSONALITY, []uint64{unix.SYS_WRITE}, denied, denied},
 		{"personality of close", unix.SYS_PERSONALITY, []uint64{unix.SYS_CLOSE}, denied, denied},
