@@ -32,6 +32,9 @@ import (
 
 // A principal can have 5,000 containers on an agent, and must not take 200 MB from the plugin. Garbage can double what this test counts.
 func TestMemoryOfContainers(t *testing.T) {
+	if os.Getenv("MEZZO_TEST_CGROUP2") != "" {
+		t.Skip("this takes minutes in the virtual machine, and the plugin's memory doesn't depend on the version of cgroups")
+	}
 	t.Parallel()
 	const containers, workers = 48, 64
 	// The test counts the part of the stacks that is in use. Their full size varies with the runtime's threads and reserves. The
@@ -113,9 +116,6 @@ func startPlugin(t *testing.T) *measuredPlugin {
 	crun, err := exec.LookPath("crun")
 	if err != nil {
 		t.Fatalf("%v: run make deps", err)
-	}
-	if os.Getenv("MEZZO_TEST_CGROUP2") != "" {
-		crun = withoutPivot(t, crun)
 	}
 	asked, ask, _ := os.Pipe()
 	answers, answer, _ := os.Pipe()
