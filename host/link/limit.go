@@ -20,10 +20,11 @@ const warnAgain = time.Minute
 
 // peers limits how many connections each peer can have. See linkv1.Peer.
 type peers struct {
-	most int
-	log  *slog.Logger
-	mu   sync.Mutex
-	open map[string]*peer
+	most   int
+	log    *slog.Logger
+	intake intake
+	mu     sync.Mutex
+	open   map[string]*peer
 }
 
 // identity is who is at the other end of a connection.
@@ -58,7 +59,7 @@ func (p *peers) add(name string) (*peer, int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[name] == nil {
-		p.open[name] = newPeer(p.most)
+		p.open[name] = newPeer(p.most, p.intake)
 	}
 	p.open[name].connections++
 	return p.open[name], p.open[name].connections

@@ -22,7 +22,7 @@ const (
 // maxUnsettled is how far a connection may be ahead of its Handler, in bytes of memory.
 const maxUnsettled = 96 << 10
 
-// peer is the agents that share a part of the master's memory; see linkv1.Peer. Different peers never wait for each other.
+// peer is the agents that share a part of the master's memory; see linkv1.Peer. Different peers wait for each other only in the intake.
 type peer struct {
 	// peers.mu guards these two.
 	connections int
@@ -33,14 +33,17 @@ type peer struct {
 	arriving, short, decoded *semaphore.Weighted
 	// handling is full while the Handler reads a short message; see conn.queue.
 	handling chan struct{}
+	// intake is shared by all peers. inIntake is set while one of this peer's medium messages has room there, or waits for it.
+	intake   intake
+	inIntake atomic.Bool
 	// queued is how many bytes wait to be sent to the peer.
 	queued atomic.Int64
 }
 
 // newPeer returns a peer that can have that many connections.
-func newPeer(connections int) *peer {
+func newPeer(connections int, in intake) *peer {
 	return &peer{
-		arriving: semaphore.NewWeighted(linkv1.MaxMessage), decoded: semaphore.NewWeighted(maxDecoded),
+		arriving: semaphore.NewWeighted(linkv1.MaxMessage), decoded: semaphore.NewWeighted(maxDecoded), intake: in,
 		short: semaphore.NewWeighted(max(4*shortMessage, int64(connections)*tinyMessage)), handling: make(chan struct{}, 1),
 	}
 }
@@ -52,24 +55,45 @@ func (p *peer) take(ctx context.Context, r *receiver, n int) (data []byte, done 
 		data, err = r.take(n)
 		return data, func() {}, err
 	}
-	arriving, decoded := int64(0), int64(min(n, maxDecoded))
-	if n <= linkv1.MaxPrompt {
-		data, err = r.take(n)
-	} else if err = p.arriving.Acquire(ctx, int64(n)); err == nil {
-		arriving = int64(n)
-		late := time.AfterFunc(patience, func() { _ = r.conn.Close() })
-		data, err = r.take(n)
-		late.Stop()
+	read, decoded := p.takeMedium, int64(min(n, maxDecoded))
+	if n > linkv1.MaxPrompt {
+		read = p.takeLong
 	}
+	data, release, err := read(ctx, r, n)
 	if err == nil {
 		err = p.decoded.Acquire(ctx, decoded)
 	}
 	if err != nil {
-		p.arriving.Release(arriving)
+		release()
 		return nil, nil, err
 	}
 	return data, func() {
 		p.decoded.Release(decoded)
-		p.arriving.Release(arriving)
+		release()
 	}, nil
+}
+
+// takeMedium is takeWithin for a medium message. Only one of a peer's counts at a time, or a peer with many connections could fill the intake.
+func (p *peer) takeMedium(ctx context.Context, r *receiver, n int) (data []byte, release func(), err error) {
+	if !p.inIntake.CompareAndSwap(false, true) {
+		data, err = r.take(n)
+		return data, func() {}, err
+	}
+	data, leave, err := takeWithin(ctx, p.intake.medium, r, n)
+	return data, func() {
+		leave()
+		p.inIntake.Store(false)
+	}, err
+}
+
+// takeLong is takeWithin for a long message. It first waits until the peer has room.
+func (p *peer) takeLong(ctx context.Context, r *receiver, n int) (data []byte, release func(), err error) {
+	if err := p.arriving.Acquire(ctx, int64(n)); err != nil {
+		return nil, func() {}, err
+	}
+	data, leave, err := takeWithin(ctx, p.intake.long, r, n)
+	return data, func() {
+		leave()
+		p.arriving.Release(int64(n))
+	}, err
 }

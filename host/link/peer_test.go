@@ -214,7 +214,7 @@ func TestQuestionsInTunnel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		questions, answers := newAsker(), &answerer{peer: newPeer(1), handler: &sink{}, busy: make(chan struct{}, maxAsking)}
+		questions, answers := newAsker(), &answerer{peer: newPeer(1, newIntake()), handler: &sink{}, busy: make(chan struct{}, maxAsking)}
 		agent, master := newTunnel(t.Context(), newReceiver(near), questions.answered), newTunnel(t.Context(), newReceiver(far), answers.answer)
 		go io.Copy(io.Discard, agent)
 		go io.Copy(io.Discard, master)
@@ -245,7 +245,7 @@ func TestQuestionsInTunnel(t *testing.T) {
 
 func TestConnectionFreesTheRoomOfSentUpdates(t *testing.T) {
 	t.Parallel()
-	c := newConn(newPeer(1))
+	c := newConn(newPeer(1, newIntake()))
 	msg := &linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkId: "f"}}}
 	for range 2 {
 		if c.replace(msg.GetUpdateFramework()) {
@@ -311,7 +311,7 @@ func TestMessagesToExecutorsAreReservedUntilSent(t *testing.T) {
 
 func TestDroppedMessagesToExecutorsAreReleased(t *testing.T) {
 	t.Parallel()
-	held, c := 0, newConn(newPeer(1))
+	held, c := 0, newConn(newPeer(1, newIntake()))
 	c.data.wake = func() {}
 	s := &Server{Reserve: func(string, int) func() { held++; return func() { held-- } }}
 	msg := &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{}}}

@@ -92,7 +92,7 @@ var errClosedByMaster = errors.New("connection closed by the master")
 // NewServer returns a server that isn't the leader yet. If handshake is nil, connections aren't encrypted. Each peer can
 // have most connections; see linkv1.Peer.
 func NewServer(handshake Handshake, most int, log *slog.Logger) *Server {
-	s := &Server{handshake: handshake, log: log, peers: peers{most: most, log: log, open: map[string]*peer{}}}
+	s := &Server{handshake: handshake, log: log, peers: peers{most: most, log: log, intake: newIntake(), open: map[string]*peer{}}}
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	return s
 }
