@@ -43,6 +43,47 @@ func TestRecoverSkipsLabels(t *testing.T) {
 	}
 }
 
+// The agent decodes and encodes the labels for each piece of output, even a single byte. Thousands of tiny ones would starve its other work.
+func TestManyTinyLabels(t *testing.T) {
+	t.Parallel()
+	sandbox, labels, to := t.TempDir(), map[string]string{}, &store{}
+	shell(t, sandbox, "printf a >stdout")
+	for i := range 4000 {
+		labels[strconv.Itoa(i)] = ""
+	}
+	s := New(to, t.TempDir(), slog.New(slog.DiscardHandler))
+	if err := s.Follow(t.Context(), logger.Container{ID: "c", Labels: labels}, "", sandbox); err != nil {
+		t.Fatal(err)
+	}
+	s.End("c")
+	if s.Wait(); len(to.labels) != 256 {
+		t.Errorf("the logger got %d labels, want 256", len(to.labels))
+	}
+}
+
+// While one container's labels are being decoded, the principal's other containers wait. Those of other principals don't.
+func TestLabelsAreDecodedInTurn(t *testing.T) {
+	t.Parallel()
+	sandbox := t.TempDir()
+	shell(t, sandbox, "printf a >stdout")
+	synctest.Test(t, func(t *testing.T) {
+		to := choosy{calls: make(chan string, 2)}
+		s := New(to, t.TempDir(), slog.New(slog.DiscardHandler))
+		t.Cleanup(s.Wait)
+		done, _ := s.decoding.Take(t.Context(), "mallory", 1)
+		defer done()
+		for _, name := range []string{"mallory", "bystander"} {
+			if err := s.Follow(t.Context(), logger.Container{ID: name, Labels: map[string]string{"a": "b"}}, name, sandbox); err != nil {
+				t.Fatal(err)
+			}
+		}
+		synctest.Wait()
+		if n := len(to.calls); n != 1 || <-to.calls != "bystander" {
+			t.Errorf("the logger got %d calls, want only the bystander's", n)
+		}
+	})
+}
+
 func TestLabelsFromEarlierRelease(t *testing.T) {
 	t.Parallel()
 	sandbox, folder, to := t.TempDir(), t.TempDir(), &store{}

@@ -133,7 +133,9 @@ func (j *job) stopWhenGone(ctx context.Context, stop func(), end <-chan struct{}
 func (j *job) withLabels(f func(record) error) error {
 	r := j.record
 	if j.labeled {
+		done, _ := j.decoding.Take(context.Background(), r.Principal, 1) // only a context can make it fail
 		labels, err := loadLabels(j.path(r))
+		done()
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

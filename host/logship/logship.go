@@ -1,7 +1,7 @@
 // Package logship sends the output of containers to logger plugins. It reads the files stdout and stderr in the sandboxes, so
 // containers never wait for a logger, and it records how far it has come, so the next agent continues there.
 //
-// It imports the SDK, internal/jsonhead and internal/plainfile.
+// It imports the SDK, internal/jsonhead, internal/plainfile and internal/turn.
 package logship
 
 import (
@@ -22,14 +22,16 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/mezzo-cluster/mezzo/internal/jsonhead"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
 const (
 	// maxCalls is how many calls a logger gets at a time for the containers of one principal.
 	maxCalls = 8
-	// maxLabels is how many bytes of labels each call has.
-	maxLabels = 16 << 10
+	// maxLabels and maxLabelBytes limit the labels of each call. They're decoded and encoded for every piece of output, so thousands of tiny
+	// ones would starve the rest of the agent.
+	maxLabels, maxLabelBytes = 256, 16 << 10
 )
 
 // Shipper sends output to one logger. It is safe for concurrent use.
@@ -39,11 +41,14 @@ type Shipper struct {
 	log    *slog.Logger
 	// slots has a channel for each principal, which limits its calls in progress and the memory that they need. Its containers
 	// take turns, and never wait for those of others.
-	slots   sync.Map
-	buffers sync.Pool
-	warning rate.Sometimes
-	jobs    sync.Map // the channel end of each job, by container ID
-	running sync.WaitGroup
+	slots sync.Map
+	// decoding lets only one container of each principal load its labels at a time. A task can cause that work with each byte that it prints,
+	// and could otherwise keep all of the agent's CPUs busy.
+	decoding turn.Lines
+	buffers  sync.Pool
+	warning  rate.Sometimes
+	jobs     sync.Map // the channel end of each job, by container ID
+	running  sync.WaitGroup
 }
 
 // New returns a Shipper that keeps its records in a folder. It makes the folder when it needs it.
@@ -122,7 +127,7 @@ type stored struct {
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
-// loadBrief reads a record, but doesn't decode its labels. A tenant can leave thousands of records with thousands of labels each,
+// loadBrief reads a record, but doesn't decode its labels. A tenant can leave thousands of records with hundreds of labels each,
 // which would slow down the agent's restart.
 func loadBrief(path string) (r record, labeled bool, err error) {
 	more, err := jsonhead.Read(path, map[string]any{"container": &r.Container, "principal": &r.Principal, "sandbox": &r.Sandbox, "streams": &r.Streams})
@@ -153,11 +158,11 @@ func (s *Shipper) save(r record) error {
 	return os.Rename(next, s.path(r))
 }
 
-// fitting returns the labels that fit into maxLabels.
+// fitting returns the labels that fit into a call.
 func fitting(labels map[string]string) map[string]string {
-	out, room := map[string]string{}, maxLabels
+	out, room := map[string]string{}, maxLabelBytes
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		if size := len(key) + len(labels[key]); size <= room {
+		if size := len(key) + len(labels[key]); size <= room && len(out) < maxLabels {
 			out[key], room = labels[key], room-size
 		}
 	}

@@ -130,7 +130,7 @@ func (stuck) Write(ctx context.Context, _ logger.WriteRequest) error {
 func TestLabelsOfWaitingContainers(t *testing.T) {
 	sandbox, labels := t.TempDir(), map[string]string{}
 	shell(t, sandbox, "printf a >stdout")
-	for i := range 4000 {
+	for i := range 256 {
 		labels[strconv.Itoa(i)] = ""
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -140,15 +140,15 @@ func TestLabelsOfWaitingContainers(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	for i := range 100 {
+	for i := range 1000 {
 		if err := s.Follow(ctx, logger.Container{ID: strconv.Itoa(i), Labels: labels}, "", sandbox); err != nil {
 			t.Fatal(err)
 		}
 		s.End(strconv.Itoa(i))
 	}
 	runtime.GC()
-	if runtime.ReadMemStats(&after); after.HeapAlloc > before.HeapAlloc+16<<20 {
-		t.Errorf("100 containers take %d MiB", (after.HeapAlloc-before.HeapAlloc)>>20)
+	if runtime.ReadMemStats(&after); after.HeapAlloc > before.HeapAlloc+12<<20 {
+		t.Errorf("1,000 containers take %d MiB", (after.HeapAlloc-before.HeapAlloc)>>20)
 	}
 }
 

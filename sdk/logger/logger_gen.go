@@ -13,7 +13,7 @@ type Container struct {
 	Executor  string
 	Task      string
 	Role      string
-	// The task's labels, as far as they fit into 16 KiB.
+	// The task's labels: at most 256, with up to 16 KiB in all.
 	Labels map[string]string
 }
 

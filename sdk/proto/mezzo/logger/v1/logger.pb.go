@@ -34,7 +34,7 @@ type Container struct {
 	Executor  string `protobuf:"bytes,4,opt,name=executor,proto3" json:"executor,omitempty"`
 	Task      string `protobuf:"bytes,5,opt,name=task,proto3" json:"task,omitempty"`
 	Role      string `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
-	// The task's labels, as far as they fit into 16 KiB.
+	// The task's labels: at most 256, with up to 16 KiB in all.
 	Labels        map[string]string `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
