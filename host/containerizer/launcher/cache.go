@@ -49,6 +49,8 @@ const staleAfter = 24 * time.Hour
 
 // cached is a file, or its download.
 type cached struct {
+	principal string
+
 	done chan struct{} // closed when the download has ended
 	err  error
 	path string
@@ -88,7 +90,7 @@ func (c *cache) open(ctx context.Context, key cacheKey, download func(folder str
 		if found {
 			e.waiting.Add(1)
 		} else {
-			e = &cached{done: make(chan struct{})}
+			e = &cached{principal: key.principal, done: make(chan struct{})}
 			c.entries[key] = e
 		}
 		c.mu.Unlock()
@@ -131,11 +133,25 @@ var errGivenUp = errors.New("the download was given up")
 
 func (c *cache) fill(key cacheKey, e *cached, download func(string) error) (*os.File, error) {
 	file, size, err := c.download(key, download)
-	for _, old := range c.finish(key, e, file, size, err) { // without the lock, because deleting a large file can take seconds
+	var own, others []*cached
+	for _, old := range c.finish(key, e, file, size, err) {
+		if old.principal == key.principal {
+			own = append(own, old)
+		} else {
+			others = append(others, old)
+		}
+	}
+	go c.removeAll(others) // another tenant's files must not delay this launch
+	c.removeAll(own)       // wait, or a tenant could download files faster than they're deleted
+	return file, err
+}
+
+// removeAll deletes files that the cache has forgotten. A large file can take seconds, so don't hold c.mu.
+func (c *cache) removeAll(unwanted []*cached) {
+	for _, old := range unwanted {
 		old.waiting.Wait()     // otherwise, each waiting task would download the file again
 		_ = c.remove(old.path) // at worst, the next start does it
 	}
-	return file, err
 }
 
 // finish records the end of a download, and returns the files to delete. Anyone who has one open can still read it.

@@ -299,3 +299,34 @@ func TestCacheDeletesWithoutItsLock(t *testing.T) {
 		t.Errorf("%d files were deleted without the lock, want 2", free)
 	}
 }
+
+// Deleting a large file can take seconds. A task that pushes out another principal's file doesn't wait for that.
+func TestCacheDeletesFilesOfOthersLater(t *testing.T) {
+	t.Parallel()
+	c, err := openCache(t.TempDir(), 10, &fetcher.Counts{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	launched, waited := make(chan struct{}), make(chan bool, 1)
+	c.remove = func(string) error {
+		select {
+		case <-launched:
+			waited <- false
+		case <-time.After(10 * time.Second):
+			waited <- true
+		}
+		return nil
+	}
+	for _, principal := range []string{"mallory", "shop"} {
+		file, err := c.open(t.Context(), newCacheKey(principal, uint32(os.Geteuid()), "uri"), func(folder string) error {
+			return os.WriteFile(filepath.Join(folder, cachedName), []byte(principal), 0o600)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = file.Close()
+	}
+	if close(launched); <-waited {
+		t.Error("the download waited until another principal's file was deleted")
+	}
+}
