@@ -110,22 +110,28 @@ func NewCalls() *Calls {
 // Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. The caller
 // must call done when it no longer needs the message; done may be called more than once.
 func (c *Calls) Read(r *http.Request, who access.Principal, call proto.Message) (done func(), err error) {
+	_, done, err = c.ReadSized(r, who, call)
+	return done, err
+}
+
+// ReadSized is like Read, and also returns an estimate of the memory that the decoded call takes.
+func (c *Calls) ReadSized(r *http.Request, who access.Principal, call proto.Message) (size int64, done func(), err error) {
 	media, err := BodyMedia(r)
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	body, release, err := c.receive(r, who)
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	length := int64(len(body))
-	decoded, err := c.Decode(r.Context(), who, media, body, call)
+	size, decoded, err := c.decodeSized(r.Context(), who, media, body, call)
 	if err != nil || length < longBody {
 		release()
-		return decoded, err
+		return size, decoded, err
 	}
 	makeRoom(length)
-	return func() { decoded(); release() }, nil
+	return size, func() { decoded(); release() }, nil
 }
 
 // receive reads a body once there is room for it.
@@ -151,41 +157,46 @@ func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, rel
 
 // Decode decodes a body into call. The results are those of Read.
 func (c *Calls) Decode(ctx context.Context, who access.Principal, media Media, body []byte, call proto.Message) (done func(), err error) {
+	_, done, err = c.decodeSized(ctx, who, media, body, call)
+	return done, err
+}
+
+func (c *Calls) decodeSized(ctx context.Context, who access.Principal, media Media, body []byte, call proto.Message) (size int64, done func(), err error) {
 	if err := c.pace(ctx, who); err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	end := func() {}
 	if media == Protobuf { // measuring JSON is so fast that it needs no turn
 		if end, err = c.turn(ctx, who, body); err != nil {
-			return nil, err
+			return 0, nil, err
 		}
 	}
-	size, err := decodedSize(media, body, call)
+	size, err = decodedSize(media, body, call)
 	end()
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	if done, err = c.admit(ctx, who, size, size >= longBody); err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	if end, err = c.turn(ctx, who, body); err != nil {
 		done()
-		return nil, err
+		return 0, nil, err
 	}
 	defer end()
 	if excess := min(len(body), len(body)+int(size)-freeDecoding); excess > 0 {
 		if !c.Budget.addRequest(who.Name, excess) {
 			done()
-			return nil, Unavailable(maxWait, "The call is too large for the memory that principal '%s' has left; split it "+
+			return 0, nil, Unavailable(maxWait, "The call is too large for the memory that principal '%s' has left; split it "+
 				"(on a master, an operator can raise max_principal_memory)", who.Name)
 		}
 		defer c.Budget.addRequest(who.Name, -excess)
 	}
 	if err := decodeCall(media, body, call, maxFloats); err != nil {
 		done()
-		return nil, err
+		return 0, nil, err
 	}
-	return done, nil
+	return size, done, nil
 }
 
 // pace waits for the principal's turn, unless the request still has one.

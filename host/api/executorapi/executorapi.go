@@ -86,7 +86,7 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who access.Principal
 		return endpoint.Unavailable(time.Second, "Agent has not finished recovery")
 	}
 	call, principal := &executorv1.Call{}, strings.TrimSuffix(who.Name, ofExecutors)
-	done, err := x.calls.Read(r, access.Principal{Name: principal}, call)
+	size, done, err := x.calls.ReadSized(r, access.Principal{Name: principal}, call)
 	if err != nil {
 		return err
 	}
@@ -94,11 +94,11 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who access.Principal
 	if err := validate(call); err != nil {
 		return err
 	}
+	if call.GetType() == executorv1.Call_SUBSCRIBE {
+		return x.subscribe(w, r, who, call, int(size), done)
+	}
 	if err := x.awaitRate(r.Context(), principal, proto.Size(call)); err != nil {
 		return err
-	}
-	if call.GetType() == executorv1.Call_SUBSCRIBE {
-		return x.subscribe(w, r, who, call, done)
 	}
 	if call.GetType() != executorv1.Call_HEARTBEAT {
 		if err := x.forward(r.Context(), who, call); err != nil {
@@ -110,13 +110,10 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who access.Principal
 }
 
 // caller identifies the executor of a waiting call. An agent.Executor would keep all of its tasks in memory, even after they've ended.
-type caller struct {
-	principal, container string
-	infoSize             int
-}
+type caller struct{ principal, container string }
 
-// find returns the executor that a call is from.
-func (x *API) find(who access.Principal, call *executorv1.Call) (*caller, error) {
+// find returns the executor that a call is from, and its framework.
+func (x *API) find(who access.Principal, call *executorv1.Call) (*agent.Executor, *agent.Framework, error) {
 	var e *agent.Executor
 	f := x.agent.State().Framework(call.GetFrameworkId().GetValue())
 	if f != nil {
@@ -124,21 +121,22 @@ func (x *API) find(who access.Principal, call *executorv1.Call) (*caller, error)
 	}
 	switch own := who.Claims[claimContainer]; {
 	case own != "" && (e == nil || e.Container != own): // first, so that it learns nothing about others
-		return nil, endpoint.Errorf(http.StatusForbidden, "The token belongs to another executor")
+		return nil, nil, endpoint.Errorf(http.StatusForbidden, "The token belongs to another executor")
 	case f == nil:
-		return nil, endpoint.BadRequest("Framework cannot be found")
+		return nil, nil, endpoint.BadRequest("Framework cannot be found")
 	case e == nil:
-		return nil, refusal(agent.AnswerUnknown)
+		return nil, nil, refusal(agent.AnswerUnknown)
 	}
-	return &caller{principal: e.Principal, container: e.Container, infoSize: len(e.Info)}, nil
+	return e, f, nil
 }
 
 // forward passes an UPDATE or a MESSAGE to the agent. An executor that is faster than its framework has to wait.
 func (x *API) forward(ctx context.Context, who access.Principal, call *executorv1.Call) error {
-	e, err := x.find(who, call)
+	found, _, err := x.find(who, call)
 	if err != nil {
 		return err
 	}
+	e := &caller{found.Principal, found.Container}
 	for wait, until := poll, time.Now().Add(patience); ; wait *= 2 {
 		answer, err := x.ask(ctx, e, agent.ExecutorCall{ID: x.newID(), Container: e.container, Call: call})
 		if err != nil {
@@ -165,18 +163,18 @@ func refusal(a agent.Answer) error {
 	}
 }
 
-// subscribe serves an event stream. It calls done when it no longer needs the call.
-func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who access.Principal, call *executorv1.Call, done func()) error {
+// subscribe serves an event stream. size is the decoded size of the call. It calls done when it no longer needs the call.
+func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who access.Principal, call *executorv1.Call, size int, done func()) error {
 	media, err := endpoint.AcceptMedia(r)
 	if err != nil {
 		return err
 	}
-	e, err := x.find(who, call)
+	found, f, err := x.find(who, call)
 	if err != nil {
 		return err
 	}
-	// The call may be tiny, but the agent decodes the executor's description and sends it back.
-	if err := x.awaitRate(r.Context(), e.principal, e.infoSize); err != nil {
+	e := &caller{found.Principal, found.Container}
+	if err := x.awaitSubscription(r.Context(), found, f, size); err != nil {
 		return err
 	}
 	id := x.newID()

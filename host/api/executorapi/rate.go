@@ -4,9 +4,14 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/wirecheck"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // Everybody's messages and updates share the agent's connection to the master, in order. Executors can send faster than it drains, and other
@@ -22,15 +27,50 @@ const (
 
 // awaitRate waits until a principal's executors may send size more bytes.
 func (x *API) awaitRate(ctx context.Context, principal string, size int) error {
-	who := access.Principal{Name: principal}
 	if size <= freeCall {
 		return nil
 	}
-	if x.sent.Delay(who) > maxSendWait {
-		return endpoint.Unavailable(time.Second, "This principal's executors are sending too much data; try again later")
+	if err := x.checkBacklog(principal); err != nil {
+		return err
 	}
-	if wait := x.sent.Charge(who, size); wait > 0 && backoff.Sleep(ctx, wait) != nil {
+	if wait := x.sent.Charge(access.Principal{Name: principal}, size); wait > 0 && backoff.Sleep(ctx, wait) != nil {
 		return endpoint.Unavailable(time.Second, "The agent is busy or stopping")
 	}
 	return nil
+}
+
+// checkBacklog returns an error if a principal's next call would have to wait too long.
+func (x *API) checkBacklog(principal string) error {
+	if x.sent.Delay(access.Principal{Name: principal}) > maxSendWait {
+		return endpoint.Unavailable(time.Second, "This principal's executors are sending too much data; try again later")
+	}
+	return nil
+}
+
+// A SUBSCRIBE may be tiny, but the agent decodes the executor's and the framework's descriptions and sends them back. It also goes through
+// the executor's tasks, and may repeat a KILL for each.
+const (
+	// partCost and taskCost are how many bytes each part of a description and each task count as.
+	partCost, taskCost = 256, 1 << 10
+	// freeSubscription is the cost up to which a SUBSCRIBE doesn't count, so that ordinary executors never wait.
+	freeSubscription = 16 << 10
+)
+
+// awaitSubscription waits until an executor may subscribe with a call of the given decoded size.
+func (x *API) awaitSubscription(ctx context.Context, e *agent.Executor, f *agent.Framework, size int) error {
+	cost := size + len(e.Info) + len(f.Info) + taskCost*(len(e.Queued)+len(e.Tasks)+len(e.Terminated))
+	if err := x.checkBacklog(e.Principal); err != nil && cost > freeSubscription { // counting parts takes time, too
+		return err
+	}
+	cost += partCost * (parts(e.Info, &mesos.ExecutorInfo{}) + parts(f.Info, &mesos.FrameworkInfo{}))
+	if cost <= freeSubscription {
+		return nil
+	}
+	return x.awaitRate(ctx, e.Principal, cost)
+}
+
+// parts counts the messages and list items in a description.
+func parts(encoded []byte, of proto.Message) int {
+	n, _ := wirecheck.Check(encoded, of.ProtoReflect().Descriptor()) // the master has checked it
+	return n
 }

@@ -2,8 +2,11 @@ package executorapi
 
 import (
 	"bytes"
+	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +14,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/clock"
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
@@ -51,4 +57,69 @@ func TestExecutorsSendAtALimitedRate(t *testing.T) {
 			}
 		}
 	})
+}
+
+// refusing is an agent with a fixed state that refuses all calls.
+type refusing struct {
+	Agent
+
+	state *agent.State
+	api   *API
+}
+
+func (r *refusing) State() *agent.State { return r.state }
+
+func (r *refusing) Post(ev agent.Event) {
+	if call, ok := ev.(agent.ExecutorCall); ok {
+		r.api.Answer(call.ID, agent.AnswerUnknown)
+	}
+}
+
+// stateWith returns the state of an agent that has executor "e" of framework "f".
+func stateWith(frameworkLabels, executorLabels, tasks int) *agent.State {
+	labels := func(n int) *mesos.Labels {
+		return &mesos.Labels{Labels: slices.Repeat([]*mesos.Label{{Key: new("")}}, n)}
+	}
+	config := agent.Config{Info: &mesos.AgentInfo{Hostname: new("host")}, Random: rand.New(rand.NewPCG(1, 2))}
+	a := agent.New(config, agent.Recovered{AgentID: "A"}, clock.Time{})
+	say := func(msg *linkv1.ToAgent) { a.Step(clock.Time{}, agent.MasterMessage{Conn: "c", Msg: msg}) }
+	a.Step(clock.Time{}, agent.Started{})
+	a.Step(clock.Time{}, agent.MasterConnected{Conn: "c", Welcome: &linkv1.Welcome{}})
+	say(&linkv1.ToAgent{Body: &linkv1.ToAgent_Registered{Registered: &linkv1.Registered{AgentId: "A", Reregistered: true}}})
+	f := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("f")}, Name: new(""), User: new("u"), Principal: new("p"), Labels: labels(frameworkLabels)}
+	e := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("e")}, Command: &mesos.CommandInfo{Value: new("true")}, Labels: labels(executorLabels)}
+	for i := range tasks {
+		run := &linkv1.RunTask{LaunchExecutor: i == 0}
+		run.FrameworkInfo, _ = proto.Marshal(f)
+		run.TaskInfo, _ = proto.Marshal(&mesos.TaskInfo{
+			Name: new(""), TaskId: &mesos.TaskID{Value: new(fmt.Sprint(i))}, AgentId: &mesos.AgentID{Value: new("A")}, Executor: e,
+		})
+		say(&linkv1.ToAgent{Body: &linkv1.ToAgent_RunTask{RunTask: run}})
+	}
+	return a.State()
+}
+
+// All of these calls and descriptions are short, but only the ordinary ones are cheap for the agent.
+func TestSubscriptionsCountAsTheirWork(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ frameworkLabels, executorLabels, tasks, updates int }{
+		"ordinary": {10, 10, 1, 1}, "framework": {100, 0, 1, 0}, "executor": {0, 100, 1, 0}, "tasks": {0, 0, 20, 0}, "updates": {0, 0, 1, 50},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &refusing{state: stateWith(tt.frameworkLabels, tt.executorLabels, tt.tasks)}
+			a.api = New(a, endpoint.NewCalls(), 0)
+			a.api.sent.Charge(access.Principal{Name: "p"}, sendBurst+sendRate)
+			status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("0")}, State: mesos.TaskState_TASK_RUNNING.Enum()}
+			body, _ := proto.Marshal(&executorv1.Call{
+				Type: executorv1.Call_SUBSCRIBE.Enum(), FrameworkId: &mesos.FrameworkID{Value: new("f")}, ExecutorId: &mesos.ExecutorID{Value: new("e")},
+				Subscribe: &executorv1.Call_Subscribe{UnacknowledgedUpdates: slices.Repeat([]*executorv1.Call_Update{{Status: status}}, tt.updates)},
+			})
+			r, began := httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body)), time.Now()
+			r.Header.Set("Content-Type", "application/x-protobuf")
+			err := a.api.serve(httptest.NewRecorder(), r, access.Principal{Name: "p" + ofExecutors})
+			if waited := time.Since(began); (waited == 0) != (name == "ordinary") {
+				t.Errorf("%s: the call waited %v and got %v; all but the ordinary one should wait", name, waited, err)
+			}
+		})
+	}
 }
