@@ -125,7 +125,7 @@ func (c *Control) ownVerdict(ctx context.Context, who Principal, action authoriz
 // many is the number of objects from which it takes less time to ask for a predicate than to ask about each object.
 const many = 100
 
-// decideMany decides about many objects, such as 100,000 tasks of one call. It asks the authorizer which objects it
+// decideMany decides about many objects, such as 10,000 tasks of one call. It asks the authorizer which objects it
 // allows. It asks again about the first hundred that are denied, to learn why. The others are denied without a reason.
 func (c *Control) decideMany(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Verdict, error) {
 	answer, err := c.filter(ctx, who, action)

@@ -40,8 +40,8 @@ func calls() []call {
 		{name: "lists of masters", path: "/masters", times: 20, rounds: 10},
 		{name: "reads of the registry", path: "/registrar(1)/registry", times: 20, rounds: 10},
 		// These are small enough to be let in.
-		{name: "30,000 denied tasks", body: accept(`{"value":"$offer"}`, list(30_000, rootTask))},
-		{name: "30,000 invalid tasks", body: accept(`{"value":"$offer"}`, list(30_000, tinyTask))},
+		{name: "10,000 denied tasks", body: accept(`{"value":"$offer"}`, list(10_000, rootTask))},
+		{name: "10,000 invalid tasks", body: accept(`{"value":"$offer"}`, list(10_000, tinyTask))},
 		{name: "RECONCILE of 80,000 unknown tasks", body: ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(80_000, `{"task_id":{"value":"x%d"}}`) + `]}`)},
 		{name: "50,000 roles, all suppressed", body: subscribe(`"roles":[`+list(50_000, `"mallory/%d"`)+`]`, `"suppressed_roles":[`+list(50_000, `"mallory/%d"`)+`]`)},
 		{name: "long suppressed roles", times: 10, body: subscribe(`"roles":["mallory"]`, `"suppressed_roles":[`+list(1000, `"%d`+strings.Repeat("x", 15_000)+`"`)+`]`)},

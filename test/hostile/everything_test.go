@@ -58,7 +58,7 @@ func largestCalls(t *testing.T, c *cluster.Cluster, f *cluster.Framework) (calls
 		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(150_000, `{"value":""}`) + `]}`)),
 		own.Replace(ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(65_000, `{"value":"%d`+strings.Repeat("x", 110)+`"}`) + `]}`)),
 		own.Replace(accept(`{"value":"none"}`, list(4, strings.Replace(tinyTask, `""`, `"`+strings.Repeat("x", largeTask)+`"`, 1)))),
-		own.Replace(accept(`{"value":"none"}`, list(30_000, tinyTask))),
+		own.Replace(accept(`{"value":"none"}`, list(10_000, tinyTask))),
 	}
 	for n, body := range slices.Concat(bodies, bodies) {
 		from := f

@@ -3,8 +3,6 @@
 package hostile
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -30,8 +28,7 @@ func TestLargestAcceptsOnFullBudget(t *testing.T) {
 					ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
 				}
 				accept := &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{f.Offer(nil).GetId()}, Operations: ops}
-				err := f.Send(&scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept})
-				if err != nil && !errors.Is(err, context.DeadlineExceeded) { // 48,000 executors take longer to authorize than this client waits
+				if err := f.Send(&scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept}); err != nil {
 					t.Error(err)
 				}
 			})
@@ -39,7 +36,7 @@ func TestLargestAcceptsOnFullBudget(t *testing.T) {
 	}
 }
 
-// largestOperations returns lists of operations that each have about as many messages as a call can have.
+// largestOperations returns lists of operations that each have about as many messages or tasks as a call can have.
 func largestOperations() map[string][]*mesos.Offer_Operation {
 	const messages = 240_000
 	repeat := func(op *mesos.Offer_Operation, each int) []*mesos.Offer_Operation {
@@ -58,9 +55,9 @@ func largestOperations() map[string][]*mesos.Offer_Operation {
 	return map[string][]*mesos.Offer_Operation{
 		"short reservations": repeat(cluster.Reserve(reserved[0]), 5),
 		"long reservations":  repeat(cluster.Reserve(reserved...), 302),
-		"executors": repeat(&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
-			TaskInfos: slices.Repeat([]*mesos.TaskInfo{withExecutor}, 100),
-		}}, 502),
+		"executors": {{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
+			TaskInfos: slices.Repeat([]*mesos.TaskInfo{withExecutor}, 10_000),
+		}}},
 		"groups": repeat(&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{
 			Executor: executor, TaskGroup: &mesos.TaskGroupInfo{Tasks: []*mesos.TaskInfo{task}},
 		}}, 5000),

@@ -46,7 +46,7 @@ var callTypes = [...]callType{
 	scheduler.Call_SUBSCRIBE: {needs: "subscribe", limit: maxSubscription, check: checkSubscribe},
 	scheduler.Call_TEARDOWN:  {object: framework},
 	scheduler.Call_ACCEPT: {
-		needs: "accept", check: checkTasks, object: launched, authorize: (*Endpoint).mayAccept,
+		needs: "accept", check: checkAccept, object: launched, authorize: (*Endpoint).mayAccept,
 	},
 	scheduler.Call_DECLINE:                {needs: "decline"},
 	scheduler.Call_ACCEPT_INVERSE_OFFERS:  {needs: "accept_inverse_offers"},

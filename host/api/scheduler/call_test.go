@@ -136,3 +136,21 @@ func TestDockerPartsOfCallAreLimited(t *testing.T) {
 		}
 	}
 }
+
+// A call has room for 48,000 tasks with executors. Authorizing them would take longer than clients wait.
+func TestTasksOfCallAreLimited(t *testing.T) {
+	t.Parallel()
+	for n, valid := range map[int]bool{10_000: true, 10_001: false} {
+		tasks := slices.Repeat([]*mesos.TaskInfo{{}}, n)
+		err := validate(&scheduler.Call{
+			Type: scheduler.Call_ACCEPT.Enum(), FrameworkId: &mesos.FrameworkID{Value: new("f")},
+			Accept: &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{
+				{Launch: &mesos.Offer_Operation_Launch{TaskInfos: tasks[100:]}},
+				{LaunchGroup: &mesos.Offer_Operation_LaunchGroup{TaskGroup: &mesos.TaskGroupInfo{Tasks: tasks[:100]}}},
+			}},
+		})
+		if (err == nil) != valid {
+			t.Errorf("%d tasks: got error %v, want valid = %v", n, err, valid)
+		}
+	}
+}

@@ -44,6 +44,21 @@ func checkRequests(call *scheduler.Call) error {
 	return nil
 }
 
+// maxTasks limits the tasks in an ACCEPT, because authorizing each one takes time. They all go to one agent, where a principal can't have
+// more anyway.
+const maxTasks = 10_000
+
+func checkAccept(call *scheduler.Call) error {
+	n := 0
+	for _, op := range call.GetAccept().GetOperations() {
+		n += len(op.GetLaunch().GetTaskInfos()) + len(op.GetLaunchGroup().GetTaskGroup().GetTasks())
+	}
+	if n > maxTasks {
+		return endpoint.Invalid(call, "accept has %d tasks; the limit is %d, so use several calls", n, maxTasks)
+	}
+	return checkTasks(call)
+}
+
 // checkTasks limits the size of tasks. It also replaces Docker's parameters by ordinary fields, so that policies decide about them.
 func checkTasks(call *scheduler.Call) error {
 	if n := dockerParts(call); n > maxDockerParts {
