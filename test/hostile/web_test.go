@@ -56,7 +56,7 @@ func TestUnreadPages(t *testing.T) {
 func TestPagesAboutThePast(t *testing.T) {
 	c := start(t, cluster.Site{Master: "max_completed_tasks_per_framework = 0\n"})
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
-	before, tasks := liveHeap(t, c), []string{"a", "b", "c", "d"}
+	before, tasks := liveHeap(t, c, c.Address), []string{"a", "b", "c", "d"}
 	for _, id := range tasks {
 		f.Run(cluster.Shell(id, "exec sleep 1000", large))
 	}
@@ -74,17 +74,17 @@ func TestPagesAboutThePast(t *testing.T) {
 	open("topology?at=9999999999999", `"id":"d"`)
 	killAll(f, tasks)
 	cluster.Eventually(t, "the master frees the tasks", func() error {
-		if grown := liveHeap(t, c) - before; grown > 2*largeTask {
+		if grown := liveHeap(t, c, c.Address) - before; grown > 2*largeTask {
 			return fmt.Errorf("its heap has grown by %d MB", grown>>20)
 		}
 		return nil
 	})
 }
 
-// liveHeap returns the size of the master's heap after a collection, in bytes.
-func liveHeap(t *testing.T, c *cluster.Cluster) int {
+// liveHeap returns the size of a daemon's heap after a collection, in bytes.
+func liveHeap(t *testing.T, c *cluster.Cluster, address string) int {
 	t.Helper()
-	reply := cluster.Ask(t, http.MethodGet, c.Address, "/debug/pprof/heap?gc=1&debug=1", "", nil, c.Site.Operator.Header()...)
+	reply := cluster.Ask(t, http.MethodGet, address, "/debug/pprof/heap?gc=1&debug=1", "", nil, c.Site.Operator.Header()...)
 	_, rest, _ := strings.Cut(reply.Body, "# HeapAlloc = ")
 	number, _, _ := strings.Cut(rest, "\n")
 	n, err := strconv.Atoi(number)
