@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -23,6 +24,9 @@ const (
 	handshakeTimeout = 10 * time.Second
 	// linger is how long a client has to read a refusal while it's still sending its request.
 	linger = 500 * time.Millisecond
+	// Requests whose header has more than longHeader bytes take turns by source. Turns for reading aren't enough: a client can hold back the
+	// last byte on hundreds of connections, and then have all their cookies and tokens parsed at once.
+	longHeader = 1 << 10
 )
 
 var errPlain = errors.New("client sent an HTTP request to an HTTPS server")
@@ -77,7 +81,7 @@ type Conn struct {
 	net.Conn
 
 	raw       net.Conn        // below TLS
-	closed    <-chan struct{} // closed once the budget has closed raw
+	ctx       context.Context //nolint:containedctx // ends once the budget has closed raw
 	handshake func() error    // nil without TLS, and after the handshake
 	ahead     []byte          // data that has been read, but not yet passed to the server
 
@@ -168,7 +172,7 @@ func (c *Conn) CloseWrite() error {
 		return errors.ErrUnsupported
 	}
 	select {
-	case <-c.closed:
+	case <-c.ctx.Done():
 	case <-time.After(linger):
 	}
 	panic(http.ErrAbortHandler)
@@ -195,7 +199,7 @@ func Configure(s *http.Server) {
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		c := find(conn)
 		ctx = context.WithValue(strangers.ConnContext(ctx, c), connKey{}, c)
-		if c.closed = ctx.Done(); connContext != nil {
+		if c.ctx = ctx; connContext != nil {
 			return connContext(ctx, conn)
 		}
 		return ctx
@@ -205,6 +209,7 @@ func Configure(s *http.Server) {
 			connState(conn, state)
 		}
 	}
+	yield := strangers.YieldBySource(runtime.GOMAXPROCS(0))
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(*Conn) //nolint:forcetypeassert // ConnContext has added it
 		// The server keeps its request until the client has read the answer. Handlers get a copy, so that what they add, such as a form,
@@ -215,7 +220,13 @@ func Configure(s *http.Server) {
 		if r.TLS = c.state; r.Body != http.NoBody {
 			c.frame.expect(r.ContentLength)
 		}
+		long := c.frame.before.url+c.frame.before.bytes > longHeader
 		c.mu.Unlock()
+		if long {
+			if yield(c.ctx, c.raw); c.ctx.Err() != nil { // not the request's context, which the client can end
+				panic(http.ErrAbortHandler)
+			}
+		}
 		next.ServeHTTP(w, r)
 	})
 }
