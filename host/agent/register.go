@@ -119,7 +119,7 @@ func (t *task) linkMessage() *linkv1.Task {
 		TaskInfo:    t.info,
 		ExecutorId:  t.executor.id,
 		LatestState: int32(state),
-		Statuses:    statuses[max(0, len(statuses)-keptUpdates):],
+		Statuses:    linkv1.BriefStatuses(t.id, statuses[max(0, len(statuses)-keptUpdates):]),
 		Proof:       t.proof,
 	}
 	if u := t.stream.first(); u != nil && !t.withheld {

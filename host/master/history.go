@@ -1,10 +1,6 @@
 package master
 
-import (
-	"google.golang.org/protobuf/proto"
-
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
-)
+import "github.com/mezzo-cluster/mezzo/host/link/linkv1"
 
 // A principal's completed tasks get only the memory that its frameworks, tasks and open requests don't use, so that the total stays within
 // its limit. But they can always use 1/leastHistoryShare of the limit, so that a principal at its limit still sees which tasks just ended.
@@ -31,16 +27,7 @@ func (m *Master) trimStatuses(t *Task) {
 	if a == nil || a.kind != aPrincipal || a.present+a.past <= m.cfg.MaxPrincipalBytes/4 {
 		return
 	}
-	s := m.decodeLatest(t)
-	if s.Message != nil {
-		s.Message = new(excerpt.Of(s.GetMessage(), room/2))
-	}
-	if proto.Size(s) > room {
-		for _, n := range s.GetContainerStatus().GetNetworkInfos() {
-			n.Groups, n.Labels, n.PortMappings = nil, nil, nil // the task's description has them, too
-		}
-	}
-	t.appendShort(encode(shortStatus(s, room)), room)
+	t.appendShort(linkv1.TrimStatus(m.weighLatest(t), room), room)
 }
 
 // trimHistoryLater sets a timer if a principal has too many completed tasks. It can't remove them right away, because accounts are updated

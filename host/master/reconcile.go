@@ -36,12 +36,18 @@ func (m *Master) latest(t *Task) *mesos.TaskStatus {
 
 // decodeLatest is like Task.LatestStatus, but counts toward the step's budget.
 func (m *Master) decodeLatest(t *Task) *mesos.TaskStatus {
+	m.weighLatest(t)
+	return t.LatestStatus()
+}
+
+// weighLatest returns a task's latest status in encoded form, and counts it toward the step's budget.
+func (m *Master) weighLatest(t *Task) []byte {
 	const perTouch = 128 // an executor can pack a thousand parts into a status, which makes it a hundred times slower to decode
 	_, encoded := t.lastStatus()
 	for range len(encoded) / perTouch {
 		m.budget.Touch()
 	}
-	return t.LatestStatus()
+	return encoded
 }
 
 // reconciled returns the status of one of the framework's tasks, or nil if it isn't known yet.

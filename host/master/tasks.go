@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -175,18 +176,18 @@ func (m *Master) cannotReturn(ref taskRef, agent string) bool {
 
 // maxStatuses is how many bytes of statuses a task keeps. Tasks need a few hundred, but an agent that was taken over could
 // send any number of long ones.
-const maxStatuses = 3072
+const maxStatuses = linkv1.MaxStatuses
 
 // shortStatus returns the part of a status that a task keeps. Data is left out, because readers never see it. Of a status
-// that is longer than room, only the essential parts remain. shortEncoded must keep the same fields.
-func shortStatus(s *mesos.TaskStatus, room int) *mesos.TaskStatus {
+// that is longer than maxStatuses, only the essential parts remain. shortEncoded and linkv1.BriefStatuses must keep the same fields.
+func shortStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	short := &mesos.TaskStatus{
 		State: s.State, Message: s.Message, Source: s.Source, Reason: s.Reason, Timestamp: s.Timestamp,
 		Uuid: s.GetUuid(), Healthy: s.Healthy, CheckStatus: s.GetCheckStatus(), Labels: s.GetLabels(),
 		ContainerStatus: s.GetContainerStatus(), UnreachableTime: s.GetUnreachableTime(), Limitation: s.GetLimitation(),
 		ExecutorId: s.GetExecutorId(),
 	}
-	if proto.Size(short) <= room {
+	if proto.Size(short) <= maxStatuses {
 		return short
 	}
 	short.CheckStatus, short.Labels, short.ContainerStatus, short.Limitation, short.ExecutorId = nil, nil, nil, nil, nil
@@ -194,7 +195,7 @@ func shortStatus(s *mesos.TaskStatus, room int) *mesos.TaskStatus {
 		short.Uuid = nil
 	}
 	if s.Message != nil {
-		short.Message = proto.String(excerpt.Of(s.GetMessage(), room/2))
+		short.Message = proto.String(excerpt.Of(s.GetMessage(), maxStatuses/2))
 	}
 	return short
 }
@@ -202,7 +203,7 @@ func shortStatus(s *mesos.TaskStatus, room int) *mesos.TaskStatus {
 // appendStatus adds a status to the task. It replaces the last one if both have the same state. The oldest ones are
 // dropped if there are too many. Fields that the Task already has are left out.
 func (t *Task) appendStatus(s *mesos.TaskStatus) {
-	short := shortStatus(s, maxStatuses)
+	short := shortStatus(s)
 	if short.GetExecutorId().GetValue() == t.ID {
 		short.ExecutorId = nil
 	}
