@@ -88,7 +88,7 @@ func (ev AgentGone) handle(m *Master) {
 	if c.pending != nil { // otherwise, the registration still takes memory until the master is done with it
 		m.release(c)
 	}
-	addTo(m.waiting, c.peer, -c.waiting)
+	m.countWaiting(c, -c.waiting)
 	delete(m.conns, ev.Conn)
 	a := m.editAgent(c.agent)
 	if a == nil || !a.Connected || a.Conn != ev.Conn {

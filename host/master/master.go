@@ -59,8 +59,9 @@ type Master struct {
 	conns map[ConnID]*conn
 	// incoming has the size of the registrations that the master hasn't answered yet, by peer.
 	incoming map[string]int
-	// waiting has the size of the messages that wait in backlogs, by peer.
-	waiting map[string]int
+	// waiting has the size of the messages that wait in backlogs, by peer. allWaiting is their sum.
+	waiting    map[string]int
+	allWaiting int
 	// excess is the sum of Agent.excess, by principal.
 	excess map[string]int
 	// large counts the amounts that make NearLimit true.

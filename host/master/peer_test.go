@@ -193,7 +193,7 @@ func TestWaitingMessagesShareTheBudget(t *testing.T) {
 	}
 	for r.more() {
 	}
-	if len(r.m.waiting) > 0 {
+	if len(r.m.waiting) > 0 || r.m.allWaiting != 0 {
 		t.Errorf("%v still counts as waiting", r.m.waiting)
 	}
 }

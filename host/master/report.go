@@ -43,9 +43,7 @@ func (ev AgentMessage) Size() int { return ev.size }
 func (ev AgentMessage) subject(m *Master) subject { return m.agentOf(ev.Conn) }
 func (ev AgentMessage) handle(m *Master) {
 	if c := m.conns[ev.Conn]; c != nil && c.waiting > 0 {
-		size := min(ev.size, c.waiting) // messages are handled in order, so this one has waited
-		c.waiting -= size
-		addTo(m.waiting, c.peer, -size)
+		m.countWaiting(c, -min(ev.size, c.waiting)) // messages are handled in order, so this one has waited
 	}
 	m.agentMessage(ev)
 }

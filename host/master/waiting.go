@@ -15,6 +15,9 @@ const (
 	// messageOverhead includes the usualParts of a status.
 	messageOverhead, usualParts = 1024, 16
 	maxWaiting, ownWaiting      = 32 << 20, 64 << 10
+	// maxAllWaiting is the room for messages that are safe to drop, for all agents together. Updates that take up to ordinaryUpdate bytes of
+	// memory are exempt, so that one tenant can't get everybody's dropped.
+	maxAllWaiting, ordinaryUpdate = 32 << 20, 4 << 10
 )
 
 // toWait returns the event to queue for a message that has to wait, or nil to drop it. If too many messages are waiting already, it
@@ -26,7 +29,7 @@ func (m *Master) toWait(ev AgentMessage) Event {
 	}
 	queued, size := Event(ev), ev.size
 	switch {
-	case !m.overfills(c, size, 2):
+	case !m.overfills(c, size, 2) && !m.overfillsAll(ev):
 	case m.mayLose(c, ev):
 		m.count(countDroppedMessages)
 		return nil
@@ -40,9 +43,20 @@ func (m *Master) toWait(ev AgentMessage) Event {
 		c.flooded = true
 		return nil
 	}
-	c.waiting += size
-	addTo(m.waiting, c.peer, size)
+	m.countWaiting(c, size)
 	return queued
+}
+
+// countWaiting adds to the size of a connection's waiting messages. size is negative for those that leave.
+func (m *Master) countWaiting(c *conn, size int) {
+	c.waiting += size
+	m.allWaiting += size
+	addTo(m.waiting, c.peer, size)
+}
+
+// overfillsAll reports whether a message would exceed maxAllWaiting, and isn't exempt from it.
+func (m *Master) overfillsAll(ev AgentMessage) bool {
+	return m.allWaiting+ev.size > maxAllWaiting && (ev.size > ordinaryUpdate || ev.Msg.GetMessage() != nil)
 }
 
 // overfills reports whether another message would fill more than 1/parts of the room for waiting messages.

@@ -1,6 +1,7 @@
 package master
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -109,5 +110,37 @@ func TestRemovedFrameworkDoesNotDisconnectAReturningAgent(t *testing.T) {
 	}
 	if r.cut[conn] {
 		t.Fatal("the agent was disconnected")
+	}
+}
+
+// After a failover, the master is busy with many agents at once, and one tenant can have large updates on each.
+func TestWaitingMessagesOfAllAgents(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, id := r.subscribe(framework("x"))
+	agents := map[ConnID]string{}
+	for i := range 10 {
+		conn, agent := r.agent(fmt.Sprint("h", i))
+		agents[conn] = agent
+	}
+	data, total := encodePartial(t, &mesos.TaskStatus{Data: make([]byte, 100<<10)}), 0
+	for conn, agent := range agents {
+		queue := func(data []byte) bool {
+			u := update(id, agent, "t1", 1, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_RUNNING)
+			u.Status = append(u.Status, data...)
+			return r.m.toWait(ReadAgentMessage(conn, r.cfg.Epoch, toMaster(u))) != nil
+		}
+		for range 50 {
+			queue(data)
+		}
+		for range 200 {
+			if !queue(nil) {
+				t.Fatal("an ordinary update was dropped")
+			}
+		}
+		total += r.m.conns[conn].waiting
+	}
+	if total > 40<<20 {
+		t.Errorf("%d MiB are waiting", total>>20)
 	}
 }
