@@ -473,3 +473,18 @@ func TestFirstTaskCountsUntilExecutorStarts(t *testing.T) {
 		})
 	}
 }
+
+// Without the principal, the link can't limit its rate.
+func TestMessageNamesItsPrincipal(t *testing.T) {
+	t.Parallel()
+	r, got := newRig(t), ""
+	c := r.runExecutor(func(f *mesos.FrameworkInfo, _ *mesos.TaskInfo) { f.Principal = new("shop") })
+	for _, e := range r.step(ExecutorCall{ID: 2, Container: c, Call: &executorv1.Call{Type: executorv1.Call_MESSAGE.Enum()}}) {
+		if sent, ok := e.(SendMaster); ok {
+			got = string(sent.Msg.GetMessage().GetPrincipal())
+		}
+	}
+	if want := "shop"; got != want {
+		t.Errorf("got the principal %q, want %q", got, want)
+	}
+}

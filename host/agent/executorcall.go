@@ -84,6 +84,7 @@ func (a *Agent) executorCall(ev ExecutorCall) {
 		a.counts.validMessages++
 		a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Message{Message: &linkv1.FrameworkMessage{
 			FrameworkId: c.executor.framework.id, ExecutorId: c.executor.id, Data: ev.Call.GetMessage().GetData(),
+			Principal: []byte(c.executor.framework.principal),
 		}}})
 	}
 	a.budget.Then(func() { a.emit(AnswerExecutor{ID: ev.ID, Answer: answer}) })

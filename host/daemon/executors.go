@@ -86,6 +86,11 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 	}, httpConnections()/4, a.budget)
 }
 
+// AwaitRoom implements executorapi.Agent.
+func (a *agentDaemon) AwaitRoom(ctx context.Context, principal string) error {
+	return a.client.AwaitRoom(ctx, principal)
+}
+
 // listenForExecutors serves the executor API on Unix sockets. Containers that can't reach the agent's port can connect to them, so
 // they always need a token.
 func (a *agentDaemon) listenForExecutors() (err error) {

@@ -126,7 +126,7 @@ func (m *masterDaemon) openLink() error {
 	}
 	// Twice as many connections, because a broken one can take a while to end.
 	m.link = link.NewServer(handshake, 2*m.conf.MaxAgentsPerCertificate, m.Log)
-	m.link.Reserve = limitUnsent(m.State)
+	m.link.Reserve, m.link.Charge = limitUnsent(m.State), limitIncoming()
 	go func() { m.linkErr <- m.link.Serve(l) }()
 	return nil
 }

@@ -52,6 +52,17 @@ func limitUnsent(state func() *master.State) func(framework string, bytes int) (
 	}
 }
 
+// All agents together can send incomingRate bytes per second of a principal's messages and large updates, with bursts of up to incomingBurst.
+const incomingRate, incomingBurst = 32 << 20, 8 << 20
+
+// limitIncoming returns the function for link.Server.Charge.
+func limitIncoming() func(account string, bytes int) time.Duration {
+	meter := access.NewMeter(incomingRate, incomingBurst)
+	return func(account string, bytes int) time.Duration {
+		return meter.Charge(access.Principal{Name: account}, bytes)
+	}
+}
+
 // registryPort commits to the registry.
 type registryPort struct{ epoch *epoch }
 

@@ -107,12 +107,12 @@ func (s *Server) welcome(r *receiver, who identity, hello *linkv1.Hello, quiet t
 		out.timer.Stop()
 	})
 	t.handler.Connected(c.id, who.principal, who.address, hello)
-	if !c.receive(t.handler, r) {
+	if !c.receive(s, t.handler, r) {
 		s.forget(t, c)
 		return nil
 	}
 	go func() { // the handshake and the registration have made this goroutine's stack large
-		for c.receive(t.handler, r) { //nolint:revive // it does the work
+		for c.receive(s, t.handler, r) { //nolint:revive // it does the work
 		}
 		s.forget(t, c)
 	}()

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -65,6 +66,7 @@ type connection struct {
 	id            string
 	master        string // the address that was dialed
 	control, data queue[*linkv1.ToMaster]
+	outbox        *outbox
 	cancel        context.CancelCauseFunc
 	over          chan struct{} // closed when the connection has ended
 }
@@ -126,19 +128,25 @@ func (c *Client) Run(ctx context.Context) {
 	}
 }
 
-// Send queues a message on a connection, and never waits. If the connection has ended, the message is dropped.
+// Send queues a message on a connection, and never waits. If the connection has ended, the message is dropped. Each framework's
+// messages stay in order, but others can overtake those that wait for credit.
 func (c *Client) Send(conn string, msg *linkv1.ToMaster) {
 	s := c.connection(conn)
 	if s == nil {
 		return
 	}
-	q := &s.data
-	if toControl(msg) {
-		q = &s.control
-	}
 	if size := proto.Size(msg); size > linkv1.MaxMessage {
 		c.log.Error("dropped a message that is too long for the master", "type", fmt.Sprintf("%T", msg.Body), "bytes", size)
 		return
+	}
+	s.outbox.add(msg)
+}
+
+// push queues a message that has left the outbox.
+func (s *connection) push(msg *linkv1.ToMaster) {
+	q := &s.data
+	if toControl(msg) {
+		q = &s.control
 	}
 	if m := msg.GetMessage(); m != nil {
 		// These may get lost, and fill only a part of the queue. Otherwise an executor could get its agent disconnected.
@@ -168,17 +176,23 @@ func (c *Client) Redial(conn string) {
 // Finish ends the present connection once the master has read everything that was sent. It waits for that until ctx
 // ends. It's for an agent that is about to exit; otherwise, Run dials again.
 func (c *Client) Finish(ctx context.Context) {
-	c.mu.Lock()
-	s := c.live
-	c.mu.Unlock()
+	s := c.current()
 	if s == nil {
 		return
 	}
+	s.outbox.flush()
 	s.data.finish()
 	select {
 	case <-s.over:
 	case <-ctx.Done():
 	}
+}
+
+// current returns the present connection, or nil.
+func (c *Client) current() *connection {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.live
 }
 
 func (c *Client) connection(id string) *connection {
@@ -210,6 +224,7 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 		return false, err
 	}
 	s := &connection{id: first.GetWelcome().GetConnection(), master: addr, cancel: cancel, over: make(chan struct{})}
+	s.outbox = newOutbox(s.push, slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Credits))
 	out := &sender{conn: conn, next: s.next, fail: cancel, quiet: heartbeat}
 	s.control.wake, s.data.wake = out.wake, out.wake
 	out.start()
@@ -303,6 +318,10 @@ func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error 
 		}
 		if open := msg.GetOpenTunnel(); open != nil {
 			go c.tunnel(ctx, s.master, open.GetTicket())
+			continue
+		}
+		if credit := msg.GetCredit(); credit != nil {
+			s.outbox.granted(credit)
 			continue
 		}
 		described.restore(msg)

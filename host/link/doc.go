@@ -2,8 +2,8 @@
 // protobuf messages in frames. Control messages, such as pings, overtake the data that is still queued. Tunnels have connections
 // of their own, to the same listener.
 //
-// All that the package knows about messages is which ones can be dropped or merged. It may import the generated messages and
-// host/wirecheck, and nothing else from the host.
+// All that the package knows about messages is which ones can be dropped, merged or held back. It may import the generated messages,
+// host/protofield and host/wirecheck, and nothing else from the host.
 package link
 
 import (

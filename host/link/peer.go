@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // A decoded message can take a hundred times its length. These limits are in bytes on the wire.
@@ -22,7 +23,8 @@ const (
 // maxUnsettled is how far a connection may be ahead of its Handler, in bytes of memory.
 const maxUnsettled = 96 << 10
 
-// peer is the agents that share a part of the master's memory; see linkv1.Peer. Different peers wait for each other only in the intake.
+// peer is the agents that share a part of the master's memory; see linkv1.Peer. Different peers wait for each other only in the intake,
+// and for the same principal's credit.
 type peer struct {
 	// peers.mu guards these two.
 	connections int
@@ -38,6 +40,9 @@ type peer struct {
 	inIntake atomic.Bool
 	// queued is how many bytes wait to be sent to the peer.
 	queued atomic.Int64
+	// requests limits the requests that wait for credit. They take turns in creditLines.
+	requests    *semaphore.Weighted
+	creditLines turn.Lines
 }
 
 // newPeer returns a peer that can have that many connections.
@@ -45,6 +50,7 @@ func newPeer(connections int, in intake) *peer {
 	return &peer{
 		arriving: semaphore.NewWeighted(linkv1.MaxMessage), decoded: semaphore.NewWeighted(maxDecoded), intake: in,
 		short: semaphore.NewWeighted(max(4*shortMessage, int64(connections)*tinyMessage)), handling: make(chan struct{}, 1),
+		requests: semaphore.NewWeighted(spareRequests + requestsPerConnection*int64(connections)),
 	}
 }
 

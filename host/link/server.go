@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // Handler handles the events of a master's connections. The calls for one connection come one at a time, Connected
@@ -23,7 +25,8 @@ import (
 type Handler interface {
 	// Connected reports a new agent. principal is its authenticated name, or empty.
 	Connected(conn, principal, address string, hello *linkv1.Hello)
-	// Queue reports any message other than Hello. It returns how much memory the message takes until the handler is done with it.
+	// Queue reports any message other than Hello and CreditRequest. It returns how much memory the message takes until
+	// the handler is done with it.
 	Queue(conn string, msg *linkv1.ToMaster) (bytes int)
 	// Settle waits until the handler is done with the messages that it has received so far. Agents that send much wait for it.
 	Settle()
@@ -39,6 +42,9 @@ type Server struct {
 	// Reserve charges a framework for a message to an executor, until the Server calls release. If it returns nil, the message is dropped.
 	// Neither Reserve nor release may block. Set it before the first Send, or leave it nil to charge nobody.
 	Reserve func(framework string, bytes int) (release func())
+	// Charge counts bytes that an agent wants to send for a principal, and returns how long they have to wait. account stands for the
+	// principal. Set it before Serve, or leave it nil to let agents send without asking.
+	Charge func(account string, bytes int) time.Duration
 
 	handshake Handshake
 	peers     peers
@@ -47,6 +53,8 @@ type Server struct {
 	stop      context.CancelFunc
 	// tickets has the awaited tunnels.
 	tickets sync.Map
+	// creditLines has the requests for credit that are first in their peer's line.
+	creditLines turn.Lines
 
 	mu        sync.Mutex
 	term      *term // nil while this master isn't the leader
@@ -202,7 +210,7 @@ func (s *Server) sendToExecutor(c *conn, msg *linkv1.ToAgent, bytes int) {
 // isReaction reports whether an agent can make the master send any number of such messages.
 func isReaction(m *linkv1.ToAgent) bool {
 	switch body := m.Body.(type) {
-	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused:
+	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused, *linkv1.ToAgent_Credit:
 		return true
 	case *linkv1.ToAgent_KillTask:
 		return body.KillTask.GetKilledBy() == linkv1.ByMaster
@@ -300,6 +308,9 @@ func (s *Server) open(c *conn) (*term, error) {
 		MasterId: s.term.welcome.MasterId, Version: s.term.welcome.Version, Capabilities: s.term.welcome.Capabilities,
 		MasterInfo: s.term.welcome.MasterInfo, Connection: c.id, AnonymousClients: s.term.welcome.AnonymousClients, NoRoot: s.term.welcome.NoRoot,
 	}
+	if s.Charge != nil {
+		w.Capabilities = append(slices.Clone(w.Capabilities), linkv1.Credits)
+	}
 	c.control.push(&linkv1.ToAgent{Epoch: s.term.epoch, Body: &linkv1.ToAgent_Welcome{Welcome: w}}, 0, maxQueuedBytes)
 	return s.term, nil
 }
@@ -315,7 +326,7 @@ func (s *Server) forget(t *term, c *conn) {
 }
 
 // receive passes the next message to the handler. It returns false if the connection has to end.
-func (c *conn) receive(h Handler, r *receiver) bool {
+func (c *conn) receive(s *Server, h Handler, r *receiver) bool {
 	length, err := r.nextMessage()
 	if err != nil {
 		return false
@@ -334,6 +345,9 @@ func (c *conn) receive(h Handler, r *receiver) bool {
 	msg := &linkv1.ToMaster{}
 	if decodeChecked(data, msg) != nil {
 		return false
+	}
+	if request := msg.GetCreditRequest(); request != nil {
+		return s.grant(c, request)
 	}
 	if c.unsettled += c.queue(h, msg, length); length > shortMessage || c.unsettled > maxUnsettled {
 		h.Settle()

@@ -37,6 +37,9 @@ type Agent interface {
 	Recovered() <-chan struct{}
 	// Post queues an event. It may be called once there is a state.
 	Post(agent.Event)
+	// AwaitRoom waits while too much of a principal's data is waiting for the master. It returns an error if ctx ends first. It may be
+	// called once there is a state.
+	AwaitRoom(ctx context.Context, principal string) error
 }
 
 // API is the executor API of an agent. It is safe for concurrent use.

@@ -26,6 +26,9 @@ const maxAsking = 4
 
 // ask passes an executor's call to the agent and waits for the answer.
 func (x *API) ask(ctx context.Context, from *caller, call agent.ExecutorCall) (agent.Answer, error) {
+	if err := x.awaitRoom(ctx, from.principal, call.Call); err != nil {
+		return 0, err
+	}
 	done, err := x.asking.Take(ctx, access.Principal{Name: from.principal + ofExecutors}, 1)
 	if err != nil {
 		return 0, err

@@ -7,5 +7,8 @@ const Executors = "executors"
 // the previous launch on the same connection.
 const OmittedDescriptions = "omitted-descriptions"
 
+// Credits is the capability in Welcome of masters that answer CreditRequest.
+const Credits = "credits"
+
 // ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.
 const ByMaster = "the master"

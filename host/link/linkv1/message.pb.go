@@ -42,6 +42,7 @@ type ToMaster struct {
 	//	*ToMaster_Pong
 	//	*ToMaster_ResourcesChanged
 	//	*ToMaster_OperationUpdate
+	//	*ToMaster_CreditRequest
 	Body          isToMaster_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -165,6 +166,15 @@ func (x *ToMaster) GetOperationUpdate() *OperationUpdate {
 	return nil
 }
 
+func (x *ToMaster) GetCreditRequest() *CreditRequest {
+	if x != nil {
+		if x, ok := x.Body.(*ToMaster_CreditRequest); ok {
+			return x.CreditRequest
+		}
+	}
+	return nil
+}
+
 type isToMaster_Body interface {
 	isToMaster_Body()
 }
@@ -205,6 +215,10 @@ type ToMaster_OperationUpdate struct {
 	OperationUpdate *OperationUpdate `protobuf:"bytes,20,opt,name=operation_update,json=operationUpdate,proto3,oneof"`
 }
 
+type ToMaster_CreditRequest struct {
+	CreditRequest *CreditRequest `protobuf:"bytes,30,opt,name=credit_request,json=creditRequest,proto3,oneof"`
+}
+
 func (*ToMaster_Hello) isToMaster_Body() {}
 
 func (*ToMaster_Register) isToMaster_Body() {}
@@ -222,6 +236,8 @@ func (*ToMaster_Pong) isToMaster_Body() {}
 func (*ToMaster_ResourcesChanged) isToMaster_Body() {}
 
 func (*ToMaster_OperationUpdate) isToMaster_Body() {}
+
+func (*ToMaster_CreditRequest) isToMaster_Body() {}
 
 // ToAgent is a message from the leading master. It carries the epoch, which is the master's term of leadership. An
 // agent ignores messages whose epoch is older than the latest it has seen.
@@ -247,6 +263,7 @@ type ToAgent struct {
 	//	*ToAgent_ApplyOperation
 	//	*ToAgent_AcknowledgeOperation
 	//	*ToAgent_OpenTunnel
+	//	*ToAgent_Credit
 	Body isToAgent_Body `protobuf_oneof:"body"`
 	// The W3C trace context of the call that caused the message. Empty unless it is traced.
 	Traceparent   string `protobuf:"bytes,100,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -451,6 +468,15 @@ func (x *ToAgent) GetOpenTunnel() *OpenTunnel {
 	return nil
 }
 
+func (x *ToAgent) GetCredit() *Credit {
+	if x != nil {
+		if x, ok := x.Body.(*ToAgent_Credit); ok {
+			return x.Credit
+		}
+	}
+	return nil
+}
+
 func (x *ToAgent) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
@@ -530,6 +556,10 @@ type ToAgent_OpenTunnel struct {
 	OpenTunnel *OpenTunnel `protobuf:"bytes,30,opt,name=open_tunnel,json=openTunnel,proto3,oneof"`
 }
 
+type ToAgent_Credit struct {
+	Credit *Credit `protobuf:"bytes,31,opt,name=credit,proto3,oneof"`
+}
+
 func (*ToAgent_Welcome) isToAgent_Body() {}
 
 func (*ToAgent_Registered) isToAgent_Body() {}
@@ -563,6 +593,8 @@ func (*ToAgent_ApplyOperation) isToAgent_Body() {}
 func (*ToAgent_AcknowledgeOperation) isToAgent_Body() {}
 
 func (*ToAgent_OpenTunnel) isToAgent_Body() {}
+
+func (*ToAgent_Credit) isToAgent_Body() {}
 
 // Hello is the first message on a new connection.
 type Hello struct {
@@ -2281,10 +2313,12 @@ func (x *UpdateFramework) GetFrameworkId() string {
 
 // FrameworkMessage is opaque data between a scheduler and an executor. It may get lost.
 type FrameworkMessage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	FrameworkId   string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
-	ExecutorId    string                 `protobuf:"bytes,2,opt,name=executor_id,json=executorId,proto3" json:"executor_id,omitempty"`
-	Data          []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	ExecutorId  string                 `protobuf:"bytes,2,opt,name=executor_id,json=executorId,proto3" json:"executor_id,omitempty"`
+	Data        []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	// The framework's principal, if it has one. Masters and older agents leave it empty.
+	Principal     []byte `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2336,6 +2370,13 @@ func (x *FrameworkMessage) GetExecutorId() string {
 func (x *FrameworkMessage) GetData() []byte {
 	if x != nil {
 		return x.Data
+	}
+	return nil
+}
+
+func (x *FrameworkMessage) GetPrincipal() []byte {
+	if x != nil {
+		return x.Principal
 	}
 	return nil
 }
@@ -2548,11 +2589,111 @@ func (x *OpenTunnel) GetTicket() string {
 	return ""
 }
 
+// CreditRequest asks for permission to send a principal's framework messages and large status updates. An agent has at most one
+// unanswered request for each principal. It's only for masters with the capability Credits.
+type CreditRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The SHA-256 hash of the principal, whose name can be long.
+	Account       []byte `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Bytes         int64  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreditRequest) Reset() {
+	*x = CreditRequest{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreditRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreditRequest) ProtoMessage() {}
+
+func (x *CreditRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreditRequest.ProtoReflect.Descriptor instead.
+func (*CreditRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *CreditRequest) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *CreditRequest) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// Credit grants a CreditRequest in full, as soon as the principal's rate allows.
+type Credit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Credit) Reset() {
+	*x = Credit{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Credit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Credit) ProtoMessage() {}
+
+func (x *Credit) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Credit.ProtoReflect.Descriptor instead.
+func (*Credit) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Credit) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
 var File_mezzo_link_v1_message_proto protoreflect.FileDescriptor
 
 const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\xba\x04\n" +
+	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\x81\x05\n" +
 	"\bToMaster\x12,\n" +
 	"\x05hello\x18\x01 \x01(\v2\x14.mezzo.link.v1.HelloH\x00R\x05hello\x125\n" +
 	"\bregister\x18\x02 \x01(\v2\x17.mezzo.link.v1.RegisterH\x00R\bregister\x12;\n" +
@@ -2564,8 +2705,9 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x0fexecutor_exited\x18\x06 \x01(\v2\x1d.mezzo.link.v1.ExecutorExitedH\x00R\x0eexecutorExited\x12)\n" +
 	"\x04pong\x18\a \x01(\v2\x13.mezzo.link.v1.PongH\x00R\x04pong\x12N\n" +
 	"\x11resources_changed\x18\b \x01(\v2\x1f.mezzo.link.v1.ResourcesChangedH\x00R\x10resourcesChanged\x12K\n" +
-	"\x10operation_update\x18\x14 \x01(\v2\x1e.mezzo.link.v1.OperationUpdateH\x00R\x0foperationUpdateB\x06\n" +
-	"\x04body\"\xf4\b\n" +
+	"\x10operation_update\x18\x14 \x01(\v2\x1e.mezzo.link.v1.OperationUpdateH\x00R\x0foperationUpdate\x12E\n" +
+	"\x0ecredit_request\x18\x1e \x01(\v2\x1c.mezzo.link.v1.CreditRequestH\x00R\rcreditRequestB\x06\n" +
+	"\x04body\"\xa5\t\n" +
 	"\aToAgent\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x122\n" +
 	"\awelcome\x18\x02 \x01(\v2\x16.mezzo.link.v1.WelcomeH\x00R\awelcome\x12;\n" +
@@ -2588,7 +2730,8 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x0fapply_operation\x18\x14 \x01(\v2\x1d.mezzo.link.v1.ApplyOperationH\x00R\x0eapplyOperation\x12Z\n" +
 	"\x15acknowledge_operation\x18\x15 \x01(\v2#.mezzo.link.v1.AcknowledgeOperationH\x00R\x14acknowledgeOperation\x12<\n" +
 	"\vopen_tunnel\x18\x1e \x01(\v2\x19.mezzo.link.v1.OpenTunnelH\x00R\n" +
-	"openTunnel\x12 \n" +
+	"openTunnel\x12/\n" +
+	"\x06credit\x18\x1f \x01(\v2\x15.mezzo.link.v1.CreditH\x00R\x06credit\x12 \n" +
 	"\vtraceparent\x18d \x01(\tR\vtraceparentB\x06\n" +
 	"\x04body\"\x92\x01\n" +
 	"\x05Hello\x12\x18\n" +
@@ -2724,12 +2867,13 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\n" +
 	"subscribed\x18\x02 \x01(\bR\n" +
 	"subscribed\x12!\n" +
-	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"j\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\x88\x01\n" +
 	"\x10FrameworkMessage\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1f\n" +
 	"\vexecutor_id\x18\x02 \x01(\tR\n" +
 	"executorId\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"l\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x12\x1c\n" +
+	"\tprincipal\x18\x04 \x01(\fR\tprincipal\"l\n" +
 	"\x0eExecutorExited\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1f\n" +
 	"\vexecutor_id\x18\x02 \x01(\tR\n" +
@@ -2742,7 +2886,12 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"$\n" +
 	"\n" +
 	"OpenTunnel\x12\x16\n" +
-	"\x06ticket\x18\x01 \x01(\tR\x06ticketB8Z6github.com/mezzo-cluster/mezzo/host/link/linkv1;linkv1b\x06proto3"
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"?\n" +
+	"\rCreditRequest\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\"\n" +
+	"\x06Credit\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\fR\aaccountB8Z6github.com/mezzo-cluster/mezzo/host/link/linkv1;linkv1b\x06proto3"
 
 var (
 	file_mezzo_link_v1_message_proto_rawDescOnce sync.Once
@@ -2756,7 +2905,7 @@ func file_mezzo_link_v1_message_proto_rawDescGZIP() []byte {
 	return file_mezzo_link_v1_message_proto_rawDescData
 }
 
-var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*ToMaster)(nil),             // 0: mezzo.link.v1.ToMaster
 	(*ToAgent)(nil),              // 1: mezzo.link.v1.ToAgent
@@ -2789,6 +2938,8 @@ var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*Drain)(nil),                // 28: mezzo.link.v1.Drain
 	(*Shutdown)(nil),             // 29: mezzo.link.v1.Shutdown
 	(*OpenTunnel)(nil),           // 30: mezzo.link.v1.OpenTunnel
+	(*CreditRequest)(nil),        // 31: mezzo.link.v1.CreditRequest
+	(*Credit)(nil),               // 32: mezzo.link.v1.Credit
 }
 var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	2,  // 0: mezzo.link.v1.ToMaster.hello:type_name -> mezzo.link.v1.Hello
@@ -2800,35 +2951,37 @@ var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	11, // 6: mezzo.link.v1.ToMaster.pong:type_name -> mezzo.link.v1.Pong
 	12, // 7: mezzo.link.v1.ToMaster.resources_changed:type_name -> mezzo.link.v1.ResourcesChanged
 	16, // 8: mezzo.link.v1.ToMaster.operation_update:type_name -> mezzo.link.v1.OperationUpdate
-	3,  // 9: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
-	7,  // 10: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
-	8,  // 11: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
-	10, // 12: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
-	19, // 13: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
-	21, // 14: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
-	22, // 15: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
-	23, // 16: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
-	24, // 17: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
-	25, // 18: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
-	26, // 19: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
-	29, // 20: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
-	28, // 21: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
-	20, // 22: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
-	15, // 23: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
-	17, // 24: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
-	30, // 25: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
-	5,  // 26: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
-	6,  // 27: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
-	13, // 28: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
-	14, // 29: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
-	13, // 30: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
-	14, // 31: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
-	19, // 32: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	31, // 9: mezzo.link.v1.ToMaster.credit_request:type_name -> mezzo.link.v1.CreditRequest
+	3,  // 10: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
+	7,  // 11: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
+	8,  // 12: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
+	10, // 13: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
+	19, // 14: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
+	21, // 15: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
+	22, // 16: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
+	23, // 17: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
+	24, // 18: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
+	25, // 19: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
+	26, // 20: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
+	29, // 21: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
+	28, // 22: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
+	20, // 23: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
+	15, // 24: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
+	17, // 25: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
+	30, // 26: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
+	32, // 27: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
+	5,  // 28: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
+	6,  // 29: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
+	13, // 30: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
+	14, // 31: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
+	13, // 32: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
+	14, // 33: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
+	19, // 34: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_link_v1_message_proto_init() }
@@ -2846,6 +2999,7 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToMaster_Pong)(nil),
 		(*ToMaster_ResourcesChanged)(nil),
 		(*ToMaster_OperationUpdate)(nil),
+		(*ToMaster_CreditRequest)(nil),
 	}
 	file_mezzo_link_v1_message_proto_msgTypes[1].OneofWrappers = []any{
 		(*ToAgent_Welcome)(nil),
@@ -2865,6 +3019,7 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToAgent_ApplyOperation)(nil),
 		(*ToAgent_AcknowledgeOperation)(nil),
 		(*ToAgent_OpenTunnel)(nil),
+		(*ToAgent_Credit)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2872,7 +3027,7 @@ func file_mezzo_link_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_link_v1_message_proto_rawDesc), len(file_mezzo_link_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

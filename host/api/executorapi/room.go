@@ -1,0 +1,28 @@
+package executorapi
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
+	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
+)
+
+// awaitRoom delays a call with a message or a large update while the principal is over its rate for the whole cluster.
+func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) error {
+	if call.GetType() != executorv1.Call_MESSAGE && !isLarge(call.GetUpdate()) &&
+		!slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if x.agent.AwaitRoom(ctx, principal) != nil {
+		return endpoint.Unavailable(time.Second, "This principal's executors are sending too much data to the master; try again later")
+	}
+	return nil
+}
+
+func isLarge(u *executorv1.Call_Update) bool { return proto.Size(u) > freeCall }

@@ -1,0 +1,242 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/protofield"
+)
+
+// freeUpdate is the size of the largest status that needs no credit, in bytes.
+const freeUpdate = 4 << 10
+
+// Limits on a backlog, in bytes. Each message counts as its size plus messageOverhead.
+const (
+	// From fullBacklog on, AwaitRoom waits.
+	fullBacklog = 4 << 20
+	// Above lossyBacklog, framework messages are dropped. It leaves room for the calls that get past AwaitRoom together.
+	lossyBacklog = 40 << 20
+	// Above maxBacklog, the oldest messages are sent without credit, because updates must not get lost.
+	maxBacklog = 96 << 20
+)
+
+// outbox holds back framework messages and large status updates until the master gives credit for them; see credit.go. A framework's later
+// updates and executor exits wait behind them, to stay in order. All other messages go ahead, except Unregister. It is safe for concurrent use.
+type outbox struct {
+	// send queues a message on the connection. It must not block.
+	send func(*linkv1.ToMaster)
+
+	mu sync.Mutex
+	// backlogs is nil if the outbox holds nothing back. Each backlog has exactly one unanswered request.
+	backlogs map[account]*backlog
+	// last has each framework's latest held message.
+	last map[string]*held
+	// updates has the held updates, so that repeats can replace them.
+	updates map[heldKey]*held
+}
+
+// backlog has the held messages of one principal, oldest first.
+type backlog struct {
+	account           account
+	items             []*held
+	bytes             int
+	credit, requested int
+	// room is closed once the backlog is no longer full. It's nil until somebody waits for that.
+	room chan struct{}
+}
+
+type held struct {
+	msg   *linkv1.ToMaster
+	in    *backlog
+	bytes int
+}
+
+// heldKey is the same for all repeats of an update, even if hooks change them.
+type heldKey struct{ framework, task, uuid string }
+
+func keyOf(u *linkv1.StatusUpdate) heldKey {
+	const taskID, value = 1, 1
+	return heldKey{u.GetFrameworkId(), string(protofield.Find(u.GetStatus(), taskID, value)), string(u.GetUuid())}
+}
+
+func frameworkOf(m *linkv1.ToMaster) string {
+	return cmp.Or(m.GetUpdate().GetFrameworkId(), m.GetMessage().GetFrameworkId(), m.GetExecutorExited().GetFrameworkId())
+}
+
+// payer returns the principal that needs credit for a message. It's empty if the message is free.
+func payer(m *linkv1.ToMaster) []byte {
+	if u := m.GetUpdate(); len(u.GetStatus()) > freeUpdate {
+		return u.GetPrincipal()
+	}
+	return m.GetMessage().GetPrincipal()
+}
+
+// price returns how much credit a message needs.
+func (h *held) price() int {
+	if len(payer(h.msg)) == 0 {
+		return 0
+	}
+	return h.bytes
+}
+
+// newOutbox returns an outbox. If the master gives no credits, it sends everything at once.
+func newOutbox(send func(*linkv1.ToMaster), credits bool) *outbox {
+	if !credits {
+		return &outbox{send: send}
+	}
+	return &outbox{send: send, backlogs: map[account]*backlog{}, last: map[string]*held{}, updates: map[heldKey]*held{}}
+}
+
+// add sends a message now or later. It never waits.
+func (o *outbox) add(msg *linkv1.ToMaster) {
+	if msg.GetUnregister() != nil {
+		o.flush()
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	b := o.backlogFor(msg)
+	if b == nil {
+		o.send(msg)
+		return
+	}
+	o.hold(b, msg)
+	for b.bytes > maxBacklog {
+		o.sendOldest(b)
+	}
+	if b.requested == 0 {
+		o.request(b)
+	}
+}
+
+// backlogFor returns the backlog in which a message has to wait, or nil.
+func (o *outbox) backlogFor(msg *linkv1.ToMaster) *backlog {
+	if earlier := o.last[frameworkOf(msg)]; earlier != nil {
+		return earlier.in
+	}
+	if o.backlogs == nil || len(payer(msg)) == 0 {
+		return nil
+	}
+	a := sha256.Sum256(payer(msg))
+	if o.backlogs[a] == nil {
+		o.backlogs[a] = &backlog{account: a}
+	}
+	return o.backlogs[a]
+}
+
+func (o *outbox) hold(b *backlog, msg *linkv1.ToMaster) {
+	h := &held{msg: msg, in: b, bytes: messageOverhead + proto.Size(msg)}
+	if msg.GetMessage() != nil && b.bytes+h.bytes > lossyBacklog {
+		return
+	}
+	b.bytes += h.bytes
+	if u := msg.GetUpdate(); len(u.GetUuid()) > 0 {
+		key := keyOf(u)
+		if old := o.updates[key]; old != nil {
+			b.bytes -= old.bytes
+			*old = *h
+			return
+		}
+		o.updates[key] = h
+	}
+	b.items, o.last[frameworkOf(msg)] = append(b.items, h), h
+}
+
+// request asks for credit for the oldest messages. The request is queued behind the data of the previous one, so even a slow
+// connection never has more than one batch for each principal.
+func (o *outbox) request(b *backlog) {
+	need := b.items[0].price()
+	for _, h := range b.items[1:] {
+		if need+h.price() > creditBatch {
+			break
+		}
+		need += h.price()
+	}
+	b.requested = need - b.credit
+	o.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_CreditRequest{CreditRequest: &linkv1.CreditRequest{Account: b.account[:], Bytes: int64(b.requested)}}})
+}
+
+// granted sends the messages that a credit pays for, and asks for more if necessary.
+func (o *outbox) granted(c *linkv1.Credit) {
+	var a account
+	copy(a[:], c.GetAccount())
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	b := o.backlogs[a]
+	if b == nil {
+		return
+	}
+	b.credit += b.requested
+	for len(b.items) > 0 && b.items[0].price() <= b.credit {
+		b.credit -= b.items[0].price()
+		o.sendOldest(b)
+	}
+	if len(b.items) == 0 {
+		delete(o.backlogs, a)
+		return
+	}
+	o.request(b)
+}
+
+func (o *outbox) sendOldest(b *backlog) {
+	h := b.items[0]
+	b.items[0] = nil
+	b.items = b.items[1:]
+	delete(o.updates, keyOf(h.msg.GetUpdate()))
+	if f := frameworkOf(h.msg); o.last[f] == h {
+		delete(o.last, f)
+	}
+	if b.bytes -= h.bytes; b.bytes < fullBacklog && b.room != nil {
+		close(b.room)
+		b.room = nil
+	}
+	o.send(h.msg)
+}
+
+// flush sends all held messages without credit. From then on, the outbox holds nothing back.
+func (o *outbox) flush() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, b := range o.backlogs {
+		for len(b.items) > 0 {
+			o.sendOldest(b)
+		}
+	}
+	o.backlogs = nil
+}
+
+// room returns a channel that is closed once a principal's backlog has room, or nil if it has room now.
+func (o *outbox) room(principal string) <-chan struct{} {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	b := o.backlogs[sha256.Sum256([]byte(principal))]
+	if b == nil || b.bytes < fullBacklog {
+		return nil
+	}
+	if b.room == nil {
+		b.room = make(chan struct{})
+	}
+	return b.room
+}
+
+// AwaitRoom waits while too much of a principal's data is waiting for credit from the master. It doesn't wait without a connection. It
+// returns an error only if ctx ends first.
+func (c *Client) AwaitRoom(ctx context.Context, principal string) error {
+	s := c.current()
+	if s == nil {
+		return nil
+	}
+	if room := s.outbox.room(principal); room != nil {
+		select {
+		case <-room:
+		case <-s.over:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
