@@ -10,10 +10,15 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/protofield"
+	"github.com/mezzo-cluster/mezzo/host/wirecheck"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // freeUpdate is the size of the largest status that needs no credit, in bytes.
 const freeUpdate = 4 << 10
+
+// Labels and other parts are short, but slow to decode. So a status with more than freeParts needs credit too, and each part costs partPrice bytes.
+const freeParts, partPrice = 32, 256
 
 // Limits on a backlog, in bytes. Each message counts as its size plus messageOverhead.
 const (
@@ -54,6 +59,7 @@ type held struct {
 	msg   *linkv1.ToMaster
 	in    *backlog
 	bytes int
+	price int // how much credit it needs
 }
 
 // heldKey is the same for all repeats of an update, even if hooks change them.
@@ -70,18 +76,16 @@ func frameworkOf(m *linkv1.ToMaster) string {
 
 // payer returns the principal that needs credit for a message. It's empty if the message is free.
 func payer(m *linkv1.ToMaster) []byte {
-	if u := m.GetUpdate(); len(u.GetStatus()) > freeUpdate {
+	if u := m.GetUpdate(); len(u.GetStatus()) > freeUpdate || partsOf(u) > freeParts {
 		return u.GetPrincipal()
 	}
 	return m.GetMessage().GetPrincipal()
 }
 
-// price returns how much credit a message needs.
-func (h *held) price() int {
-	if len(payer(h.msg)) == 0 {
-		return 0
-	}
-	return h.bytes
+// partsOf counts the parts of an update's status. u may be nil.
+func partsOf(u *linkv1.StatusUpdate) int {
+	parts, _ := wirecheck.Check(u.GetStatus(), (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
+	return parts
 }
 
 // newOutbox returns an outbox. If the master gives no credits, it sends everything at once.
@@ -133,6 +137,12 @@ func (o *outbox) hold(b *backlog, msg *linkv1.ToMaster) {
 	if msg.GetMessage() != nil && b.bytes+h.bytes > lossyBacklog {
 		return
 	}
+	if len(payer(msg)) > 0 {
+		h.price = h.bytes
+		if parts := partsOf(msg.GetUpdate()); parts > freeParts {
+			h.price += partPrice * parts
+		}
+	}
 	b.bytes += h.bytes
 	if u := msg.GetUpdate(); len(u.GetUuid()) > 0 {
 		key := keyOf(u)
@@ -149,12 +159,12 @@ func (o *outbox) hold(b *backlog, msg *linkv1.ToMaster) {
 // request asks for credit for the oldest messages. The request is queued behind the data of the previous one, so even a slow
 // connection never has more than one batch for each principal.
 func (o *outbox) request(b *backlog) {
-	need := b.items[0].price()
+	need := b.items[0].price
 	for _, h := range b.items[1:] {
-		if need+h.price() > creditBatch {
+		if need+h.price > creditBatch {
 			break
 		}
-		need += h.price()
+		need += h.price
 	}
 	b.requested = need - b.credit
 	o.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_CreditRequest{CreditRequest: &linkv1.CreditRequest{Account: b.account[:], Bytes: int64(b.requested)}}})
@@ -171,8 +181,8 @@ func (o *outbox) granted(c *linkv1.Credit) {
 		return
 	}
 	b.credit += b.requested
-	for len(b.items) > 0 && b.items[0].price() <= b.credit {
-		b.credit -= b.items[0].price()
+	for len(b.items) > 0 && b.items[0].price <= b.credit {
+		b.credit -= b.items[0].price
 		o.sendOldest(b)
 	}
 	if len(b.items) == 0 {
