@@ -5,12 +5,14 @@ package cluster
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -119,6 +121,7 @@ type Puppet struct {
 	f      *Framework
 	agent  *Agent
 	events *recordio.Reader
+	hangUp func()
 }
 
 // Puppet launches a Puppet with one task. Both have this id.
@@ -178,22 +181,25 @@ func (p *Puppet) Subscribe(repeated ...*mesos.TaskStatus) *executorv1.Event_Subs
 	for _, s := range repeated {
 		call.Subscribe.UnacknowledgedUpdates = append(call.Subscribe.UnacknowledgedUpdates, &executorv1.Call_Update{Status: s})
 	}
-	req, _ := http.NewRequestWithContext(p.f.T.Context(), http.MethodPost, "http://"+p.agent.Address+ExecutorPath, bytes.NewReader(p.encode(call)))
+	ctx, hangUp := context.WithCancel(p.f.T.Context())
+	defer time.AfterFunc(4*Timeout, hangUp).Stop()
+	req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.agent.Address+ExecutorPath, bytes.NewReader(p.encode(call)))
 	req.Header = http.Header{"Content-Type": {Protobuf.Media}, "Authorization": {"Bearer " + p.Token}}
-	resp, err := (&http.Client{Timeout: 4 * Timeout, Transport: Client.Transport}).Do(req) //nolint:bodyclose // it ends with the test
+	resp, err := (&http.Client{Transport: Client.Transport}).Do(req) //nolint:bodyclose // it ends with the test
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = Refusal("SUBSCRIBE", resp)
 	}
 	if err != nil {
 		p.f.T.Fatal(err)
 	}
-	p.events = recordio.NewReader(resp.Body, 16<<20)
+	p.events, p.hangUp = recordio.NewReader(resp.Body, 16<<20), hangUp
 	return p.Await(executorv1.Event_SUBSCRIBED).GetSubscribed()
 }
 
 // Await returns the next event of a type.
 func (p *Puppet) Await(want executorv1.Event_Type) *executorv1.Event {
 	p.f.T.Helper()
+	defer time.AfterFunc(4*Timeout, p.hangUp).Stop()
 	for {
 		e := &executorv1.Event{}
 		record, err := p.events.Next()
