@@ -43,6 +43,7 @@ type update struct {
 	state  mesos.TaskState
 	uuid   []byte
 	status []byte // encoded
+	sent   bool   // at least once since the agent started
 }
 
 func (u *update) parts() int {
@@ -243,6 +244,7 @@ func (a *Agent) sendUpdate(t *task) {
 		return
 	}
 	a.sendStatus(t.framework().id, t.framework().principal, t.executor.id, 0, *u, t.state)
+	u.sent = true
 	t.stream.sentState, t.stream.sentUUID, t.stream.paced = u.state, u.uuid, false
 	a.touch(t.executor)
 	if t.framework().terminating {
@@ -265,6 +267,7 @@ func (a *Agent) sendStatus(framework, principal, executor string, launch uint64,
 		LatestState: int32(latest),
 		NextLaunch:  max(a.link.launches[framework], launch) + 1,
 		Principal:   []byte(principal),
+		Repeat:      u.sent,
 	}}})
 }
 

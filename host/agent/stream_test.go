@@ -35,6 +35,25 @@ func TestUpdateIsRepeated(t *testing.T) {
 	}
 }
 
+// The link holds back repeats until the master has time for them.
+func TestRepeatsAreMarked(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.container(containerizer.Started{ID: r.launch("t1"), Pid: 42})
+	r.pass(minResend)
+	r.say(updateFramework("f1", true))
+	var repeats []bool
+	for _, e := range r.log {
+		if statusIn(e) != nil {
+			repeats = append(repeats, e.(SendMaster).Msg.GetUpdate().GetRepeat())
+		}
+	}
+	if want := []bool{false, true, true}; !slices.Equal(repeats, want) {
+		t.Errorf("the updates are marked %v, want %v", repeats, want)
+	}
+}
+
 func TestOldUpdatesCarryTheLatestState(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

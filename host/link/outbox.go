@@ -20,6 +20,9 @@ const freeUpdate = 4 << 10
 // Labels and other parts are short, but slow to decode. So a status with more than freeParts needs credit too, and each part costs partPrice bytes.
 const freeParts, partPrice = 32, 256
 
+// repeatPrice is how many extra bytes a repeated update costs. Every repeat needs credit, because it takes the master far longer than its size suggests.
+const repeatPrice = 12 << 10
+
 // Limits on a backlog, in bytes. Each message counts as its size plus messageOverhead.
 const (
 	// From fullBacklog on, AwaitRoom waits.
@@ -30,7 +33,7 @@ const (
 	maxBacklog = 96 << 20
 )
 
-// outbox holds back framework messages and large status updates until the master gives credit for them; see credit.go. A framework's later
+// outbox holds back framework messages and large or repeated updates until the master gives credit for them; see credit.go. A framework's later
 // updates and executor exits wait behind them, to stay in order. All other messages go ahead, except Unregister. It is safe for concurrent use.
 type outbox struct {
 	// send queues a message on the connection. It must not block.
@@ -76,7 +79,7 @@ func frameworkOf(m *linkv1.ToMaster) string {
 
 // payer returns the principal that needs credit for a message. It's empty if the message is free.
 func payer(m *linkv1.ToMaster) []byte {
-	if u := m.GetUpdate(); len(u.GetStatus()) > freeUpdate || partsOf(u) > freeParts {
+	if u := m.GetUpdate(); u.GetRepeat() || len(u.GetStatus()) > freeUpdate || partsOf(u) > freeParts {
 		return u.GetPrincipal()
 	}
 	return m.GetMessage().GetPrincipal()
@@ -141,6 +144,9 @@ func (o *outbox) hold(b *backlog, msg *linkv1.ToMaster) {
 		h.price = h.bytes
 		if parts := partsOf(msg.GetUpdate()); parts > freeParts {
 			h.price += partPrice * parts
+		}
+		if msg.GetUpdate().GetRepeat() {
+			h.price += repeatPrice
 		}
 	}
 	b.bytes += h.bytes

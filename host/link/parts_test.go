@@ -25,3 +25,17 @@ func TestUpdatesWithManyPartsNeedCredit(t *testing.T) {
 		}
 	}
 }
+
+// One SUBSCRIBE can make all agents repeat thousands of small updates.
+func TestRepeatsNeedCredit(t *testing.T) {
+	t.Parallel()
+	var sent []*linkv1.ToMaster
+	o := newOutbox(func(m *linkv1.ToMaster) { sent = append(sent, m) }, true)
+	o.add(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{FrameworkId: "f", Principal: []byte("p"), Repeat: true}}})
+	if len(sent) != 1 || sent[0].GetCreditRequest().GetBytes() < 16<<10 {
+		t.Fatalf("the agent sent %v, want only a request for 16 KiB of credit", sent)
+	}
+	if o.granted(&linkv1.Credit{Account: sent[0].GetCreditRequest().GetAccount()}); len(sent) != 2 || sent[1].GetUpdate() == nil {
+		t.Errorf("with credit, the agent sent %v, want the update", sent[1:])
+	}
+}

@@ -1758,7 +1758,9 @@ type StatusUpdate struct {
 	// of this launch or a later one, even if that has the same ID. Older agents may send 0, which rules out no task.
 	NextLaunch uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
 	// The principal of the task's framework. It's empty if there is none, if the agent doesn't keep the task, or if the agent is older.
-	Principal     []byte `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
+	Principal []byte `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Set if the agent has sent this update before. Repeats need credit, because one SUBSCRIBE can make all agents send them at once.
+	Repeat        bool `protobuf:"varint,8,opt,name=repeat,proto3" json:"repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1840,6 +1842,13 @@ func (x *StatusUpdate) GetPrincipal() []byte {
 		return x.Principal
 	}
 	return nil
+}
+
+func (x *StatusUpdate) GetRepeat() bool {
+	if x != nil {
+		return x.Repeat
+	}
+	return false
 }
 
 // RunTask launches one task.
@@ -2589,7 +2598,7 @@ func (x *OpenTunnel) GetTicket() string {
 	return ""
 }
 
-// CreditRequest asks for permission to send a principal's framework messages and large status updates. An agent has at most one
+// CreditRequest asks for permission to send a principal's framework messages and large or repeated updates. An agent has at most one
 // unanswered request for each principal. It's only for masters with the capability Credits.
 type CreditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2822,7 +2831,7 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x14AcknowledgeOperation\x12%\n" +
 	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\x12\x1f\n" +
 	"\vstatus_uuid\x18\x02 \x01(\fR\n" +
-	"statusUuid\"\xe0\x01\n" +
+	"statusUuid\"\xf8\x01\n" +
 	"\fStatusUpdate\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1f\n" +
 	"\vexecutor_id\x18\x02 \x01(\tR\n" +
@@ -2832,7 +2841,8 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\flatest_state\x18\x05 \x01(\x05R\vlatestState\x12\x1f\n" +
 	"\vnext_launch\x18\x06 \x01(\x04R\n" +
 	"nextLaunch\x12\x1c\n" +
-	"\tprincipal\x18\a \x01(\fR\tprincipal\"\xa0\x02\n" +
+	"\tprincipal\x18\a \x01(\fR\tprincipal\x12\x16\n" +
+	"\x06repeat\x18\b \x01(\bR\x06repeat\"\xa0\x02\n" +
 	"\aRunTask\x12%\n" +
 	"\x0eframework_info\x18\x01 \x01(\fR\rframeworkInfo\x12\x1b\n" +
 	"\ttask_info\x18\x02 \x01(\fR\btaskInfo\x12\x14\n" +
