@@ -128,8 +128,8 @@ func (c *Client) Run(ctx context.Context) {
 	}
 }
 
-// Send queues a message on a connection, and never waits. If the connection has ended, the message is dropped. Each framework's
-// messages stay in order, but others can overtake those that wait for credit.
+// Send queues a message on a connection, and never waits. If the connection has ended, the message is dropped. A message
+// that waits for credit can be overtaken; see outbox.
 func (c *Client) Send(conn string, msg *linkv1.ToMaster) {
 	s := c.connection(conn)
 	if s == nil {

@@ -34,7 +34,8 @@ const (
 )
 
 // outbox holds back framework messages and large or repeated updates until the master gives credit for them; see credit.go. A framework's later
-// updates and executor exits wait behind them, to stay in order. All other messages go ahead, except Unregister. It is safe for concurrent use.
+// status updates and executor exits wait behind them, to stay in order. A repeat takes the place of its held update. All other messages go
+// ahead, except Unregister. It is safe for concurrent use.
 type outbox struct {
 	// send queues a message on the connection. It must not block.
 	send func(*linkv1.ToMaster)

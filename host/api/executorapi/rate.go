@@ -14,7 +14,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Everybody's messages and updates share the agent's connection to the master, in order. Executors can send faster than it drains, and other
+// Everybody's messages and updates share the agent's connection to the master. Executors can send faster than it drains, and other
 // principals' updates would wait behind their data.
 const (
 	// Each principal is limited to sendRate bytes per second, with bursts of up to sendBurst.
