@@ -141,7 +141,7 @@ func TestRevisions(t *testing.T) {
 		t.Fatal(err)
 	}
 	next("r1")
-	for p.Status().State != supervise.Ready || p.Status().PID == pid {
+	for s := p.Status(); s.State != supervise.Ready || s.PID == pid; s = p.Status() {
 		time.Sleep(5 * time.Millisecond)
 	}
 	s.Config = config(`{"marker":"r2"}`)

@@ -69,7 +69,11 @@ func TestUnusedVolumesAreUnmounted(t *testing.T) {
 	if err := syscall.Kill(before.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(30 * time.Second); d.plugin.Status().State != supervise.Ready || d.plugin.Status().PID == before.PID; time.Sleep(5 * time.Millisecond) {
+	restarted := func() bool {
+		s := d.plugin.Status() // only once, or the state could be that of the old process
+		return s.State == supervise.Ready && s.PID != before.PID
+	}
+	for deadline := time.Now().Add(30 * time.Second); !restarted(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("timed out waiting for the plugin to restart")
 		}
