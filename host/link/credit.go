@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// One tenant's executors on many agents can send more than the master can read, and its neighbors' updates would wait behind that data. So
+// One tenant's executors on many agents can send more than the master can read, and other tenants' updates would wait behind that data. So
 // agents hold it back until the master gives them credit. This file is the master's side, and outbox.go is the agent's.
 
 const (

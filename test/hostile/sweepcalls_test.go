@@ -107,7 +107,7 @@ var neverWaiting = regexp.MustCompile(strings.Join([]string{
 	"/executor/", "GET_(HEALTH|VERSION|LOGGING_LEVEL|MASTER|AGENT)/", "system-stats", // need no decision
 	"GET_RESOURCE_PROVIDERS",               // there are none to decide about
 	"token/(KILL|REMOVE|ATTACH|.*SESSION)", // an executor needs no decision for these
-	"profiler",                             // not implemented
+	"profiler",                             // refused without a decision
 	"ui-input",                             // takes only WebSockets
 	"proxy/.*resource_provider",            // not passed on
 }, "|"))

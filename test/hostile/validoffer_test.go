@@ -36,7 +36,7 @@ func TestLargestAcceptsOnFullBudget(t *testing.T) {
 	}
 }
 
-// largestOperations returns lists of operations that each have about as many messages or tasks as a call can have.
+// largestOperations returns lists of operations. Each list comes close to a call's limit on messages or tasks.
 func largestOperations() map[string][]*mesos.Offer_Operation {
 	const messages = 240_000
 	repeat := func(op *mesos.Offer_Operation, each int) []*mesos.Offer_Operation {
