@@ -78,18 +78,23 @@ func frameworkOf(m *linkv1.ToMaster) string {
 	return cmp.Or(m.GetUpdate().GetFrameworkId(), m.GetMessage().GetFrameworkId(), m.GetExecutorExited().GetFrameworkId())
 }
 
-// payer returns the principal that needs credit for a message. It's empty if the message is free.
-func payer(m *linkv1.ToMaster) []byte {
-	if u := m.GetUpdate(); u.GetRepeat() || len(u.GetStatus()) > freeUpdate || partsOf(u) > freeParts {
-		return u.GetPrincipal()
+// billFor returns the principal that needs credit for a message, and what the message costs on top of its size. payer is empty if it's free.
+func billFor(m *linkv1.ToMaster) (payer []byte, extra int) {
+	u := m.GetUpdate()
+	if u == nil {
+		return m.GetMessage().GetPrincipal(), 0
 	}
-	return m.GetMessage().GetPrincipal()
-}
-
-// partsOf counts the parts of an update's status. u may be nil.
-func partsOf(u *linkv1.StatusUpdate) int {
 	parts, _ := wirecheck.Check(u.GetStatus(), (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
-	return parts
+	if parts > freeParts {
+		extra += partPrice * parts
+	}
+	if u.GetRepeat() {
+		extra += repeatPrice
+	}
+	if extra == 0 && len(u.GetStatus()) <= freeUpdate {
+		return nil, 0
+	}
+	return u.GetPrincipal(), extra
 }
 
 // newOutbox returns an outbox. If the master gives no credits, it sends everything at once.
@@ -105,14 +110,19 @@ func (o *outbox) add(msg *linkv1.ToMaster) {
 	if msg.GetUnregister() != nil {
 		o.flush()
 	}
+	payer, extra := billFor(msg)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	b := o.backlogFor(msg)
+	b := o.backlogFor(msg, payer)
 	if b == nil {
 		o.send(msg)
 		return
 	}
-	o.hold(b, msg)
+	h := &held{msg: msg, in: b, bytes: messageOverhead + proto.Size(msg)}
+	if len(payer) > 0 {
+		h.price = h.bytes + extra
+	}
+	o.hold(h)
 	for b.bytes > maxBacklog {
 		o.sendOldest(b)
 	}
@@ -122,33 +132,24 @@ func (o *outbox) add(msg *linkv1.ToMaster) {
 }
 
 // backlogFor returns the backlog in which a message has to wait, or nil.
-func (o *outbox) backlogFor(msg *linkv1.ToMaster) *backlog {
+func (o *outbox) backlogFor(msg *linkv1.ToMaster, payer []byte) *backlog {
 	if earlier := o.last[frameworkOf(msg)]; earlier != nil {
 		return earlier.in
 	}
-	if o.backlogs == nil || len(payer(msg)) == 0 {
+	if o.backlogs == nil || len(payer) == 0 {
 		return nil
 	}
-	a := sha256.Sum256(payer(msg))
+	a := sha256.Sum256(payer)
 	if o.backlogs[a] == nil {
 		o.backlogs[a] = &backlog{account: a}
 	}
 	return o.backlogs[a]
 }
 
-func (o *outbox) hold(b *backlog, msg *linkv1.ToMaster) {
-	h := &held{msg: msg, in: b, bytes: messageOverhead + proto.Size(msg)}
+func (o *outbox) hold(h *held) {
+	b, msg := h.in, h.msg
 	if msg.GetMessage() != nil && b.bytes+h.bytes > lossyBacklog {
 		return
-	}
-	if len(payer(msg)) > 0 {
-		h.price = h.bytes
-		if parts := partsOf(msg.GetUpdate()); parts > freeParts {
-			h.price += partPrice * parts
-		}
-		if msg.GetUpdate().GetRepeat() {
-			h.price += repeatPrice
-		}
 	}
 	b.bytes += h.bytes
 	if u := msg.GetUpdate(); len(u.GetUuid()) > 0 {
