@@ -6,6 +6,7 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io"
 	"math"
@@ -90,6 +91,19 @@ func (d *Writer) Proto(key string, m proto.Message) {
 		d.err = err
 	}
 	d.next()
+}
+
+// Members adds the fields of a message to the current object.
+func (d *Writer) Members(m proto.Message) {
+	start := len(d.buf)
+	b, err := mesosjson.Append(d.buf, m)
+	if err != nil {
+		d.err = cmp.Or(d.err, err)
+		return
+	}
+	if d.buf = append(b[:start], b[start+1:len(b)-1]...); len(d.buf) > start { // without the braces
+		d.next()
+	}
 }
 
 // Encoded is like Proto for a message in protobuf.

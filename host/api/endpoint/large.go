@@ -46,6 +46,8 @@ type List struct {
 	// Encoded can replace Each. It yields messages like Type in protobuf, each valid until the next.
 	Encoded iter.Seq[[]byte]
 	Type    proto.Message
+	// Elements can replace Each, too.
+	Elements iter.Seq[Element]
 	// OmitEmpty omits the field from JSON if the list is empty, as Mesos does in some responses.
 	OmitEmpty bool
 }
@@ -107,13 +109,14 @@ const maxKept = 4 << 20
 // errChanged means that a list had other elements the second time. The client can just try again.
 var errChanged = errors.New("the content changed while it was sent")
 
-// measured is a Part with its length.
+// measured is a Part or an Element with its length.
 type measured struct {
 	number protowire.Number
-	length int // of the content, in bytes
+	length int    // of the content, in bytes
+	head   []byte // the encoded fields before the lists
 	lists  []measuredList
 	parts  []measured
-	tail   []byte // the encoded doubles
+	tail   []byte // the encoded fields after the parts
 }
 
 // measuredList is a List with its length. kept has the encoded list, unless the list is too long.
@@ -122,6 +125,8 @@ type measuredList struct {
 	length int
 	kept   [][]byte // in pieces, because a growing slice leaves several times its size as garbage
 	list   List
+
+	progress func(bytes int)
 }
 
 // measurer measures a response. left is how many more bytes it may keep.
@@ -134,13 +139,8 @@ type measurer struct {
 func (m *measurer) part(holder protoreflect.MessageDescriptor, p Part) (measured, error) {
 	field := holder.Fields().ByName(p.Name)
 	out := measured{number: field.Number()}
-	for _, l := range p.Lists {
-		list, err := m.list(field.Message().Fields().ByName(l.Name).Number(), l)
-		if err != nil {
-			return out, err
-		}
-		out.length += list.length
-		out.lists = append(out.lists, list)
+	if err := m.lists(&out, field.Message(), p.Lists); err != nil {
+		return out, err
 	}
 	for _, sub := range p.Parts {
 		part, err := m.part(field.Message(), sub)
@@ -158,11 +158,24 @@ func (m *measurer) part(holder protoreflect.MessageDescriptor, p Part) (measured
 	return out, nil
 }
 
+// lists measures lists of the message holder, and adds them to out.
+func (m *measurer) lists(out *measured, holder protoreflect.MessageDescriptor, all []List) error {
+	for _, l := range all {
+		list, err := m.list(holder.Fields().ByName(l.Name).Number(), l)
+		if err != nil {
+			return err
+		}
+		out.length += list.length
+		out.lists = append(out.lists, list)
+	}
+	return nil
+}
+
 func (m *measurer) list(number protowire.Number, list List) (measuredList, error) {
-	l, reported := measuredList{number: number, list: list}, 0
-	err := list.encode(func(element []byte) error {
-		if l.length += l.sizeOf(element); l.length <= m.left {
-			l.keep(element)
+	l, reported := measuredList{number: number, list: list, progress: m.progress}, 0
+	err := l.encode(func(data []byte) error {
+		if l.length += len(data); l.length <= m.left {
+			l.keep(data)
 		} else {
 			l.kept = nil
 		}
@@ -178,25 +191,48 @@ func (m *measurer) list(number protowire.Number, list List) (measuredList, error
 	return l, err
 }
 
-func (l *measuredList) keep(element []byte) {
+func (l *measuredList) keep(data []byte) {
 	last := len(l.kept) - 1
-	if last < 0 || len(l.kept[last])+l.sizeOf(element) > cap(l.kept[last]) {
+	if last < 0 || len(l.kept[last])+len(data) > cap(l.kept[last]) {
 		l.kept, last = append(l.kept, make([]byte, 0, min(l.length, pieceSize))), last+1
 	}
-	l.kept[last] = l.append(l.kept[last], element)
+	l.kept[last] = append(l.kept[last], data...)
 }
 
-func (l *measuredList) sizeOf(element []byte) int {
-	return protowire.SizeTag(l.number) + protowire.SizeBytes(len(element))
+// encode calls do with one piece of the encoded list after another, until there is an error.
+func (l *measuredList) encode(do writerFunc) error {
+	if l.list.Elements == nil {
+		var head []byte
+		return l.list.encode(func(element []byte) error {
+			head = protowire.AppendVarint(protowire.AppendTag(head[:0], l.number, protowire.BytesType), uint64(len(element)))
+			if err := do(head); err != nil {
+				return err
+			}
+			return do(element)
+		})
+	}
+	b := &pieces{w: do}
+	for e := range l.list.Elements {
+		element, err := e.measure(l.number, l.progress)
+		if err != nil {
+			return err
+		}
+		if err := element.write(b); err != nil {
+			return err
+		}
+	}
+	return b.flush()
 }
 
-func (l *measuredList) append(b, element []byte) []byte {
-	return protowire.AppendBytes(protowire.AppendTag(b, l.number, protowire.BytesType), element)
-}
+type writerFunc func([]byte) error
+
+// Write implements io.Writer.
+func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
 
 func (p *measured) write(b *pieces) error {
 	b.buf = protowire.AppendTag(b.buf, p.number, protowire.BytesType)
 	b.buf = protowire.AppendVarint(b.buf, uint64(p.length)) //nolint:gosec // not below 0
+	b.buf = append(b.buf, p.head...)
 	for i := range p.lists {
 		if err := p.lists[i].write(b); err != nil {
 			return err
@@ -221,11 +257,11 @@ func (l *measuredList) write(b *pieces) error {
 		return nil
 	}
 	left := l.length
-	err := l.list.encode(func(element []byte) error {
-		if left -= l.sizeOf(element); left < 0 {
+	err := l.encode(func(data []byte) error {
+		if left -= len(data); left < 0 {
 			return errChanged
 		}
-		b.buf = l.append(b.buf, element)
+		b.buf = append(b.buf, data...)
 		return b.add(nil)
 	})
 	if err == nil && left > 0 {
@@ -301,14 +337,21 @@ func (l List) writeMember(doc *document.Writer) {
 	if !l.OmitEmpty {
 		begin()
 	}
-	if l.Encoded != nil {
+	switch {
+	case l.Elements != nil:
+		l.Elements(func(e Element) bool {
+			begin()
+			e.writeJSON(doc)
+			return !doc.Failed()
+		})
+	case l.Encoded != nil:
 		transcoder := mesosjson.NewTranscoder(l.Type)
 		l.Encoded(func(m []byte) bool {
 			begin()
 			doc.Encoded("", transcoder, m)
 			return !doc.Failed()
 		})
-	} else {
+	default:
 		l.Each(func(m proto.Message) bool {
 			begin()
 			doc.Proto("", m)

@@ -30,7 +30,7 @@ func listTasks(ctx context.Context, v *view.Viewer) endpoint.Part {
 
 func listFrameworks(ctx context.Context, v *view.Viewer) endpoint.Part {
 	seen := func(name endpoint.Name, all iter.Seq[*master.Framework]) endpoint.List {
-		return endpoint.List{Name: name, Type: &operator.Response_GetFrameworks_Framework{}, Encoded: v.EncodedFrameworks(ctx, all)}
+		return endpoint.List{Name: name, Elements: v.FrameworkElements(ctx, all)}
 	}
 	return endpoint.Part{Name: "get_frameworks", Lists: []endpoint.List{
 		seen("frameworks", v.State.Frameworks()), seen("completed_frameworks", v.State.CompletedFrameworks()),

@@ -78,7 +78,7 @@ func taskEvents(c master.TaskChange) events.Pending {
 // frameworkEvents leaves out the framework's resources and offers: it takes a pass over the whole cluster to find them.
 func (v *Viewer) frameworkEvents(c master.FrameworkChange) events.Pending {
 	return events.Pending{Size: len(cmp.Or(c.New, c.Old).Encoded), Events: func() []*operator.Event {
-		m := v.FrameworkMessage(cmp.Or(c.New, c.Old), &Usage{})
+		m := v.FrameworkMessage(cmp.Or(c.New, c.Old))
 		m.OfferConstraints, m.UnregisteredTime = nil, cmp.Or(m.GetUnregisteredTime(), Time(time.Unix(0, 0))) // as in Mesos
 		return events.Framework(m, c.Old == nil, c.New == nil)
 	}}

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -26,33 +27,56 @@ var (
 	both    = wire.Format{BothReservations: true, AllocationInfo: true}
 )
 
-// The numbers of fields in GetFrameworks.Framework, Offer and GetAgents.Agent.
+// The numbers of fields in Offer and GetAgents.Agent.
 const (
-	frameworkOffers                                     = 7
 	offerResources                                      = 5
 	agentInfo, agentTotal, agentAllocated, agentOffered = 1, 7, 8, 9
 )
 
-// EncodedFrameworks yields the frameworks that the caller may see in protobuf, each valid until the next.
-func (v *Viewer) EncodedFrameworks(ctx context.Context, all iter.Seq[*master.Framework]) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		var b, offer []byte
-		resources := resourceField{number: offerResources, format: refined}
+// FrameworkElements yields the frameworks that the caller may see. Their offers and resources grow with the cluster, so they're created
+// one at a time.
+func (v *Viewer) FrameworkElements(ctx context.Context, all iter.Seq[*master.Framework]) iter.Seq[endpoint.Element] {
+	return func(yield func(endpoint.Element) bool) {
 		for f, usage := range v.WithUsage(ctx, all) {
-			b = appendMessage(b[:0], v.FrameworkMessage(f, usage))
-			for _, o := range usage.Offers {
-				offer = resources.append(appendMessage(offer[:0], offerMessage(o, v.State.Agent(o.Agent))), o.Resources)
-				b = appendField(b, frameworkOffers, offer)
-			}
-			if !yield(b) {
+			head, tail := v.FrameworkMessage(f), &operator.Response_GetFrameworks_Framework{}
+			head.OfferConstraints, tail.OfferConstraints = nil, head.GetOfferConstraints()
+			if !yield(endpoint.Element{Head: head, Lists: v.usageLists(usage), Tail: tail}) {
 				return
 			}
 		}
 	}
 }
 
-// FrameworkMessage converts a framework to a message, without its offers.
-func (v *Viewer) FrameworkMessage(f *master.Framework, usage *Usage) *operator.Response_GetFrameworks_Framework {
+func (v *Viewer) usageLists(u *Usage) (all []endpoint.List) {
+	if len(u.Offers) > 0 {
+		all = append(all, endpoint.List{Name: "offers", Type: &mesos.Offer{}, Encoded: v.encodedOffers(u.Offers)})
+	}
+	return append(all,
+		endpoint.List{Name: "inverse_offers", OmitEmpty: true, Each: endpoint.Messages(slices.Values(u.InverseOffers), (*master.InverseOffer).Message)},
+		endpoint.List{Name: "allocated_resources", OmitEmpty: true, Each: resourceMessages(u.Used)},
+		endpoint.List{Name: "offered_resources", OmitEmpty: true, Each: resourceMessages(u.Offered)},
+	)
+}
+
+// encodedOffers yields offers in protobuf, each valid until the next.
+func (v *Viewer) encodedOffers(all []*master.Offer) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		var b []byte
+		resources := resourceField{number: offerResources, format: refined}
+		for _, o := range all {
+			if b = resources.append(appendMessage(b[:0], offerMessage(o, v.State.Agent(o.Agent))), o.Resources); !yield(b) {
+				return
+			}
+		}
+	}
+}
+
+func resourceMessages(all resource.Resources) iter.Seq[proto.Message] {
+	return endpoint.Messages(all.SharedOnce().All(), func(r resource.Resource) *mesos.Resource { return wire.ResourceToMesos(&r, both) })
+}
+
+// FrameworkMessage converts a framework to a message, without its offers and resources.
+func (v *Viewer) FrameworkMessage(f *master.Framework) *operator.Response_GetFrameworks_Framework {
 	info := f.Info()
 	if info.FailoverTimeout == nil { // Mesos shows these two fields even if the framework didn't set them
 		info.FailoverTimeout = proto.Float64(0)
@@ -61,19 +85,14 @@ func (v *Viewer) FrameworkMessage(f *master.Framework, usage *Usage) *operator.R
 		info.Checkpoint = proto.Bool(false)
 	}
 	m := &operator.Response_GetFrameworks_Framework{
-		FrameworkInfo:      info,
-		Active:             &f.Active,
-		Connected:          &f.Connected,
-		Recovered:          &f.Recovered,
-		RegisteredTime:     Time(f.RegisteredTime),
-		ReregisteredTime:   Time(f.ReregisteredTime),
-		UnregisteredTime:   Time(f.UnregisteredTime),
-		AllocatedResources: wire.ToMesos(usage.Used.SharedOnce(), both),
-		OfferedResources:   wire.ToMesos(usage.Offered.SharedOnce(), both),
-		OfferConstraints:   f.Constraints,
-	}
-	for _, o := range usage.InverseOffers {
-		m.InverseOffers = append(m.InverseOffers, o.Message())
+		FrameworkInfo:    info,
+		Active:           &f.Active,
+		Connected:        &f.Connected,
+		Recovered:        &f.Recovered,
+		RegisteredTime:   Time(f.RegisteredTime),
+		ReregisteredTime: Time(f.ReregisteredTime),
+		UnregisteredTime: Time(f.UnregisteredTime),
+		OfferConstraints: f.Constraints,
 	}
 	if m.ReregisteredTime == nil {
 		m.ReregisteredTime = m.RegisteredTime

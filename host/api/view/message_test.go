@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
-	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -26,7 +25,7 @@ func TestSharedVolumeIsListedOnce(t *testing.T) {
 	if got := v.Resources(t.Context(), used); got.Len() != 1 || used.Len() != 3 {
 		t.Errorf("an agent has %s", got)
 	}
-	if got := v.FrameworkMessage(&master.Framework{}, &Usage{Used: used}).GetAllocatedResources(); len(got) != 1 {
+	if got := slices.Collect(resourceMessages(used)); len(got) != 1 {
 		t.Errorf("a framework has %v", got)
 	}
 }

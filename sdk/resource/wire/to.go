@@ -24,14 +24,15 @@ type Format struct {
 func ToMesos(in resource.Resources, f Format) []*mesos.Resource {
 	out := make([]*mesos.Resource, 0, in.Len())
 	for r := range in.All() {
-		if m := resourceTo(&r, f); m != nil {
+		if m := ResourceToMesos(&r, f); m != nil {
 			out = append(out, m)
 		}
 	}
 	return out
 }
 
-func resourceTo(r *resource.Resource, f Format) *mesos.Resource {
+// ResourceToMesos converts a single resource. It returns nil if the format can't express the resource's reservations.
+func ResourceToMesos(r *resource.Resource, f Format) *mesos.Resource {
 	newer, older := f.RefinedReservations || f.BothReservations, !f.RefinedReservations || f.BothReservations
 	if len(r.Reservations) > 1 {
 		if !newer {
