@@ -29,6 +29,10 @@ type Offer struct {
 	extra int
 	// tooMany is set if the principal had no room for the offer; see Master.sizeOffer.
 	tooMany bool
+	// fragments is the memory of the offer's ranges beyond usualRanges.
+	fragments int
+	// fragmented is set if the principal had no room for those; see Master.keepsFragments.
+	fragmented bool
 }
 
 // Every freed resource leads to a new offer, and each offer repeats the agent's shared volumes. So a tenant that ends one tiny task after
@@ -48,7 +52,9 @@ func (t *tables) initOffers(m *Master) {
 	t.offersOn = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Agent} })
 	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{o.Framework, o.kind()} })
 	t.offersHeld, t.extraOfferBytesOn, t.extraOfferBytes = map[occupant]int{}, map[occupant]int{}, map[string]int{}
+	t.fragmentBytes = map[string]int{}
 	t.offers.count = func(o *Offer, n int) {
+		addTo(t.fragmentBytes, o.principal, n*o.fragments)
 		addTo(t.offersHeld, o.holder(), n)
 		addTo(t.extraOfferBytesOn, o.holder(), n*o.extra)
 		addTo(t.extraOfferBytes, o.principal, n*o.extra)

@@ -84,6 +84,7 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 	agent.offer(o.Framework, o.Resources)
 	agent.editUse(f.ID).principal, o.watched = f.Principal, m.mayHoard(f, agent, o)
 	m.sizeOffer(o)
+	m.sizeFragments(o)
 	m.offers.put(o)
 	if o.tooMany {
 		m.setTimer(TimerOffer, o.ID, 0)
@@ -98,6 +99,9 @@ func (m *Master) setOfferTimer(o *Offer) {
 	after := o.since + m.cfg.OfferTimeout - m.now.Mono
 	if o.watched {
 		after = min(after, hoardingTimeout)
+	}
+	if o.fragmented {
+		after = min(after, fragmentInterval)
 	}
 	m.setTimer(TimerOffer, o.ID, after)
 }
@@ -247,9 +251,18 @@ func (m *Master) offerTimer(id string) {
 			}
 			return other == nil
 		})
-	case o.watched && m.now.Mono-o.since < m.cfg.OfferTimeout && !m.hoards(o):
+	case m.mayStay(o):
 		m.setOfferTimer(o)
 	default:
 		m.returnOffer(o, true, &allocator.Filter{})
 	}
+}
+
+// mayStay reports whether an offer stays valid after its timer has fired.
+func (m *Master) mayStay(o *Offer) bool {
+	age := m.now.Mono - o.since
+	if age >= m.cfg.OfferTimeout || o.fragmented && m.keepsFragments(o) {
+		return false
+	}
+	return !o.watched || age < hoardingTimeout || !m.hoards(o)
 }

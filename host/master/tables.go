@@ -68,6 +68,7 @@ type tables struct {
 	offersHeld        map[occupant]int // the number of offers, by Offer.holder
 	extraOfferBytes   map[string]int   // the sum of Offer.extra, by principal
 	extraOfferBytesOn map[occupant]int // the same, by Offer.holder
+	fragmentBytes     map[string]int   // the sum of Offer.fragments, by principal
 }
 
 func (t *tables) init(m *Master) {
