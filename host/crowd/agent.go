@@ -28,9 +28,9 @@ type agent struct {
 }
 
 type framework struct {
-	id    string
-	info  []byte
-	tasks map[string]*task
+	id              string
+	info, principal []byte
+	tasks           map[string]*task
 }
 
 type task struct {
@@ -67,7 +67,7 @@ func (a *agent) framework(encoded []byte) *framework {
 	_ = proto.Unmarshal(encoded, info) // the master checks it
 	id := info.GetId().GetValue()
 	if a.frameworks[id] == nil {
-		a.frameworks[id] = &framework{id: id, tasks: map[string]*task{}}
+		a.frameworks[id] = &framework{id: id, principal: []byte(info.GetPrincipal()), tasks: map[string]*task{}}
 	}
 	a.frameworks[id].info = encoded
 	return a.frameworks[id]
@@ -184,12 +184,13 @@ func (a *agent) sendNext(t *task) {
 		TaskId: &mesos.TaskID{Value: &t.id}, State: &t.waiting[0], Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(), AgentId: a.info.GetId(),
 		ExecutorId: &mesos.ExecutorID{Value: &t.id}, Timestamp: new(float64(time.Now().UnixMicro()) / 1e6), Uuid: uuid,
 	}))
-	a.send(t.report)
+	a.send(t.report, false)
 }
 
-func (a *agent) send(t *linkv1.Task) {
+func (a *agent) send(t *linkv1.Task, repeat bool) {
 	a.client.Send(a.conn, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
 		FrameworkId: t.FrameworkId, ExecutorId: t.ExecutorId, Status: t.Statuses[len(t.Statuses)-1], Uuid: t.StatusUpdateUuid, LatestState: t.LatestState,
+		Principal: a.frameworks[t.FrameworkId].principal, Repeat: repeat,
 	}}})
 }
 
@@ -198,7 +199,7 @@ func (a *agent) repeat() {
 	for _, f := range a.frameworks {
 		for _, t := range f.tasks {
 			if len(t.waiting) > 0 {
-				a.send(t.report)
+				a.send(t.report, true)
 			}
 		}
 	}

@@ -27,7 +27,7 @@ func TestMessagesToManySlowAgents(t *testing.T) {
 	for i := range agents {
 		info := &mesos.AgentInfo{Hostname: new(fmt.Sprint("simulated", i)), Resources: []*mesos.Resource{cluster.Scalar("cpus", 1), cluster.Scalar("mem", 32)}}
 		err := all.Add(t.Context(), simulated.Registration(i, info), []string{address}, func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 2, byte(i+1))}}).DialContext(ctx, "tcp", address)
+			conn, err := dialAs(i)(ctx, address)
 			return stallingConn{conn, &stalled, t.Context().Done()}, err
 		})
 		if err != nil {

@@ -7,15 +7,18 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	simulated "github.com/mezzo-cluster/mezzo/host/crowd"
+	"github.com/mezzo-cluster/mezzo/host/link"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -23,23 +26,7 @@ import (
 
 // A tiny call can make the master send a message to every agent, and get a reply from each.
 func TestFrameworkOnManyAgents(t *testing.T) {
-	n := map[bool]int{false: 300, true: 3000}[*exact]
-	c := start(t, cluster.Site{})
-	b := newBystander(t, c)
-	addSimulatedAgents(t, c, n)
-	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
-	for range n {
-		o := f.Offer(func(o *mesos.Offer) bool { return strings.HasPrefix(o.GetHostname(), "simulated") })
-		task := cluster.Shell(o.GetHostname(), "sleep", cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", 32)))
-		if err := f.Accept(o, task); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f.StepAside()
-	for i := range n {
-		f.Await(fmt.Sprint("simulated", i), mesos.TaskState_TASK_RUNNING)
-	}
-	b.memory[c.Master.Name] = peakMemory(t, c.Master.PID()) // mallory doesn't pay for agents
+	b, f := spread(t, map[bool]int{false: 300, true: 3000}[*exact], 1, mesos.TaskState_TASK_RUNNING)
 	b.endures(func() {
 		for i := range 3 {
 			info := proto.CloneOf(f.Info)
@@ -50,23 +37,74 @@ func TestFrameworkOnManyAgents(t *testing.T) {
 			}
 		}
 	})
+	b.endures(func() { tearDown(b, f) })
+}
+
+// Each agent stays within its own limits, but together they send far more updates than the master can handle at once.
+func TestManyTasksEndOnManyAgents(t *testing.T) {
+	b, f := spread(t, map[bool]int{false: 100, true: 600}[*exact], 40, mesos.TaskState_TASK_RUNNING)
+	b.endures(func() { tearDown(b, f) })
+}
+
+// Each SUBSCRIBE makes all agents repeat the updates that aren't acknowledged.
+func TestRepeatsFromManyAgents(t *testing.T) {
+	b, f := spread(t, map[bool]int{false: 100, true: 600}[*exact], 40, mesos.TaskState_TASK_STARTING, cluster.NotAcknowledging)
 	b.endures(func() {
-		f.Teardown()
-		cluster.Eventually(t, "the simulated agents have ended their tasks", func() error {
-			var m map[string]float64
-			err := cluster.GetJSON(c.Address, "/metrics/snapshot", &m, c.Site.Operator.Header()...)
-			if used := m["master/cpus_used"]; used >= 1 {
-				return fmt.Errorf("%g CPUs are in use", used)
+		for range 3 {
+			if err := f.Subscribe(); err != nil {
+				t.Error(err)
 			}
-			return err
-		})
+			time.Sleep(time.Second)
+		}
 	})
 }
 
-// addSimulatedAgents adds agents that each have room for one task. They run in another process, so that they don't stall the bystander in this one.
-func addSimulatedAgents(t *testing.T, c *cluster.Cluster, n int) {
+// spread starts a cluster with simulated agents, and a framework of mallory's with some tasks on each. It waits until they have reached state.
+func spread(t *testing.T, agents, tasksEach int, state mesos.TaskState, options ...cluster.Option) (*bystander, *cluster.Framework) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "simulate", c.MasterRuntime()+".agents/socket", fmt.Sprint(n))
+	address := cluster.FreeAddress(t)
+	c := start(t, cluster.Site{Master: fmt.Sprintf("insecure = true\n agent_listen = %q\n", address), Agent: "insecure = true\n"})
+	b := newBystander(t, c)
+	addSimulatedAgents(t, address, agents)
+	f := cluster.Subscribe(t, c, append(options, as(mallory), cluster.Speaking(cluster.Protobuf))...)
+	share := cluster.Resources(cluster.Scalar("cpus", 1/float64(tasksEach)), cluster.Scalar("mem", simulatedMemory/float64(tasksEach)))
+	for agent := range agents {
+		tasks := make([]*mesos.TaskInfo, tasksEach)
+		for i := range tasks {
+			tasks[i] = cluster.Shell(fmt.Sprint(agent, "-", i), "sleep", share)
+		}
+		if err := f.Accept(f.Offer(func(o *mesos.Offer) bool { return strings.HasPrefix(o.GetHostname(), "simulated") }), tasks...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.StepAside()
+	for agent := range agents {
+		f.Await(fmt.Sprint(agent, "-", tasksEach-1), state)
+	}
+	b.memory[c.Master.Name] = peakMemory(t, c.Master.PID()) // mallory doesn't pay for agents
+	return b, f
+}
+
+// tearDown removes the framework that spread has started, and waits until its tasks have ended.
+func tearDown(b *bystander, f *cluster.Framework) {
+	f.Teardown()
+	cluster.Eventually(b.t, "the simulated agents have ended their tasks", func() error {
+		var m map[string]float64
+		err := cluster.GetJSON(b.c.Address, "/metrics/snapshot", &m, b.c.Site.Operator.Header()...)
+		if used := m["master/cpus_used"]; used >= 1 {
+			return fmt.Errorf("%g CPUs are in use", used)
+		}
+		return err
+	})
+}
+
+// simulatedMemory is the memory of a simulated agent, in MB.
+const simulatedMemory = 4000
+
+// addSimulatedAgents adds agents with one CPU each. They run in another process, so that they don't stall the bystander in this one.
+func addSimulatedAgents(t *testing.T, address string, n int) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "simulate", address, fmt.Sprint(n))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err == nil {
@@ -80,13 +118,13 @@ func addSimulatedAgents(t *testing.T, c *cluster.Cluster, n int) {
 }
 
 // simulate runs agents until the process is killed. It closes its standard output once they're registered.
-func simulate(socket, count string) {
+func simulate(address, count string) {
 	var all simulated.Crowd
 	ctx := context.Background()
 	n, _ := strconv.Atoi(count)
 	for i := range n {
-		info := &mesos.AgentInfo{Hostname: new(fmt.Sprint("simulated", i)), Resources: []*mesos.Resource{cluster.Scalar("cpus", 1), cluster.Scalar("mem", 32)}}
-		if err := all.Add(ctx, simulated.Registration(i, info), []string{"master"}, simulated.Direct("unix", socket)); err != nil {
+		info := &mesos.AgentInfo{Hostname: new(fmt.Sprint("simulated", i)), Resources: []*mesos.Resource{cluster.Scalar("cpus", 1), cluster.Scalar("mem", simulatedMemory)}}
+		if err := all.Add(ctx, simulated.Registration(i, info), []string{address}, dialAs(i)); err != nil {
 			log.Fatal(err)
 		}
 	}
@@ -95,4 +133,11 @@ func simulate(socket, count string) {
 	}
 	_ = os.Stdout.Close()
 	all.Wait()
+}
+
+// dialAs gives the nth agent its own address. It then has its own limits in the master, like an agent with its own certificate.
+func dialAs(n int) link.Dial {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 2, byte(n/250), byte(n%250+1))}}).DialContext(ctx, "tcp", address)
+	}
 }
