@@ -129,30 +129,22 @@ func union(ranges resource.Ranges) resource.Ranges {
 	return out
 }
 
-// strayPorts returns the ports that a container listens on without having them, and those that it has now.
+// strayPorts returns the first ports that a container listens on without having them, and those that it has now.
 func (i *Isolator) strayPorts(ctx context.Context, c isolator.Container) (stray, has resource.Ranges) {
 	t, err := i.loadTenant(c)
 	if err != nil {
 		return nil, nil
 	}
-	has = t.Ports
-	if stray = i.without(i.listeners.of(ctx, t.PIDs, time.Now().Add(-i.listeners.every/2)), has); len(stray) > 0 {
+	has = union(t.Ports)
+	open := i.listeners.of(ctx, t.PIDs, time.Now().Add(-i.listeners.every/2))
+	if stray = open.stray(i.checked, has); len(stray) > 0 {
+		own := has
 		has = i.families.ports(cmp.Or(t.Root, c.ID))
-		stray = i.without(stray, has)
+		stray = open.stray(i.checked, own, has)
 	}
 	if len(stray) > 0 { // the last look may have seen a task that has ended since, and has taken its ports along
-		now := i.listeners.of(ctx, t.PIDs, time.Now())
-		stray = i.without(i.without(now, has), i.families.ports(cmp.Or(t.Root, c.ID)))
+		open = i.listeners.of(ctx, t.PIDs, time.Now())
+		stray = open.stray(i.checked, has, i.families.ports(cmp.Or(t.Root, c.ID)))
 	}
 	return stray, has
-}
-
-// without returns the ports that are checked and not allowed.
-func (i *Isolator) without(ports, allowed resource.Ranges) (rest resource.Ranges) {
-	for _, port := range ports {
-		if one := (resource.Ranges{port}); !allowed.Contains(one) && i.checked.Contains(one) {
-			rest = append(rest, port)
-		}
-	}
-	return rest
 }

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -169,20 +168,20 @@ type listeners struct {
 	every time.Duration
 
 	mu       sync.Mutex
-	at       time.Time                  // when the last finished scan began
-	ports    map[string]resource.Ranges // by pid namespace
-	scanning chan struct{}              // closed when the running scan ends; nil if there is none
+	at       time.Time           // when the last finished scan began
+	ports    map[string]*portSet // by pid namespace
+	scanning chan struct{}       // closed when the running scan ends; nil if there is none
 }
 
-// of returns the ports of the processes in a pid namespace, each as a range. It scans again unless the last scan began later than
+// of returns the ports of the processes in a pid namespace. Don't change them. It scans again unless the last scan began later than
 // the given time. It returns nothing once ctx ends: on some kernels, a task can hold up a scan, and the agent waits for Watch to return
 // before it reports the end of any other task.
-func (l *listeners) of(ctx context.Context, pids string, since time.Time) resource.Ranges {
+func (l *listeners) of(ctx context.Context, pids string, since time.Time) *portSet {
 	for {
 		l.mu.Lock()
 		if l.at.After(since) {
 			defer l.mu.Unlock()
-			return slices.Clone(l.ports[pids])
+			return l.ports[pids]
 		}
 		if l.scanning == nil {
 			l.scanning = make(chan struct{})
@@ -208,8 +207,8 @@ func (l *listeners) scan() {
 }
 
 // look lists the ports by pid namespace. Processes that end in the meantime are left out.
-func look() map[string]resource.Ranges {
-	out := map[string]resource.Ranges{}
+func look() map[string]*portSet {
+	out := map[string]*portSet{}
 	ports := listeningSockets()
 	all, err := procfs.AllProcs()
 	if err != nil || len(ports) == 0 {
@@ -217,7 +216,6 @@ func look() map[string]resource.Ranges {
 	}
 	own, _ := os.Readlink("/proc/self/ns/pid")
 	examined := map[string]int{} // by outermost namespace
-	found := map[string][]uint64{}
 	for _, p := range all {
 		namespaces := namespacesOf(p.PID, own)
 		if len(namespaces) == 0 {
@@ -227,13 +225,12 @@ func look() map[string]resource.Ranges {
 		open, n := portsOf(p.PID, max(maxDescriptors-examined[container], fewDescriptors), ports)
 		examined[container] += n
 		for _, pids := range namespaces {
-			found[pids] = append(found[pids], open...)
-		}
-	}
-	for pids, open := range found {
-		slices.Sort(open)
-		for _, port := range slices.Compact(open) { // several processes can have the same socket
-			out[pids] = append(out[pids], resource.Range{Begin: port, End: port})
+			if out[pids] == nil && len(open) > 0 {
+				out[pids] = new(portSet)
+			}
+			for _, port := range open {
+				out[pids].add(port)
+			}
 		}
 	}
 	return out

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -32,11 +33,12 @@ func TestSecondLookIsShared(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := &f.i.listeners
-	l.at, l.ports = time.Now().Add(-time.Second), map[string]resource.Ranges{"ended": {{Begin: 80, End: 80}}}
+	l.at, l.ports = time.Now().Add(-time.Second), map[string]*portSet{"ended": {}}
+	l.ports["ended"].add(80)
 	if stray, _ := f.i.strayPorts(t.Context(), c); len(stray) > 0 {
 		t.Errorf("it's blamed for the ports %s of an earlier look", stray)
 	}
-	if len(l.ports["ended"]) > 0 {
+	if l.ports["ended"] != nil {
 		t.Error("other containers don't get the result of the second look")
 	}
 }
@@ -47,8 +49,8 @@ func TestStuckLookDoesntHoldUpWatchers(t *testing.T) {
 	l := &listeners{scanning: make(chan struct{})}
 	ended, stop := context.WithCancel(t.Context())
 	stop()
-	if ports := l.of(ended, "ended", time.Now()); len(ports) > 0 || !l.at.IsZero() {
-		t.Errorf("got the ports %s from a look at %v; want no look", ports, l.at)
+	if ports := slices.Collect(l.of(ended, "ended", time.Now()).all); len(ports) > 0 || !l.at.IsZero() {
+		t.Errorf("got the ports %v from a look at %v; want no look", ports, l.at)
 	}
 }
 
@@ -91,7 +93,7 @@ func TestConnectionsTakeNoMemory(t *testing.T) { //nolint:paralleltest // it mea
 // A process keeps its sockets after its first thread has exited.
 func TestListenerWithoutFirstThread(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", `import ctypes, os, socket, sys, threading, time
+	port, pids := listenInNamespace(t, `import ctypes, os, socket, sys, threading, time
 listener = socket.create_server(("127.0.0.1", 0))
 def stay():
     while "zombie" not in open("/proc/self/status").read():
@@ -100,18 +102,53 @@ def stay():
     time.sleep(1000)
 threading.Thread(target=stay).start()
 ctypes.CDLL(None).pthread_exit(0)`)
+	if got := slices.Collect(look()[pids].all); !slices.Equal(got, []uint64{port}) {
+		t.Errorf("found the ports %v, want %d", got, port)
+	}
+}
+
+// A thousand containers can share the same listeners, so checking one must not take memory for each port.
+func TestManyListeners(t *testing.T) { //nolint:paralleltest // it measures allocations
+	f := newFixture(t)
+	f.config.Ports = &Ports{Only: "2000-65535", Interval: time.Hour}
+	f.restart()
+	_, pids := listenInNamespace(t, `import os, resource, socket, time
+resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
+listeners = [socket.create_server(("127.0.0.9", port)) for port in [2003, *range(1990, 9990, 2)]]
+print(0, os.readlink("/proc/self/ns/pid"), flush=True)
+time.sleep(1000)`)
+	c := isolator.Container{ID: "suspect", Instance: f.instance}
+	if _, err := f.i.Prepare(t.Context(), isolator.Spec{Container: c}); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.i.saveTenant(c, tenant{PIDs: pids, Ports: resource.Ranges{{Begin: 2006, End: 2008}, {Begin: 2000, End: 2000}}}); err != nil {
+		t.Fatal(err)
+	}
+	f.i.listeners.at, f.i.listeners.ports = time.Now().Add(time.Hour), look() // so that the check needs no other look
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	stray, _ := f.i.strayPorts(t.Context(), c)
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 32<<10 {
+		t.Errorf("the check takes %d bytes", bytes)
+	}
+	if want := "[2002-2004,2010-2010,"; len(stray) != 32 || !strings.HasPrefix(stray.String(), want) {
+		t.Errorf("got %d ranges that begin with %.30s, want 32 that begin with %s", len(stray), stray, want)
+	}
+}
+
+// listenInNamespace runs a Python script in a new pid namespace until the test ends. It returns the port and the namespace that the script prints.
+func listenInNamespace(t *testing.T, script string) (port uint64, pids string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", script)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	output, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
-	var port uint64
-	var pids string
 	if _, err := fmt.Fscan(output, &port, &pids); err != nil {
 		t.Fatal(err)
 	}
-	if got := look()[pids]; !slices.Equal(got, resource.Ranges{{Begin: port, End: port}}) {
-		t.Errorf("found the ports %s, want %d", got, port)
-	}
+	return port, pids
 }
