@@ -112,11 +112,12 @@ func TestManyListeners(t *testing.T) { //nolint:paralleltest // it measures allo
 	f := newFixture(t)
 	f.config.Ports = &Ports{Only: "2000-65535", Interval: time.Hour}
 	f.restart()
-	_, pids := listenInNamespace(t, `import os, resource, socket, time
-resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
-listeners = [socket.create_server(("127.0.0.9", port)) for port in [2003, *range(1990, 9990, 2)]]
-print(0, os.readlink("/proc/self/ns/pid"), flush=True)
-time.sleep(1000)`)
+	const pids = "pid:[1]"
+	open := new(portSet)
+	open.add(2003)
+	for port := uint64(1990); port < 56_000; port += 2 {
+		open.add(port)
+	}
 	c := isolator.Container{ID: "suspect", Instance: f.instance}
 	if _, err := f.i.Prepare(t.Context(), isolator.Spec{Container: c}); err != nil {
 		t.Fatal(err)
@@ -124,7 +125,7 @@ time.sleep(1000)`)
 	if err := f.i.saveTenant(c, tenant{PIDs: pids, Ports: resource.Ranges{{Begin: 2006, End: 2008}, {Begin: 2000, End: 2000}}}); err != nil {
 		t.Fatal(err)
 	}
-	f.i.listeners.at, f.i.listeners.ports = time.Now().Add(time.Hour), look() // so that the check needs no other look
+	f.i.listeners.at, f.i.listeners.ports = time.Now().Add(time.Hour), map[string]*portSet{pids: open} // so that the check needs no other look
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	stray, _ := f.i.strayPorts(t.Context(), c)
