@@ -71,6 +71,9 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 		c.cleaned.reach()
 		return nil, errors.Join(err, t.erase(c))
 	}
+	if c.unwanted.Load() { // the containerizer may not have known it yet
+		t.destroy(lasting, c)
+	}
 	if c.Session() {
 		context.AfterFunc(ctx, func() { t.destroy(lasting, c) })
 	}
@@ -215,6 +218,7 @@ func (t *Table) Kill(ctx context.Context, id string, signal syscall.Signal) erro
 }
 
 func (t *Table) destroy(ctx context.Context, c *Container) {
+	c.unwanted.Store(true)
 	if c.End() == nil {
 		t.config.Containerizer.Destroy(ctx, c.ID)
 	}

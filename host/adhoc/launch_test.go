@@ -1,6 +1,7 @@
 package adhoc
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -118,4 +119,37 @@ func TestKillAfterTheEnd(t *testing.T) {
 	if err := table.Kill(t.Context(), c.ID, syscall.SIGKILL); !errors.Is(err, containerizer.ErrUnknownContainer) {
 		t.Errorf("Kill: %v", err)
 	}
+}
+
+// slowToLaunch is a containerizer that knows a container only once gate is closed. The container never starts.
+type slowToLaunch struct {
+	containerizer.Containerizer
+
+	gate             chan struct{}
+	known, destroyed bool
+}
+
+func (s *slowToLaunch) Launch(context.Context, containerizer.Spec) error {
+	<-s.gate
+	s.known = true
+	return nil
+}
+
+func (s *slowToLaunch) Destroy(context.Context, string) { s.destroyed = s.known }
+
+func TestKillBeforeTheContainerizerKnowsTheContainer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slow := &slowToLaunch{gate: make(chan struct{})}
+		table, _ := Recover(t.Context(), Config{Containerizer: slow, Store: mapStore{records: map[string][]byte{}}}, nil, nil)
+		go func() { _, _ = table.Launch(t.Context(), Launch{Name: "task.a"}) }()
+		synctest.Wait()
+		if err := table.Kill(t.Context(), table.Get("task.a").ID, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+		close(slow.gate)
+		if synctest.Wait(); !slow.destroyed {
+			t.Error("the kill was accepted, but the launch continues")
+		}
+	})
 }

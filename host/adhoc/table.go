@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -55,6 +56,8 @@ type Container struct {
 	*Life `json:"-"`
 
 	removing sync.Mutex
+	// unwanted is set once somebody has tried to destroy it.
+	unwanted atomic.Bool
 }
 
 // Root returns the name of the outermost container.
