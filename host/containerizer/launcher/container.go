@@ -392,6 +392,7 @@ func (l *Launcher) forget(c *container) {
 	delete(l.containers, c.id)
 	l.linger(c)
 	l.mu.Unlock()
+	l.records.set(c, 0)
 	var err error
 	if c.runtime != nil {
 		err = c.runtime.forget(c)

@@ -37,6 +37,7 @@ type Launcher struct {
 	shippers   shippers
 	images     *image.Store // nil if containers can't have images
 	layers     tally        // see claimLayers
+	records    tally        // see claimRecord
 	backlog    tally        // see checkBacklog
 	devices    []isolator.Device
 	own        *initRuntime

@@ -119,6 +119,7 @@ func (m *merged) heritage(p *initproto.Plan) heritage {
 			continue // they come and go, so the record has them
 		}
 		if path, ok := strings.CutPrefix(v.Destination, m.sandbox(p.Dir)+separator); ok && v.Type == "bind" {
+			path = strings.Clone(path) // or the record would keep the whole destination in memory
 			h.Volumes[path] = sharedPath{Source: v.Source, ReadOnly: slices.Contains(v.Options, "ro"), In: m.volumeAround(v.Source)}
 		}
 	}

@@ -150,7 +150,9 @@ func (l *Launcher) save(c *container) error {
 	b, err := json.Marshal(&c.record)
 	c.mu.Unlock()
 	if err == nil {
-		c.recordSize.Store(int64(len(b)))
+		err = l.claimRecord(c, len(b))
+	}
+	if err == nil {
 		err = l.config.Store.Put(c.id, b)
 	}
 	if err != nil {

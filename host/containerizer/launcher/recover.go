@@ -32,7 +32,7 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 		if err != nil {
 			return nil, fmt.Errorf("recover container %q: %w", point.ID, err)
 		}
-		c.recordSize.Store(int64(len(point.Record)))
+		l.countRecord(c, len(point.Record))
 		found = append(found, c)
 	}
 	l.mu.Lock()
