@@ -21,6 +21,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/containernetworking/cni/pkg/version"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -40,6 +41,7 @@ type runner struct {
 	slots    sync.Map // see slotsOf
 	firewall firewall
 	first    firstRuns
+	udp      turn.Lines // by principal; see mapsUDP
 }
 
 // queue is a principal's containers that wait to be connected, or those that wait to be disconnected.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/containernetworking/cni/pkg/version"
 )
@@ -55,7 +56,23 @@ func (s *session) ExecPlugin(ctx context.Context, path string, stdin []byte, env
 	if slices.Contains(env, "CNI_COMMAND=DEL") {
 		return s.undo(ctx, filepath.Base(path), config, run)
 	}
+	if filepath.Base(path) == "portmap" && mapsUDP(config["runtimeConfig"]) {
+		done, err := s.udp.Take(ctx, s.principal, 1)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+	}
 	return run()
+}
+
+// mapsUDP reports whether a CNI plugin's runtimeConfig maps a UDP port. For each such port, portmap reads the kernel's whole table of flows
+// into memory. If a task has filled the table, that takes seconds and about 100 MB, outside of the task's limits.
+func mapsUDP(runtimeConfig json.RawMessage) bool {
+	type mapping struct{ Protocol string }
+	var config struct{ PortMappings []mapping }
+	_ = json.Unmarshal(runtimeConfig, &config) // it's missing if there are no mappings
+	return slices.ContainsFunc(config.PortMappings, func(m mapping) bool { return strings.EqualFold(m.Protocol, "udp") })
 }
 
 func (s *session) keep(result json.RawMessage) error {
