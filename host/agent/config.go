@@ -55,6 +55,8 @@ type Config struct {
 	GCDiskHeadroom float64
 	// MaxSandboxes is how many sandboxes of ended tasks are kept for each principal. Zero means 10,000.
 	MaxSandboxes int
+	// Isolators is how many isolator plugins the agent has. Each makes containers take more memory.
+	Isolators int
 	// CleanupTimeout limits how long a task's terminal update waits until its container is cleaned up. Zero means 10 s.
 	CleanupTimeout time.Duration
 	// StepBudget is how many objects one step may touch. Work that needs more takes several steps. Zero means 1,000.

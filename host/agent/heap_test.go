@@ -150,7 +150,7 @@ func (h *hoarder) counted() int {
 	}
 	for _, f := range h.a.frameworks {
 		for _, t := range f.tasks {
-			size -= t.overhead() // there is no containerizer here
+			size -= h.a.overhead(t) // there is no containerizer here
 		}
 	}
 	for _, m := range h.queued {

@@ -18,14 +18,16 @@ const (
 	removalBytes = 8 << 10
 	// containerBytes estimates the memory for a task's container, most of which is in the containerizer.
 	containerBytes = 8 << 10
+	// watchBytes is added for each isolator after the first. The agent watches the container through each one, with a stream and two goroutines.
+	watchBytes = 6 << 10
 )
 
 // overhead estimates the memory that a task takes besides its description and updates. An ended task has no container.
-func (t *task) overhead() int {
+func (a *Agent) overhead(t *task) int {
 	if t.ofCustomExecutor() || terminal(t.state) {
 		return 0
 	}
-	return containerBytes
+	return containerBytes + watchBytes*max(a.cfg.Isolators-1, 0)
 }
 
 // sizeOf estimates the memory that a task's description takes. The agent keeps it encoded, and much of it decoded as well.

@@ -205,3 +205,21 @@ func TestNetworksOfExecutorCountForEachStatus(t *testing.T) {
 		t.Errorf("the task counts as %d bytes, want two copies of the networks for the description and four for statuses", got)
 	}
 }
+
+// The agent keeps a stream open to each isolator for each container.
+func TestIsolatorsCount(t *testing.T) {
+	t.Parallel()
+	charged := func(isolators int) (running, ended int) {
+		r := newRig(t)
+		r.register()
+		r.a.cfg.Isolators = isolators
+		container := r.run("task")
+		running = r.a.memory[""]
+		r.exited(container, 0)
+		return running, r.a.memory[""]
+	}
+	running, ended := charged(1)
+	if more, left := charged(3); more < running+8<<10 || left != ended {
+		t.Errorf("with three isolators, a task counts as %d bytes and then %d; with one, as %d and then %d", more, left, running, ended)
+	}
+}

@@ -87,7 +87,7 @@ func (f *framework) sortedTasks() []*task {
 // addTask adds a task to an executor.
 func (a *Agent) addTask(e *executor, t *task) {
 	t.executor, t.size = e, sizeOf(t.info)+2*secret.Size(t.secrets)
-	a.charge(e.framework, t.size+t.overhead())
+	a.charge(e.framework, t.size+a.overhead(t))
 	e.tasks = append(e.tasks, t)
 	e.framework.tasks[t.id] = t
 	a.counts.tasks[t.state]++
@@ -100,9 +100,9 @@ func (a *Agent) setState(t *task, s mesos.TaskState) {
 	if !terminal(t.state) {
 		a.counts.tasks[t.state]--
 	}
-	before := t.overhead()
+	before := a.overhead(t)
 	t.state = s
-	a.charge(t.framework(), t.overhead()-before)
+	a.charge(t.framework(), a.overhead(t)-before)
 	a.counts.tasks[s]++
 	a.touch(t.executor)
 }
@@ -172,7 +172,7 @@ func (a *Agent) forget(t *task) {
 	a.cancelTimer(t.timer(TimerUpdate))
 	a.eraseTask(f.id, t.id, t.stream.dropped, len(t.stream.statuses))
 	delete(f.tasks, t.id)
-	a.charge(f, -t.size-t.overhead())
+	a.charge(f, -t.size-a.overhead(t))
 	e.tasks = slices.DeleteFunc(e.tasks, func(other *task) bool { return other == t })
 	seen := t.snapshot()
 	e.completed, e.forgotten = append(e.completed, seen), append(e.forgotten, seen)

@@ -203,7 +203,7 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 		Boot: a.boot, Address: a.advertised, IP: ip, WorkDir: a.conf.WorkDir, Random: random, TaskUser: own,
 		AuthorizeTasks: a.control.Enabled(), ShutdownGrace: orNone(a.conf.ExecutorShutdownGracePeriod), GCDelay: orNone(a.conf.GCDelay),
 		GCDiskHeadroom: a.conf.GCDiskHeadroom,
-		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket,
+		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.isolators),
 		RegistrationTimeout: a.conf.ExecutorRegistrationTimeout, ReregistrationTimeout: orNone(a.conf.ExecutorReregistrationTimeout),
 	}, nil
 }
