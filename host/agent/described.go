@@ -113,7 +113,7 @@ func (a *Agent) addExecutor(f *framework, key string, info *mesos.ExecutorInfo, 
 	}
 	e.resources, _ = wire.FromMesos(info.GetResources()) // the master has checked them
 	e.size, e.mapped = executorSize(info), mappedPorts(e.asked)
-	a.charge(f, e.size)
+	a.charge(f, e.size+a.watchSize())
 	f.executors[key] = e
 	if s != stageReported {
 		f.current[e.id] = e

@@ -241,7 +241,7 @@ func (a *Agent) settleEnded(e *executor) {
 		}
 	}
 	if e.stage == stageReported && len(e.tasks) == 0 {
-		a.charge(f, -e.size-e.history)
+		a.charge(f, -e.size-a.watchSize()-e.history)
 		a.retire(e)
 		a.completeFramework(f)
 	}

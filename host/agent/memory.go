@@ -27,8 +27,11 @@ func (a *Agent) overhead(t *task) int {
 	if t.ofCustomExecutor() || terminal(t.state) {
 		return 0
 	}
-	return containerBytes + watchBytes*max(a.cfg.Isolators-1, 0)
+	return containerBytes + a.watchSize()
 }
+
+// watchSize estimates the memory that further isolators add to a container.
+func (a *Agent) watchSize() int { return watchBytes * max(a.cfg.Isolators-1, 0) }
 
 // sizeOf estimates the memory that a task's description takes. The agent keeps it encoded, and much of it decoded as well.
 func sizeOf(info []byte) int {

@@ -223,3 +223,16 @@ func TestIsolatorsCount(t *testing.T) {
 		t.Errorf("with three isolators, a task counts as %d bytes and then %d; with one, as %d and then %d", more, left, running, ended)
 	}
 }
+
+func TestIsolatorsCountForExecutors(t *testing.T) {
+	t.Parallel()
+	charged := func(isolators int) int {
+		r := newRig(t)
+		r.a.cfg.Isolators = isolators
+		r.runExecutor()
+		return r.a.memory[""]
+	}
+	if one, three := charged(1), charged(3); three != one+2*watchBytes {
+		t.Errorf("an executor counts as %d bytes with one isolator, and as %d with three", one, three)
+	}
+}
