@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -43,19 +44,20 @@ type Directory struct {
 	mu sync.Mutex
 	// state is a weak pointer, so that an idle Directory doesn't keep old jobs in memory.
 	state weak.Pointer[job.State]
-	// services and names, which has the jobs by their name in DNS, are filled on demand.
+	// services is filled on demand.
 	services map[string]*Service
-	names    map[string]string
 }
 
-// refresh returns the current state, and clears the caches if it has changed.
+var errStarting = fmt.Errorf("%w: it's still starting", job.ErrUnavailable)
+
+// refresh returns the current state, and clears the cache if it has changed.
 func (d *Directory) refresh() (*job.State, error) {
 	if !d.Store.CaughtUp() {
-		return nil, fmt.Errorf("%w: it's still starting", job.ErrUnavailable)
+		return nil, errStarting
 	}
 	state, _ := d.Store.State(d.Team)
 	if state != d.state.Value() {
-		d.state, d.services, d.names = weak.Make(state), map[string]*Service{}, nil
+		d.state, d.services = weak.Make(state), map[string]*Service{}
 	}
 	return state, nil
 }
@@ -64,7 +66,7 @@ func (d *Directory) refresh() (*job.State, error) {
 func (d *Directory) Watch(ctx context.Context, name, tag string) (*Service, error) {
 	for {
 		_, changed := d.Store.State(d.Team)
-		s, err := d.find(name, false)
+		s, err := d.find(name)
 		if err != nil || s.Tag != tag {
 			return s, err
 		}
@@ -77,21 +79,12 @@ func (d *Directory) Watch(ctx context.Context, name, tag string) (*Service, erro
 	}
 }
 
-func (d *Directory) find(name string, dns bool) (*Service, error) {
+func (d *Directory) find(name string) (*Service, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	state, err := d.refresh()
 	if err != nil {
 		return nil, err
-	}
-	if dns {
-		if d.names == nil {
-			d.names = map[string]string{}
-			for _, j := range state.Jobs() {
-				d.names[job.DNSName(j.Name)] = j.Name
-			}
-		}
-		name = d.names[name]
 	}
 	j := state.Job(name)
 	if j == nil {
@@ -103,20 +96,59 @@ func (d *Directory) find(name string, dns bool) (*Service, error) {
 	return d.services[name], nil
 }
 
-func newService(j *job.Job, instances []*job.Instance) *Service {
+// sample returns up to maxRecords endpoints of the job with a name in DNS, starting at a random one. It doesn't use the cache or its lock:
+// all teams' queries wait in one line, and a team can have its cache rebuilt for each of them.
+func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
+	if !d.Store.CaughtUp() {
+		return nil, errStarting
+	}
+	state, _ := d.Store.State(d.Team)
+	j := state.JobInDNS(dnsName)
+	if j == nil {
+		return nil, job.ErrNotFound
+	}
+	all, first := listed(state.Instances(j.Name)), rand.N(1<<30)
+	chosen := make([]*job.Instance, min(len(all), maxRecords))
+	for n := range chosen {
+		chosen[n] = all[(first+n)%len(all)]
+	}
+	return endpointsOf(j, chosen), nil
+}
+
+// listed removes the instances that shouldn't get requests, in place.
+func listed(instances []*job.Instance) []*job.Instance {
+	if slices.ContainsFunc(instances, (*job.Instance).Serving) {
+		return slices.DeleteFunc(instances, func(i *job.Instance) bool { return !i.Serving() })
+	}
 	// If the scheduler can't connect to any instance, the problem may well be its own.
-	s, blind := &Service{Endpoints: []Endpoint{}}, !slices.ContainsFunc(instances, (*job.Instance).Serving)
-	hash := sha256.New()
-	for _, i := range instances {
-		if i.Serving() || blind && i.Phase == job.Running && i.Unmet == job.Reachable && !i.Standby {
-			e := Endpoint{i.ID, i.Version, i.Address, i.Ports}
-			// An executor can report anything as its IP address. The DNS server would cache anything else as a host name.
-			if _, err := netip.ParseAddr(i.IP); err == nil && len(i.Ports) == 0 && len(j.TaskOf(i).Networks) > 0 {
-				e.Address = i.IP
-			}
-			s.Endpoints = append(s.Endpoints, e)
-			fmt.Fprintln(hash, e.Instance, e.Address)
+	return slices.DeleteFunc(instances, func(i *job.Instance) bool { return i.Phase != job.Running || i.Unmet != job.Reachable || i.Standby })
+}
+
+func endpointsOf(j *job.Job, instances []*job.Instance) []Endpoint {
+	networked := map[int]bool{} // by revision; TaskOf would search all versions for each instance
+	for _, v := range j.Versions {
+		if len(v.Spec.Task.Networks) > 0 {
+			networked[v.Revision] = true
 		}
+	}
+	all := make([]Endpoint, len(instances))
+	for n, i := range instances {
+		all[n] = Endpoint{i.ID, i.Version, i.Address, i.Ports}
+		if len(i.Ports) > 0 || !networked[i.Revision] {
+			continue
+		}
+		// An executor can report anything as its IP address. The DNS server would cache anything else as a host name.
+		if _, err := netip.ParseAddr(i.IP); err == nil {
+			all[n].Address = i.IP
+		}
+	}
+	return all
+}
+
+func newService(j *job.Job, instances []*job.Instance) *Service {
+	s, hash := &Service{Endpoints: endpointsOf(j, listed(instances))}, sha256.New()
+	for _, e := range s.Endpoints {
+		fmt.Fprintln(hash, e.Instance, e.Address)
 	}
 	s.Tag = hex.EncodeToString(hash.Sum(nil)[:8])
 	s.JSON, _ = json.Marshal(s) // it has only strings and integers

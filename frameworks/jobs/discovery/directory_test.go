@@ -40,7 +40,7 @@ func TestCacheKeepsNoURLs(t *testing.T) {
 	})
 	d, url := &Directory{Store: s, Team: "team"}, "web?"+strings.Repeat("x", 16<<10)
 	kept := weak.Make(unsafe.StringData(url))
-	if _, findErr := d.find(url[:3], false); err != nil || findErr != nil {
+	if _, findErr := d.find(url[:3]); err != nil || findErr != nil {
 		t.Fatal(err, findErr)
 	}
 	if runtime.GC(); kept.Value() != nil {

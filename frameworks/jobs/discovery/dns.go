@@ -3,7 +3,6 @@ package discovery
 import (
 	"encoding/hex"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"runtime"
@@ -164,11 +163,11 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
 	if team == nil {
 		return dns.RcodeNameError
 	}
-	switch s, err := team.find(strings.Join(labels[:len(labels)-1], "."), true); {
+	switch endpoints, err := team.sample(strings.Join(labels[:len(labels)-1], ".")); {
 	case errors.Is(err, job.ErrUnavailable):
 		return dns.RcodeServerFailure
 	case err == nil:
-		if complete := d.list(m, s.Endpoints, port, protocol); !complete && len(m.Answer) == 0 {
+		if complete := d.list(m, endpoints, port, protocol); !complete && len(m.Answer) == 0 {
 			return dns.RcodeServerFailure // resolvers try again
 		}
 	}
@@ -177,10 +176,10 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
 
 // list adds the records of some endpoints. It returns false if it had to leave out any whose host name is still being looked up.
 func (d *DNS) list(m *dns.Msg, endpoints []Endpoint, port, protocol string) (complete bool) {
-	q, seen, first := m.Question[0], map[netip.Addr]bool{}, rand.N(1<<30)
-	addresses, complete := d.hosts.resolve(min(len(endpoints), maxRecords), func(n int) string { return endpoints[(first+n)%len(endpoints)].Address })
+	q, seen := m.Question[0], map[netip.Addr]bool{}
+	addresses, complete := d.hosts.resolve(len(endpoints), func(n int) string { return endpoints[n].Address })
 	for n, address := range addresses {
-		e := endpoints[(first+n)%len(endpoints)]
+		e := endpoints[n]
 		at := slices.IndexFunc(e.Ports, func(p job.BoundPort) bool {
 			return port == "" || p.Name == port && strings.Contains(p.Protocol, protocol)
 		})

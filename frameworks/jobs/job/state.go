@@ -18,6 +18,8 @@ type State struct {
 	jobs *iradix.Tree[*Job]
 	// instances has a sorted list for each job. It's read much more often than it changes.
 	instances *iradix.Tree[[]*Instance]
+	// names has the names of the jobs, by their dnsKey.
+	names *iradix.Tree[string]
 }
 
 // Change is the difference between two states.
@@ -61,13 +63,25 @@ func (c Change) IsEmpty() bool {
 }
 
 // NewState returns a state without jobs.
-func NewState() *State { return &State{jobs: iradix.New[*Job](), instances: iradix.New[[]*Instance]()} }
+func NewState() *State {
+	return &State{jobs: iradix.New[*Job](), instances: iradix.New[[]*Instance](), names: iradix.New[string]()}
+}
 
 // Job returns the job with a name, or nil.
 func (s *State) Job(name string) *Job {
 	j, _ := s.jobs.Get([]byte(name))
 	return j
 }
+
+// JobInDNS returns the job with a DNSName, or nil. If there are several, such as db.shop and shop/db, it returns the one that sorts last.
+func (s *State) JobInDNS(dnsName string) *Job {
+	matches := s.names.Root().ReverseIterator()
+	matches.SeekPrefix([]byte(dnsName + " "))
+	_, name, _ := matches.Previous()
+	return s.Job(name)
+}
+
+func dnsKey(name string) []byte { return []byte(DNSName(name) + " " + name) }
 
 // Jobs returns all jobs, sorted by name.
 func (s *State) Jobs() []*Job { return values(s.jobs) }
@@ -93,15 +107,18 @@ func (s *State) Export() Change {
 
 // Apply returns the state after a change.
 func (s *State) Apply(c Change) *State {
-	jobs, instances := s.jobs.Txn(), s.instances.Txn()
+	jobs, instances, names := s.jobs.Txn(), s.instances.Txn(), s.names.Txn()
 	for _, j := range c.Jobs {
 		if old := s.Job(j.Name); old != nil {
 			j = c.complete(*j, old)
+		} else {
+			names.Insert(dnsKey(j.Name), j.Name)
 		}
 		jobs.Insert([]byte(j.Name), j)
 	}
 	for _, name := range c.Removed {
 		jobs.Delete([]byte(name))
+		names.Delete(dnsKey(name))
 	}
 	changed := map[string][]*Instance{}
 	for _, i := range c.Instances {
@@ -115,7 +132,7 @@ func (s *State) Apply(c Change) *State {
 			instances.Delete([]byte(name))
 		}
 	}
-	next := &State{s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), jobs.Commit(), instances.Commit()}
+	next := &State{s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), jobs.Commit(), instances.Commit(), names.Commit()}
 	if c.Framework != nil {
 		next.Framework = *c.Framework
 	}
