@@ -152,7 +152,7 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Del("Upgrade")
 	}
 	r.URL.Scheme, r.URL.Host = "http", targets[b.turn.Add(1)%uint64(len(targets))]
-	return b.transport.RoundTrip(r.WithContext(context.WithValue(r.Context(), requestKey{}, r.Context())))
+	return b.send(r.WithContext(context.WithValue(r.Context(), requestKey{}, r.Context())))
 }
 
 // requestKey carries a request's context to dial. The transport passes on the context's values, but not its cancellation.
@@ -170,7 +170,7 @@ func (b *balancer) dial(ctx context.Context, network, address string) (net.Conn,
 	conn, err := dialer().DialContext(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		strangers.LimitOutgoing(tcp)
-		return upstream{tcp, b.halfCloses}, nil
+		return upstream{tcp, b.halfCloses, new(atomic.Pointer[response])}, nil
 	}
 	return conn, err
 }
@@ -192,6 +192,8 @@ type upstream struct {
 	*net.TCPConn
 
 	halfCloses *rate.Limiter
+	// awaited is the response whose header is arriving, if any.
+	awaited *atomic.Pointer[response]
 }
 
 // CloseWrite tells the instance that the client has finished sending. It turns off the reset, which would drop data in transit. If it fails,

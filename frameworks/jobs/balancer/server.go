@@ -37,16 +37,19 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 		ErrorLog:    debugLog(),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			conn, _ := r.Context().Value(connKey{}).(net.Conn)
-			leave := busy.enter(conn, sizeOf(r))
-			if leave == nil {
+			counted := busy.enter(conn, sizeOf(r))
+			if counted == nil {
 				w.Header().Set("Connection", "close") // otherwise, the server would wait for the body first
 				http.Error(w, "too many requests are in progress", http.StatusServiceUnavailable)
 				return
 			}
-			defer leave()
+			defer counted.leave()
 			defer strangers.TrustRequest(r.Context())()
 			beforeRequest(r.Context(), conn)
-			h.ServeHTTP(w, r)
+			h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), accountKey{}, counted)))
+			if counted.mustFlush {
+				_ = http.NewResponseController(w).Flush() // fails only if the client is gone
+			}
 		}),
 	}
 	httpconn.Configure(server)

@@ -168,16 +168,16 @@ func TestLargestSourceMakesRoom(t *testing.T) {
 	t.Parallel()
 	q := &requests{free: 4, sources: strangers.Usage{}}
 	var clients []*client
-	var leave []func()
+	var entered []*request
 	for i, host := range []string{"1", "1", "1", "1", "1", "2", "2", "2"} {
 		clients = append(clients, &client{host: "192.0.2." + host})
-		leave = append(leave, q.enter(clients[i], 1))
+		entered = append(entered, q.enter(clients[i], 1))
 	}
 	for i, c := range clients {
-		if refused := leave[i] == nil; refused != (i == 4 || i == 7) || c.closed != (i == 2 || i == 3) {
+		if refused := entered[i] == nil; refused != (i == 4 || i == 7) || c.closed != (i == 2 || i == 3) {
 			t.Errorf("request %d: refused is %t, and closed is %t", i, refused, c.closed)
 		} else if !refused {
-			leave[i]()
+			entered[i].leave()
 		}
 	}
 	if q.free != 4 || len(q.sources) > 0 {
