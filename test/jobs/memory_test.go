@@ -93,6 +93,7 @@ func TestMemoryOfTeams(t *testing.T) {
 			nest := strings.Repeat(`{"":`, 9000) + "1" + strings.Repeat("}", 9000)
 			v.send("POST", "/v2/apps", `{"id":"a","env":{"a":`+list(90, nest)+`}}`)
 		},
+		"nested lists": sendNestedLists,
 		"regular expressions": func(v victim) {
 			rules := list(32, `{"attribute":"a","like":"\\pL{990}"}`)
 			v.submit("a", 1, task+`,"constraint":`+rules+`,"affinity":`+rules)
@@ -137,6 +138,19 @@ func TestMemoryOfTeams(t *testing.T) {
 			}
 		},
 	})
+}
+
+// sendNestedLists sends requests that need a large stack, and keeps their connections open.
+func sendNestedLists(v victim) {
+	before, body := v.PeakMemory(), `{"id":"a","x":`+strings.Repeat("[", 7000)+strings.Repeat("]", 7000)+"}"
+	request := fmt.Sprintf("POST /v2/apps HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	for range 100 {
+		_, err := v.hold(1, v.Address, request).Read(make([]byte, 1))
+		must(v.T, err)
+	}
+	if taken := v.PeakMemory() - before; taken > 70 { // the team's data comes on top
+		v.Errorf("idle connections took %d MB", taken)
+	}
 }
 
 // planAgainst stores as many large jobs as fit, and asks several times at once what would change if they were small.

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -265,33 +266,54 @@ func (s *Server) whileAdmitted(r *http.Request, t *Team) (context.Context, conte
 
 // serve limits what a request can take.
 func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
-	if !isStream(r) {
-		turns := []chan struct{}{t.busy}
-		if r.ContentLength < 0 || r.ContentLength > largeBody {
-			turns = []chan struct{}{t.large, t.busy}
-		}
-		for _, slots := range turns {
-			select {
-			case slots <- struct{}{}:
-				defer func() { <-slots }()
-			case <-r.Context().Done():
-				return context.Cause(r.Context())
-			}
-		}
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTime))
-		defer hangUpIfRefused(r.Context(), w)()
-		if r.Method == http.MethodGet {
-			defer t.hangUpIfBehind(w)()
-		}
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
-		count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
-		if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
-			return refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, >, & and unprintable characters count as six bytes or more", maxBody>>20, maxValues)}
-		}
-		r.Body = io.NopCloser(bytes.NewReader(body))
+	if isStream(r) {
+		t.Routes.ServeHTTP(w, r)
+		return nil
 	}
-	t.Routes.ServeHTTP(w, r)
+	turns := []chan struct{}{t.busy}
+	if r.ContentLength < 0 || r.ContentLength > largeBody {
+		turns = []chan struct{}{t.large, t.busy}
+	}
+	for _, slots := range turns {
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-r.Context().Done():
+			return context.Cause(r.Context())
+		}
+	}
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTime))
+	defer hangUpIfRefused(r.Context(), w)()
+	if r.Method == http.MethodGet {
+		defer t.hangUpIfBehind(w)()
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
+	if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
+		return refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, >, & and unprintable characters count as six bytes or more", maxBody>>20, maxValues)}
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	onOwnStack(func() { t.Routes.ServeHTTP(w, r) })
 	return nil
+}
+
+// onOwnStack calls f in a new goroutine, and passes on its panic. Deeply nested JSON grows a stack to megabytes, and a connection's
+// goroutine would keep those after the request.
+func onOwnStack(f func()) {
+	ended := make(chan any)
+	go func() {
+		defer func() {
+			problem := recover()
+			if problem != nil {
+				problem = fmt.Sprintf("%v\n%s", problem, debug.Stack())
+			}
+			ended <- problem
+		}()
+		f()
+	}()
+	if problem := <-ended; problem != nil {
+		panic(problem) // the HTTP server closes the connection
+	}
 }
 
 // hangUpIfRefused aborts the request's reads and writes when the client loses access, so that a former member can't hold up the team.

@@ -233,3 +233,14 @@ func TestFormerMemberIsToldWhyItWasNotForwarded(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A panic in the new goroutine would end the scheduler for all teams.
+func TestPanicReachesTheServer(t *testing.T) {
+	t.Parallel()
+	defer func() {
+		if recover() == nil {
+			t.Error("the panic was lost")
+		}
+	}()
+	onOwnStack(func() { panic("bug") })
+}
