@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -27,11 +26,7 @@ const (
 	// probes use HTTPS at once.
 	maxAnswer = 40 << 10
 	maxSecure = 16
-	// maxLines limits the header of a response without HTTPS. A line of four bytes takes over a hundred in memory.
-	maxLines = 200
 )
-
-var errManyLines = fmt.Errorf("the response's header has more than %d lines", maxLines)
 
 // prober makes the health checks that agents don't. It also connects to every instance with a port: when a machine dies, nothing
 // else tells for over a minute that its instances must get no more requests.
@@ -156,49 +151,44 @@ func (p *prober) try(ctx context.Context, b *probe) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close() // a transport would go on with a handshake after its request has ended
+	defer conn.Close()
 	if b.Path == "" {
 		return nil
 	}
-	client := &http.Transport{
-		DialContext: func(context.Context, string, string) (net.Conn, error) {
-			return &shortConn{Conn: conn, part: io.LimitReader(conn, maxAnswer), plain: !b.HTTPS}, nil
-		},
-		DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // as in the checks of agents
-	}
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	return b.get(ctx, shortConn{conn, io.LimitReader(conn, maxAnswer)})
+}
+
+// get requests the probe's path, and checks the status.
+func (b *probe) get(ctx context.Context, conn net.Conn) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme(b.Check)+"://"+b.address+b.Path, nil)
 	if err != nil {
 		return err
 	}
-	answer, err := client.RoundTrip(r)
-	if err != nil {
+	if b.HTTPS {
+		conn = tls.Client(conn, &tls.Config{ServerName: r.URL.Hostname(), InsecureSkipVerify: true}) //nolint:gosec // as in the checks of agents
+		defer conn.Close()
+	}
+	r.Close = true
+	if err := r.Write(conn); err != nil {
 		return err
 	}
-	if answer.Body.Close(); answer.StatusCode >= http.StatusBadRequest {
-		return fmt.Errorf("GET %s: status %d", b.Path, answer.StatusCode)
+	status, err := readStatus(conn)
+	if status >= http.StatusBadRequest {
+		return fmt.Errorf("GET %s: status %d", b.Path, status)
 	}
-	return nil
+	return err
 }
 
 // shortConn is a connection of which only a part is read.
 type shortConn struct {
 	net.Conn
 
-	part  io.Reader
-	plain bool // without TLS
-	lines int  // read so far
+	part io.Reader
 }
 
-// Read implements net.Conn. Only the read after the last line fails, because lines of the body can arrive together with the header.
-func (c *shortConn) Read(b []byte) (int, error) {
-	if c.plain && c.lines > maxLines {
-		return 0, errManyLines
-	}
-	n, err := c.part.Read(b)
-	c.lines += bytes.Count(b[:n], []byte("\n"))
-	return n, err
-}
+// Read implements net.Conn.
+func (c shortConn) Read(b []byte) (int, error) { return c.part.Read(b) }
 
 func (p *prober) judge(b *probe) {
 	// With many probes, each is made less often. They drift apart, so that every agent gets one soon.

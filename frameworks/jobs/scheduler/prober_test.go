@@ -121,7 +121,6 @@ func TestMemoryOfSecureProbes(t *testing.T) {
 	}
 }
 
-// While a probe waits for the rest of a header, each line takes over a hundred bytes of memory.
 func TestProbeLimitsHeaderLines(t *testing.T) {
 	t.Parallel()
 	const ok = "HTTP/1.1 200 OK\r\n"
