@@ -34,15 +34,15 @@ func (m *Master) sizeFragments(o *Offer) {
 	}
 }
 
-// keepsFragments reports whether an offer has more ranges than its agent's resources and tasks account for. Only then does it help to
-// rescind it, so nobody loses offers because of tasks that are still running.
+// keepsFragments reports whether an offer has more ranges than its agent's resources, tasks and offers within the limit account
+// for. Only then does it help to rescind it.
 func (m *Master) keepsFragments(o *Offer) bool {
 	a := m.agents.get(o.Agent)
 	if a == nil {
 		return false
 	}
 	m.weighUses(a)
-	expected := usualRanges + countRanges(a.Total)
+	expected := usualRanges + countRanges(a.Total) + m.keptRanges[a.ID]
 	for i := range a.Uses {
 		expected += countRanges(a.Uses[i].Used)
 	}

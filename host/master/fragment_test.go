@@ -38,4 +38,13 @@ func TestOffersCannotKeepPortsSplit(t *testing.T) {
 	if r.advance(3 * time.Second); r.m.offers.len() != withinLimit {
 		t.Errorf("%d offers are left after the tasks have ended, want %d", r.m.offers.len(), withinLimit)
 	}
+	// The remaining offers keep the other ports split, so it wouldn't help to rescind those.
+	for agent := range all {
+		if r.m.offersOn.first(agent) != nil {
+			r.mustOffer(id, "*", agent, even)
+		}
+	}
+	if r.advance(3 * time.Second); r.m.offers.len() != 2*withinLimit {
+		t.Errorf("%d offers are left after the other ports were offered, want %d", r.m.offers.len(), 2*withinLimit)
+	}
 }

@@ -52,9 +52,12 @@ func (t *tables) initOffers(m *Master) {
 	t.offersOn = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Agent} })
 	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{o.Framework, o.kind()} })
 	t.offersHeld, t.extraOfferBytesOn, t.extraOfferBytes = map[occupant]int{}, map[occupant]int{}, map[string]int{}
-	t.fragmentBytes = map[string]int{}
+	t.fragmentBytes, t.keptRanges = map[string]int{}, map[string]int{}
 	t.offers.count = func(o *Offer, n int) {
 		addTo(t.fragmentBytes, o.principal, n*o.fragments)
+		if o.fragments > 0 && !o.fragmented {
+			addTo(t.keptRanges, o.Agent, n*(usualRanges+o.fragments/rangeOverhead))
+		}
 		addTo(t.offersHeld, o.holder(), n)
 		addTo(t.extraOfferBytesOn, o.holder(), n*o.extra)
 		addTo(t.extraOfferBytes, o.principal, n*o.extra)

@@ -94,7 +94,7 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 	return o, ""
 }
 
-// setOfferTimer sets the timer for when an offer expires, or for the next check whether it hoards.
+// setOfferTimer sets the timer for when an offer expires, or for the next check whether it hoards resources or keeps ports split.
 func (m *Master) setOfferTimer(o *Offer) {
 	after := o.since + m.cfg.OfferTimeout - m.now.Mono
 	if o.watched {

@@ -69,6 +69,7 @@ type tables struct {
 	extraOfferBytes   map[string]int   // the sum of Offer.extra, by principal
 	extraOfferBytesOn map[occupant]int // the same, by Offer.holder
 	fragmentBytes     map[string]int   // the sum of Offer.fragments, by principal
+	keptRanges        map[string]int   // the ranges of offers whose fragments are within the limit, by agent
 }
 
 func (t *tables) init(m *Master) {
