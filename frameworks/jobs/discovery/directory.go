@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -96,8 +97,8 @@ func (d *Directory) find(name string) (*Service, error) {
 	return d.services[name], nil
 }
 
-// sample returns up to maxRecords endpoints of the job with a name in DNS, starting at a random one. It doesn't use the cache or its lock:
-// all teams' queries wait in one line, and a team can have its cache rebuilt for each of them.
+// sample returns up to maxRecords endpoints of the job with a name in DNS, in random order. It doesn't use the cache or its lock:
+// all teams' queries wait in one line, and a team could force a rebuild before every query.
 func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
 	if !d.Store.CaughtUp() {
 		return nil, errStarting
@@ -107,21 +108,28 @@ func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
 	if j == nil {
 		return nil, job.ErrNotFound
 	}
-	all, first := listed(state.Instances(j.Name)), rand.N(1<<30)
-	chosen := make([]*job.Instance, min(len(all), maxRecords))
-	for n := range chosen {
-		chosen[n] = all[(first+n)%len(all)]
-	}
+	chosen := listed(state.InstancesFrom(j.Name, rand.N(1<<30)), maxRecords)
+	rand.Shuffle(len(chosen), func(a, b int) { chosen[a], chosen[b] = chosen[b], chosen[a] }) // many clients use only the first
 	return endpointsOf(j, chosen), nil
 }
 
-// listed removes the instances that shouldn't get requests, in place.
-func listed(instances []*job.Instance) []*job.Instance {
-	if slices.ContainsFunc(instances, (*job.Instance).Serving) {
-		return slices.DeleteFunc(instances, func(i *job.Instance) bool { return !i.Serving() })
+// listed returns the first instances that should get requests, up to most.
+func listed(instances iter.Seq[*job.Instance], most int) (found []*job.Instance) {
+	collect := func(wanted func(*job.Instance) bool) {
+		for i := range instances {
+			if len(found) == most {
+				return
+			}
+			if wanted(i) {
+				found = append(found, i)
+			}
+		}
 	}
-	// If the scheduler can't connect to any instance, the problem may well be its own.
-	return slices.DeleteFunc(instances, func(i *job.Instance) bool { return i.Phase != job.Running || i.Unmet != job.Reachable || i.Standby })
+	if collect((*job.Instance).Serving); len(found) == 0 {
+		// If the scheduler can't connect to any instance, the problem may well be its own.
+		collect(func(i *job.Instance) bool { return i.Phase == job.Running && i.Unmet == job.Reachable && !i.Standby })
+	}
+	return found
 }
 
 func endpointsOf(j *job.Job, instances []*job.Instance) []Endpoint {
@@ -146,7 +154,7 @@ func endpointsOf(j *job.Job, instances []*job.Instance) []Endpoint {
 }
 
 func newService(j *job.Job, instances []*job.Instance) *Service {
-	s, hash := &Service{Endpoints: endpointsOf(j, listed(instances))}, sha256.New()
+	s, hash := &Service{Endpoints: endpointsOf(j, listed(slices.Values(instances), len(instances)))}, sha256.New()
 	for _, e := range s.Endpoints {
 		fmt.Fprintln(hash, e.Instance, e.Address)
 	}

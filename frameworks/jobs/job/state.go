@@ -1,6 +1,7 @@
 package job
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -90,6 +91,18 @@ func (s *State) Jobs() []*Job { return values(s.jobs) }
 func (s *State) Instances(job string) []*Instance {
 	list, _ := s.instances.Get([]byte(job))
 	return slices.Clone(list)
+}
+
+// InstancesFrom yields a job's instances without copying the list. It starts at the nth, and wraps around. n must not be negative.
+func (s *State) InstancesFrom(job string, n int) iter.Seq[*Instance] {
+	list, _ := s.instances.Get([]byte(job))
+	return func(yield func(*Instance) bool) {
+		for i := range list {
+			if !yield(list[(n+i)%len(list)]) {
+				return
+			}
+		}
+	}
 }
 
 func values[T any](tree *iradix.Tree[T]) (all []T) {
