@@ -71,7 +71,7 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 		c.cleaned.reach()
 		return nil, errors.Join(err, t.erase(c))
 	}
-	if c.unwanted.Load() { // the containerizer may not have known it yet
+	if c.unwanted.Load() { // a kill may have arrived before the containerizer knew the container
 		t.destroy(lasting, c)
 	}
 	if c.Session() {

@@ -1,7 +1,7 @@
 // Package view selects the part of a master's state that a caller may see, and converts it to the messages of the
 // operator API.
 //
-// It imports host/master for the state, and host/access to ask what the caller may see.
+// It imports host/master for the state, host/access to ask what the caller may see, and host/api/endpoint for long lists.
 package view
 
 import (

@@ -11,7 +11,7 @@ import (
 const (
 	// freeRecord is how much of each record doesn't count. Ordinary ones are smaller.
 	freeRecord = 4 << 10
-	// maxRecords limits the rest, for all containers of a principal. It has room for mostLayersInUse.
+	// maxRecords limits the rest across a principal's containers. It's large enough for mostLayersInUse layers.
 	maxRecords = 12 << 20
 )
 

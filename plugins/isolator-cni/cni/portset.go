@@ -13,7 +13,7 @@ import (
 // maxStrayRanges is how many ranges of ports are reported for a container. The task's status has no room for more.
 const maxStrayRanges = 32
 
-// portSet has a bit for each port. Its size is fixed, because many containers can share thousands of listeners at little cost to themselves.
+// portSet has a bit for each port. Its size is fixed, because a tenant can cheaply share thousands of listeners among many containers.
 type portSet [1 << 16 / 64]uint64
 
 func (s *portSet) add(port uint64) { s[port/64] |= 1 << (port % 64) }

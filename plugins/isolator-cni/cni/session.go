@@ -67,7 +67,7 @@ func (s *session) ExecPlugin(ctx context.Context, path string, stdin []byte, env
 }
 
 // mapsUDP reports whether a CNI plugin's runtimeConfig maps a UDP port. For each such port, portmap reads the kernel's whole table of flows
-// into memory. If a task has filled the table, that takes seconds and about 100 MB, outside of the task's limits.
+// into memory. If a task has filled the table, that takes seconds and 80 MB or more, outside of the task's limits.
 func mapsUDP(runtimeConfig json.RawMessage) bool {
 	type mapping struct{ Protocol string }
 	var config struct{ PortMappings []mapping }

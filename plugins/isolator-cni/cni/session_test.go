@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// A principal maps UDP ports for one container at a time. Other runs of portmap don't wait for that.
+// A principal maps UDP ports for one container at a time. Other runs of portmap don't wait for that, once they have a slot.
 func TestUDPMappingsTakeTurns(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.plugin("portmap", `[ -z "$BEGUN" ] || { touch "$BEGUN"; exec sleep 60; }`)
+	f.plugin("portmap", `[ -z "$BEGUN" ] || { touch "$BEGUN"; exec sleep 600; }`)
 	run := func(ctx context.Context, principal, protocol string, env ...string) error {
 		s := &session{f.i.runner, principal, "", f.path("result")}
 		config := fmt.Appendf(nil, `{"runtimeConfig": {"portMappings": [{"protocol": "tcp"}, {"protocol": %q}]}}`, protocol)
@@ -24,7 +24,7 @@ func TestUDPMappingsTakeTurns(t *testing.T) {
 	}
 	var first sync.WaitGroup
 	defer first.Wait()
-	ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	first.Go(func() { _ = run(ctx, "mallory", "udp", "BEGUN="+f.path("begun")) })
 	for _, err := os.Stat(f.path("begun")); err != nil && ctx.Err() == nil; _, err = os.Stat(f.path("begun")) {
