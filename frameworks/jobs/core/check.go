@@ -78,6 +78,9 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 		if e := c.jobs[name]; e != nil && e.spec().Type != v.Spec.Type {
 			return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, name, e.spec().Type)
 		}
+		if v.Spec.Type == job.System && !c.listed {
+			return fmt.Errorf("%w: count the instances of system job %q: %s; try again", job.ErrUnavailable, name, unlisted)
+		}
 		specs[name], instances = &v.Spec, instances+max(c.most(&v.Spec), c.earlierCount(name))
 		memory += c.memoryOf(&v.Spec, false)
 	}
@@ -149,10 +152,13 @@ func sizeOfInstance(s *job.Spec) int {
 
 // most returns how many instances a job counts as.
 func (c *Core) most(s *job.Spec) int {
-	if s.Type == job.System {
-		return len(c.agents)
+	if s.Type != job.System {
+		return *s.Count
 	}
-	return *s.Count
+	if e := c.jobs[s.Name]; e != nil && !c.listed {
+		return e.Wanted
+	}
+	return len(c.agents)
 }
 
 // earlierCount returns how many instances a job can want whatever its latest version says: those of its active run, or of the

@@ -218,6 +218,7 @@ func TestPurgedDependency(t *testing.T) {
 func TestSystemJobWithoutAgents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
+	w.SetAgents(w.list())
 	w.submit(`job "all" { type = "system"; constraint "rack" { is = "b" } task { command = "x" } }`)
 	w.pass(2)
 	w.equal(w.state.Job("all").Waiting, `no agent fits: 1 where rack isn't "b"`)

@@ -219,3 +219,16 @@ func TestPatternsCountTheirMemory(t *testing.T) { //nolint:paralleltest // it me
 		}
 	}
 }
+
+// A team can restart its core by removing its framework, and hold up the list of agents with its own requests to the master.
+func TestSystemJobsCountBeforeAgentsAreListed(t *testing.T) {
+	t.Parallel()
+	const system = `job %q { type = "system"; task { command = "x" } }`
+	w := newWorld(t, "r")
+	w.SetAgents(w.list())
+	w.submit(system, "old")
+	w.restart()
+	_, err := w.Submit(w.parse(fmt.Sprintf(system, "new")))
+	w.contains(err, unlisted)
+	w.equal(w.most(w.jobs["old"].spec()), "1")
+}

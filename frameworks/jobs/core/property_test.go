@@ -43,6 +43,7 @@ func TestJobsConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t, "a", "a", "b")
 		others := func(system, batch string) {
+			w.SetAgents(w.list())
 			w.submit(`job "all" { type = "system"; task { command = %q } } job "work" { type = "batch"; count = 3; task { command = %q } }`, system, batch)
 		}
 		t.Repeat(map[string]func(*rapid.T){
