@@ -57,6 +57,7 @@ type Config struct {
 // Handlers are called one at a time, on the goroutine of Run. Each may be nil.
 //
 // If the handlers fall behind by 16 MiB of executors' messages and large status updates, further ones are dropped. Agents repeat those updates.
+// If an offer is rescinded while it waits for a handler, they get neither the offer nor the RESCIND.
 type Handlers struct {
 	// Subscribed is called for each subscription. Earlier offers are no longer valid then.
 	Subscribed func(*scheduler.Event_Subscribed)
@@ -90,6 +91,7 @@ type Framework struct {
 	acks     *queue[*scheduler.Call]
 	inbox    *queue[func()] // what Run's goroutine has to do
 	unread   Backlog
+	offers   unhandledOffers
 
 	mu        sync.Mutex
 	subscribe *scheduler.Call_Subscribe // for the next subscription
@@ -191,12 +193,15 @@ func (f *Framework) receive(ctx context.Context, s *Subscription) error {
 
 // enqueue passes an event on to Run's goroutine.
 func (f *Framework) enqueue(e *scheduler.Event) {
-	if e.GetType() == scheduler.Event_HEARTBEAT {
+	if e.GetType() == scheduler.Event_HEARTBEAT || e.Rescind != nil && f.offers.remove(e.Rescind.GetOfferId().GetValue()) {
 		return
 	}
 	if done, ok := f.unread.Admit(e); ok {
+		f.offers.add(e.Offers)
 		f.inbox.push(func() {
-			f.handle(e)
+			if e.Offers == nil || f.offers.take(e.Offers) {
+				f.handle(e)
+			}
 			done()
 		})
 	}

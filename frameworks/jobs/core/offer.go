@@ -91,9 +91,16 @@ func (c *Core) Offered(o Offer) {
 // SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
 func (c *Core) SetUnsent(size int) { c.unsent = size }
 
-// Rescinded forgets an offer. If it has launches already, the master will report them as dropped.
-func (c *Core) Rescinded(offer string) {
-	c.offers = slices.DeleteFunc(c.offers, func(s *site) bool { return s.Offer == offer && len(s.Launches) == 0 })
+// Rescinded forgets an offer. If it has launches already, the next step answers it, and the master will report them as dropped.
+// It returns whether there will be such an answer.
+func (c *Core) Rescinded(offer string) (answered bool) {
+	if n := slices.IndexFunc(c.offers, func(s *site) bool { return s.Offer == offer }); n >= 0 {
+		if s := c.offers[n]; len(s.Launches) > 0 {
+			c.answer(s)
+		}
+		c.offers = slices.Delete(c.offers, n, n+1)
+	}
+	return slices.ContainsFunc(c.out.Answers, func(a Answer) bool { return a.Offer == offer })
 }
 
 // useOffers lets each job choose from the offers, and then answers them. That can take several steps. An offer can be accepted
@@ -113,11 +120,15 @@ func (c *Core) useOffers() {
 		}
 	}
 	for _, s := range c.offers {
-		// What was killed in the meantime ends when the master says that it doesn't know the task.
-		s.Launches = slices.DeleteFunc(s.Launches, func(l Launch) bool { i := c.instances[l.Instance.ID]; return i == nil || !live(i) })
-		c.out.Answers = append(c.out.Answers, s.Answer)
+		c.answer(s)
 	}
 	c.offers, c.launched = nil, 0
+}
+
+func (c *Core) answer(s *site) {
+	// What was killed in the meantime ends when the master says that it doesn't know the task.
+	s.Launches = slices.DeleteFunc(s.Launches, func(l Launch) bool { i := c.instances[l.Instance.ID]; return i == nil || !live(i) })
+	c.out.Answers = append(c.out.Answers, s.Answer)
 }
 
 // minLaunches is how many instances place may launch without any budget. In a large cluster, the placer alone can use that up in each step.

@@ -210,6 +210,7 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 func (s *session) answer(answers []core.Answer) {
 	for _, a := range answers {
 		left := s.offers[a.Offer]
+		delete(s.offers, a.Offer)
 		var tasks []*mesos.TaskInfo
 		for _, l := range a.Launches {
 			used := pick(left, l)
@@ -221,9 +222,6 @@ func (s *session) answer(answers []core.Answer) {
 		} else {
 			s.framework.Accept([]*mesos.OfferID{{Value: &a.Offer}}, 0, framework.Launch(tasks...))
 		}
-	}
-	if len(answers) > 0 {
-		clear(s.offers)
 	}
 }
 
@@ -255,6 +253,9 @@ func (s *session) handlers() framework.Handlers {
 			s.team.report("not connected to a master: " + err.Error())
 			s.post(func() {
 				s.core.Disconnected()
+				for id := range s.offers {
+					s.forget(id)
+				}
 				clear(s.unwanted)
 			})
 		},
@@ -270,30 +271,51 @@ func (s *session) handlers() framework.Handlers {
 			})
 		},
 		Event: func(e *calls.Event) {
-			// Jobs have no executors, but whoever has the team's secret can take over the framework for a moment, and launch one.
-			if e.Message == nil {
+			switch {
+			case e.Message != nil: // jobs have no executors, but whoever has the team's secret can take over the framework, and launch one
+			case e.Offers != nil:
+				s.postOffers(e.Offers.GetOffers())
+			default:
 				s.post(func() { s.handle(e) })
 			}
 		},
 	}
 }
 
-func (s *session) handle(e *calls.Event) {
-	for _, o := range e.GetOffers().GetOffers() {
+// postOffers queues only what the loop needs. If tasks have split the ports, the messages take five times as much memory.
+func (s *session) postOffers(messages []*mesos.Offer) {
+	offers, usable := make([]core.Offer, len(messages)), make([]resource.Resources, len(messages))
+	for n, o := range messages {
 		id, at := o.GetId().GetValue(), o.GetUrl().GetAddress().GetIp()
 		a := describeAgent(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Attributes: o.Attributes, Domain: o.Domain}, at)
-		s.offers[id] = s.team.usable(o.GetResources())
-		a.Free = core.NewRoom(s.offers[id])
+		usable[n] = s.team.usable(o.GetResources())
+		a.Free = core.NewRoom(usable[n])
 		start, end := period(o.GetUnavailability())
-		s.core.Offered(core.Offer{ID: id, Agent: a, Start: start, End: end})
+		offers[n] = core.Offer{ID: id, Agent: a, Start: start, End: end}
 	}
+	s.post(func() {
+		for n, o := range offers {
+			s.offers[o.ID] = usable[n]
+			s.core.Offered(o)
+		}
+	})
+}
+
+// forget drops an offer that is no longer valid.
+func (s *session) forget(offer string) {
+	if answered := s.core.Rescinded(offer); !answered {
+		delete(s.offers, offer)
+	}
+	delete(s.unwanted, offer)
+}
+
+func (s *session) handle(e *calls.Event) {
 	for _, o := range e.GetInverseOffers().GetInverseOffers() {
 		start, end := period(o.GetUnavailability())
 		s.core.Announce(o.GetId().GetValue(), o.GetAgentId().GetValue(), start, end)
 	}
 	if r := e.GetRescind(); r != nil {
-		s.core.Rescinded(r.GetOfferId().GetValue())
-		delete(s.unwanted, r.GetOfferId().GetValue())
+		s.forget(r.GetOfferId().GetValue())
 	}
 	if r := e.GetRescindInverseOffer(); r != nil {
 		s.core.Retract(r.GetInverseOfferId().GetValue())

@@ -1,6 +1,8 @@
 package scheduler
 
 import (
+	"io"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // The inbox has room for 1,000 events, whatever their size.
@@ -52,4 +55,28 @@ func TestSlowRequestsAreSpreadOverSteps(t *testing.T) {
 			t.Errorf("%d requests are left for later steps, want 8", len(s.inbox))
 		}
 	})
+}
+
+// A team's jobs can take many minutes to choose from the offers. Meanwhile, the master keeps replacing them.
+func TestInvalidOffersAreForgotten(t *testing.T) {
+	t.Parallel()
+	s := &session{
+		team: &Team{Log: slog.New(slog.DiscardHandler)}, inbox: make(chan func(), inboxSize), core: core.New(job.NewState(), ""),
+		offers: map[string]resource.Resources{},
+	}
+	expect := func(want int) {
+		t.Helper()
+		for len(s.inbox) > 0 {
+			s.takeWaiting()
+		}
+		if len(s.offers) != want {
+			t.Errorf("%d offers are kept, want %d", len(s.offers), want)
+		}
+	}
+	a, b := &mesos.OfferID{Value: new("a")}, &mesos.OfferID{Value: new("b")}
+	s.handlers().Event(&calls.Event{Offers: &calls.Event_Offers{Offers: []*mesos.Offer{{Id: a}, {Id: b}}}})
+	s.handlers().Event(&calls.Event{Rescind: &calls.Event_Rescind{OfferId: a}})
+	expect(1)
+	s.handlers().Disconnected(io.EOF)
+	expect(0)
 }
