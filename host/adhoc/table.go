@@ -1,6 +1,7 @@
 package adhoc
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -153,9 +154,12 @@ func (t *Table) save(c *Container) error {
 	if r.Ended == nil {
 		r.Holds = c.Resources
 	}
-	data, err := json.Marshal(r)
+	var data bytes.Buffer
+	e := json.NewEncoder(&data)
+	e.SetEscapeHTML(false) // the store keeps records in memory, and each "<" in a name would take six bytes
+	err := e.Encode(r)
 	if err == nil {
-		err = t.config.Store.Put(c.ID, data)
+		err = t.config.Store.Put(c.ID, data.Bytes())
 	}
 	if err != nil {
 		return fmt.Errorf("record container: %w", err)

@@ -1,6 +1,7 @@
 package adhoc
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -39,5 +40,16 @@ func TestOnlyRunningContainersRecoverResources(t *testing.T) {
 	table, _ = Recover(t.Context(), Config{Store: store}, store.records, []containerizer.Recovered{{ID: idPrefix + "running", State: containerizer.Running}})
 	if running, ended := table.Get("running").Resources, table.Get("ended").Resources; !running.Equal(ports) || !ended.IsEmpty() {
 		t.Errorf("the running container has %q, and the ended one %q", running, ended)
+	}
+}
+
+// The store keeps records in memory. A principal can have a thousand of them, each with a name of 7 KB.
+func TestRecordDoesntEscapeHTML(t *testing.T) {
+	t.Parallel()
+	store := mapStore{records: map[string][]byte{}}
+	table, _ := Recover(t.Context(), Config{Store: store}, nil, nil)
+	c := &Container{Name: strings.Repeat("<&>", 2500), ID: idPrefix, Sandbox: "s", Life: newLife()}
+	if err := table.save(c); err != nil || len(store.records[c.ID]) > 8000 {
+		t.Errorf("the record has %d bytes, and the error is %v", len(store.records[c.ID]), err)
 	}
 }
