@@ -312,6 +312,9 @@ func (p Part) writeJSON(w io.Writer, response proto.Message, failed func() error
 	return doc.Close()
 }
 
+// WriteLists writes a document that has only some lists.
+func WriteLists(doc *document.Writer, all []List) { Part{Lists: all}.writeMember(doc) }
+
 func (p Part) writeMember(doc *document.Writer) {
 	doc.Begin(string(p.Name))
 	for _, l := range p.Lists {

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/document"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
@@ -21,7 +19,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/maintenance"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
@@ -54,29 +51,19 @@ func maintenanceCalls() []call {
 }
 
 func listSchedule(ctx context.Context, v *view.Viewer) endpoint.Part {
-	return endpoint.Part{Name: "get_maintenance_schedule", Parts: []endpoint.Part{{Name: "schedule", Lists: unlessEmpty("windows", v.Windows(ctx))}}}
+	return endpoint.Part{Name: "get_maintenance_schedule", Parts: []endpoint.Part{{Name: "schedule", Lists: v.MaintenanceSchedule(ctx)}}}
 }
 
 func listMaintenance(ctx context.Context, v *view.Viewer) endpoint.Part {
-	s := v.MaintenanceStatus(ctx)
-	lists := slices.Concat(unlessEmpty("draining_machines", s.GetDrainingMachines()), unlessEmpty("down_machines", s.GetDownMachines()))
-	return endpoint.Part{Name: "get_maintenance_status", Parts: []endpoint.Part{{Name: "status", Lists: lists}}}
-}
-
-// unlessEmpty returns a list that Mesos leaves out if it's empty.
-func unlessEmpty[M proto.Message](name endpoint.Name, all []M) []endpoint.List {
-	if len(all) == 0 {
-		return nil
-	}
-	return []endpoint.List{{Name: name, Each: endpoint.Messages(slices.Values(all), func(m M) M { return m })}}
+	return endpoint.Part{Name: "get_maintenance_status", Parts: []endpoint.Part{{Name: "status", Lists: v.MaintenanceStatus(ctx)}}}
 }
 
 func writeSchedule(ctx context.Context, doc *document.Writer, v *view.Viewer, _ url.Values) {
-	doc.Proto("", &maintenance.Schedule{Windows: v.Windows(ctx)})
+	endpoint.WriteLists(doc, v.MaintenanceSchedule(ctx))
 }
 
 func writeMaintenance(ctx context.Context, doc *document.Writer, v *view.Viewer, _ url.Values) {
-	doc.Proto("", v.MaintenanceStatus(ctx))
+	endpoint.WriteLists(doc, v.MaintenanceStatus(ctx))
 }
 
 // schedule returns the change for a call with a schedule.

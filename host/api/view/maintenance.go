@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -31,19 +32,29 @@ func (v *Viewer) Machines(ctx context.Context, action authorizer.Action) []*regi
 	return seen
 }
 
-// Windows returns the maintenance schedule, earliest window first.
-func (v *Viewer) Windows(ctx context.Context) (all []*maintenance.Window) {
-	machines, windows := v.Machines(ctx, authorizer.GetMaintenanceSchedule), map[registry.Window]*maintenance.Window{}
+// MaintenanceSchedule returns the fields of a maintenance.Schedule, earliest window first.
+func (v *Viewer) MaintenanceSchedule(ctx context.Context) []endpoint.List {
+	machines, windows := v.Machines(ctx, authorizer.GetMaintenanceSchedule), map[registry.Window][]*registry.Machine{}
 	slices.SortStableFunc(machines, func(a, b *registry.Machine) int { return cmp.Compare(a.Start, b.Start) })
 	for _, m := range machines {
-		w := windows[m.Window]
-		if w == nil {
-			w = &maintenance.Window{Unavailability: master.Unavailability(m)}
-			windows[m.Window], all = w, append(all, w)
-		}
-		w.MachineIds = append(w.MachineIds, master.MachineID(m))
+		windows[m.Window] = append(windows[m.Window], m)
 	}
-	return all
+	return []endpoint.List{{Name: "windows", OmitEmpty: true, Elements: func(yield func(endpoint.Element) bool) {
+		for _, m := range machines {
+			if same := windows[m.Window]; same[0] == m && !yield(windowOf(same)) {
+				return
+			}
+		}
+	}}}
+}
+
+// windowOf returns the window that some machines share.
+func windowOf(machines []*registry.Machine) endpoint.Element {
+	return endpoint.Element{
+		Head:  &maintenance.Window{},
+		Lists: []endpoint.List{{Name: "machine_ids", Each: endpoint.Messages(slices.Values(machines), master.MachineID)}},
+		Tail:  &maintenance.Window{Unavailability: master.Unavailability(machines[0])},
+	}
 }
 
 // Answers returns the inverse offers of the frameworks that the caller may see, by machine.
@@ -57,21 +68,29 @@ func (v *Viewer) Answers(ctx context.Context) map[*registry.Machine][]*master.In
 	return all
 }
 
-// MaintenanceStatus returns which machines are down, and what frameworks have answered about the others.
-func (v *Viewer) MaintenanceStatus(ctx context.Context) *maintenance.ClusterStatus {
-	status, answers := &maintenance.ClusterStatus{}, v.Answers(ctx)
+// MaintenanceStatus returns the fields of a maintenance.ClusterStatus: which machines are down, and what frameworks have answered about
+// the others.
+func (v *Viewer) MaintenanceStatus(ctx context.Context) []endpoint.List {
+	var draining, down []*registry.Machine
 	for _, m := range v.Machines(ctx, authorizer.GetMaintenanceStatus) {
 		if m.Down {
-			status.DownMachines = append(status.DownMachines, master.MachineID(m))
-			continue
+			down = append(down, m)
+		} else {
+			draining = append(draining, m)
 		}
+	}
+	answers := v.Answers(ctx)
+	withAnswers := func(m *registry.Machine) *maintenance.ClusterStatus_DrainingMachine {
 		d := &maintenance.ClusterStatus_DrainingMachine{Id: master.MachineID(m)}
 		for _, o := range answers[m] {
 			d.Statuses = append(d.Statuses, &allocatorv1.InverseOfferStatus{
 				Status: &o.Answer, FrameworkId: &mesos.FrameworkID{Value: &o.Framework}, Timestamp: Time(o.At),
 			})
 		}
-		status.DrainingMachines = append(status.DrainingMachines, d)
+		return d
 	}
-	return status
+	return []endpoint.List{
+		{Name: "draining_machines", OmitEmpty: true, Each: endpoint.Messages(slices.Values(draining), withAnswers)},
+		{Name: "down_machines", OmitEmpty: true, Each: endpoint.Messages(slices.Values(down), master.MachineID)},
+	}
 }
