@@ -153,7 +153,13 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 	if ev.Size() >= heavyMessage { // more are likely to follow
 		h.epoch.daemon.spare.want()
 	}
-	h.enqueue(ev)
+	switch msg.GetBody().(type) {
+	case *linkv1.ToMaster_Update, *linkv1.ToMaster_OperationUpdate, *linkv1.ToMaster_ExecutorExited, *linkv1.ToMaster_Message:
+		// One tenant can make all agents send these at once.
+		_ = h.epoch.loop.EnqueueBulk(h.epoch.ctx, ev) // as in enqueue
+	default:
+		h.enqueue(ev)
+	}
 	return ev.Size()
 }
 

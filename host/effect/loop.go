@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/mezzo-cluster/mezzo/host/clock"
 )
 
@@ -28,16 +30,19 @@ type Lagging interface {
 // Loop drives a machine in one goroutine: it steps the machine through the queued events, publishes its state, and then
 // carries out the effects. All methods except Run are safe for concurrent use.
 type Loop[E, F, S any] struct {
-	machine Machine[E, F, S]
-	now     func() clock.Time
-	run     func(context.Context, []F) error
-	name    func(E) string
-	state   atomic.Pointer[S]
-	slowest slowest
+	machine  Machine[E, F, S]
+	now      func() clock.Time
+	run      func(context.Context, []F) error
+	name     func(E) string
+	state    atomic.Pointer[S]
+	slowest  slowest
+	bulkRoom *semaphore.Weighted // see EnqueueBulk
+	outside  atomic.Int64        // events that wait for bulkRoom
 
 	mu      sync.Mutex
 	queue   []E
 	limit   int
+	bulk    int64 // how many of the queued events hold room in bulkRoom
 	stopped bool
 	pushed  uint64        // events queued so far
 	stepped uint64        // events passed to the machine so far
@@ -54,6 +59,9 @@ const (
 	maxRoundTime = 10 * time.Millisecond
 )
 
+// maxBulk is how many events from EnqueueBulk can be queued at a time.
+const maxBulk = 256
+
 // NewLoop returns a loop that hasn't started. run carries out effects, and name returns an event's name for metrics.
 func NewLoop[E, F, S any](m Machine[E, F, S], now func() clock.Time, run func(context.Context, []F) error,
 	name func(E) string,
@@ -61,7 +69,7 @@ func NewLoop[E, F, S any](m Machine[E, F, S], now func() clock.Time, run func(co
 	l := &Loop[E, F, S]{
 		machine: m, now: now, run: run, name: name, limit: defaultQueue,
 		filled: make(chan struct{}, 1), emptied: make(chan struct{}),
-		settled: make(chan struct{}),
+		settled: make(chan struct{}), bulkRoom: semaphore.NewWeighted(maxBulk),
 	}
 	l.state.Store(m.State())
 	return l
@@ -73,11 +81,11 @@ func (l *Loop[E, F, S]) State() *S { return l.state.Load() }
 // Slowest returns the slowest step of the last minutes, or the zero Step if there was none.
 func (l *Loop[E, F, S]) Slowest() Step { return l.slowest.get(time.Now()) }
 
-// Len returns the number of queued events.
+// Len returns the number of queued events, including those that wait in EnqueueBulk.
 func (l *Loop[E, F, S]) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.queue)
+	return len(l.queue) + int(l.outside.Load())
 }
 
 // Post queues an event without waiting. Use it for results of effects and for events that can't flood the queue. After
@@ -110,6 +118,26 @@ func (l *Loop[E, F, S]) Enqueue(ctx context.Context, event E) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// EnqueueBulk is like Enqueue, for events that can arrive by the thousand. Only a few of them are queued at a time, so other events
+// don't wait long behind them. Callers that have to wait go in order.
+func (l *Loop[E, F, S]) EnqueueBulk(ctx context.Context, event E) error {
+	l.outside.Add(1)
+	err := l.bulkRoom.Acquire(ctx, 1)
+	l.outside.Add(-1)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stopped {
+		l.bulkRoom.Release(1)
+		return ErrStopped
+	}
+	l.bulk++
+	l.push(event)
+	return nil
 }
 
 // push adds an event to the queue. The caller holds the lock.
@@ -211,6 +239,8 @@ func (l *Loop[E, F, S]) take() []E {
 
 // wake wakes everyone who waits for space in the queue. The caller holds the lock.
 func (l *Loop[E, F, S]) wake() {
+	l.bulkRoom.Release(l.bulk)
+	l.bulk = 0
 	close(l.emptied)
 	l.emptied = make(chan struct{})
 }

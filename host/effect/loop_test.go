@@ -227,3 +227,52 @@ func TestSettleWaitsForBacklog(t *testing.T) {
 		}
 	})
 }
+
+func TestOtherEventsOvertakeWaitingBulk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const bulk, other = 5 * maxBulk, 1_000_000
+		var sums []int
+		loop := NewLoop(&adder{}, noTime, func(_ context.Context, effects []int) error {
+			sums = append(sums, effects...)
+			return nil
+		}, nameless)
+		for range bulk {
+			go func() { _ = loop.EnqueueBulk(t.Context(), 1) }()
+		}
+		synctest.Wait()
+		if n := loop.Len(); n != bulk {
+			t.Errorf("Len = %d, want %d", n, bulk)
+		}
+		loop.Post(other)
+		go func() { _ = loop.Run(t.Context()) }()
+		synctest.Wait()
+		if ahead := slices.IndexFunc(sums, func(sum int) bool { return sum >= other }); ahead != maxBulk {
+			t.Errorf("%d events went ahead, want %d", ahead, maxBulk)
+		}
+		if got := *loop.State(); got != bulk+other {
+			t.Errorf("the sum is %d, want %d", got, bulk+other)
+		}
+	})
+}
+
+func TestStoppedLoopReleasesWaitingBulk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		loop := NewLoop(&adder{}, noTime, func(context.Context, []int) error { return nil }, nameless)
+		for range maxBulk {
+			_ = loop.EnqueueBulk(t.Context(), 1)
+		}
+		errs := make(chan error)
+		for range 3 * maxBulk {
+			go func() { errs <- loop.EnqueueBulk(t.Context(), 1) }()
+		}
+		synctest.Wait()
+		loop.stop()
+		for range 3 * maxBulk {
+			if err := <-errs; !errors.Is(err, ErrStopped) {
+				t.Fatalf("EnqueueBulk = %v, want ErrStopped", err)
+			}
+		}
+	})
+}

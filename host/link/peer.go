@@ -24,7 +24,7 @@ const (
 const maxUnsettled = 96 << 10
 
 // peer is the agents that share a part of the master's memory; see linkv1.Peer. Different peers wait for each other only in the intake,
-// and for the same principal's credit.
+// in the Handler, and for the same principal's credit.
 type peer struct {
 	// peers.mu guards these two.
 	connections int

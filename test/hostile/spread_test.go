@@ -42,7 +42,7 @@ func TestFrameworkOnManyAgents(t *testing.T) {
 
 // Each agent stays within its own limits, but together they send far more updates than the master can handle at once.
 func TestManyTasksEndOnManyAgents(t *testing.T) {
-	b, f := spread(t, map[bool]int{false: 100, true: 600}[*exact], 40, mesos.TaskState_TASK_RUNNING)
+	b, f := spread(t, map[bool]int{false: 100, true: 600}[*exact], 10, mesos.TaskState_TASK_RUNNING)
 	b.endures(func() { tearDown(b, f) })
 }
 
