@@ -50,7 +50,7 @@ func nameOf(m *linkv1.ToMaster) string {
 	return keyOf(m.GetUpdate()).task + m.GetMessage().GetExecutorId()
 }
 
-// randomMessage returns an update or an executor's message from one of four frameworks of two principals.
+// randomMessage returns an update or an executor's message from a random framework. There are two principals with two frameworks each.
 func randomMessage(random *rand.Rand, name string) *linkv1.ToMaster {
 	principal, size := fmt.Sprint("principal", random.IntN(2)), 1<<random.IntN(20)
 	framework := fmt.Sprint(principal, "-", random.IntN(2))

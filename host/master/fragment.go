@@ -13,7 +13,7 @@ const (
 	usualRanges = 64
 	// rangeOverhead is the memory of each further one, including its counterpart in the agent's free resources.
 	rangeOverhead = 72
-	// A principal's limit for those is max_principal_memory divided by fragmentsShare.
+	// A principal's extra ranges can use max_principal_memory divided by fragmentsShare.
 	fragmentsShare = 8
 	// fragmentInterval is how often the master checks an offer that is over the limit.
 	fragmentInterval = time.Second
@@ -34,8 +34,8 @@ func (m *Master) sizeFragments(o *Offer) {
 	}
 }
 
-// keepsFragments reports whether an offer has more ranges than its agent's resources, tasks and offers within the limit account
-// for. Only then does it help to rescind it.
+// keepsFragments reports whether an offer has ranges that would merge if it were rescinded. Ranges stay split if they're caused by the
+// agent's own resources, its running tasks, or offers that are within the limit.
 func (m *Master) keepsFragments(o *Offer) bool {
 	a := m.agents.get(o.Agent)
 	if a == nil {

@@ -57,7 +57,7 @@ type Config struct {
 // Handlers are called one at a time, on the goroutine of Run. Each may be nil.
 //
 // If the handlers fall behind by 16 MiB of executors' messages and large status updates, further ones are dropped. Agents repeat those updates.
-// If an offer is rescinded while it waits for a handler, they get neither the offer nor the RESCIND.
+// If an offer is rescinded while it waits for a handler, the handlers get neither the offer nor the RESCIND.
 type Handlers struct {
 	// Subscribed is called for each subscription. Earlier offers are no longer valid then.
 	Subscribed func(*scheduler.Event_Subscribed)

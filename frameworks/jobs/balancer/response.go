@@ -34,7 +34,7 @@ type response struct {
 	lines, bytes atomic.Int64
 }
 
-// send makes a request, and charges it for the header of the response.
+// send makes a request, and charges it for the response header.
 func (b *balancer) send(r *http.Request) (*http.Response, error) {
 	var conn upstream
 	counted := &response{}

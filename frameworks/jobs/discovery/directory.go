@@ -97,7 +97,7 @@ func (d *Directory) find(name string) (*Service, error) {
 	return d.services[name], nil
 }
 
-// sample returns up to maxRecords endpoints of the job with a name in DNS, in random order. It doesn't use the cache or its lock:
+// sample returns up to maxRecords endpoints for a job's DNS name, in random order. It doesn't use the cache or its lock:
 // all teams' queries wait in one line, and a team could force a rebuild before every query.
 func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
 	if !d.Store.CaughtUp() {
@@ -113,7 +113,7 @@ func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
 	return endpointsOf(j, chosen), nil
 }
 
-// listed returns the first instances that should get requests, up to most.
+// listed returns the instances that should get requests. most limits how many.
 func listed(instances iter.Seq[*job.Instance], most int) (found []*job.Instance) {
 	collect := func(wanted func(*job.Instance) bool) {
 		for i := range instances {

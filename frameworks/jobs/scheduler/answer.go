@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// These limit the header of the answer to a probe, in bytes and lines.
+// These limit a probe's response header, in bytes and lines.
 const maxHeader, maxLines = 16 << 10, 200
 
 var errManyLines = fmt.Errorf("the response's header has more than %d lines", maxLines)

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/document"
 )
 
-// Element is an element of a List that has long lists of its own, so that it can't be in memory as a whole.
+// Element is a List item that contains long lists itself, and is too large to encode at once.
 type Element struct {
 	// Head has the fields that come before the lists, and Tail has those after them. Both have the element's type.
 	Head, Tail proto.Message

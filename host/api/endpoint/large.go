@@ -312,7 +312,7 @@ func (p Part) writeJSON(w io.Writer, response proto.Message, failed func() error
 	return doc.Close()
 }
 
-// WriteLists writes a document that has only some lists.
+// WriteLists writes a JSON object with one field for each list.
 func WriteLists(doc *document.Writer, all []List) { Part{Lists: all}.writeMember(doc) }
 
 func (p Part) writeMember(doc *document.Writer) {

@@ -27,7 +27,7 @@ var (
 	both    = wire.Format{BothReservations: true, AllocationInfo: true}
 )
 
-// The numbers of fields in Offer and GetAgents.Agent.
+// Field numbers in Offer and GetAgents.Agent.
 const (
 	offerResources                                      = 5
 	agentInfo, agentTotal, agentAllocated, agentOffered = 1, 7, 8, 9

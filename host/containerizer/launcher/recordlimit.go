@@ -9,7 +9,7 @@ import (
 // The agent keeps each record in memory, both decoded and as JSON. A record can be much larger than the task's description that the principal
 // is charged for: each volume repeats the path of a sandbox, and JSON can make that six times as long. These limits are in bytes of JSON.
 const (
-	// freeRecord is how much of each record doesn't count. Ordinary ones are smaller.
+	// The first freeRecord bytes of each record don't count. Ordinary records are smaller than that.
 	freeRecord = 4 << 10
 	// maxRecords limits the rest across a principal's containers. It's large enough for mostLayersInUse layers.
 	maxRecords = 12 << 20
@@ -21,7 +21,7 @@ func (l *Launcher) countRecord(c *container, size int) {
 	l.records.set(c, max(size-freeRecord, 0))
 }
 
-// claimRecord is like countRecord, but returns an error if the record of a launch has grown and doesn't fit. Debug containers are exempt,
+// claimRecord is like countRecord, but returns an error if a starting container's record grows past the limit. Debug containers are exempt,
 // so that a tenant can't lock administrators out.
 func (l *Launcher) claimRecord(c *container, size int) error {
 	before := int(c.recordSize.Swap(int64(size))) // the backlog counts a refused record, too
