@@ -59,8 +59,9 @@ const (
 	maxRoundTime = 10 * time.Millisecond
 )
 
-// maxBulk is how many events from EnqueueBulk can be queued at a time.
-const maxBulk = 256
+// maxBulk is how many events from EnqueueBulk can be queued at a time. A call can pass through the queue several times, and each
+// time it waits for up to twice as many events, and for the goroutines that they wake.
+const maxBulk = 48
 
 // NewLoop returns a loop that hasn't started. run carries out effects, and name returns an event's name for metrics.
 func NewLoop[E, F, S any](m Machine[E, F, S], now func() clock.Time, run func(context.Context, []F) error,
