@@ -95,9 +95,9 @@ func (c *countedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// decodeChecked decodes a message from an agent, unless that would take much more memory than it has bytes.
+// decodeChecked decodes a message from an agent, unless that would take much more heap or stack than it has bytes.
 func decodeChecked(data []byte, m proto.Message) error {
-	if len(data) >= linkv1.MaxParts { // each part takes at least one byte
+	if len(data) > tinyMessage {
 		if err := wirecheck.Limit(linkv1.MaxParts, data, m.ProtoReflect().Descriptor()); err != nil {
 			return fmt.Errorf("decode a message from an agent: %w", err)
 		}

@@ -1,16 +1,20 @@
 package link
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 )
@@ -327,5 +331,18 @@ func TestDroppedMessagesToExecutorsAreReleased(t *testing.T) {
 	c.cancel(nil)
 	if s.sendToExecutor(c, msg, 1); held != 0 {
 		t.Error("a message for a connection that has ended is still reserved")
+	}
+}
+
+// The decoder skips groups recursively, so these would leave each of a peer's connections with a large stack.
+func TestNestedGroupsAreRefused(t *testing.T) {
+	t.Parallel()
+	const depth, field = 2000, 1000
+	data := slices.Concat(
+		bytes.Repeat(protowire.AppendTag(nil, field, protowire.StartGroupType), depth),
+		bytes.Repeat(protowire.AppendTag(nil, field, protowire.EndGroupType), depth),
+	)
+	if err := decodeChecked(data, &linkv1.ToMaster{}); err == nil {
+		t.Error("the message was decoded")
 	}
 }
