@@ -59,6 +59,26 @@ func (l *Lines) Do(ctx context.Context, key string, atOnce int, f func() error) 
 	return f()
 }
 
+// Await is like Do, but returns when ctx ends, even if f hasn't. Use it for system calls that can't be interrupted. f keeps its turn
+// until it returns, so callers that give up can't leave more than atOnce threads behind.
+func (l *Lines) Await(ctx context.Context, key string, atOnce int, f func() error) error {
+	done, err := l.Take(ctx, key, atOnce)
+	if err != nil {
+		return err
+	}
+	result := make(chan error, 1)
+	go func() {
+		defer done()
+		result <- f()
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
 // Source returns the key for a client without credentials: the range of addresses that it probably controls. remote is HOST:PORT.
 func Source(remote string) string {
 	address, _ := netip.ParseAddrPort(remote) // if it's invalid, so is the prefix

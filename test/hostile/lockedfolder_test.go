@@ -55,13 +55,66 @@ func lockFolder(t *testing.T, path string) (unlock func()) {
 
 // waitsIn returns an error unless a thread of the process is waiting in a system call.
 func waitsIn(pid, call int) error {
+	if threadsIn(pid, call) == 0 {
+		return fmt.Errorf("no thread is waiting in system call %d", call)
+	}
+	return nil
+}
+
+// threadsIn counts the threads of a process that are waiting in a system call.
+func threadsIn(pid, call int) (n int) {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/syscall", pid))
 	for _, name := range threads {
 		if text, _ := os.ReadFile(name); strings.HasPrefix(string(text), fmt.Sprint(call, " ")) {
-			return nil
+			n++
 		}
 	}
-	return fmt.Errorf("no thread is waiting in system call %d", call)
+	return n
+}
+
+// A task keeps its volume locked, so the agent can't give it to the user of another task. If each killed launch left a thread behind,
+// Go would end the agent at 10,000.
+func TestKilledLaunchesOnLockedVolume(t *testing.T) {
+	c := configure(t, cluster.Site{Agent: "docker_volume_chown = true", Isolators: func(c *cluster.Cluster) string {
+		return c.Plugin("volume", "local", "config {\n size = 0\n}")
+	}})
+	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
+		"mallory": {"roles": ["mallory"], "users": ["nobody"], "volumes": ["local/mallory-"]},
+		"shop": {"roles": ["shop"], "users": ["nobody"], "volumes": ["local/shop-"]}}}`)
+	c.Start()
+	with := func(volume string) cluster.Change {
+		return func(task *mesos.TaskInfo) {
+			task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
+				Mode: mesos.Volume_RW.Enum(), ContainerPath: new("v"), Source: &mesos.Volume_Source{
+					Type:         mesos.Volume_Source_DOCKER_VOLUME.Enum(),
+					DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new("local"), Name: &volume},
+				},
+			}}}
+		}
+	}
+	f, agent := cluster.Subscribe(t, c, as(mallory)), c.Agents[0].PID()
+	f.Run(cluster.Shell("locks", "exec sleep 1000", with("mallory-v")))
+	command := cluster.ProcessesOf(t, f.Latest("locks"))[1]
+	defer lockFolder(t, fmt.Sprintf("/proc/%d/cwd/v", command.PID))()
+
+	const most = 16 // launcher.looksAtOnce
+	for i := range most {
+		f.Launch(cluster.Shell(fmt.Sprint(i), "true", with("mallory-v")))
+		cluster.Eventually(t, "the launch waits", func() error {
+			if n := threadsIn(agent, unix.SYS_FCHOWNAT); n <= i {
+				return fmt.Errorf("only %d threads wait", n)
+			}
+			return nil
+		})
+		f.Kill(fmt.Sprint(i), 0)
+		f.Await(fmt.Sprint(i), mesos.TaskState_TASK_KILLED)
+	}
+	f.Launch(cluster.Shell("one-more", "true", with("mallory-v")))
+	f.StepAside()
+	cluster.Subscribe(t, c, as(shop)).Run(cluster.Shell("works", "exec sleep 1000", with("shop-v")))
+	if n := threadsIn(agent, unix.SYS_FCHOWNAT); n > most {
+		t.Errorf("%d threads wait for the volume, want at most %d", n, most)
+	}
 }
 
 // A task keeps its sandbox locked, and the agent waits for it. The agent's process can't end, but the next agent takes over anyway.

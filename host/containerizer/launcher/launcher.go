@@ -59,7 +59,7 @@ type Launcher struct {
 	mounting   turns
 	removing   turns
 	borrowing  turns
-	looking    turns
+	looking    turn.Lines // by tenant
 	searching  turns
 	visiting   turns
 	dialing    turns

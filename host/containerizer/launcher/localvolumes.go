@@ -22,6 +22,12 @@ import (
 // them keeps one of the agent's threads.
 const looksAtOnce = 16
 
+// look calls f, which uses the file systems of a container's volumes. It returns when ctx ends, even if one of them hangs or a task keeps
+// a folder locked.
+func (l *Launcher) look(ctx context.Context, c *container, f func() error) error {
+	return l.looking.Await(ctx, c.record.tenant(), looksAtOnce, f)
+}
+
 // searchTurn is how long a principal's other searches for volumes wait for the one that runs. A task's links can make a search take a good part of
 // that in the agent's CPU time, so they go one at a time. A search that takes longer is waiting for a file system.
 const searchTurn = time.Second
@@ -36,24 +42,17 @@ func (l *Launcher) findVolumes(c *container, plan *merged) error {
 	defer stop()
 	var at atomic.Value // the path that is being looked for
 	at.Store("a turn")
-	done, err := l.looking.take(ctx, &c.spec, looksAtOnce)
-	if err == nil {
-		found, spec := make(chan error, 1), c.spec // the search may outlast the launch
-		go func() {
-			defer done()
-			leave, _ := l.searching.takeBriefly(l.ctx, c, 1, searchTurn) // also if the launch is given up, which a task can do at will
-			defer leave()
-			look := func(path string) { at.Store("the file system of " + path) }
-			found <- errors.Join(plan.addLocalVolumes(c.ctx, &l.config, &spec, look), plan.placeVolumes(spec.Sandbox))
-		}()
-		select {
-		case err := <-found:
-			return err
-		case <-ctx.Done():
-			err = context.Cause(ctx)
-		}
+	spec := c.spec // the search may outlast the launch
+	err := l.look(ctx, c, func() error {
+		leave, _ := l.searching.takeBriefly(l.ctx, c, 1, searchTurn) // also if the launch is given up, which a task can do at will
+		defer leave()
+		look := func(path string) { at.Store("the file system of " + path) }
+		return errors.Join(plan.addLocalVolumes(c.ctx, &l.config, &spec, look), plan.placeVolumes(spec.Sandbox))
+	})
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("find the task's volumes: wait for %s: %w", at.Load(), context.Cause(ctx))
 	}
-	return fmt.Errorf("find the task's volumes: wait for %s: %w", at.Load(), err)
+	return err
 }
 
 // addLocalVolumes adds the mounts of the volumes that no driver provides. It calls look before it looks at a path, which may hang.

@@ -315,21 +315,7 @@ func (c *container) getsVolumes() bool { return !c.reached(ended) && !c.wasDestr
 // inSandbox does work in the folders of a running container, but waits for it only until ctx ends. The container can keep those folders
 // locked for as long as it likes, and a system call that waits for such a lock can't be interrupted. Later work waits for earlier work.
 func (l *Launcher) inSandbox(ctx context.Context, c *container, work func() error) error {
-	leave, err := l.placing.Take(ctx, c.id, 1)
-	if err != nil {
-		return err
-	}
-	done := make(chan error, 1)
-	go func() {
-		defer leave()
-		done <- work()
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return l.placing.Await(ctx, c.id, 1, work)
 }
 
 // eachInSandbox calls inSandbox for one volume at a time, so that an abandoned call doesn't go on to the remaining volumes.

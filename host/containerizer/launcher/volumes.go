@@ -221,25 +221,13 @@ func (l *Launcher) mountVolumes(ctx context.Context, c *container, owner *fetche
 		if v.ReadOnly {
 			m.Options = append(m.Options, "ro")
 		} else if l.config.ChownVolumes && owner != nil {
-			if err := chown(ctx, path, owner); err != nil {
+			if err := l.look(ctx, c, func() error { return os.Lchown(path, int(owner.UID), int(owner.GID)) }); err != nil {
 				return nil, fmt.Errorf("give %s to the task's user: %w", id, err)
 			}
 		}
 		mounts = append(mounts, m)
 	}
 	return mounts, nil
-}
-
-// chown gives a folder to a user. It returns when ctx ends, even if the folder's file system hangs.
-func chown(ctx context.Context, path string, owner *fetcher.Owner) error {
-	done := make(chan error, 1)
-	go func() { done <- os.Lchown(path, int(owner.UID), int(owner.GID)) }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Volume, owner *fetcher.Owner) (path string, err error) {

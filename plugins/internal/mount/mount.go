@@ -12,15 +12,23 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
+
+// Prober looks at mounts. The zero value is ready, and it's safe for concurrent use.
+type Prober struct{ paths turn.Lines }
+
+// maxHanging is how many calls can wait for the file system at one path. Each keeps a thread, and a tenant's own server can make them
+// wait forever.
+const maxHanging = 4
 
 // At reports whether something is mounted at a path. If the file system hangs, At may return an error when ctx ends.
 //
 // It doesn't read the list of all mounts. A tenant can make that list long, and every launch calls At for each of its volumes.
-func At(ctx context.Context, path string) (bool, error) {
+func (p *Prober) At(ctx context.Context, path string) (bool, error) {
 	var s unix.Statx_t
-	err, answers := ask(ctx, func() error {
+	err, answers := p.ask(ctx, path, func() error {
 		return unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW|unix.AT_NO_AUTOMOUNT|unix.AT_STATX_DONT_SYNC, 0, &s)
 	})
 	if !answers {
@@ -31,8 +39,8 @@ func At(ctx context.Context, path string) (bool, error) {
 
 // Works reports whether a path's file system answers. If the program behind it has died, there may still be a mount that nobody can
 // use. If the file system hangs, Works returns an error when ctx ends.
-func Works(ctx context.Context, path string) (bool, error) {
-	err, answers := ask(ctx, func() error { return probe(path) })
+func (p *Prober) Works(ctx context.Context, path string) (bool, error) {
+	err, answers := p.ask(ctx, path, func() error { return probe(path) })
 	if !answers {
 		return false, hangs(path)
 	}
@@ -51,8 +59,8 @@ func Open(path string) bool {
 
 // DetachDead removes a mount whose driver has died, if there is one at a path. Otherwise the driver couldn't mount anything there again.
 // If the file system hangs, DetachDead returns an error when ctx ends.
-func DetachDead(ctx context.Context, path string) error {
-	err, answers := ask(ctx, func() error { return probe(path) })
+func (p *Prober) DetachDead(ctx context.Context, path string) error {
+	err, answers := p.ask(ctx, path, func() error { return probe(path) })
 	if !answers {
 		return hangs(path)
 	}
@@ -70,15 +78,9 @@ func hangs(path string) error {
 }
 
 // ask calls a file system, and reports whether it answers before ctx ends.
-func ask(ctx context.Context, call func() error) (err error, answers bool) { //nolint:revive,staticcheck // the error is the file system's answer
-	done := make(chan error, 1)
-	go func() { done <- call() }()
-	select {
-	case err := <-done:
-		return err, true
-	case <-ctx.Done():
-		return nil, false
-	}
+func (p *Prober) ask(ctx context.Context, path string, call func() error) (err error, answers bool) { //nolint:revive,staticcheck // the error is the file system's answer
+	err = p.paths.Await(ctx, path, maxHanging, call)
+	return err, err == nil || !errors.Is(err, context.Cause(ctx))
 }
 
 // probe asks a file system for its size. Unlike the result of stat, the kernel doesn't cache that.

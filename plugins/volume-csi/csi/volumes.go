@@ -30,6 +30,7 @@ type Volumes struct {
 	created checkpoint.Store[string] // the IDs of the disks that CreateDisk has created, by driver and fileName
 	folder  string
 	logger  *slog.Logger
+	mounts  mount.Prober
 	hashing turn.Lines // by user
 }
 
@@ -115,10 +116,10 @@ func (v *Volumes) works(ctx context.Context, r record, target string) (bool, err
 	if !r.Published {
 		return false, nil
 	}
-	if there, err := mount.At(ctx, target); !there || err != nil {
+	if there, err := v.mounts.At(ctx, target); !there || err != nil {
 		return false, err
 	}
-	return mount.Works(ctx, target)
+	return v.mounts.Works(ctx, target)
 }
 
 // publish makes the driver mount a volume.
@@ -174,7 +175,7 @@ func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest)
 	if _, err := d.node.NodePublishVolume(ctx, request); err != nil {
 		return d.explain("publish the volume", err)
 	}
-	if there, err := mount.At(ctx, target); !there || err != nil {
+	if there, err := v.mounts.At(ctx, target); !there || err != nil {
 		return errors.Join(err, sdk.Errorf(sdk.FailedPrecondition, "CSI driver %q says that it has published the volume, but nothing is mounted at %s", d.name, target))
 	}
 	now.Published = true

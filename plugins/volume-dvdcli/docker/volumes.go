@@ -41,6 +41,7 @@ type Volumes struct {
 	drivers map[string]Driver
 	records checkpoint.Store[record]
 	logger  *slog.Logger
+	mounts  mount.Prober
 	turns   turns
 	waiting sync.Map // the IDs of records whose driver must be running before they can be unmounted
 }
@@ -99,7 +100,7 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 		return volume.Mounted{}, err
 	}
 	if found {
-		ok, err := working(ctx, old)
+		ok, err := v.working(ctx, old)
 		if ok || err != nil {
 			return volume.Mounted{Path: old.Path}, err
 		}
@@ -168,7 +169,7 @@ func (v *Volumes) mount(ctx context.Context, r volume.MountRequest, options map[
 		return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "driver %q has mounted the volume, but says that it's at %.80q, which isn't a folder's absolute path", now.Driver, now.Path)
 	}
 	now.Path = mounted.Path
-	if now.Mounted, err = mount.At(ctx, now.Path); err != nil {
+	if now.Mounted, err = v.mounts.At(ctx, now.Path); err != nil {
 		return volume.Mounted{}, err
 	}
 	if mount.Open(now.Path) {
@@ -208,7 +209,7 @@ func (v *Volumes) undo(ctx context.Context, old record) error {
 	}
 	v.waiting.Delete(old.ID)
 	if err != nil {
-		if ok, e := working(ctx, old); ok || e != nil {
+		if ok, e := v.working(ctx, old); ok || e != nil {
 			return err
 		}
 		v.logger.Warn("driver didn't unmount a volume, but it isn't mounted", "driver", old.Driver, "volume", old.Name, "error", err)
@@ -216,18 +217,18 @@ func (v *Volumes) undo(ctx context.Context, old record) error {
 	if old.Path == "" {
 		return nil
 	}
-	return mount.DetachDead(ctx, old.Path)
+	return v.mounts.DetachDead(ctx, old.Path)
 }
 
 // working reports whether a volume is where its driver has mounted it.
-func working(ctx context.Context, v record) (bool, error) {
-	if v.Path == "" {
+func (v *Volumes) working(ctx context.Context, r record) (bool, error) {
+	if r.Path == "" {
 		return false, nil
 	}
-	if v.Mounted {
-		if there, err := mount.At(ctx, v.Path); !there || err != nil {
+	if r.Mounted {
+		if there, err := v.mounts.At(ctx, r.Path); !there || err != nil {
 			return false, err
 		}
 	}
-	return mount.Works(ctx, v.Path)
+	return v.mounts.Works(ctx, r.Path)
 }
