@@ -96,9 +96,10 @@ func constraintsOf(in *scheduler.OfferConstraints) (map[string]allocator.RoleCon
 }
 
 // As in Mesos, a regular expression may compile to at most maxProgram instructions. All expressions of a
-// framework together may have maxPrograms, which the master can compile in a few milliseconds. Text longer than
-// maxRegex isn't even parsed.
+// framework together may have maxPrograms, which the master can compile in a few milliseconds. Even the shortest takes about as long as
+// minProgram instructions. Text longer than maxRegex isn't even parsed.
 const (
+	minProgram  = 5
 	maxProgram  = 100
 	maxPrograms = 10_000
 	maxRegex    = 1024
@@ -205,7 +206,7 @@ func (k *constraintCompiler) checkRegex(text string) error {
 	if size > maxProgram {
 		return mesosErrorf("Regex '%s' is too complex: program size of %d is larger than maximum of %d allowed", text, size, maxProgram)
 	}
-	if k.programs += size; k.programs > maxPrograms {
+	if k.programs += max(size, minProgram); k.programs > maxPrograms {
 		return mesosErrorf("Regexes are too complex together: their program size is larger than maximum of %d allowed", maxPrograms)
 	}
 	return nil

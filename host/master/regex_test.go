@@ -69,3 +69,16 @@ func chargeFor(text string) int {
 		Groups: []*scheduler.OfferConstraints_RoleConstraints_Group{{AttributeConstraints: []*scheduler.AttributeConstraint{one}}},
 	}}}) - sizeOf(nil, nil)
 }
+
+// The master's loop parses each expression, however short.
+func TestManyShortExpressions(t *testing.T) {
+	t.Parallel()
+	var k constraintCompiler
+	accepted := 0
+	for k.checkRegex("a") == nil {
+		accepted++
+	}
+	if accepted != 2000 {
+		t.Errorf("a framework can have %d expressions, want 2000", accepted)
+	}
+}

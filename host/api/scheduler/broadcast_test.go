@@ -99,7 +99,7 @@ func repeat(t *testing.T, m *stepped, principal string, call *scheduler.Call, ti
 	for range times {
 		r := httptest.NewRequest(http.MethodPost, Path, nil)
 		if r.Header.Set(streamHeader, "stream"); call.GetType() == scheduler.Call_SUBSCRIBE {
-			_ = e.sendSubscribe(r, who, call.GetSubscribe(), "other") // see refusing
+			_ = e.sendSubscribe(r, who, call.GetSubscribe(), "other", func() {}) // see refusing
 		} else {
 			_ = e.call(httptest.NewRecorder(), r, who, call)
 		}

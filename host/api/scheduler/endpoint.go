@@ -83,13 +83,14 @@ func (e *Endpoint) Handle(w http.ResponseWriter, r *http.Request, who access.Pri
 	if err != nil {
 		return err
 	}
-	defer done()
 	if err := e.check(who, call); err != nil {
+		done()
 		return err
 	}
 	if call.GetType() == scheduler.Call_SUBSCRIBE {
 		return e.subscribe(w, r, who, call.GetSubscribe(), done)
 	}
+	defer done()
 	return e.call(w, r, who, call)
 }
 
@@ -105,32 +106,28 @@ func (e *Endpoint) check(who access.Principal, call *scheduler.Call) error {
 	return nil
 }
 
-// subscribe serves a subscription until it ends. It calls done when it no longer needs the call.
+// subscribe serves a subscription until it ends. It calls done once the call has failed, or the master has answered it. That's true even if
+// the client hangs up, or a tenant could have any number of heavy calls in the master's queue.
 func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who access.Principal, call *scheduler.Call_Subscribe,
 	done func(),
 ) error {
-	media, err := endpoint.AcceptMedia(r)
-	if err != nil {
-		return err
-	}
-	if len(r.Header.Values(streamHeader)) > 0 {
-		return endpoint.BadRequest("Subscribe calls should not include the '%s' header", streamHeader)
-	}
 	info := call.GetFrameworkInfo()
-	if err := bindPrincipal(who, info); err != nil {
-		return err
+	media, err := endpoint.AcceptMedia(r)
+	if err == nil {
+		err = e.checkSubscriber(r, who, info)
 	}
-	if err := e.Calls.Budget.CheckStream(who.Name); err != nil {
+	if err != nil {
+		done()
 		return err
 	}
 	id := master.StreamID(uuid.NewString())
 	events := e.streams.begin(id, who.Name)
 	defer e.streams.leave(who.Name)
-	if err := e.sendSubscribe(r, who, call, id); err != nil {
+	if err := e.sendSubscribe(r, who, call, id, done); err != nil {
+		done()
 		e.streams.forget(id)
 		return err
 	}
-	done()
 	e.forgetCounts()
 	w.Header().Set(streamHeader, string(id))
 	e.offerSeveral(w, info.GetPrincipal())
@@ -145,6 +142,17 @@ func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who access.
 	}
 	// The header has been sent, so all that we can do is break the connection.
 	panic(http.ErrAbortHandler)
+}
+
+// checkSubscriber refuses a SUBSCRIBE that can't have a stream. It fills in the framework's principal.
+func (e *Endpoint) checkSubscriber(r *http.Request, who access.Principal, info *mesos.FrameworkInfo) error {
+	if len(r.Header.Values(streamHeader)) > 0 {
+		return endpoint.BadRequest("Subscribe calls should not include the '%s' header", streamHeader)
+	}
+	if err := bindPrincipal(who, info); err != nil {
+		return err
+	}
+	return e.Calls.Budget.CheckStream(who.Name)
 }
 
 // forgetCounts removes the counts of frameworks that are gone. New frameworks come only with SUBSCRIBE, so it is enough
@@ -168,7 +176,8 @@ func bindPrincipal(who access.Principal, info *mesos.FrameworkInfo) error {
 	return nil
 }
 
-func (e *Endpoint) sendSubscribe(r *http.Request, who access.Principal, sub *scheduler.Call_Subscribe, id master.StreamID) error {
+// sendSubscribe passes a SUBSCRIBE to the state machine, and returns without waiting for the answer. answered is called when that comes.
+func (e *Endpoint) sendSubscribe(r *http.Request, who access.Principal, sub *scheduler.Call_Subscribe, id master.StreamID, answered func()) error {
 	info := sub.GetFrameworkInfo()
 	queued := e.queues.join(who.Name, info.GetId().GetValue(), scheduler.Call_SUBSCRIBE)
 	defer queued.done()
@@ -187,7 +196,7 @@ func (e *Endpoint) sendSubscribe(r *http.Request, who access.Principal, sub *sch
 			}
 			return d, err
 		},
-		Offers: true, Wait: queued.wait, OnStream: func(replied func()) { e.streams.expect(id, replied) },
+		Offers: true, Wait: queued.wait, OnStream: func(replied func()) { e.streams.expect(id, func() { replied(); answered() }) },
 		Event: func(master.ReplyID) master.Event {
 			return master.Subscribe{
 				Stream: id, Info: info, Suppressed: sub.GetSuppressedRoles(), Constraints: sub.GetOfferConstraints(),

@@ -2,12 +2,15 @@ package scheduler
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"weak"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -64,4 +67,44 @@ func TestWaitingCallsKeepNoState(t *testing.T) {
 	if err := e.Handle(httptest.NewRecorder(), r, access.Anonymous); kept {
 		t.Errorf("a call kept an old state in memory while it waited; the response is %v", err)
 	}
+}
+
+// A heavy SUBSCRIBE can take the master milliseconds, so it must count until the master has answered it.
+func TestHeavySubscriptionsCountUntilAnswered(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var queued atomic.Int64
+		m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{}), queued: func() { queued.Add(1) }}
+		e := New(Config{
+			Master: m, Changes: change.NewSender(m, access.NewAuditor(slog.New(slog.DiscardHandler)), change.NewReplies(), nil),
+			Control: access.NewControl(nil), Calls: endpoint.NewCalls(), Log: slog.New(slog.DiscardHandler),
+		})
+		body := `{"type": "SUBSCRIBE", "subscribe": {"framework_info": {"user": "u", "name": "n"}, "offer_constraints": {"role_constraints": {"*":
+			{"groups": [` + strings.Repeat("{},", 3000) + `{}]}}}}}`
+		subscribe := func(ctx context.Context) {
+			defer func() {
+				if err, _ := recover().(error); err != nil && !errors.Is(err, http.ErrAbortHandler) {
+					t.Error(err)
+				}
+			}()
+			r := httptest.NewRequestWithContext(ctx, http.MethodPost, Path, strings.NewReader(body))
+			r.Header.Set("Content-Type", endpoint.TypeJSON)
+			_ = e.Handle(httptest.NewRecorder(), r, access.Principal{Name: "mallory"})
+		}
+		expect := func(when string, want int64) {
+			for range 5 {
+				ctx, hangUp := context.WithCancel(t.Context())
+				go subscribe(ctx)
+				synctest.Wait()
+				hangUp()
+				synctest.Wait()
+			}
+			if got := queued.Load(); got != want {
+				t.Errorf("%s, %d calls have reached the master, want %d", when, got, want)
+			}
+		}
+		expect("without answers", 2)
+		e.Streams().CloseAll()
+		expect("after the answers", 4)
+	})
 }
