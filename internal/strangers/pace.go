@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// For each CPU, a listener with Budget.Paced works for up to turnsPerSource connections of one source at a time, and turnsInTotal of all
-// sources. Go runs goroutines in order, so Raft's heartbeats would otherwise wait behind thousands of TLS handshakes.
+// For each CPU, a listener with Budget.Paced works for up to turnsPerSource connections of one machine at a time, and turnsInTotal of all
+// machines. Go runs goroutines in order, so Raft's heartbeats would otherwise wait behind thousands of TLS handshakes.
 const turnsPerSource, turnsInTotal = 2, 8
 
 // pause waits while all turns are taken. New connections then stay in the queue, where they have no deadline yet.
@@ -22,7 +22,7 @@ func (l *Listener) pause() {
 	}
 }
 
-// awaitTurn waits in the line of the connection's source, and then in the short line of all sources. It reports whether the turn has come
+// awaitTurn waits in the lines of the connection's source and machine, and then in the short line of all. It reports whether the turn has come
 // before the connection was closed. The turn lasts until the next Read, Write or Close, so a connection that waits for its client has none.
 func (c *conn) awaitTurn() bool {
 	l := c.of
@@ -36,7 +36,7 @@ func (c *conn) awaitTurn() bool {
 	}
 	c.crowds.add(c.host, 1)
 	defer c.crowds.add(c.host, -1)
-	done, err := l.sources.Take(ctx, c.host, cap(l.turns)/turnsInTotal*turnsPerSource)
+	done, err := l.sources.take(ctx, c.RemoteAddr().String(), c.host, cap(l.turns)/turnsInTotal*turnsPerSource)
 	if err != nil {
 		return false
 	}

@@ -95,3 +95,17 @@ func TestClosedConnectionsKeepNoTurn(t *testing.T) {
 		}
 	})
 }
+
+// One machine can use a whole IPv6 network, which has many sources.
+func TestOneNetworkLeavesTurnsToOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPacedClients(2*turnsInTotal*runtime.GOMAXPROCS(0), func(i int) string { return fmt.Sprintf("2001:db8::%x", i) })
+		if want := turnsPerSource * runtime.GOMAXPROCS(0); len(p.working) != want {
+			t.Errorf("%d connections are at work, want %d", len(p.working), want)
+		}
+		for _, c := range p.all {
+			_ = c.Close()
+		}
+	})
+}

@@ -16,8 +16,8 @@ func Source(c net.Conn) string {
 	return host
 }
 
-// RequestSource is like Source, but takes a context from ConnContext. It returns "" for other contexts.
-func RequestSource(ctx context.Context) string {
+// requestSource is like Source, but takes a context from ConnContext. It returns "" for other contexts.
+func requestSource(ctx context.Context) string {
 	if c, ok := ctx.Value(connKey{}).(net.Conn); ok {
 		return Source(c)
 	}

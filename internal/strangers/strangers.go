@@ -60,7 +60,7 @@ type Listener struct {
 	net.Listener
 
 	budget  Budget
-	sources turn.Lines    // see awaitTurn
+	sources Lines         // see awaitTurn
 	turns   chan struct{} // that are in progress
 	queued  atomic.Bool   // a Queue asks holdsBack before it returns a connection
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -29,8 +30,9 @@ type Provider struct {
 	client   Client
 	endpoint atomic.Pointer[oauth2.Endpoint]
 	// Strangers can cause exchanges, so those don't share connections with the keys.
-	reading, exchanging  *http.Client
-	sources, connections turn.Lines
+	reading, exchanging *http.Client
+	sources             strangers.Lines
+	connections         turn.Lines
 }
 
 // Client is how the daemon talks to a provider.
@@ -106,7 +108,7 @@ func (p *Provider) SignInURL(ctx context.Context, a Attempt, callback string) (s
 // Only the provider can tell whether a code is made up. So each source waits in its own line, and a flood doesn't get ahead of
 // other sources. A client that hangs up keeps its turn, because the provider is still working for it.
 func (p *Provider) Exchange(ctx context.Context, remote string, a Attempt, callback, code string) (who access.Principal, err error) {
-	err = p.sources.Do(ctx, turn.Source(remote), maxPerSource, func() error {
+	err = p.sources.Do(ctx, remote, maxPerSource, func() error {
 		return p.connections.Do(ctx, "", maxConnections, func() (err error) {
 			who, err = p.exchange(context.WithoutCancel(ctx), remote, a, callback, code) // each request has a timeout
 			return err

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -18,7 +19,9 @@ const maxAccepted = 10_000
 // Turns decides whose token is checked next. Anybody can send tokens, and each can take milliseconds. So they get only half of the CPUs,
 // and each source waits in its own line. The zero value is ready.
 type Turns struct {
-	principals, sources, cpus turn.Lines
+	principals, cpus turn.Lines
+	// known is for tokens that were accepted before.
+	known, unknown strangers.Lines
 
 	mu sync.Mutex
 	// accepted maps a token's hash to its principal. It only decides which line a token waits in; every token is still checked in full.
@@ -87,17 +90,15 @@ func (t *Turns) remove(hash [sha256.Size]byte) {
 	}
 }
 
-// inTurn calls check, which must not wait for anything. Tasks on one machine, and clients behind a proxy, are the same source. So tokens that
+// inTurn calls check, which must not wait for anything. Tasks on another machine, and clients behind a proxy, are one source. So tokens that
 // were accepted before have a second line for each source, in which principals take turns.
 func (t *Turns) inTurn(ctx context.Context, from sender, check func() error) (err error) {
 	atOnce := max(1, runtime.GOMAXPROCS(0)/2)
-	inLine := func(line string) error {
-		return t.sources.Do(ctx, line, atOnce, func() error { return t.cpus.Do(ctx, "", atOnce, check) })
-	}
-	if source := turn.Source(from.remote); from.principal == "" {
-		err = inLine(source)
+	onCPU := func() error { return t.cpus.Do(ctx, "", atOnce, check) }
+	if from.principal == "" {
+		err = t.unknown.Do(ctx, from.remote, atOnce, onCPU)
 	} else {
-		err = t.principals.Do(ctx, from.principal, atOnce, func() error { return inLine("accepted " + source) })
+		err = t.principals.Do(ctx, from.principal, atOnce, func() error { return t.known.Do(ctx, from.remote, atOnce, onCPU) })
 	}
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", access.ErrCantAuthenticate, ctx.Err())

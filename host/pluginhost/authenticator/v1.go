@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/internal/password"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authenticatorconv"
@@ -26,7 +27,7 @@ import (
 const (
 	// maxCalls is how many credentials the plugin checks at a time. Anybody can send some.
 	maxCalls = 64
-	// maxSourceCalls is how many of them can be from one source; see turn.Source.
+	// maxSourceCalls is how many of them can be from one machine.
 	maxSourceCalls = 8
 	// maxCached and maxValid limit how many accepted credentials are remembered, and for how long.
 	maxCached = 1024
@@ -38,11 +39,12 @@ const (
 
 // Client calls an authenticator plugin. It is safe for concurrent use.
 type Client struct {
-	plugin         *pluginhost.Plugin
-	scheme         *pluginhost.Fact[contract.Scheme]
-	sources, calls turn.Lines
-	accepted       *lru.Cache[question, accepted]
-	passwords      *password.Guard
+	plugin    *pluginhost.Plugin
+	scheme    *pluginhost.Fact[contract.Scheme]
+	sources   strangers.Lines
+	calls     turn.Lines
+	accepted  *lru.Cache[question, accepted]
+	passwords *password.Guard
 }
 
 // question identifies credentials. Answers of earlier processes don't count, so reloading the plugin revokes credentials.
@@ -131,7 +133,7 @@ func credentialsIn(h http.Header, s contract.Scheme) string {
 // ask waits for the client's turn, or until ctx ends, and then calls the plugin. remote is the client's address. A client that hangs up
 // keeps its turn, because the plugin is still working for it.
 func (c *Client) ask(ctx context.Context, remote string, r *authenticatorv1.AuthenticateRequest) (result contract.Result, err error) {
-	err = c.sources.Do(ctx, turn.Source(remote), maxSourceCalls, func() error {
+	err = c.sources.Do(ctx, remote, maxSourceCalls, func() error {
 		return c.calls.Do(ctx, "", maxCalls, func() error {
 			// The plugin's timeout limits the call.
 			response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(context.WithoutCancel(ctx), r)

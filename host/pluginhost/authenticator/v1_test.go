@@ -13,7 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost"
 	"github.com/mezzo-cluster/mezzo/host/pluginhost/internal/testbinary"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
 
@@ -119,7 +118,7 @@ func takeTurns(t *testing.T, c *Client, remote string) (done func()) {
 	t.Helper()
 	for range maxSourceCalls {
 		var err error
-		if done, err = c.sources.Take(t.Context(), turn.Source(remote), maxSourceCalls); err != nil {
+		if done, err = c.sources.Take(t.Context(), remote, maxSourceCalls); err != nil {
 			t.Fatal(err)
 		}
 	}
