@@ -243,6 +243,7 @@ func each(folder *os.Root, f func(fs.DirEntry)) error {
 		entries, err := list.ReadDir(atOnce)
 		for _, e := range entries {
 			f(e)
+			runtime.Gosched() // a tenant can cause many long deletions at once, and the agent's other work would wait 10 ms for each
 		}
 		if errors.Is(err, io.EOF) {
 			return nil

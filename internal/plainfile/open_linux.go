@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
 // Open is like os.OpenFile with the mode 0644, for regular files only. It doesn't wait for a lease, so the file has O_NONBLOCK.
@@ -25,8 +27,40 @@ func Open(path string, flags int) (*os.File, error) {
 	return reopen(place, flags&^(os.O_CREATE|unix.O_NOFOLLOW))
 }
 
-// OpenIn opens a regular file or a folder for reading. It follows links as root.Open does.
+// OpenIn opens a regular file or a folder for reading. It follows links, but none that are absolute or lead out of the root.
+//
+// It lets the kernel find the file. Links can lead through thousands of folders, and os.Root would need seconds for those.
 func OpenIn(root *os.Root, name string) (*os.File, error) {
+	top, err := root.OpenFile(".", unix.O_PATH, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer top.Close() //nolint:errcheck // it only names the folder
+	fd, err := workdir.Open(int(top.Fd()), name, unix.RESOLVE_BENEATH)
+	if errors.Is(err, unix.ENOSYS) {
+		return walkTo(root, name)
+	}
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+	}
+	place := os.NewFile(uintptr(fd), filepath.Join(root.Name(), name))
+	defer place.Close() //nolint:errcheck // it only names the file
+	if info, err := place.Stat(); err != nil || !info.IsDir() {
+		return reopen(place, os.O_RDONLY)
+	}
+	folder, err := os.OpenRoot(pathOf(place)) // the entries of any other file would look themselves up by its name
+	if err != nil {
+		return nil, err
+	}
+	defer folder.Close() //nolint:errcheck // nothing is written through it
+	return folder.Open(".")
+}
+
+// pathOf returns a path that leads to an open file, even if its name now points elsewhere.
+func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(int(f.Fd())) }
+
+// walkTo is OpenIn for Linux before 5.6.
+func walkTo(root *os.Root, name string) (*os.File, error) {
 	if f, err := root.OpenFile(name, os.O_RDONLY|unix.O_DIRECTORY, 0); !errors.Is(err, unix.ENOTDIR) {
 		return f, err
 	}
@@ -58,7 +92,7 @@ func reopen(place *os.File, flags int) (*os.File, error) {
 		err = ErrNotRegular
 	}
 	for again := err == nil; again; again = errors.Is(err, unix.EINTR) {
-		fd, err = unix.Open("/proc/self/fd/"+strconv.Itoa(int(place.Fd())), flags|unix.O_NONBLOCK|unix.O_CLOEXEC|unix.O_LARGEFILE, 0)
+		fd, err = unix.Open(pathOf(place), flags|unix.O_NONBLOCK|unix.O_CLOEXEC|unix.O_LARGEFILE, 0)
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: place.Name(), Err: err}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -43,10 +44,43 @@ func TestOnlyRegularFilesAreOpened(t *testing.T) {
 		if readable(OpenIn(root, name)) != want {
 			t.Errorf("OpenIn(%s) works: %v", name, !want)
 		}
+		if readable(walkTo(root, name)) != want {
+			t.Errorf("walkTo(%s) works: %v", name, !want)
+		}
 		for _, flags := range []int{os.O_RDONLY, os.O_RDONLY | os.O_CREATE} {
 			if readable(Open(filepath.Join(dir, name), flags|unix.O_NOFOLLOW)) != (name == "file") {
 				t.Errorf("Open(%s, %#x) is wrong", name, flags)
 			}
 		}
+	}
+}
+
+// A task decides how many folders its links lead through, so the agent's own work must not depend on that.
+func TestLinksThroughManyFolders(t *testing.T) { //nolint:paralleltest // it counts allocations
+	root, err := os.OpenRoot(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	deep := strings.Repeat("d/", 200)
+	if err := errors.Join(root.MkdirAll(deep, 0o700), root.WriteFile(deep+"file", []byte("text"), 0o600), root.Symlink(deep, "link")); err != nil {
+		t.Fatal(err)
+	}
+	allocations := testing.AllocsPerRun(1, func() {
+		folder, err := OpenIn(root, "link")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer folder.Close()
+		entries, err := folder.ReadDir(0)
+		if err != nil || len(entries) != 1 {
+			t.Fatalf("the folder has %v: %v", entries, err)
+		}
+		if info, err := entries[0].Info(); err != nil || info.Size() != 4 {
+			t.Errorf("its file is %v: %v", info, err)
+		}
+	})
+	if allocations > 100 {
+		t.Errorf("listing the folder takes %v allocations, want at most 100", allocations)
 	}
 }

@@ -2,7 +2,7 @@
 // and whoever opens the pipe then waits, even with O_NONBLOCK, and can't be killed. So checking the type after opening is too late.
 // On other systems, callers must still do that.
 //
-// It imports the standard library and x/sys.
+// It imports the standard library, x/sys and workdir.
 package plainfile
 
 import "errors"
