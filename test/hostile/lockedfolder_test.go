@@ -3,10 +3,14 @@
 package hostile
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"unsafe"
@@ -15,6 +19,7 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
 // lockFolder keeps a folder locked in the kernel until unlock is called. A task does that by starving a thread that lists the folder.
@@ -115,6 +120,58 @@ func TestKilledLaunchesOnLockedVolume(t *testing.T) {
 	if n := threadsIn(agent, unix.SYS_FCHOWNAT); n > most {
 		t.Errorf("%d threads wait for the volume, want at most %d", n, most)
 	}
+}
+
+// The mezzo-init of a killed launch can't end while it waits for a locked folder, and no task pays for its memory.
+func TestKilledLaunchesInLockedFolder(t *testing.T) {
+	c := start(t, cluster.Site{})
+	f := cluster.Subscribe(t, c, as(mallory))
+	f.Run(cluster.Shell("locks", "mkdir v; exec sleep 1000", requesting(1500)))
+	f.StepAside()
+	folder := fmt.Sprintf("/proc/%d/cwd/v", cluster.ProcessesOf(t, f.Latest("locks"))[1].PID)
+	cluster.Eventually(t, "the folder exists", func() error { _, err := os.Stat(folder); return err })
+	unlock := sync.OnceFunc(lockFolder(t, folder))
+	defer unlock()
+
+	const most = 32 // launcher.maxStuck
+	const inFolder = `"container":{"type":"MESOS","volumes":[{"mode":"RW","container_path":"v",
+		"source":{"type":"SANDBOX_PATH","sandbox_path":{"type":"PARENT","path":"v/other"}}}]}`
+	api := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: mallory.Header()}
+	name := func(i int) string { return fmt.Sprint(f.ContainerOf("locks"), ".", i) }
+	var launches sync.WaitGroup
+	for i := range most {
+		launches.Go(func() {
+			_, _ = api.Try(cluster.ContainerCall("LAUNCH_CONTAINER", name(i), cluster.Running("true"), inFolder))
+		})
+	}
+	cluster.Eventually(t, "all launches wait for the folder", func() error {
+		processes, err := leak.Descendants(c.Agents[0].PID())
+		if n := len(slices.DeleteFunc(processes, func(p leak.Process) bool { return !isStuck(p.PID) })); n < most {
+			return fmt.Errorf("only %d do", n)
+		}
+		return err
+	})
+	for i := range most {
+		api.Must(cluster.ContainerCall("KILL_CONTAINER", name(i)), http.StatusOK, "")
+	}
+	launches.Wait()
+	oneMore := cluster.ContainerCall("LAUNCH_CONTAINER", name(most), cluster.Running("true"))
+	api.Must(oneMore, http.StatusTooManyRequests, "locked folder")
+	cluster.Subscribe(t, c, as(shop)).Run(cluster.Sleeper("works"))
+
+	unlock()
+	cluster.Eventually(t, "the tenant can launch again", func() error {
+		if r, err := api.Try(oneMore); err != nil || r.Status != http.StatusOK {
+			return errors.Join(err, fmt.Errorf("status %d", r.Status))
+		}
+		return nil
+	})
+}
+
+// isStuck reports whether a process is in a wait that SIGKILL doesn't end.
+func isStuck(pid int) bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return strings.Contains(string(stat), ") D ")
 }
 
 // A task keeps its sandbox locked, and the agent waits for it. The agent's process can't end, but the next agent takes over anyway.

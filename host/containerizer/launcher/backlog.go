@@ -15,11 +15,17 @@ const (
 	maxBacklog = 48 << 20
 	// backlogOverhead estimates the memory for such a container besides its record: mostly goroutines, and a call to a plugin.
 	backlogOverhead = 32 << 10
+	// maxStuck limits a principal's failed launches whose processes can't end. Each takes about 1 MB that no task is charged for.
+	maxStuck = 32
 )
 
-// checkBacklog returns an error if a new container's principal has too many containers that aren't cleaned up. Debug containers are exempt,
-// because no plugin cleans up after them.
+// checkBacklog returns an error if a new container's principal has too many containers that aren't cleaned up. Only stuck processes keep
+// debug containers from starting, because no plugin cleans up after those.
 func (l *Launcher) checkBacklog(c *container) error {
+	if n := l.stuck.total(c.record.tenant()); n >= maxStuck {
+		return fmt.Errorf("%w: %d of this principal's failed launches are still waiting for a file system or a locked folder; "+
+			"try again later, or use another agent", containerizer.ErrTooMany, n)
+	}
 	if c.record.Debug || l.backlog.total(c.record.tenant()) < maxBacklog {
 		return nil
 	}
@@ -38,6 +44,21 @@ func (l *Launcher) updateBacklog(c *container) {
 		}
 	}
 	l.backlog.set(c, size)
+}
+
+// countStuck takes over the first process of a failed launch, which was killed but hasn't ended. It counts until ended has a value. A task can
+// keep such a process waiting for a folder, and could otherwise leave any number of them behind.
+func (l *Launcher) countStuck(c *container, ended <-chan error) {
+	c.mu.Lock()
+	p := c.process
+	c.process = nil
+	c.mu.Unlock()
+	l.stuck.set(c, 1)
+	go func() {
+		<-ended
+		p.close()
+		l.stuck.set(c, 0)
+	}()
 }
 
 // leaveBacklog stops counting a container, for good.

@@ -39,6 +39,7 @@ type Launcher struct {
 	layers     tally        // see claimLayers
 	records    tally        // see claimRecord
 	backlog    tally        // see checkBacklog
+	stuck      tally        // see countStuck
 	devices    []isolator.Device
 	own        *initRuntime
 	spares     spares

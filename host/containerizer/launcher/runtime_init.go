@@ -92,13 +92,18 @@ func (h *heldInit) abandon() error {
 		return nil // it ends by itself because its socket is closed
 	}
 	_ = c.destroy()
-	ctx, stop := context.WithTimeout(l.ctx, initPatience)
-	defer stop()
-	err := c.process.wait(ctx)
-	if err != nil {
-		return fmt.Errorf("end mezzo-init: %w", err)
+	p, ended := c.process, make(chan error, 1)
+	go func() { ended <- p.wait(l.ctx) }()
+	select {
+	case err := <-ended:
+		if err != nil {
+			return fmt.Errorf("end mezzo-init: %w", err)
+		}
+		return nil
+	case <-time.After(initPatience):
+		l.countStuck(c, ended)
+		return errors.New("mezzo-init was killed, but hasn't ended; it may be waiting for a file system")
 	}
-	return nil
 }
 
 func (l *initRuntime) find(c *container) error {
