@@ -1,10 +1,6 @@
 package master
 
-import (
-	"time"
-
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
-)
+import "time"
 
 // A task that takes every other port splits the rest into hundreds of ranges. The task's principal pays for those while it runs. But if
 // a framework holds the rest as an offer, the ports stay split after the task has ended, and a tenant can repeat that on every agent.
@@ -18,13 +14,6 @@ const (
 	// fragmentInterval is how often the master checks an offer that is over the limit.
 	fragmentInterval = time.Second
 )
-
-func countRanges(r resource.Resources) (n int) {
-	for x := range r.NonShared().All() {
-		n += len(x.Ranges)
-	}
-	return n
-}
 
 // sizeFragments sets fragments and fragmented for a new offer.
 func (m *Master) sizeFragments(o *Offer) {

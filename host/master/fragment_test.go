@@ -28,12 +28,11 @@ func TestOffersCannotKeepPortsSplit(t *testing.T) {
 		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, even)}, command(agent, agent, even)))
 		r.mustOffer(id, "*", agent, odd)
 		all[agent] = conn
-	}
-	if r.advance(3 * time.Second); r.m.offers.len() != agents {
-		t.Errorf("%d offers are left while the tasks run, want all %d", r.m.offers.len(), agents)
-	}
-	for agent, conn := range all {
+		if r.advance(2 * time.Second); r.m.offersOn.first(agent) == nil {
+			t.Error("an offer was rescinded while the task runs")
+		}
 		r.say(conn, update(id, agent, agent, 1, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_KILLED))
+		r.call(id, stream, acking(agent, agent, 1))
 	}
 	if r.advance(3 * time.Second); r.m.offers.len() != withinLimit {
 		t.Errorf("%d offers are left after the tasks have ended, want %d", r.m.offers.len(), withinLimit)

@@ -94,7 +94,9 @@ func (x *acceptance) launch(l *launching) error {
 	if l.executor != nil {
 		size, parts = size+l.executor.size(), append(parts, l.executor.Resources)
 	}
-	if err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.checkRolesInUse(parts), x.checkTenancy(l), x.checkCaps(true, parts...)); err != nil {
+	err := cmp.Or(x.m.checkMemory(x.f.Principal, size), x.m.checkRanges(x.f.Principal, parts), x.checkRolesInUse(parts), x.checkTenancy(l),
+		x.checkCaps(true, parts...))
+	if err != nil {
 		return err
 	}
 	x.use(resource.Sum(parts, func(r *resource.Resources) resource.Resources { return *r })) // at once, because it copies all that is in use

@@ -106,7 +106,7 @@ func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 		region: cfg.Info.GetDomain().GetFaultDomain().GetRegion().GetName(), counted: &Counters{}, caps: capsOf(cfg.MaxAgentShare),
 		launched: launchedBytes{
 			ofTenant: map[occupant]int{}, onPeer: map[string]int{}, onAgent: map[occupant]int{}, roles: map[string]map[string]int{},
-			frameworks: map[presence]occupancy{},
+			ranges: map[string]int{}, frameworks: map[presence]occupancy{},
 		},
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),

@@ -29,6 +29,8 @@ type launchedBytes struct {
 	onAgent  map[occupant]int // counts tasks and executors, not bytes
 	// roles counts the tasks and executors of each principal, by their role.
 	roles map[string]map[string]int
+	// ranges counts the ranges of each principal's tasks and executors; see checkRanges.
+	ranges map[string]int
 	// frameworks tracks the frameworks that each agent with limits would report, even if an earlier master launched their tasks.
 	frameworks map[presence]occupancy
 }
@@ -54,7 +56,7 @@ func (l launchedBytes) count(of tenancy, encoded []byte, r resource.Resources, n
 		return
 	}
 	t, size := of.Value(), n*reportedSize(encoded, r)
-	l.countRole(t.principal, r, n)
+	l.countResources(t.principal, r, n)
 	l.countOnAgent(t, n)
 	l.add(t, size)
 }
@@ -80,7 +82,7 @@ func (m *Master) countInherited(of tenancy, proven bool, size int, r resource.Re
 	m.launched.countOnAgent(t, n)
 	if proven {
 		m.chargePrincipal(t.principal, n*size)
-		m.launched.countRole(t.principal, r, n)
+		m.launched.countResources(t.principal, r, n)
 	}
 }
 
@@ -190,7 +192,9 @@ func (m *Master) checkTaskCount(t occupant, more int) error {
 // and the allocator and every reader need memory for each role and its ancestors.
 const roleShare = 64 << 10
 
-func (l launchedBytes) countRole(principal string, r resource.Resources, n int) {
+// countResources counts the ranges and the role of a task or an executor.
+func (l launchedBytes) countResources(principal string, r resource.Resources, n int) {
+	addTo(l.ranges, principal, n*countRanges(r))
 	for x := range r.All() { // all have the same role
 		if l.roles[principal] == nil {
 			l.roles[principal] = map[string]int{}

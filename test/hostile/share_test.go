@@ -11,12 +11,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
+func portRange(first, last uint64) *mesos.Resource {
+	return &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{
+		Range: []*mesos.Value_Range{{Begin: &first, End: &last}},
+	}}
+}
+
 func withPorts(first, last uint64) cluster.Change {
-	return func(t *mesos.TaskInfo) {
-		t.Resources = append(t.Resources, &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{
-			Range: []*mesos.Value_Range{{Begin: &first, End: &last}},
-		}})
-	}
+	return func(t *mesos.TaskInfo) { t.Resources = append(t.Resources, portRange(first, last)) }
 }
 
 func TestTinyTaskCannotTakeAllPorts(t *testing.T) {

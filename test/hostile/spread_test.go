@@ -123,7 +123,9 @@ func simulate(address, count string) {
 	ctx := context.Background()
 	n, _ := strconv.Atoi(count)
 	for i := range n {
-		info := &mesos.AgentInfo{Hostname: new(fmt.Sprint("simulated", i)), Resources: []*mesos.Resource{cluster.Scalar("cpus", 1), cluster.Scalar("mem", simulatedMemory)}}
+		info := &mesos.AgentInfo{Hostname: new(fmt.Sprint("simulated", i)), Resources: []*mesos.Resource{
+			cluster.Scalar("cpus", 1), cluster.Scalar("mem", simulatedMemory), portRange(31000, 32000),
+		}}
 		if err := all.Add(ctx, simulated.Registration(i, info), []string{address}, dialAs(i)); err != nil {
 			log.Fatal(err)
 		}
