@@ -1,6 +1,7 @@
 package master
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -36,5 +37,33 @@ func TestReservationsOfTheWholeCluster(t *testing.T) {
 	r.settle()
 	if len(r.m.excess) > 0 {
 		t.Errorf("without reservations, the master counts %v", r.m.excess)
+	}
+}
+
+func TestReservedRangesOfTheWholeCluster(t *testing.T) {
+	t.Parallel()
+	r := newRangeRig(t)
+	stream, id := r.subscribe(tenant("alice"))
+	for _, name := range []string{"first", "second", "third"} {
+		_, agent := r.agent(name)
+		offer := r.mustOffer(id, "eng/web", agent, "ports:[31000-31999]")
+		r.call(id, stream, acceptingOps([]string{offer}, reserving(name, reservedFor(separatePorts(31000, 500), "alice", "eng/web"))))
+	}
+	r.wantStatuses(stream, "third ERROR false")
+}
+
+// If a tenant unreserves every other port, the rest still counts for whoever has reserved it.
+func TestSplittingTheReservationsOfOthers(t *testing.T) {
+	t.Parallel()
+	r := newRangeRig(t)
+	all, even := reservedFor("ports:[31000-31999]", "operator", "eng/web"), reservedFor(separatePorts(31000, 500), "operator", "eng/web")
+	for i, want := range []ReplyCode{ReplyOK, ReplyOK, ReplyConflict} {
+		_, agent := r.agent(fmt.Sprint("h", i))
+		reply := ReplyID(2*i + 1)
+		r.step(ApplyOperation{Agent: agent, Operation: reserving("", all), Principal: "operator", Reply: reply})
+		r.step(ApplyOperation{Agent: agent, Operation: unreserving("", even), Principal: "alice", Reply: reply + 1})
+		if got := r.replies[reply+1]; got.Code != want {
+			t.Errorf("agent %d: reply %v, want %d", i, got, want)
+		}
 	}
 }
