@@ -29,7 +29,7 @@ type Offer struct {
 	extra int
 	// tooMany is set if the principal had no room for the offer; see Master.sizeOffer.
 	tooMany bool
-	// fragments is the memory of the offer's ranges beyond usualRanges.
+	// fragments is how many of the offer's ranges count toward its principal's limit.
 	fragments int
 	// fragmented is set if the principal had no room for those; see Master.keepsFragments.
 	fragmented bool
@@ -52,11 +52,13 @@ func (t *tables) initOffers(m *Master) {
 	t.offersOn = newIndex(&t.offers, func(o *Offer) place { return place{group: o.Agent} })
 	t.offersOf = newIndex(&t.offers, func(o *Offer) place { return place{o.Framework, o.kind()} })
 	t.offersHeld, t.extraOfferBytesOn, t.extraOfferBytes = map[occupant]int{}, map[occupant]int{}, map[string]int{}
-	t.fragmentBytes, t.keptRanges = map[string]int{}, map[string]int{}
+	t.fragments, t.keptRanges, t.rangesOverLimit = map[string]int{}, map[string]int{}, map[occupant]int{}
 	t.offers.count = func(o *Offer, n int) {
-		addTo(t.fragmentBytes, o.principal, n*o.fragments)
-		if o.fragments > 0 && !o.fragmented {
-			addTo(t.keptRanges, o.Agent, n*(usualRanges+o.fragments/rangeOverhead))
+		addTo(t.fragments, o.principal, n*o.fragments)
+		if o.fragmented {
+			addTo(t.rangesOverLimit, o.holder(), n*countRanges(o.Resources))
+		} else if o.fragments > 0 {
+			addTo(t.keptRanges, o.Agent, n*countRanges(o.Resources))
 		}
 		addTo(t.offersHeld, o.holder(), n)
 		addTo(t.extraOfferBytesOn, o.holder(), n*o.extra)

@@ -68,8 +68,9 @@ type tables struct {
 	offersHeld        map[occupant]int // the number of offers, by Offer.holder
 	extraOfferBytes   map[string]int   // the sum of Offer.extra, by principal
 	extraOfferBytesOn map[occupant]int // the same, by Offer.holder
-	fragmentBytes     map[string]int   // the sum of Offer.fragments, by principal
+	fragments         map[string]int   // the sum of Offer.fragments, by principal
 	keptRanges        map[string]int   // the ranges of offers whose fragments are within the limit, by agent
+	rangesOverLimit   map[occupant]int // the ranges of fragmented offers, by Offer.holder
 }
 
 func (t *tables) init(m *Master) {
