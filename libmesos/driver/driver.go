@@ -25,8 +25,10 @@ type Callback struct {
 	// Args follow the driver itself. Each is a proto.Message, a []*mesos.Offer, a []byte, a string or an int32.
 	Args []any
 
-	before func() // runs when it's this callback's turn, with the driver's lock
-	after  func() // runs when the method has returned, with the driver's lock
+	event  *scheduler.Event // that it reports; only set by deliver
+	args   func() []any     // if it isn't nil, it returns Args when it's this callback's turn
+	before func()           // runs when it's this callback's turn, with the driver's lock
+	after  func()           // runs when the method has returned, with the driver's lock
 }
 
 // side is what differs between schedulers and executors. Only run is called without the driver's lock.
@@ -46,7 +48,8 @@ type Driver struct {
 	side      side
 	log       *slog.Logger
 	callbacks *queue[Callback]
-	backlog   framework.Backlog // of the callbacks
+	backlog   framework.Backlog         // of the callbacks
+	unhandled framework.UnhandledOffers // in the callbacks
 	outbox    *queue[func(context.Context)]
 	ended     chan struct{} // closed when Join can return
 	end       func()
@@ -196,6 +199,9 @@ func (d *Driver) Next() (Callback, bool) {
 	}
 	d.mu.Unlock()
 	c, ok := d.callbacks.pop()
+	for ok && !d.unhandled.Take(c.event) {
+		c, ok = d.callbacks.pop()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !ok || !d.running() {
@@ -203,6 +209,9 @@ func (d *Driver) Next() (Callback, bool) {
 	}
 	if c.before != nil {
 		c.before()
+	}
+	if c.args != nil {
+		c.Args = c.args()
 	}
 	d.after = c.after
 	return c, true
@@ -212,13 +221,17 @@ func (d *Driver) callback(method string, args ...any) {
 	d.callbacks.push(Callback{Method: method, Args: args})
 }
 
-// deliver queues the callback for an event that may come from an executor, unless too many of those are waiting.
+// deliver queues the callback for an event that could pile up. It drops an executor's event if too many of those are waiting, and a
+// RESCIND together with its offer if that is still waiting.
 func (d *Driver) deliver(e *scheduler.Event, c Callback) {
+	if !d.unhandled.Admit(e) {
+		return
+	}
 	done, ok := d.backlog.Admit(e)
 	if !ok {
 		return
 	}
-	c.before = done
+	c.event, c.before = e, done
 	d.callbacks.push(c)
 }
 

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -66,5 +67,34 @@ func TestExecutorsCannotFillAClient(t *testing.T) {
 	err = c.receive(t.Context(), &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{User: new("u"), Name: new("n")}})
 	if n := len(c.callbacks.items); n != kept+1 {
 		t.Errorf("%d callbacks wait, want SUBSCRIBED and %d messages (%v)", n, kept, err)
+	}
+}
+
+// The master keeps replacing offers that time out, however slow the callbacks are.
+func TestRescindedOffersDoNotPileUp(t *testing.T) {
+	s := &schedulerSide{Driver: newDriver(), offers: map[string]*mesos.OfferID{}}
+	s.status = mesos.Status_DRIVER_RUNNING
+	for _, ids := range [][2]string{{"a", "b"}, {"c", "d"}, {"e", "f"}} {
+		offers := []*mesos.Offer{{Id: &mesos.OfferID{Value: &ids[0]}}, {Id: &mesos.OfferID{Value: &ids[1]}}}
+		s.handle(&scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers}})
+	}
+	c, ok := s.Next()
+	for _, id := range []string{"a", "c", "d", "e"} {
+		s.handle(&scheduler.Event{Type: scheduler.Event_RESCIND.Enum(), Rescind: &scheduler.Event_Rescind{OfferId: &mesos.OfferID{Value: &id}}})
+	}
+	s.callbacks.close()
+	var got []string
+	for ; ok; c, ok = s.Next() {
+		switch got = append(got, c.Method); arg := c.Args[0].(type) {
+		case *mesos.OfferID:
+			got = append(got, arg.GetValue())
+		case []*mesos.Offer:
+			for _, o := range arg {
+				got = append(got, o.GetId().GetValue())
+			}
+		}
+	}
+	if want := "[resourceOffers a b resourceOffers f offerRescinded a]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
 	}
 }

@@ -140,13 +140,13 @@ func (s *schedulerSide) handle(e *scheduler.Event) {
 		for _, o := range e.GetOffers().GetOffers() {
 			s.offers[o.GetId().GetValue()] = o.GetId()
 		}
-		s.callback("resourceOffers", e.GetOffers().GetOffers())
+		s.deliver(e, Callback{Method: "resourceOffers", args: func() []any { return []any{e.GetOffers().GetOffers()} }})
 		if !s.running() {
 			s.returnOffers()
 		}
 	case scheduler.Event_RESCIND:
 		delete(s.offers, e.GetRescind().GetOfferId().GetValue())
-		s.callback("offerRescinded", e.GetRescind().GetOfferId())
+		s.deliver(e, Callback{Method: "offerRescinded", Args: []any{e.GetRescind().GetOfferId()}})
 	case scheduler.Event_MESSAGE:
 		m := e.GetMessage()
 		s.deliver(e, Callback{Method: "frameworkMessage", Args: []any{m.GetExecutorId(), m.GetAgentId(), m.GetData()}})

@@ -91,7 +91,7 @@ type Framework struct {
 	acks     *queue[*scheduler.Call]
 	inbox    *queue[func()] // what Run's goroutine has to do
 	unread   Backlog
-	offers   unhandledOffers
+	offers   UnhandledOffers
 
 	mu        sync.Mutex
 	subscribe *scheduler.Call_Subscribe // for the next subscription
@@ -193,13 +193,12 @@ func (f *Framework) receive(ctx context.Context, s *Subscription) error {
 
 // enqueue passes an event on to Run's goroutine.
 func (f *Framework) enqueue(e *scheduler.Event) {
-	if e.GetType() == scheduler.Event_HEARTBEAT || e.Rescind != nil && f.offers.remove(e.Rescind.GetOfferId().GetValue()) {
+	if e.GetType() == scheduler.Event_HEARTBEAT || !f.offers.Admit(e) {
 		return
 	}
 	if done, ok := f.unread.Admit(e); ok {
-		f.offers.add(e.Offers)
 		f.inbox.push(func() {
-			if e.Offers == nil || f.offers.take(e.Offers) {
+			if f.offers.Take(e) {
 				f.handle(e)
 			}
 			done()
