@@ -21,3 +21,12 @@ func TestPythonLimitsUnreadEvents(t *testing.T) {
 		}
 	}
 }
+
+func TestPythonDropsRescindedOffers(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-B", filepath.Join(cluster.Suite.Root, "test/frameworks/testdata/rescind.py"))
+	cmd.Env = []string{"PYTHONPATH=" + filepath.Join(cluster.Suite.Root, "sdk", "python")}
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "offers a b\noffers f\nrescind a\n" {
+		t.Errorf("%v: %s", err, out)
+	}
+}

@@ -60,11 +60,12 @@ class Framework:
         self.__masters = masters or Masters.from_environment()
         self.__explicit = explicit_acknowledgements
         self.__subscribe: Message = {"framework_info": copy.deepcopy(info)}
-        self.__changed = threading.Condition()  # guards the calls, the tracker and the unread bytes
+        self.__changed = threading.Condition()  # guards the calls, the tracker and what is unread
         self.__calls: deque[Message] = deque()
         self.__tracker = Tracker()
         self.__inbox: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self.__unread = 0
+        self.__unread_offers: dict[str, Message] = {}  # by ID; the inbox has only the IDs, so rescinded offers don't pile up
         self.__stopped = False
         self.__subscriptions = 0
 
@@ -224,6 +225,13 @@ class Framework:
         with self.__changed:
             if size and self.__unread >= _MAX_UNREAD:
                 return
+            if "rescind" in event and self.__unread_offers.pop(event["rescind"]["offer_id"]["value"], None):
+                return
+            if "offers" in event:
+                offers = {offer["id"]["value"]: offer for offer in event["offers"].get("offers", [])}
+                self.__unread_offers.update(offers)
+                self.__inbox.put(partial(self.__handle_offers, list(offers)))
+                return
             self.__unread += size
         self.__inbox.put(partial(self.__handle, event, size))
 
@@ -249,14 +257,18 @@ class Framework:
                     self.__calls.extend(self.__tracker.questions())
                     self.__changed.notify_all()
 
+    def __handle_offers(self, ids: list[str]) -> None:
+        with self.__changed:
+            offers = [self.__unread_offers.pop(id) for id in ids if id in self.__unread_offers]
+        if offers:
+            self.on_offers(offers)
+
     def __handle(self, event: Message, size: int) -> None:
         with self.__changed:
             self.__unread -= size
         match event.get("type"):
             case "SUBSCRIBED":
                 self.on_subscribed(event["subscribed"])
-            case "OFFERS":
-                self.on_offers(event["offers"].get("offers", []))
             case "UPDATE" | "UPDATE_OPERATION_STATUS" as kind:
                 self.__update(event[kind.lower()]["status"])
             case kind if kind != "HEARTBEAT":
