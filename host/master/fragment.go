@@ -1,6 +1,10 @@
 package master
 
-import "time"
+import (
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
 
 // A task that takes every other port splits the rest into hundreds of ranges. Those count for the task's principal while it runs. But if
 // a framework holds the rest as an offer, the ports stay split after the task has ended, and a tenant can repeat that on every agent.
@@ -35,4 +39,14 @@ func (m *Master) keepsFragments(o *Offer) bool {
 		expected += countRanges(a.Uses[i].Used)
 	}
 	return m.rangesOverLimit[o.holder()] > expected
+}
+
+// rescindFragmented takes back all of a principal's offers of an agent that are over the limit. One at a time, each could be offered again
+// before the next is free, and they would never merge.
+func (m *Master) rescindFragmented(of occupant) {
+	m.offersOn.each(of.agent, func(o *Offer) {
+		if o.fragmented && o.principal == of.principal {
+			m.returnOffer(o, true, &allocator.Filter{})
+		}
+	})
 }

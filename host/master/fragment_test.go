@@ -61,3 +61,18 @@ func TestSmallOffersCannotKeepPortsSplit(t *testing.T) {
 		t.Errorf("the free ports have %d ranges, want at most %d", ranges, most)
 	}
 }
+
+// Ports merge only if both halves are free at the same time.
+func TestOffersCannotTakeTurnsKeepingPortsSplit(t *testing.T) {
+	t.Parallel()
+	r := newRangeRig(t)
+	id, agents := r.splitAndHold(1)
+	agent := agents[len(agents)-1]
+	r.mustOffer(id, "*", agent, separatePorts(31000, 500))
+	r.advance(fragmentInterval / 2)
+	r.mustOffer(id, "*", agent, separatePorts(31001, 500))
+	r.advance(time.Millisecond)
+	if n := r.m.offersOn.size(agent); n > 0 {
+		t.Errorf("%d offers keep the ports split", n)
+	}
+}

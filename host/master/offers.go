@@ -85,8 +85,10 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 	agent.editUse(f.ID).principal, o.watched = f.Principal, m.mayHoard(f, agent, o)
 	m.sizeOffer(o)
 	m.sizeFragments(o)
+	// With two fragmented offers, a tenant could keep ports split by returning each in turn before it's checked.
+	checkNow := o.tooMany || m.cfg.OfferTimeout > 0 && o.fragmented && m.rangesOverLimit[o.holder()] > 0
 	m.offers.put(o)
-	if o.tooMany {
+	if checkNow {
 		m.setTimer(TimerOffer, o.ID, 0)
 	} else if m.cfg.OfferTimeout > 0 {
 		m.setOfferTimer(o)
@@ -251,6 +253,8 @@ func (m *Master) offerTimer(id string) {
 			}
 			return other == nil
 		})
+	case o.fragmented && m.keepsFragments(o):
+		m.rescindFragmented(o.holder())
 	case m.mayStay(o):
 		m.setOfferTimer(o)
 	default:
@@ -261,7 +265,7 @@ func (m *Master) offerTimer(id string) {
 // mayStay reports whether an offer stays valid after its timer has fired.
 func (m *Master) mayStay(o *Offer) bool {
 	age := m.now.Mono - o.since
-	if age >= m.cfg.OfferTimeout || o.fragmented && m.keepsFragments(o) {
+	if age >= m.cfg.OfferTimeout {
 		return false
 	}
 	return !o.watched || age < hoardingTimeout || !m.hoards(o)
