@@ -34,8 +34,9 @@ type Agent struct {
 	large      int            // how many principals are near their limit; see NearLimit
 	loans      work.Loans
 	refusals   work.Complaints
-	sandboxes  map[string][]*Sandbox // of ended tasks, by principal, oldest first
-	undeleted  map[string]int        // by principal: those, and the ones that are being removed
+	sandboxes  map[string][]*sandbox // of ended tasks, by principal, oldest first
+	sandboxAt  map[string]*sandbox   // by directory: those, and the ones that are being removed
+	undeleted  map[string]int        // by principal: how many of sandboxAt it has
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
 	questions  map[string]*question  // by the id of each Authorize effect
@@ -89,7 +90,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 		agentID:    rec.AgentID,
 		epoch:      rec.Contents.Epoch,
 		frameworks: map[string]*framework{},
-		memory:     map[string]int{}, sandboxes: map[string][]*Sandbox{}, undeleted: map[string]int{},
+		memory:     map[string]int{}, sandboxes: map[string][]*sandbox{}, sandboxAt: map[string]*sandbox{}, undeleted: map[string]int{},
 		containers: map[string]*container{},
 		undecided:  map[string]*group{}, unpaid: map[string]int{}, keepers: map[string]*keepers{},
 		questions: map[string]*question{}, askedWith: map[sharedBytes]int{},

@@ -22,10 +22,10 @@ func (a *Agent) diskUsed(share float64) {
 		if len(principals) == 0 {
 			return true
 		}
-		if kept := a.sandboxes[principals[0]]; len(kept) > 0 && !kept[0].Ended.After(before) {
+		if kept := a.sandboxes[principals[0]]; len(kept) > 0 && !kept[0].ended.After(before) {
 			a.sandboxes[principals[0]] = kept[1:]
-			a.cancelTimer(TimerID{Kind: TimerSandbox, Key: kept[0].Directory})
-			a.removeSandbox(kept[0].Directory)
+			a.cancelTimer(TimerID{Kind: TimerSandbox, Key: kept[0].directory})
+			a.removeSandbox(kept[0].directory)
 		} else {
 			principals = principals[1:]
 		}

@@ -14,7 +14,7 @@ const (
 	MaxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20
-	// removalBytes estimates the memory for a sandbox that waits to be removed.
+	// removalBytes is charged for each sandbox beyond Config.MaxSandboxes, until it's removed.
 	removalBytes = 8 << 10
 	// containerBytes estimates the memory for a task's container, most of which is in the containerizer.
 	containerBytes = 8 << 10
@@ -105,17 +105,16 @@ func (a *Agent) ReportMemory(report func(principal string, bytes int)) { a.loans
 // lacks returns why the agent has no room for what a framework has added and for more bytes, or "" if it has.
 func (a *Agent) lacks(f *framework, more int) string {
 	room := MaxPrincipalBytes - a.memory[f.principal] - more
-	// A task can make the removal of a sandbox take any time, and others then pile up behind it.
-	switch excess := a.undeleted[f.principal] - a.cfg.MaxSandboxes; {
+	switch excess := a.excessSandboxes(f.principal); {
 	case a.lacking != "":
 		return a.lacking
-	case room < 0:
-		return fmt.Sprintf("this principal's tasks and open requests would take more than %d MiB of the agent's memory; "+
-			"use other agents, or pass large data by URI", MaxPrincipalBytes>>20)
-	case excess > room/removalBytes:
+	case room >= 0:
+		return ""
+	case room+excess*removalBytes >= 0:
 		return fmt.Sprintf("%d sandboxes of this principal wait to be deleted; try again later", excess)
 	}
-	return ""
+	return fmt.Sprintf("this principal's tasks and open requests would take more than %d MiB of the agent's memory; "+
+		"use other agents, or pass large data by URI", MaxPrincipalBytes>>20)
 }
 
 // size returns the memory that a completed executor takes.

@@ -24,7 +24,6 @@ type view struct {
 	completed  []*Framework
 	history    int         // the memory that completed tasks and frameworks take
 	refused    [][2]string // the last completed tasks without a container, by framework and id; readers don't see them
-	sandboxes  *iradix.Tree[*Sandbox]
 	operations *iradix.Tree[*record.Operation]
 
 	recording bool
@@ -50,7 +49,6 @@ func (v *view) init(cfg Config, started time.Time) {
 	}
 	v.maxAge = cfg.GCDelay
 	v.frameworks = iradix.New[*Framework]()
-	v.sandboxes = iradix.New[*Sandbox]()
 	v.operations = iradix.New[*record.Operation]()
 }
 
@@ -127,15 +125,6 @@ func (a *Agent) completedTask(framework, task string) bool {
 		slices.ContainsFunc(a.view.completed, func(f *Framework) bool { return f.ID == framework && slices.ContainsFunc(f.Completed, ran) })
 }
 
-func (v *view) addSandbox(s *Sandbox) {
-	v.sandboxes, _, _ = v.sandboxes.Insert([]byte(s.Directory), s)
-}
-
-func (v *view) removeSandbox(directory string) (s *Sandbox) {
-	v.sandboxes, s, _ = v.sandboxes.Delete([]byte(directory))
-	return s
-}
-
 // publish lets readers see the state after the last step.
 func (a *Agent) publish() {
 	a.recount()
@@ -160,7 +149,7 @@ func (a *Agent) publish() {
 	s.Master, s.MasterAddress, s.Registered = a.link.master, a.link.address, a.link.registered
 	s.WithoutMaster, s.Drain = a.withoutMaster, a.drain
 	s.Lacking, s.ShuttingDown = a.lacking, a.exit != nil
-	s.frameworks, s.completed, s.sandboxes = v.frameworks, slices.Clip(v.completed), v.sandboxes
+	s.frameworks, s.completed = v.frameworks, slices.Clip(v.completed)
 	s.counts, s.operations = a.counts, v.operations
 	v.state = &s
 }

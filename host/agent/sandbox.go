@@ -13,30 +13,51 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 )
 
+// sandbox is the directory of an ended container. A principal can have thousands, and they don't count toward its memory, so keep this small.
+type sandbox struct {
+	container, directory, principal string
+	ended                           time.Time
+}
+
 // keepSandbox records that a container has ended, and schedules the removal of its sandbox.
 func (a *Agent) keepSandbox(c record.Container) {
+	c.Framework, c.Executor = "", "" // nothing needs them any more, and the run store keeps records in memory
 	a.write(record.ContainerKey(c.ID), c.Encode())
 	a.scheduleRemoval(c)
 }
 
 func (a *Agent) scheduleRemoval(c record.Container) {
-	s := &Sandbox{Framework: c.Framework, Executor: c.Executor, Container: c.ID, Directory: c.Directory, Ended: c.Ended, principal: c.Principal}
+	s := &sandbox{container: c.ID, directory: c.Directory, principal: c.Principal, ended: c.Ended}
 	a.counts.removals++
-	a.undeleted[s.principal]++
-	a.view.addSandbox(s)
-	a.setTimer(TimerID{Kind: TimerSandbox, Key: s.Directory}, s.Ended.Add(a.cfg.GCDelay).Sub(a.now.Wall))
+	a.countUndeleted(s.principal, 1)
+	a.sandboxAt[s.directory] = s
+	a.setTimer(TimerID{Kind: TimerSandbox, Key: s.directory}, s.ended.Add(a.cfg.GCDelay).Sub(a.now.Wall))
 	kept := a.sandboxes[s.principal]
-	kept = slices.Insert(kept, sort.Search(len(kept), func(i int) bool { return kept[i].Ended.After(s.Ended) }), s)
+	kept = slices.Insert(kept, sort.Search(len(kept), func(i int) bool { return kept[i].ended.After(s.ended) }), s)
 	if a.sandboxes[s.principal] = kept; len(kept) > a.cfg.MaxSandboxes {
-		a.cancelTimer(TimerID{Kind: TimerSandbox, Key: kept[0].Directory})
-		a.removeSandbox(kept[0].Directory)
+		a.cancelTimer(TimerID{Kind: TimerSandbox, Key: kept[0].directory})
+		a.removeSandbox(kept[0].directory)
 	}
+}
+
+// countUndeleted changes how many sandboxes a principal has, and charges it for those beyond MaxSandboxes. A task can make the removal of a
+// sandbox take any time, and others then pile up behind it.
+func (a *Agent) countUndeleted(principal string, more int) {
+	before := a.excessSandboxes(principal)
+	if a.undeleted[principal] += more; a.undeleted[principal] == 0 {
+		delete(a.undeleted, principal)
+	}
+	a.chargePrincipal(principal, (a.excessSandboxes(principal)-before)*removalBytes)
+}
+
+func (a *Agent) excessSandboxes(principal string) int {
+	return max(a.undeleted[principal]-a.cfg.MaxSandboxes, 0)
 }
 
 // removeSandbox starts to remove a sandbox. From then on, it doesn't count against MaxSandboxes.
 func (a *Agent) removeSandbox(directory string) {
-	s, ok := a.view.sandboxes.Get([]byte(directory))
-	if !ok {
+	s := a.sandboxAt[directory]
+	if s == nil {
 		return
 	}
 	a.emit(RemoveSandbox{Principal: s.principal, Directory: directory})
@@ -60,13 +81,12 @@ func (a *Agent) sandboxRemoved(e SandboxRemoved) {
 		a.setTimer(TimerID{Kind: TimerSandbox, Key: e.Directory}, removalRetry)
 		return
 	}
-	if s := a.view.removeSandbox(e.Directory); s != nil {
-		if a.undeleted[s.principal]--; a.undeleted[s.principal] == 0 {
-			delete(a.undeleted, s.principal)
-		}
+	if s := a.sandboxAt[e.Directory]; s != nil {
+		delete(a.sandboxAt, e.Directory)
+		a.countUndeleted(s.principal, -1)
 		a.counts.removals--
 		a.counts.removalsSucceeded++
-		a.write(record.ContainerKey(s.Container), nil)
+		a.write(record.ContainerKey(s.container), nil)
 	}
 }
 

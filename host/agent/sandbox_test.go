@@ -1,11 +1,14 @@
 package agent
 
 import (
+	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -110,6 +113,9 @@ func TestSandboxesDontPileUp(t *testing.T) {
 	if why := r.lastUpdate("t1").GetMessage(); len(waiting) < room-1 || waiting[0].Principal != "batch" || !strings.Contains(why, "wait to be deleted") {
 		t.Fatalf("with %d waiting: %s", len(waiting), why)
 	}
+	if free := MaxPrincipalBytes - r.a.memory["batch"]; free > 2*removalBytes {
+		t.Errorf("the principal's requests can still take %d bytes", free)
+	}
 	if !launch("web") {
 		t.Error("another principal's task was refused")
 	}
@@ -119,4 +125,22 @@ func TestSandboxesDontPileUp(t *testing.T) {
 	if !launch("batch") {
 		t.Error("a task was refused after the sandboxes were deleted")
 	}
+}
+
+// Kept sandboxes don't count toward their principal's memory, so they must be small, even with the longest IDs.
+func TestSandboxesAreSmall(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const sandboxes, most = 2000, 2500
+	r := newRig(t)
+	r.register()
+	before, records := liveHeap(), make([]record.Op, 0, sandboxes)
+	for n := range sandboxes {
+		c := record.Container{Framework: fmt.Sprintf("%0255d", 0), Executor: fmt.Sprintf("%0255d", n), ID: r.a.randomID(), Ended: r.now.Wall}
+		c.Directory = "/w/slaves/" + testAgent + "/frameworks/" + c.Framework + "/executors/" + c.Executor + "/runs/" + c.ID
+		r.a.keepSandbox(c)
+		records, r.a.ops, r.a.effects = append(records, r.a.ops...), nil, nil
+	}
+	if each := (liveHeap() - before) / len(records); each > most {
+		t.Errorf("a sandbox and its record take %d bytes, want at most %d", each, most)
+	}
+	runtime.KeepAlive([]any{r, records})
 }

@@ -58,7 +58,6 @@ type State struct {
 
 	frameworks *iradix.Tree[*Framework]
 	completed  []*Framework
-	sandboxes  *iradix.Tree[*Sandbox]
 	operations *iradix.Tree[*record.Operation]
 	counts     counts
 }
@@ -91,20 +90,6 @@ func (s *State) Executors() iter.Seq[*Executor] {
 
 // Operations yields the offer operations whose end isn't acknowledged.
 func (s *State) Operations() iter.Seq[*record.Operation] { return values(s.operations) }
-
-// Sandboxes yields the sandboxes of ended containers that haven't been removed yet, sorted by directory.
-func (s *State) Sandboxes() iter.Seq[*Sandbox] { return values(s.sandboxes) }
-
-// Sandbox is the directory of an ended container.
-type Sandbox struct {
-	Framework, Executor, Container string
-	// Directory is an absolute path.
-	Directory string
-	// Ended is when the container ended.
-	Ended time.Time
-
-	principal string
-}
 
 func values[T any](tree *iradix.Tree[T]) iter.Seq[T] {
 	return func(yield func(T) bool) {

@@ -56,7 +56,7 @@ func TestStateFollowsATask(t *testing.T) {
 	if len(done) != 1 || len(done[0].Completed) != 1 || len(done[0].Completed[0].Completed) != 1 || s.Framework("f1") != nil {
 		t.Fatalf("completed %+v", done)
 	}
-	if box := slices.Collect(s.Sandboxes()); len(box) != 1 || box[0].Directory != e.Directory || box[0].Executor != "t1" {
+	if box := r.a.sandboxAt; len(box) != 1 || box[e.Directory] == nil {
 		t.Errorf("sandboxes %+v", box)
 	}
 	m, err := done[0].Completed[0].Completed[0].Message()

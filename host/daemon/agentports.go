@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -16,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/tracing"
 	"github.com/mezzo-cluster/mezzo/host/trash"
 	"github.com/mezzo-cluster/mezzo/host/version"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -117,7 +117,10 @@ func (a *agentDaemon) fail(err error) {
 type sandboxPort struct {
 	remove func(dir string) error
 	post   func(agent.Event)
-	turns  turn.Lines
+
+	mu      sync.Mutex
+	waiting map[string][]string // directories by principal
+	workers map[string]int      // by principal
 }
 
 // removalsAtOnce is how many sandboxes of one principal are deleted at a time. Principals don't wait for each other, because a task can
@@ -131,14 +134,44 @@ func newSandboxPort(a *agentDaemon) *sandboxPort {
 	}
 }
 
+// Remove queues a sandbox. When the disk fills up, all of them are due at once, so those that wait get no goroutines.
 func (p *sandboxPort) Remove(principal, dir string) {
-	go func() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.waiting == nil {
+		p.waiting, p.workers = map[string][]string{}, map[string]int{}
+	}
+	p.waiting[principal] = append(p.waiting[principal], dir)
+	if p.workers[principal] < removalsAtOnce {
+		p.workers[principal]++
+		go p.work(principal)
+	}
+}
+
+// work deletes a principal's sandboxes until none are waiting.
+func (p *sandboxPort) work(principal string) {
+	for dir, ok := p.next(principal); ok; dir, ok = p.next(principal) {
 		removed := agent.SandboxRemoved{Directory: dir}
-		if err := p.turns.Do(context.Background(), principal, removalsAtOnce, func() error { return p.remove(dir) }); err != nil {
+		if err := p.remove(dir); err != nil {
 			removed.Err = err.Error()
 		}
 		p.post(removed)
-	}()
+	}
+}
+
+// next takes a principal's oldest sandbox from the queue. If there is none, the calling worker must end.
+func (p *sandboxPort) next(principal string) (dir string, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if queue := p.waiting[principal]; len(queue) > 0 {
+		p.waiting[principal] = queue[1:]
+		return queue[0], true
+	}
+	delete(p.waiting, principal)
+	if p.workers[principal]--; p.workers[principal] == 0 {
+		delete(p.workers, principal)
+	}
+	return "", false
 }
 
 // processPort ends the daemon.
