@@ -218,9 +218,11 @@ func (s *Store) Cached(container string, r Request) *Image {
 		return s.useBrief(container, r.key())
 	}
 	found := &Image{}
-	if text := s.readAndUse(container, r.key()); text == nil || s.decode(text, found) != nil {
+	text, layers := s.readAndUse(container, r.key())
+	if text == nil || s.decode(text, found) != nil {
 		return nil // a pull writes it again
 	}
+	found.Layers = layers // containers keep the list, so they share it
 	return found
 }
 
@@ -234,20 +236,20 @@ func (s *Store) useBrief(container, key string) *Image {
 	return s.images[key]
 }
 
-// readAndUse marks an image as used by a container and returns its description, or nil if it isn't cached. Decoding can take milliseconds, so that's
-// left to the caller.
-func (s *Store) readAndUse(container, key string) []byte {
+// readAndUse marks an image as used by a container and returns its description and layers, or nil if it isn't cached. Decoding can take
+// milliseconds, so that's left to the caller.
+func (s *Store) readAndUse(container, key string) (text []byte, layers []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.images[key] == nil {
-		return nil
+		return nil, nil
 	}
 	text, err := os.ReadFile(s.description(key))
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	s.use(container, key)
-	return text
+	return text, s.images[key].Layers
 }
 
 // use keeps an image until the container is removed. The caller holds mu.

@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 )
 
-// mostLayersInUse limits the layers that a principal's containers mount. Each layer of each container takes about 400 bytes of the agent's
-// memory, and the kernel has to mount and unmount it. With several times as many layers, other tenants' containers wait for seconds.
+// mostLayersInUse limits the layers that a principal's containers mount. Each layer of each container makes its record longer,
+// and the kernel has to mount and unmount it. With several times as many layers, other tenants' containers wait for seconds.
 const mostLayersInUse = 100_000
 
 // nameBytesPerLayer is how much of an image volume's name counts as one more layer. The container's record and its checkpoint both keep the name.

@@ -103,3 +103,20 @@ func launcherWith(t *testing.T, i *image.Image) *Launcher {
 	}
 	return &Launcher{images: store, ctx: t.Context(), config: Config{Store: forgetful{}, Images: &image.Config{}}}
 }
+
+// Thousands of containers can have the same image, and each keeps the list of its layers.
+func TestContainersShareLayers(t *testing.T) {
+	t.Parallel()
+	l := launcherWith(t, &image.Image{Name: "shared", Layers: []string{"a"}})
+	firstLayer := func(id string) *string {
+		c := l.newContainer(id, record{})
+		c.spec = containerizer.Spec{Idle: true, Image: &containerizer.Image{Name: "shared"}}
+		if err := l.prepareImage(t.Context(), c, &merged{}); err != nil {
+			t.Fatal(err)
+		}
+		return &c.record.Image.Layers[0]
+	}
+	if firstLayer("one") != firstLayer("two") {
+		t.Error("each container has its own list")
+	}
+}

@@ -183,7 +183,7 @@ func (i *Isolator) Isolate(ctx context.Context, r contract.IsolateRequest) error
 // cleaned up or ctx ends.
 func (i *Isolator) Watch(ctx context.Context, r contract.WatchRequest, emit func(contract.Limitation) error) error {
 	err := pluginhost.Follow(ctx, func() (done bool, err error) {
-		stream, err := i.client.Watch(ctx, isolatorconv.WatchRequestToProto(r))
+		stream, err := i.openWatch(ctx, r)
 		if err == nil {
 			if done, err = i.limitations(stream, emit); done {
 				return true, err
@@ -196,6 +196,15 @@ func (i *Isolator) Watch(ctx context.Context, r contract.WatchRequest, emit func
 		return nil
 	}
 	return err
+}
+
+// openWatch opens a stream in another goroutine. That takes twice as much stack as waiting for the stream, and the caller would keep the
+// larger stack for as long as the container runs.
+func (i *Isolator) openWatch(ctx context.Context, r contract.WatchRequest) (stream grpc.ServerStreamingClient[isolatorv1.WatchResponse], err error) {
+	var opening sync.WaitGroup
+	opening.Go(func() { stream, err = i.client.Watch(ctx, isolatorconv.WatchRequestToProto(r)) })
+	opening.Wait()
+	return stream, err
 }
 
 // limitations emits the messages of one stream. It's done if the stream ends without an error, which means that the
