@@ -168,6 +168,8 @@ func (t *Table) add(c *Container) (oldest *Container, err error) {
 		return nil, ErrTooMany
 	case kept >= maxKept:
 		return oldest, ErrTooMany
+	case !t.claim(c):
+		return nil, fmt.Errorf("%w; try again later, use shorter IDs, or remove containers that have ended", containerizer.ErrNoMemory)
 	}
 	t.byName[c.Name], t.byID[c.ID] = c, c
 	return nil, nil //nolint:nilnil // it was added

@@ -74,6 +74,7 @@ func (t *Table) erase(c *Container) error {
 	defer t.mu.Unlock()
 	delete(t.byName, c.Name)
 	delete(t.byID, c.ID)
+	t.charge(c, -1)
 	return nil
 }
 

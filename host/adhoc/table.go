@@ -30,6 +30,8 @@ type Config struct {
 	Containerizer containerizer.Containerizer
 	// Store keeps the records. It's not the containerizer's.
 	Store containerizer.Store
+	// Budget is charged for containers with long names or many resources, until they're removed. If it's nil, they have no limit.
+	Budget containerizer.Budget
 	// Folder has the sandboxes.
 	Folder string
 	// GCDelay returns how long a nested container is kept after its end, with the disk as full as it is.
@@ -72,6 +74,26 @@ func (c *Container) Nested() bool { return c.Root() != c.Name }
 
 // Session reports whether the container lives only as long as a connection.
 func (c *Container) Session() bool { return c.Sandbox == "" }
+
+// cost returns how many bytes the container's owner is charged for it. Ordinary containers are free. The store has the name, too, and JSON
+// can make it twice as long.
+func (c *Container) cost() int {
+	const free, nameCopies, resourceCopies = 2 << 10, 3, 2
+	return max(nameCopies*len(c.Name)+resourceCopies*c.Resources.Size()-free, 0)
+}
+
+// claim charges a container's owner, and reports whether there was room. An owner that is over its limit gets only ordinary sessions: it may
+// need a shell to make room.
+func (t *Table) claim(c *Container) bool {
+	return t.config.Budget == nil || c.Session() && c.cost() == 0 || t.config.Budget.Claim(c.Owner, c.cost())
+}
+
+// charge is like claim, but needs no room. With a sign of -1, it gives the memory back.
+func (t *Table) charge(c *Container, sign int) {
+	if t.config.Budget != nil {
+		t.config.Budget.Charge(c.Owner, sign*c.cost())
+	}
+}
 
 // record is what the next agent needs to know about a container.
 type record struct {
@@ -132,6 +154,7 @@ func (t *Table) recover(id string, data []byte, started bool) error {
 	}
 	c.Resources = r.Holds
 	t.byName[c.Name], t.byID[id] = c, c
+	t.charge(c, 1)
 	if r.Ended == nil && !started {
 		c.advance(containerizer.Failed{Message: "the agent was restarted"})
 		c.cleaned.reach()

@@ -1,6 +1,8 @@
 package adhoc
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -51,5 +53,49 @@ func TestRecordDoesntEscapeHTML(t *testing.T) {
 	c := &Container{Name: strings.Repeat("<&>", 2500), ID: idPrefix, Sandbox: "s", Life: newLife()}
 	if err := table.save(c); err != nil || len(store.records[c.ID]) > 8000 {
 		t.Errorf("the record has %d bytes, and the error is %v", len(store.records[c.ID]), err)
+	}
+}
+
+// oneBudget has the bytes that are left for all principals.
+type oneBudget struct{ left int }
+
+func (b *oneBudget) Charge(_ string, bytes int) { b.left -= bytes }
+
+func (b *oneBudget) Claim(_ string, bytes int) bool {
+	if bytes > b.left {
+		return false
+	}
+	b.left -= bytes
+	return true
+}
+
+// Long names count toward their owner's memory until the containers are removed, also after a restart.
+func TestLongNamesAreCharged(t *testing.T) {
+	t.Parallel()
+	const room = 30_000
+	budget := &oneBudget{left: room}
+	config := Config{Store: mapStore{records: map[string][]byte{}}, Budget: budget}
+	table, _ := Recover(t.Context(), config, nil, nil)
+	add := func(name, sandbox string) error {
+		return table.makeRoom(&Container{Name: name, ID: idPrefix + name, Sandbox: sandbox, Life: newLife()}, &Launch{})
+	}
+	long := strings.Repeat("x.", 3500)
+	if err := errors.Join(add(long+"a", ""), add("task.ordinary", "s")); err != nil {
+		t.Fatal(err)
+	}
+	if err := add(long+"b", "s"); !errors.Is(err, containerizer.ErrNoMemory) {
+		t.Errorf("a second long name: %v", err)
+	}
+	left := budget.left
+	if err := table.erase(table.Get(long + "a")); err != nil || budget.left != room {
+		t.Errorf("after the removal, %d of %d bytes are left, and the error is %v", budget.left, room, err)
+	}
+	record := fmt.Appendf(nil, `{"name":%q,"sandbox":"s","end":{}}`, long+"a")
+	if table, _ = Recover(t.Context(), config, map[string][]byte{idPrefix: record}, nil); budget.left != left {
+		t.Errorf("after a restart, %d bytes are left, want %d", budget.left, left)
+	}
+	budget.left = -1
+	if nested, session := add("task.nested", "s"), add("task.session", ""); !errors.Is(nested, containerizer.ErrNoMemory) || session != nil {
+		t.Errorf("over the limit, a nested container gets %v, and a session %v", nested, session)
 	}
 }

@@ -74,7 +74,7 @@ type SandboxRemoved struct {
 // master, and exits.
 type Shutdown struct{ Reason string }
 
-// Borrowed reports how many bytes of a principal's memory its open requests now use.
+// Borrowed reports how many bytes of a principal's memory are now used outside the state machine, by its open requests and its containers.
 type Borrowed struct {
 	Principal string
 	Bytes     int

@@ -16,7 +16,7 @@ const (
 	maxHistoryBytes = 8 << 20
 	// removalBytes is charged for each sandbox beyond Config.MaxSandboxes, until it's removed.
 	removalBytes = 8 << 10
-	// containerBytes estimates the memory for a task's container, most of which is in the containerizer.
+	// containerBytes is charged for a task's container. It takes about three times as much, mostly in the containerizer; see docs/security.md.
 	containerBytes = 8 << 10
 	// watchBytes is added for each isolator after the first. The agent watches the container through each one, with a stream and two goroutines.
 	watchBytes = 6 << 10
@@ -113,8 +113,8 @@ func (a *Agent) lacks(f *framework, more int) string {
 	case room+excess*removalBytes >= 0:
 		return fmt.Sprintf("%d sandboxes of this principal wait to be deleted; try again later", excess)
 	}
-	return fmt.Sprintf("this principal's tasks and open requests would take more than %d MiB of the agent's memory; "+
-		"use other agents, or pass large data by URI", MaxPrincipalBytes>>20)
+	return fmt.Sprintf("this principal's tasks, containers and open requests would take more than %d MiB of the agent's memory "+
+		"(ended containers count until they're cleaned up); use other agents, or pass large data by URI", MaxPrincipalBytes>>20)
 }
 
 // size returns the memory that a completed executor takes.

@@ -67,6 +67,14 @@ type Store interface {
 	Delete(id string) error
 }
 
+// Budget limits the memory that the agent keeps for each principal. It's called from several goroutines, and doesn't block.
+type Budget interface {
+	// Claim counts bytes if the principal has room for them, and reports whether it has.
+	Claim(principal string, bytes int) bool
+	// Charge counts bytes even if there is no room. A negative amount gives them back.
+	Charge(principal string, bytes int)
+}
+
 // IsolatorInstance is an isolator from the agent's configuration.
 type IsolatorInstance struct {
 	Name     string // as in the configuration

@@ -9,6 +9,8 @@ const (
 	MaxNested = 256
 )
 
-// ErrTooMany is returned by Launch for a container beyond MaxDepth or MaxNested, or if too many of its principal's ended containers
-// aren't cleaned up yet.
+// ErrTooMany is returned by Launch for a container beyond MaxDepth or MaxNested, or if its principal has too many processes that can't end.
 var ErrTooMany = errors.New("too many containers")
+
+// ErrNoMemory means that a container doesn't fit into its principal's Budget.
+var ErrNoMemory = errors.New("this principal's tasks, containers and open requests take too much of the agent's memory")

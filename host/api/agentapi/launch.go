@@ -80,7 +80,7 @@ func (e *Endpoints) launch(r *http.Request, who access.Principal, call *v1.Call,
 		return c, err
 	case r.Context().Err() != nil:
 		return nil, interrupted()
-	case errors.Is(err, adhoc.ErrTooMany), errors.Is(err, containerizer.ErrTooMany):
+	case errors.Is(err, adhoc.ErrTooMany), errors.Is(err, containerizer.ErrTooMany), errors.Is(err, containerizer.ErrNoMemory):
 		return nil, endpoint.Errorf(http.StatusTooManyRequests, "Too many containers: %v", err)
 	}
 	return nil, endpoint.BadRequest("%v", err)

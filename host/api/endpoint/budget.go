@@ -18,7 +18,8 @@ const (
 )
 
 // Budget is the memory that a principal's open requests and their buffers share with its frameworks and tasks. A principal can use it
-// for any of them, but the sum is limited. The state machine counts the frameworks and tasks; see Connect and SetStored.
+// for any of them, but the sum is limited. The state machine counts the frameworks and tasks; see Connect and SetStored. On an agent, what
+// other parts keep about containers counts like tasks; see Claim.
 //
 // Callers without a name can't be told apart. Their requests don't count, and their buffers share one budget without any tasks.
 //
@@ -34,6 +35,7 @@ type Budget struct {
 // spending is what a principal takes, in bytes.
 type spending struct {
 	stored, requests, buffers int
+	kept, overdrawn           int           // for containers; see Charge
 	borrowed                  int           // what the state machine has been told
 	changed                   chan struct{} // nil unless somebody waits
 }
@@ -43,7 +45,7 @@ func NewBudget(stored int) *Budget {
 	return &Budget{limit: stored + clientsOwn, of: map[string]*spending{}, borrow: func(string, int) {}}
 }
 
-// Connect starts over with a new state machine. borrow is called with how much of a principal's limit its requests now use. It must not block.
+// Connect starts over with a new state machine. borrow is called with how much of a principal's limit its requests and containers now use. It must not block.
 func (b *Budget) Connect(borrow func(principal string, bytes int)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,14 +59,53 @@ func (b *Budget) Connect(borrow func(principal string, bytes int)) {
 // SetStored sets what a principal's frameworks and tasks take.
 func (b *Budget) SetStored(principal string, bytes int) {
 	if principal != "" {
-		b.change(principal, func(s *spending) bool { s.stored = min(bytes, b.limit-clientsOwn); return true })
+		b.change(principal, func(s *spending) bool { s.stored = bytes; return true })
 	}
+}
+
+// Claim counts memory that is kept for a principal's containers, and reports whether there was room. It leaves as much room for requests as a
+// task would. Charge gives the memory back.
+func (b *Budget) Claim(principal string, bytes int) bool {
+	return b.change(principal, func(s *spending) bool {
+		if bytes > b.room(s) {
+			return false
+		}
+		s.kept += bytes
+		return true
+	})
+}
+
+// Charge is like Claim for memory that is already in use. A negative amount gives it back. What doesn't fit keeps out new tasks and
+// containers, but not requests: the principal's executors must still be able to report.
+func (b *Budget) Charge(principal string, bytes int) {
+	b.change(principal, func(s *spending) bool {
+		over := max(bytes-max(b.room(s), 0), 0)
+		if bytes < 0 {
+			over = max(bytes, -s.overdrawn)
+		}
+		s.kept, s.overdrawn = s.kept+bytes-over, s.overdrawn+over
+		return true
+	})
+}
+
+// room returns how much is left for tasks and containers. It's negative if the principal is over its limit.
+func (b *Budget) room(s *spending) int {
+	return b.limit - clientsOwn - s.stored - s.kept - s.overdrawn - s.clientsLoan()
+}
+
+// forClients returns how much tasks and containers leave for requests and buffers.
+func (b *Budget) forClients(s *spending) int { return max(b.limit-s.stored-s.kept, clientsOwn) }
+
+// clientsLoan returns how much of the limit for tasks the requests and buffers take.
+func (s *spending) clientsLoan() int {
+	over := max(0, s.requests+s.buffers+forCalls-clientsOwn)
+	return (over + loanStep - 1) / loanStep * loanStep
 }
 
 // addRequest counts the memory of an open request, and reports whether there was room. A negative amount gives it back.
 func (b *Budget) addRequest(principal string, bytes int) bool {
 	return principal == "" || b.change(principal, func(s *spending) bool {
-		if bytes > 0 && s.stored+s.requests+s.buffers+bytes > b.limit {
+		if bytes > 0 && s.requests+s.buffers+bytes > b.forClients(s) {
 			return false
 		}
 		s.requests += bytes
@@ -76,7 +117,7 @@ func (b *Budget) addRequest(principal string, bytes int) bool {
 // state machine usually refuses a framework earlier, but not one that returns after a failover.
 func (b *Budget) CheckStream(principal string) (err error) {
 	b.change(principal, func(s *spending) bool {
-		if principal != "" && s.stored+s.requests+s.buffers+forCalls/2 > b.limit {
+		if principal != "" && s.requests+s.buffers+forCalls/2 > b.forClients(s) {
 			err = Errorf(http.StatusTooManyRequests, noMemory, principal)
 		}
 		return false
@@ -91,7 +132,7 @@ func (b *Budget) AddBuffer(principal string, bytes int) bool {
 }
 
 func (b *Budget) addBuffer(s *spending, bytes int) bool {
-	if bytes > 0 && s.buffers+bytes > (b.limit-s.stored-s.requests)/4*3 {
+	if bytes > 0 && s.buffers+bytes > (b.forClients(s)-s.requests)/4*3 {
 		return false
 	}
 	s.buffers += bytes
@@ -149,8 +190,11 @@ func (b *Budget) settle(principal string, s *spending) {
 		close(s.changed)
 		s.changed = nil
 	}
-	over := max(0, s.requests+s.buffers+forCalls-clientsOwn)
-	if loan := (over + loanStep - 1) / loanStep * loanStep; loan != s.borrowed && principal != "" {
+	loan := (s.kept + s.overdrawn) / loanStep * loanStep
+	if principal != "" {
+		loan += s.clientsLoan()
+	}
+	if loan != s.borrowed {
 		s.borrowed = loan
 		b.borrow(principal, loan)
 	}

@@ -104,3 +104,27 @@ func TestLongBodiesWithManyPartsAreCharged(t *testing.T) {
 		t.Errorf("without room: got %v and %v, want an error only for many parts", many, few)
 	}
 }
+
+// Containers take the same memory as tasks and requests.
+func TestBudgetIsSharedWithContainers(t *testing.T) {
+	t.Parallel()
+	b, loans := NewBudget(48*mib), map[string]int{}
+	b.Connect(func(principal string, bytes int) { loans[principal] = bytes })
+	b.SetStored("a", 20*mib)
+	b.addRequest("a", 10*mib)
+	if claimed := fill(b.Claim, "a"); claimed != 24 || loans["a"] != 28*mib {
+		t.Errorf("containers got %d MiB and the loan is %d, want 24 and 28 MiB", claimed, loans["a"])
+	}
+	b.Charge("a", 100*mib)
+	if requests := fill(b.addRequest, "a"); requests*mib != forCalls || loans["a"] < 124*mib || b.Claim("a", 0) {
+		t.Errorf("far over the limit, requests got %d MiB, and the loan is %d", requests, loans["a"])
+	}
+	b.Charge("a", -124*mib)
+	b.addRequest("a", -10*mib-forCalls)
+	if b.SetStored("a", 0); loans["a"] != 0 || b.of["a"] != nil {
+		t.Errorf("left: a loan of %d, and %+v", loans["a"], b.of["a"])
+	}
+	if b.Charge("", 2*mib); loans[""] != 2*mib {
+		t.Errorf("frameworks without a principal have lent %d bytes", loans[""])
+	}
+}

@@ -4,10 +4,10 @@ package launcher
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -52,23 +52,55 @@ type noStore struct{ forgetful }
 
 func (noStore) Delete(string) error { return nil }
 
+// smallBudget gives each principal limit bytes.
+type smallBudget struct {
+	limit int
+	mu    sync.Mutex
+	used  map[string]int
+}
+
+func newSmallBudget(limit int) *smallBudget {
+	return &smallBudget{limit: limit, used: map[string]int{}}
+}
+
+func (b *smallBudget) Claim(principal string, bytes int) bool {
+	fits := b.total(principal)+bytes <= b.limit
+	if fits {
+		b.Charge(principal, bytes)
+	}
+	return fits
+}
+
+func (b *smallBudget) Charge(principal string, bytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used[principal] += bytes
+}
+
+func (b *smallBudget) total(principal string) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used[principal]
+}
+
 // backlogRig is a launcher whose launches fail. Like an agent, the rig dismisses each container that has failed, unless it's told not to.
 type backlogRig struct {
 	*Launcher
 
 	t        *testing.T
 	plugin   *brokenIsolator
+	budget   *smallBudget
 	keep     atomic.Bool
 	launches int
 }
 
 func newBacklogRig(t *testing.T, cleanupErr error) *backlogRig {
-	r := &backlogRig{t: t, plugin: &brokenIsolator{err: cleanupErr, repaired: make(chan struct{})}}
+	r := &backlogRig{t: t, budget: newSmallBudget(1 << 20), plugin: &brokenIsolator{err: cleanupErr, repaired: make(chan struct{})}}
 	state := newIsolatorState(containerizer.IsolatorInstance{Name: "broken", Isolator: r.plugin})
 	close(state.ready)
 	r.Launcher = &Launcher{
 		ctx: t.Context(), isolators: []*isolatorState{state}, containers: map[string]*container{}, events: make(chan containerizer.Event),
-		config: Config{Store: noStore{}, Fetches: &fetcher.Counts{}, LaunchTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler)},
+		config: Config{Store: noStore{}, Budget: r.budget, Fetches: &fetcher.Counts{}, LaunchTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler)},
 	}
 	go func() {
 		for {
@@ -85,41 +117,33 @@ func newBacklogRig(t *testing.T, cleanupErr error) *backlogRig {
 	return r
 }
 
-// admitted launches up to n containers one after another, and returns how many the launcher has admitted.
-func (r *backlogRig) admitted(s containerizer.Spec, n int) int {
-	for i := range n {
-		r.launches++
-		s.ID, s.Sandbox = fmt.Sprint(r.launches), r.t.TempDir()
-		if err := r.Launch(r.t.Context(), s); errors.Is(err, containerizer.ErrTooMany) {
-			return i
-		} else if err != nil {
-			r.t.Fatal(err)
-		}
-		time.Sleep(isolatorPatience + time.Second) // on synctest's fake clock
+// launch launches a container, and waits until it has failed.
+func (r *backlogRig) launch(s containerizer.Spec) {
+	r.launches++
+	s.ID, s.Sandbox = fmt.Sprint(r.launches), r.t.TempDir()
+	if err := r.Launch(r.t.Context(), s); err != nil {
+		r.t.Fatal(err)
 	}
-	return n
+	time.Sleep(isolatorPatience + time.Second) // on synctest's fake clock
 }
 
-// A tenant can't pile up containers behind an isolator that doesn't clean up. Others can still launch, and so can the tenant afterwards.
-func TestBacklogIsLimited(t *testing.T) {
+// A tenant is charged for the containers that pile up behind an isolator, until that has cleaned up.
+func TestBacklogIsCharged(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{"hangs": nil, "fails": sdk.Errorf(sdk.FailedPrecondition, "broken")} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				const fit, room = 4, 4 * 2 * backlogOverhead
+				const containers = 4
 				r := newBacklogRig(t, err)
-				r.backlog.set(r.newContainer("earlier", record{Principal: "mallory"}), maxBacklog-room)
-				large := containerizer.Spec{Principal: "mallory", Task: strings.Repeat("x", backlogOverhead)} // it counts as much as two ordinary containers
-				if n := r.admitted(large, 2*fit); n != fit {
-					t.Errorf("%d containers were admitted, want %d", n, fit)
+				for range containers {
+					r.launch(containerizer.Spec{Principal: "mallory", Task: strings.Repeat("x", backlogOverhead)}) // it counts twice
 				}
-				if r.admitted(containerizer.Spec{Principal: "shop"}, 1) == 0 {
-					t.Error("another tenant can't launch")
+				if n := r.budget.total("mallory"); n < containers*2*backlogOverhead {
+					t.Errorf("%d containers count as %d bytes", containers, n)
 				}
 				close(r.plugin.repaired)
-				time.Sleep(time.Hour)
-				if r.admitted(containerizer.Spec{Principal: "mallory"}, 1) == 0 || r.backlog.total("mallory") != maxBacklog-room {
+				if time.Sleep(time.Hour); r.budget.total("mallory") != 0 {
 					t.Error("the containers still count after the repair")
 				}
 			})
@@ -133,12 +157,12 @@ func TestBacklogBeginsWithDismissal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newBacklogRig(t, nil)
 		r.keep.Store(true)
-		r.admitted(containerizer.Spec{Principal: "shop"}, 1)
-		if n := r.backlog.total("shop"); n != 0 {
+		r.launch(containerizer.Spec{Principal: "shop"})
+		if n := r.budget.total("shop"); n != 0 {
 			t.Errorf("before the dismissal, the backlog has %d bytes", n)
 		}
 		r.Destroy(t.Context(), "1")
-		if n := r.backlog.total("shop"); n < backlogOverhead {
+		if n := r.budget.total("shop"); n < backlogOverhead {
 			t.Errorf("after the dismissal, the backlog has %d bytes", n)
 		}
 	})
@@ -160,7 +184,7 @@ func TestBacklogIgnoresContainersFoundEnded(t *testing.T) {
 		if time.Sleep(time.Minute); c.reached(cleaned) {
 			t.Error("the container doesn't wait for the isolator")
 		}
-		if n := r.backlog.total("shop"); n != 0 {
+		if n := r.budget.total("shop"); n != 0 {
 			t.Errorf("the backlog has %d bytes", n)
 		}
 	})
@@ -176,7 +200,7 @@ func TestEarlyFailureLeavesLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.keep.Store(true)
-		r.admitted(containerizer.Spec{Resources: mem, Image: &containerizer.Image{Name: "none"}}, 1)
+		r.launch(containerizer.Spec{Resources: mem, Image: &containerizer.Image{Name: "none"}})
 		c := r.find("1")
 		if !c.reached(cleaned) {
 			t.Error("the container waits for an isolator that has never heard of it")
@@ -202,11 +226,11 @@ func TestBacklogCountsBlockedWork(t *testing.T) {
 		defer stop()
 		_ = r.inSandbox(ctx, c, func() error { <-unlocked; return nil })
 		go r.fail(c, errDestroyed)
-		if time.Sleep(time.Minute); r.backlog.total("mallory") == 0 {
+		if time.Sleep(time.Minute); r.budget.total("mallory") == 0 {
 			t.Error("the container doesn't count while its work is blocked")
 		}
 		close(unlocked)
-		if time.Sleep(time.Minute); r.backlog.total("mallory") != 0 {
+		if time.Sleep(time.Minute); r.budget.total("mallory") != 0 {
 			t.Error("the container still counts")
 		}
 	})

@@ -75,6 +75,8 @@ type Config struct {
 	// Namespaces, containers can't have images.
 	Images *image.Config
 	Store  containerizer.Store
+	// Budget is charged for large checkpoints, and for containers that wait for their clean-up. If it's nil, they have no limit.
+	Budget containerizer.Budget
 	// FetchTimeout is how long mezzo-fetch may run each time. 0 means that there is no limit.
 	FetchTimeout time.Duration
 	// FetchPath is the absolute path of mezzo-fetch. Fetcher is its configuration, and Fetches counts the results.

@@ -76,6 +76,8 @@ type container struct {
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
 	uncounted bool   // it no longer counts toward its principal's backlog
+	// forRecord and forBacklog are how many bytes its principal is charged for it; see budget.go.
+	forRecord, forBacklog int
 	// lost lists the persistent volumes that the executor no longer has. They stay in the record until they are unmounted.
 	lost []attachment
 	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
@@ -392,7 +394,7 @@ func (l *Launcher) forget(c *container) {
 	delete(l.containers, c.id)
 	l.linger(c)
 	l.mu.Unlock()
-	l.records.set(c, 0)
+	l.refundRecord(c)
 	var err error
 	if c.runtime != nil {
 		err = c.runtime.forget(c)

@@ -37,8 +37,6 @@ type Launcher struct {
 	shippers   shippers
 	images     *image.Store // nil if containers can't have images
 	layers     tally        // see claimLayers
-	records    tally        // see claimRecord
-	backlog    tally        // see checkBacklog
 	stuck      tally        // see countStuck
 	devices    []isolator.Device
 	own        *initRuntime
@@ -184,7 +182,7 @@ func (l *Launcher) Launch(ctx context.Context, spec containerizer.Spec) error {
 		return fmt.Errorf("launch container %q: the id is in use", spec.ID)
 	}
 	c := l.newContainer(spec.ID, newRecord(l.boot, spec))
-	if err := l.checkBacklog(c); err != nil {
+	if err := l.checkStuck(c); err != nil {
 		c.cancel(nil)
 		return fmt.Errorf("launch container %q: %w", spec.ID, err)
 	}

@@ -149,8 +149,8 @@ func (l *Launcher) save(c *container) error {
 	c.mu.Lock()
 	b, err := json.Marshal(&c.record)
 	c.mu.Unlock()
-	if err == nil {
-		err = l.claimRecord(c, len(b))
+	if err == nil { // debug containers are never refused, so that a tenant can't lock administrators out
+		err = l.chargeRecord(c, len(b), !c.record.Debug && !c.reached(running))
 	}
 	if err == nil {
 		err = l.config.Store.Put(c.id, b)

@@ -32,7 +32,7 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 		if err != nil {
 			return nil, fmt.Errorf("recover container %q: %w", point.ID, err)
 		}
-		l.countRecord(c, len(point.Record))
+		_ = l.chargeRecord(c, len(point.Record), false) // can't fail
 		found = append(found, c)
 	}
 	l.mu.Lock()

@@ -107,7 +107,7 @@ func (v *volumes) find(driver, name string) (volumeID, error) {
 }
 
 // maxUnreleased limits the volumes that a principal's ended containers still have. A task can name a volume that is slow or impossible to
-// unmount, and those containers would fill the principal's backlog.
+// unmount, and those containers would fill the principal's budget.
 const maxUnreleased = 1000
 
 // admit is like hold, but returns an error if the principal would have more than limit volumes, or if its ended containers still have too

@@ -11,18 +11,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 )
 
-// A principal can launch only so many containers with large records. Nothing else is refused.
+// A principal can launch only as many containers with large records as its budget allows. Nothing else is refused.
 func TestLargeRecordsAreLimited(t *testing.T) {
 	t.Parallel()
-	l := &Launcher{ctx: t.Context(), containers: map[string]*container{}, config: Config{Store: forgetful{}}}
+	l := &Launcher{ctx: t.Context(), containers: map[string]*container{}, config: Config{Store: forgetful{}, Budget: newSmallBudget(12 << 20)}}
 	add := func(principal string, pathLength int) *container {
 		volumes := map[string]sharedPath{"v": {Source: strings.Repeat("<", pathLength)}}
 		return l.newContainer("c", record{Principal: principal, Heritage: heritage{Volumes: volumes}})
 	}
 	var saved []*container
-	for c := add("mallory", 10_000); !errors.Is(l.save(c), containerizer.ErrTooMany); c = add("mallory", 10_000) {
-		if saved = append(saved, c); len(saved) > 300 {
-			t.Fatal("the principal has 18 MB of records")
+	for c := add("mallory", 10_000); !errors.Is(l.save(c), containerizer.ErrNoMemory); c = add("mallory", 10_000) {
+		if saved = append(saved, c); len(saved) > 100 {
+			t.Fatal("the principal has 6 MB of records, which take three times as much memory")
 		}
 	}
 	started, session := add("mallory", 10_000), add("mallory", 10_000)
