@@ -27,33 +27,39 @@ type executorService struct {
 }
 
 // waitingMessages limits the messages for executors that wait for the state machine. They may get lost, and frameworks can send
-// any number of them. Each principal has its own room. The zero value is ready.
+// any number of them. Each principal has maxWaitingMessages even if its budget is used up. More than that comes out of the budget.
+// The zero value is ready.
 type waitingMessages struct {
 	mu    sync.Mutex
-	bytes map[string]int64 // by principal
+	bytes map[string]int // by principal
 }
 
-const maxWaitingMessages, messageOverhead = 32 << 20, 8 << 10
+const maxWaitingMessages, messageOverhead = 8 << 20, 8 << 10
 
-func sizeOfMessage(m *linkv1.FrameworkMessage) int64 {
-	return messageOverhead + int64(len(m.GetData()))
+func sizeOfMessage(m *linkv1.FrameworkMessage) int {
+	return messageOverhead + len(m.GetData())
 }
 
 // admit counts a message, or returns false if there is no room for it. The caller calls release after it has posted the message.
 // That blocks until the loop has handled the message, or has stopped.
-func (w *waitingMessages) admit(loop *agentLoop, m *linkv1.FrameworkMessage) (release func(), ok bool) {
+func (w *waitingMessages) admit(loop *agentLoop, budget *endpoint.Budget, m *linkv1.FrameworkMessage) (release func(), ok bool) {
 	whose, size := "", sizeOfMessage(m) // an unknown framework has no executor yet that could get the message
-	if f := loop.State().Framework(m.GetFrameworkId()); f != nil {
+	f := loop.State().Framework(m.GetFrameworkId())
+	if f != nil {
 		whose = f.Principal
 	}
+	own := w.add(whose, size)
 	return func() {
-		_ = loop.Settle(context.Background())
-		w.add(whose, -size)
-	}, w.add(whose, size)
+		if _ = loop.Settle(context.Background()); own {
+			w.add(whose, -size)
+		} else {
+			budget.AddBuffer(whose, -size)
+		}
+	}, own || f != nil && budget.AddBuffer(whose, size)
 }
 
 // add changes what a principal's messages take, unless that would be too much.
-func (w *waitingMessages) add(principal string, size int64) bool {
+func (w *waitingMessages) add(principal string, size int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch sum := w.bytes[principal] + size; {
@@ -62,7 +68,7 @@ func (w *waitingMessages) add(principal string, size int64) bool {
 	case sum == 0:
 		delete(w.bytes, principal)
 	case w.bytes == nil:
-		w.bytes = map[string]int64{principal: sum}
+		w.bytes = map[string]int{principal: sum}
 	default:
 		w.bytes[principal] = sum
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/agent"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/effect"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -33,12 +34,14 @@ func machineWith(principals map[string]string) *agent.Agent {
 }
 
 // Messages for executors don't pile up while the state machine is stuck, and have room again afterwards. A principal can't take the
-// room of others, and gets no more with more frameworks.
+// room of others, and gets no more with more frameworks. Fewer messages wait if its tasks have used up its budget.
 func TestWaitingMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		machine := machineWith(map[string]string{"m1": "mallory", "m2": "mallory", "s": "shop"})
 		a := &agentDaemon{loop: effect.NewLoop(machine, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)}
+		a.budget = endpoint.NewBudget(agent.MaxPrincipalBytes)
+		a.budget.SetStored("mallory", agent.MaxPrincipalBytes)
 		data := make([]byte, 1<<20)
 		send := func(framework string, n int) (admitted int) {
 			before := a.loop.Len()
@@ -49,16 +52,16 @@ func TestWaitingMessages(t *testing.T) {
 			return a.loop.Len() - before
 		}
 		for _, frameworks := range [][2]string{{"m1", "m2"}, {"unknown1", "unknown2"}} {
-			if n := send(frameworks[0], 100) + send(frameworks[1], 100); n == 0 || n<<20 > maxWaitingMessages {
+			if n := send(frameworks[0], 100) + send(frameworks[1], 100); n == 0 || n > 14 {
 				t.Errorf("%d messages of %s wait", n, frameworks)
 			}
 		}
-		if n := send("s", 10); n != 10 {
-			t.Errorf("another principal has lost %d of 10 messages", 10-n)
+		if n := send("s", 32); n != 32 {
+			t.Errorf("another principal has lost %d of 32 messages", 32-n)
 		}
 		go func() { _ = a.loop.Run(t.Context()) }()
 		synctest.Wait()
-		if left := a.executors.messages.bytes; len(left) > 0 {
+		if left := a.executors.messages.bytes; len(left) > 0 || !a.budget.Claim("shop", agent.MaxPrincipalBytes) {
 			t.Errorf("the messages still count: %v", left)
 		}
 	})
