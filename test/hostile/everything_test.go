@@ -112,10 +112,29 @@ func everythingAtTheMaster(t *testing.T, secure bool, frameworks int) {
 	})
 }
 
-// A tenant uses up all of an agent's limits together, and still stays within the limit for its memory.
+// A tenant uses up all of an agent's limits together, and still stays within the limit for its memory. Large tasks share a budget with what
+// the agent keeps about containers, so there are different ways to fill it. Only -exact reaches the limits for sandboxes and containers.
 func TestEverythingAtTheAgent(t *testing.T) {
-	c := start(t, cluster.Site{Resources: "cpus:100;mem:100000;disk:10000", Agent: `executor_shutdown_grace_period = "100ms"`})
+	t.Run("containers", func(t *testing.T) {
+		everythingAtTheAgent(t, 0, func(h *hoard, f *cluster.Framework) {
+			h.leaveNames(f.ContainerOf("loud"))
+			h.leaveLayers(f)
+		})
+	})
+	if *exact { // otherwise, the containers are so few that large tasks fill most of the budget anyway
+		t.Run("ordinary tasks", func(t *testing.T) { everythingAtTheAgent(t, ordinaryTasks*containerMemory/1000, (*hoard).leaveTasks) })
+		t.Run("large tasks", func(t *testing.T) { everythingAtTheAgent(t, 0, func(*hoard, *cluster.Framework) {}) })
+	}
+}
+
+// everythingAtTheAgent calls keep while most of the tenant's budget is free. The agent may exceed maxMemory by extra MB.
+func everythingAtTheAgent(t *testing.T, extra int, keep func(*hoard, *cluster.Framework)) {
+	c := start(t, cluster.Site{
+		Resources: "cpus:100;mem:100000;disk:10000", Agent: `executor_shutdown_grace_period = "100ms"`,
+		Allocator: `config { allocation_interval = "50ms" }`,
+	})
 	b, a := newBystander(t, c), c.Agents[0]
+	b.extra = extra
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 	f.Run(cluster.Shell("loud", "seq -f %0250g 5000 | xargs touch; sleep 1000", cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", 256))))
 	p := f.Puppet(a, "deaf")
@@ -128,10 +147,15 @@ func TestEverythingAtTheAgent(t *testing.T) {
 		[]byte(`{"type":"MESSAGE","message":{"data":"` + megabytes(15) + `"}}`),
 		[]byte(`{"subscribe":{"unacknowledged_tasks":[` + list(50_000, tinyTask) + `]}}`),
 	}
+	h := &hoard{t: t, c: c, a: a, longIDs: true}
 	b.endures(func() {
 		for range 90 {
 			stall(t, a.Address, "/api/v1/events", operatorsSubscribe)
 		}
+		h.failTasks(f, scaled(10_000), 0) // their sandboxes stay
+		f.StepBack()
+	})
+	b.endures(func() {
 		tasks := fillWithTasks(f, "first", agentFull, 100)
 		ask(t, a.Address, "/api/v1", `{"type":"GET_STATE"}`)
 		killAll(f, tasks)
@@ -142,6 +166,7 @@ func TestEverythingAtTheAgent(t *testing.T) {
 			}})
 		}
 		f.LaunchIn(p.Info, cluster.Shell("queued", "", large), cluster.Shell("queued-too", "", large))
+		keep(h, f)
 		fillWithTasks(f, "second", agentFull, 100)
 		ask(t, a.Address, "/api/v1", `{"type":"GET_STATE"}`)
 		for range 3 {
@@ -206,7 +231,7 @@ func fillWithTasks(f *cluster.Framework, prefix, reason string, perAgent int) (r
 	for {
 		id := fmt.Sprint(prefix, "-", len(running))
 		o := f.Offer(func(o *mesos.Offer) bool {
-			return on[o.GetAgentId().GetValue()] < perAgent
+			return on[o.GetAgentId().GetValue()] < perAgent && cluster.Amount(o, "cpus") >= 0.1 && cluster.Amount(o, "mem") >= 32
 		})
 		on[o.GetAgentId().GetValue()]++
 		if err := f.Accept(o, cluster.Shell(id, "exec sleep 1000", large)); err != nil {

@@ -258,15 +258,35 @@ func (d *depot) manifest(name, text string) cluster.Change {
 	}
 }
 
+// blob adds a part of an image, and returns its descriptor.
+func (d *depot) blob(name, kind string, content []byte) string {
+	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
+	d.files["/v2/"+name+"/blobs/"+digest] = content
+	return fmt.Sprintf(`{"mediaType":"application/vnd.oci.image.%s","size":%d,"digest":%q}`, kind, len(content), digest)
+}
+
 // image adds an image with one layer.
 func (d *depot) image(name, format string, layer, compressed []byte) cluster.Change {
-	blob := func(kind string, content []byte) string {
-		digest := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
-		d.files["/v2/"+name+"/blobs/"+digest] = content
-		return fmt.Sprintf(`{"mediaType":"application/vnd.oci.image.%s","size":%d,"digest":%q}`, kind, len(content), digest)
+	return d.imageOf(name, []string{d.blob(name, "layer.v1.tar+"+format, compressed)}, [][]byte{layer})
+}
+
+// tallImage adds an image with n small layers.
+func (d *depot) tallImage(name string, n int) cluster.Change {
+	descriptors, layers := make([]string, n), make([][]byte, n)
+	for i := range n {
+		layers[i] = tarOf(&tar.Header{Name: fmt.Sprint(i)})
+		descriptors[i] = d.blob(name, "layer.v1.tar+gzip", gzipOf(layers[i]))
 	}
-	config := fmt.Appendf(nil, `{"rootfs":{"type":"layers","diff_ids":["sha256:%x"]}}`, sha256.Sum256(layer))
-	return d.manifest(name, `{"schemaVersion":2,"config":`+blob("config.v1+json", config)+`,"layers":[`+blob("layer.v1.tar+"+format, compressed)+`]}`)
+	return d.imageOf(name, descriptors, layers)
+}
+
+func (d *depot) imageOf(name string, descriptors []string, layers [][]byte) cluster.Change {
+	var digests []string
+	for _, layer := range layers {
+		digests = append(digests, fmt.Sprintf(`"sha256:%x"`, sha256.Sum256(layer)))
+	}
+	config := d.blob(name, "config.v1+json", fmt.Appendf(nil, `{"rootfs":{"type":"layers","diff_ids":[%s]}}`, strings.Join(digests, ",")))
+	return d.manifest(name, `{"schemaVersion":2,"config":`+config+`,"layers":[`+strings.Join(descriptors, ",")+`]}`)
 }
 
 // written passes content through a writer and returns the output. It ignores errors, because writing to memory doesn't fail.

@@ -23,9 +23,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
-// sandboxMemory is what docs/security.md allows for a principal's sandboxes on top of maxMemory, in MB.
-const sandboxMemory = 60
-
 // A tenant uses up all limits on what an agent reads when it restarts. The agent comes back within the limit for its memory, and serves
 // a bystander. Tasks, updates and frameworks share one budget, so the tenant fills it in several ways, with a restart for each.
 //
@@ -84,6 +81,7 @@ type hoard struct {
 	c       *cluster.Cluster
 	a       *cluster.Agent
 	ids     int                  // how many were given out
+	longIDs bool                 // whether they're as long as possible, also in JSON
 	running int                  // tasks that stay for the whole test
 	away    []*cluster.Framework // see leaveFrameworks
 
@@ -116,7 +114,8 @@ func (h *hoard) restart(name string) {
 	if want := fmt.Sprintf("tasks=%d dropped=0", all); !strings.Contains(h.a.Output(), want) {
 		h.t.Errorf("%s: the agent's log doesn't contain %q", name, want)
 	}
-	if limit := maxMemory + scaled(sandboxMemory); grown > limit {
+	const containers = 500 + 50 + 256 // see leaveContainers
+	if limit := maxMemory + scaled(containers*containerMemory/1000); grown > limit {
 		h.t.Errorf("%s: the agent took %d MB more memory; the limit is %d MB", name, grown, limit)
 	}
 }
@@ -153,7 +152,9 @@ func (h *hoard) agentAPI(who cluster.Login) cluster.AgentAPI {
 }
 
 func (h *hoard) newID() string {
-	h.ids++
+	if h.ids++; h.longIDs {
+		return fmt.Sprintf("%s%05d", strings.Repeat("<", 250), h.ids)
+	}
 	return fmt.Sprint(h.ids)
 }
 
