@@ -55,6 +55,8 @@ type Config struct {
 	GCDiskHeadroom float64
 	// MaxSandboxes is how many sandboxes of ended tasks are kept for each principal. Zero means 10,000.
 	MaxSandboxes int
+	// MaxPrincipalBytes limits the memory for one principal's frameworks, tasks and containers. Zero means 48 MiB.
+	MaxPrincipalBytes int
 	// Isolators is how many isolator plugins the agent has. Each makes containers take more memory.
 	Isolators int
 	// CleanupTimeout limits how long a task's terminal update waits until its container is cleaned up. Zero means 10 s.
@@ -72,6 +74,7 @@ const (
 	defaultGCDelay        = 7 * 24 * time.Hour
 	defaultCleanupTimeout = 10 * time.Second
 	defaultMaxSandboxes   = 10_000
+	defaultPrincipalBytes = 48 << 20
 	defaultStepBudget     = 1000
 )
 
@@ -91,6 +94,9 @@ func (c Config) withDefaults() Config {
 			*d.setting = d.value
 		}
 		*d.setting = max(*d.setting, 0)
+	}
+	if c.MaxPrincipalBytes == 0 {
+		c.MaxPrincipalBytes = defaultPrincipalBytes
 	}
 	if c.MaxSandboxes == 0 {
 		c.MaxSandboxes = defaultMaxSandboxes

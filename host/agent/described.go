@@ -84,7 +84,7 @@ const (
 	// keySeparator is in no id.
 	keySeparator = `\`
 	// executorOverhead estimates the memory that an executor takes besides its description.
-	executorOverhead = 16 << 10
+	executorOverhead = containerBytes + 8<<10
 	// maxExecutorTasks is how many tasks an executor can have at a time.
 	maxExecutorTasks = 1000
 	// Readers can see so many completed tasks of an executor, as in Mesos, unless they're large.
@@ -314,7 +314,7 @@ func (a *Agent) keepCompleted(t *task) {
 	a.charge(f, t.size)
 	n := 0
 	for ; n < len(e.completed); n++ {
-		if len(e.completed)-n <= maxCompletedTasks && e.history <= maxCompletedBytes && a.memory[f.principal] <= MaxPrincipalBytes/2 {
+		if len(e.completed)-n <= maxCompletedTasks && e.history <= maxCompletedBytes && a.memory[f.principal] <= a.cfg.MaxPrincipalBytes/2 {
 			break
 		}
 		e.history -= e.completed[n].size

@@ -231,7 +231,7 @@ func TestUpdatesWithoutRoom(t *testing.T) {
 	r := newRig(t)
 	r.runExecutor()
 	task := r.a.task("f1", "t1")
-	r.a.charge(task.framework(), MaxPrincipalBytes)
+	r.a.charge(task.framework(), defaultPrincipalBytes)
 	before, bait := r.a.memory[""], []byte("sixteen bytes...")
 	for n := range 2 * keptUpdates {
 		r.step(ExecutorCall{ID: 2, Container: task.executor.container.id, Call: &executorv1.Call{

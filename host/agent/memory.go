@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// MaxPrincipalBytes limits the memory for one principal's frameworks and tasks. That's enough for 3,500 to 5,000 ordinary tasks.
-	MaxPrincipalBytes = 48 << 20
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20
 	// removalBytes is charged for each sandbox beyond Config.MaxSandboxes, until it's removed.
 	removalBytes = 8 << 10
-	// containerBytes is charged for a task's container. It takes about three times as much, mostly in the containerizer; see docs/security.md.
-	containerBytes = 8 << 10
+	// containerBytes estimates the memory for a task's container, most of which is in the containerizer.
+	containerBytes = 24 << 10
+	// questionBytes estimates the memory for a call to the authorizer, besides the task and its caller.
+	questionBytes = 8 << 10
 	// watchBytes is added for each isolator after the first. The agent watches the container through each one, with a stream and two goroutines.
-	watchBytes = 6 << 10
+	watchBytes = 10 << 10
 )
 
 // overhead estimates the memory that a task takes besides its description and updates. An ended task has no container.
@@ -70,7 +70,7 @@ func (a *Agent) chargePrincipal(principal string, bytes int) {
 		delete(a.memory, principal)
 	}
 	a.loans.Note(principal, before, before+bytes)
-	switch was, is := before > MaxPrincipalBytes/2, before+bytes > MaxPrincipalBytes/2; {
+	switch was, is := before > a.cfg.MaxPrincipalBytes/2, before+bytes > a.cfg.MaxPrincipalBytes/2; {
 	case is && !was:
 		a.large++
 	case was && !is:
@@ -104,7 +104,7 @@ func (a *Agent) ReportMemory(report func(principal string, bytes int)) { a.loans
 
 // lacks returns why the agent has no room for what a framework has added and for more bytes, or "" if it has.
 func (a *Agent) lacks(f *framework, more int) string {
-	room := MaxPrincipalBytes - a.memory[f.principal] - more
+	room := a.cfg.MaxPrincipalBytes - a.memory[f.principal] - more
 	switch excess := a.excessSandboxes(f.principal); {
 	case a.lacking != "":
 		return a.lacking
@@ -113,8 +113,9 @@ func (a *Agent) lacks(f *framework, more int) string {
 	case room+excess*removalBytes >= 0:
 		return fmt.Sprintf("%d sandboxes of this principal wait to be deleted; try again later", excess)
 	}
-	return fmt.Sprintf("this principal's tasks, containers and open requests would take more than %d MiB of the agent's memory "+
-		"(ended containers count until they're cleaned up); use other agents, or pass large data by URI", MaxPrincipalBytes>>20)
+	return fmt.Sprintf("this principal's tasks, containers and open requests would take more than %d MiB of the agent's memory. "+
+		"Ended containers count until they're cleaned up. Use other agents, or pass large data by URI "+
+		"(an operator can raise the agent's max_principal_memory)", a.cfg.MaxPrincipalBytes>>20)
 }
 
 // size returns the memory that a completed executor takes.

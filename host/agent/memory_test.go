@@ -63,7 +63,7 @@ func TestContainersCount(t *testing.T) {
 	tiny := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
 	r.run("first", tiny)
 	const room = 100 << 10
-	r.a.chargePrincipal("", MaxPrincipalBytes-room-r.a.memory[""])
+	r.a.chargePrincipal("", defaultPrincipalBytes-room-r.a.memory[""])
 	launched := 0
 	for i := range 50 {
 		if r.say(runMessage("f1", fmt.Sprint(i), tiny)); r.a.task("f1", fmt.Sprint(i)).container() == nil {
@@ -82,7 +82,7 @@ func TestContainersCount(t *testing.T) {
 	r.launch("again", tiny)
 }
 
-// The docs say that a principal can run 3,500 to 5,000 ordinary tasks on an agent.
+// The docs say that a principal can run 1,700 to 1,900 ordinary tasks on an agent.
 func TestOrdinaryTasksFit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -91,13 +91,13 @@ func TestOrdinaryTasksFit(t *testing.T) {
 	fit := func(id string, options ...taskOption) int {
 		before := r.a.memory[""]
 		r.run(id, options...)
-		return MaxPrincipalBytes / (r.a.memory[""] - before)
+		return defaultPrincipalBytes / (r.a.memory[""] - before)
 	}
 	plain, checked := fit("plain"), fit("checked", with(func(ti *mesos.TaskInfo) {
 		ti.Check = &mesos.CheckInfo{Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckInfo_Http{Port: proto.Uint32(80)}}
 		ti.HealthCheck = &mesos.HealthCheck{Type: mesos.HealthCheck_HTTP.Enum(), Http: &mesos.HealthCheck_HTTPCheckInfo{Port: proto.Uint32(80)}}
 	}))
-	if plain < 5000 || plain > 5500 || checked < 3500 {
+	if plain < 1900 || plain > 2100 || checked < 1700 {
 		t.Errorf("%d plain tasks fit, and %d with checks; if that's intended, update the docs", plain, checked)
 	}
 }
@@ -129,23 +129,27 @@ func TestLongMessages(t *testing.T) {
 	for i := range 5 {
 		r.run(fmt.Sprint("large", i), large) // so that fewer tasks fill the rest
 	}
-	var containers []string
-	for i := range 1000 {
-		containers = append(containers, r.launch(fmt.Sprint(i), tiny))
+	fail := func(container string) {
+		r.container(containerizer.Failed{ID: container, Message: strings.Repeat("x", 64<<10)})
 	}
-	for _, c := range containers {
-		r.container(containerizer.Failed{ID: c, Message: strings.Repeat("x", 64<<10)})
+	late := r.launch("late", tiny)
+	for i := 0; r.a.memory[""] < defaultPrincipalBytes-2*containerBytes; i++ {
+		if fail(r.launch(fmt.Sprint(i), tiny)); i > defaultPrincipalBytes/maxStatusMessage {
+			t.Fatal("the messages don't count")
+		}
 	}
-	// Each end frees a container's memory, so at the limit, long and short messages alternate.
-	if first, excess := len(r.lastUpdate("0").GetMessage()), r.a.memory[""]-MaxPrincipalBytes; first < maxStatusMessage || excess > maxStatusMessage {
-		t.Errorf("the first message has %d bytes, and the principal is %d bytes over its limit", first, excess)
+	r.step(Borrowed{Bytes: 1 << 20})
+	fail(late)
+	r.step(Borrowed{})
+	if first, last := len(r.lastUpdate("0").GetMessage()), len(r.lastUpdate("late").GetMessage()); first < maxStatusMessage || last > 2*shortMessage {
+		t.Errorf("the first message has %d bytes, and the one over the limit has %d", first, last)
 	}
 	if kept := r.a.task("f1", "0").own.end.failed.Message; kept != "" {
 		t.Errorf("the container keeps %d bytes of the message", len(kept))
 	}
 	refuses := func(id string) {
 		t.Helper()
-		small := with(func(ti *mesos.TaskInfo) { ti.Data = make([]byte, maxStatusMessage) })
+		small := with(func(ti *mesos.TaskInfo) { ti.Data = make([]byte, 10*containerBytes) }) // the restart frees five
 		if r.say(runMessage("f1", id, tiny, small)); r.a.task("f1", id).container() != nil {
 			t.Errorf("task %s was launched, though the principal's memory is full", id)
 		}

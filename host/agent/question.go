@@ -20,7 +20,7 @@ type sharedBytes struct {
 // authorize asks whether a task or an executor of a launch may run. The answer has the same id.
 func (a *Agent) authorize(id string, f *framework, run *linkv1.RunTask, task []byte) {
 	description := sharedBytes{&run.FrameworkInfo[0], len(run.FrameworkInfo)} // not empty: it has the framework's ID
-	a.questions[id] = &question{principal: f.principal, description: description, size: containerBytes + len(task) + len(run.Caller)}
+	a.questions[id] = &question{principal: f.principal, description: description, size: questionBytes + len(task) + len(run.Caller)}
 	if a.askedWith[description]++; a.askedWith[description] == 1 {
 		a.charge(f, description.size)
 	}

@@ -54,11 +54,11 @@ func TestUnansweredQuestionsAreCharged(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, authorizeTasks)
 			r.register()
-			for n := range MaxPrincipalBytes/large + 2 {
+			for n := range defaultPrincipalBytes/large + 2 {
 				round(r, fmt.Sprint("t", n))
 			}
 			all, size := r.asked()
-			if size > MaxPrincipalBytes || size < MaxPrincipalBytes/2 {
+			if size > defaultPrincipalBytes || size < defaultPrincipalBytes/2 {
 				t.Errorf("%d questions have %d MiB", len(all), size>>20)
 			}
 			r.removeFramework()

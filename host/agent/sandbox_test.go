@@ -88,7 +88,7 @@ func TestSandboxesDontPileUp(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxSandboxes = 2 })
 	r.register()
 	const room = 100
-	r.step(Borrowed{Principal: "batch", Bytes: MaxPrincipalBytes - room*removalBytes})
+	r.step(Borrowed{Principal: "batch", Bytes: defaultPrincipalBytes - room*removalBytes})
 	var waiting []RemoveSandbox
 	launch := func(principal string) (launched bool) {
 		r.log = nil
@@ -110,10 +110,10 @@ func TestSandboxesDontPileUp(t *testing.T) {
 			t.Fatalf("%d sandboxes wait to be deleted", len(waiting))
 		}
 	}
-	if why := r.lastUpdate("t1").GetMessage(); len(waiting) < room-1 || waiting[0].Principal != "batch" || !strings.Contains(why, "wait to be deleted") {
+	if why := r.lastUpdate("t1").GetMessage(); len(waiting) < room-containerBytes/removalBytes || waiting[0].Principal != "batch" || !strings.Contains(why, "wait to be deleted") {
 		t.Fatalf("with %d waiting: %s", len(waiting), why)
 	}
-	if free := MaxPrincipalBytes - r.a.memory["batch"]; free > 2*removalBytes {
+	if free := defaultPrincipalBytes - r.a.memory["batch"]; free > containerBytes+removalBytes {
 		t.Errorf("the principal's requests can still take %d bytes", free)
 	}
 	if !launch("web") {

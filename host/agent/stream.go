@@ -97,7 +97,7 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 		status.Healthy = proto.Bool(false)
 	}
 	a.explainDrain(t, status)
-	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.memory[t.framework().principal] > MaxPrincipalBytes {
+	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.memory[t.framework().principal] > a.cfg.MaxPrincipalBytes {
 		status.Message = proto.String(excerpt.Of(status.GetMessage(), shortMessage))
 	}
 	uuid := a.randomUUID()

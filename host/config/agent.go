@@ -91,6 +91,7 @@ func (a *Agent) sandboxFields() []field {
 			}
 			return nil
 		}),
+		size("max_principal_memory", &a.MaxPrincipalMemory),
 		count("max_sandboxes_per_principal", &a.MaxSandboxes, 1),
 	}
 }

@@ -187,6 +187,8 @@ type Agent struct {
 	Images          Images
 	GCDelay         time.Duration
 	MaxSandboxes    int // of ended tasks, for each principal
+	// MaxPrincipalMemory limits the memory for the tasks and containers of one principal, in bytes.
+	MaxPrincipalMemory int64
 
 	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them.
 	MaxSmallContainers int
@@ -290,6 +292,7 @@ func newAgent() *Agent {
 		FetcherCacheSize:              2 << 30,
 		Images:                        newImages(),
 		MaxSandboxes:                  10_000,
+		MaxPrincipalMemory:            48 << 20,
 		MaxSmallContainers:            32,
 		MaxVolumes:                    128,
 		GCDiskHeadroom:                0.1,

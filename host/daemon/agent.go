@@ -109,7 +109,7 @@ const (
 func openAgent(o Options) (_ *agentDaemon, err error) {
 	a := &agentDaemon{
 		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(), ready: make(chan struct{}),
-		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), budget: endpoint.NewBudget(agent.MaxPrincipalBytes),
+		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), budget: endpoint.NewBudget(int(o.Settings.Agent.MaxPrincipalMemory)),
 	}
 	a.Log = o.Log.With("daemon", "agent")
 	a.tracer, a.measured.Answered = o.newTracer("mezzo-agent", a.conf.Hostname), a.logRequest

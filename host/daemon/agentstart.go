@@ -202,8 +202,9 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 		DefaultContainer: container, Info: info, Resources: total, Capabilities: agentCapabilities, Version: version.Mezzo(), Instance: a.durable.Instance(),
 		Boot: a.boot, Address: a.advertised, IP: ip, WorkDir: a.conf.WorkDir, Random: random, TaskUser: own,
 		AuthorizeTasks: a.control.Enabled(), ShutdownGrace: orNone(a.conf.ExecutorShutdownGracePeriod), GCDelay: orNone(a.conf.GCDelay),
-		GCDiskHeadroom: a.conf.GCDiskHeadroom,
-		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.isolators),
+		GCDiskHeadroom:    a.conf.GCDiskHeadroom,
+		MaxPrincipalBytes: int(a.conf.MaxPrincipalMemory),
+		MaxSandboxes:      a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.isolators),
 		RegistrationTimeout: a.conf.ExecutorRegistrationTimeout, ReregistrationTimeout: orNone(a.conf.ExecutorReregistrationTimeout),
 	}, nil
 }

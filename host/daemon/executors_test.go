@@ -40,8 +40,9 @@ func TestWaitingMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		machine := machineWith(map[string]string{"m1": "mallory", "m2": "mallory", "s": "shop"})
 		a := &agentDaemon{loop: effect.NewLoop(machine, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)}
-		a.budget = endpoint.NewBudget(agent.MaxPrincipalBytes)
-		a.budget.SetStored("mallory", agent.MaxPrincipalBytes)
+		const limit = 48 << 20
+		a.budget = endpoint.NewBudget(limit)
+		a.budget.SetStored("mallory", limit)
 		data := make([]byte, 1<<20)
 		send := func(framework string, n int) (admitted int) {
 			before := a.loop.Len()
@@ -61,7 +62,7 @@ func TestWaitingMessages(t *testing.T) {
 		}
 		go func() { _ = a.loop.Run(t.Context()) }()
 		synctest.Wait()
-		if left := a.executors.messages.bytes; len(left) > 0 || !a.budget.Claim("shop", agent.MaxPrincipalBytes) {
+		if left := a.executors.messages.bytes; len(left) > 0 || !a.budget.Claim("shop", limit) {
 			t.Errorf("the messages still count: %v", left)
 		}
 	})

@@ -43,7 +43,6 @@ type bystander struct {
 	plugins   []leak.Process
 	usual     time.Duration // the slowest SUBSCRIBE before the attack
 	memory    map[string]int
-	extra     int // how much memory a daemon may take beyond maxMemory, in MB
 }
 
 // newBystander starts the bystander's task, and measures the cluster before the attack.
@@ -186,8 +185,8 @@ func (b *bystander) check(slowest, onAgent time.Duration) {
 		}
 		grown := peakMemory(b.t, d.PID()) - b.memory[d.Name]
 		figures += fmt.Sprintf(", %s +%d MB", d.Name, grown)
-		if most := maxMemory + b.extra; grown > most {
-			b.t.Errorf("%s took %d MB more memory; the limit is %d MB", d.Name, grown, most)
+		if grown > maxMemory {
+			b.t.Errorf("%s took %d MB more memory; the limit is %d MB", d.Name, grown, maxMemory)
 		}
 	}
 	b.t.Log(figures)

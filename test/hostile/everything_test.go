@@ -22,7 +22,7 @@ import (
 const operatorsSubscribe = `{"type":"SUBSCRIBE"}`
 
 // What a task's status says if its principal has no more memory.
-const masterFull, agentFull = "max_principal_memory", "pass large data by URI"
+const masterFull, agentFull = "raise max_principal_memory", "pass large data by URI"
 
 // A tenant uses up all of the master's limits together, and still stays within the limit for its memory. Frameworks
 // share a budget with tasks and responses, so there are different ways to fill it.
@@ -116,25 +116,24 @@ func everythingAtTheMaster(t *testing.T, secure bool, frameworks int) {
 // the agent keeps about containers, so there are different ways to fill it. Only -exact reaches the limits for sandboxes and containers.
 func TestEverythingAtTheAgent(t *testing.T) {
 	t.Run("containers", func(t *testing.T) {
-		everythingAtTheAgent(t, 0, func(h *hoard, f *cluster.Framework) {
+		everythingAtTheAgent(t, func(h *hoard, f *cluster.Framework) {
 			h.leaveNames(f.ContainerOf("loud"))
 			h.leaveLayers(f)
 		})
 	})
 	if *exact { // otherwise, the containers are so few that large tasks fill most of the budget anyway
-		t.Run("ordinary tasks", func(t *testing.T) { everythingAtTheAgent(t, ordinaryTasks*containerMemory/1000, (*hoard).leaveTasks) })
-		t.Run("large tasks", func(t *testing.T) { everythingAtTheAgent(t, 0, func(*hoard, *cluster.Framework) {}) })
+		t.Run("ordinary tasks", func(t *testing.T) { everythingAtTheAgent(t, (*hoard).leaveTasks) })
+		t.Run("large tasks", func(t *testing.T) { everythingAtTheAgent(t, func(*hoard, *cluster.Framework) {}) })
 	}
 }
 
-// everythingAtTheAgent calls keep while most of the tenant's budget is free. The agent may exceed maxMemory by extra MB.
-func everythingAtTheAgent(t *testing.T, extra int, keep func(*hoard, *cluster.Framework)) {
+// everythingAtTheAgent calls keep while most of the tenant's budget is free.
+func everythingAtTheAgent(t *testing.T, keep func(*hoard, *cluster.Framework)) {
 	c := start(t, cluster.Site{
 		Resources: "cpus:100;mem:100000;disk:10000", Agent: `executor_shutdown_grace_period = "100ms"`,
 		Allocator: `config { allocation_interval = "50ms" }`,
 	})
 	b, a := newBystander(t, c), c.Agents[0]
-	b.extra = extra
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 	f.Run(cluster.Shell("loud", "seq -f %0250g 5000 | xargs touch; sleep 1000", cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", 256))))
 	p := f.Puppet(a, "deaf")

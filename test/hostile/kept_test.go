@@ -34,9 +34,19 @@ func (h *hoard) leaveNames(parent string) {
 
 // leaveLayers starts tasks whose checkpoints are full of layers. It stops when the agent is full.
 func (h *hoard) leaveLayers(f *cluster.Framework) {
-	layers := map[bool]int{false: 20, true: 500}[*exact]
+	h.runUntilFull(f, scaled(100_000/500), map[bool]int{false: 20, true: 500}[*exact], 10)
+}
+
+// leaveTasks starts ordinary tasks with an ordinary image, until the agent is full. They need about 4 GB of the machine's memory.
+func (h *hoard) leaveTasks(f *cluster.Framework) {
+	h.longIDs = false
+	h.runUntilFull(f, 5000, 20, 50)
+}
+
+// runUntilFull starts up to n tasks whose image has that many layers, in batches.
+func (h *hoard) runUntilFull(f *cluster.Framework, n, layers, batch int) {
 	running := 0
-	for tasks := range slices.Chunk(h.newTasks(scaled(100_000/500), newDepot(h.t).tallImage("tall", layers), asVolume), 10) {
+	for tasks := range slices.Chunk(h.newTasks(n, newDepot(h.t).tallImage("tall", layers), asVolume), batch) {
 		f.Launch(tasks...)
 		before := running
 		for _, task := range tasks {
@@ -52,21 +62,6 @@ func (h *hoard) leaveLayers(f *cluster.Framework) {
 		}
 	}
 	h.t.Logf("%d tasks with %d layers fit", running, layers)
-}
-
-const (
-	// ordinaryTasks need about 6 GB of the machine's memory. The budget has room for more.
-	ordinaryTasks = 3000
-	// containerMemory is what docs/security.md allows for each running container on top of maxMemory, in KB.
-	containerMemory = 25
-)
-
-// leaveTasks starts ordinary tasks with an ordinary image.
-func (h *hoard) leaveTasks(f *cluster.Framework) {
-	h.longIDs = false
-	for tasks := range slices.Chunk(h.newTasks(ordinaryTasks, newDepot(h.t).tallImage("ordinary", 20), asVolume), 100) {
-		f.Run(tasks...)
-	}
 }
 
 // asVolume makes a task mount its image as a volume, so that the image needs no programs.

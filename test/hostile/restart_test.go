@@ -114,9 +114,8 @@ func (h *hoard) restart(name string) {
 	if want := fmt.Sprintf("tasks=%d dropped=0", all); !strings.Contains(h.a.Output(), want) {
 		h.t.Errorf("%s: the agent's log doesn't contain %q", name, want)
 	}
-	const containers = 500 + 50 + 256 // see leaveContainers
-	if limit := maxMemory + scaled(containers*containerMemory/1000); grown > limit {
-		h.t.Errorf("%s: the agent took %d MB more memory; the limit is %d MB", name, grown, limit)
+	if grown > maxMemory {
+		h.t.Errorf("%s: the agent took %d MB more memory; the limit is %d MB", name, grown, maxMemory)
 	}
 }
 

@@ -188,7 +188,7 @@ func (c *Calls) decodeSized(ctx context.Context, who access.Principal, media Med
 		if !c.Budget.addRequest(who.Name, excess) {
 			done()
 			return 0, nil, Unavailable(maxWait, "The call is too large for the memory that principal '%s' has left; split it "+
-				"(on a master, an operator can raise max_principal_memory)", who.Name)
+				"(an operator can raise max_principal_memory)", who.Name)
 		}
 		defer c.Budget.addRequest(who.Name, -excess)
 	}

@@ -164,7 +164,7 @@ func (b *Budget) AwaitBuffer(ctx context.Context, principal string, bytes int) e
 
 // noMemory is the error for a principal whose budget is used up.
 const noMemory = "The open requests, frameworks and tasks of principal '%s' take all the memory that they may use here; close some requests " +
-	"(on a master, an operator can raise max_principal_memory)"
+	"(an operator can raise max_principal_memory)"
 
 // change calls edit with the lock. edit reports whether it has changed an amount.
 func (b *Budget) change(principal string, edit func(*spending) bool) bool {
