@@ -51,8 +51,9 @@ func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handsha
 		return nil, err
 	}
 	agents := certificate.SignedBy(cas)
+	conf.MinVersion = tls.VersionTLS13 // TLS 1.2 lets a stranger pause after its certificates, before they're verified
 	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
-	conf.CurvePreferences, conf.VerifyPeerCertificate = strangers.FastCurves(), strangers.FewURIs
+	conf.CurvePreferences, conf.VerifyPeerCertificate = strangers.FastCurves(), strangers.SmallChain
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		if s.DidResume && agents.StillValid(s.PeerCertificates) {
 			return nil
@@ -88,7 +89,7 @@ func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
 		conf.ClientAuth = tls.RequireAnyClientCert
 	}
 	clients := certificate.SignedBy(cas)
-	conf.ClientCAs, conf.VerifyPeerCertificate = clients.CAs(), strangers.FewURIs
+	conf.ClientCAs, conf.VerifyPeerCertificate = clients.CAs(), strangers.SmallChain
 	conf.VerifyConnection = func(s tls.ConnectionState) (err error) {
 		if len(s.PeerCertificates) > 0 {
 			_, err = clients.Verify(s.PeerCertificates)

@@ -90,7 +90,7 @@ func (c *Conn) memory() int {
 		return bytes + tlsOverhead + perTLSByte*c.buffered + c.certificates
 	}
 	if c.buffered > 0 {
-		return bytes + tlsOverhead + perHandshakeByte*c.buffered
+		return bytes + tlsOverhead + perHandshakeByte*strangers.WeighHandshake(c.buffered)
 	}
 	return bytes
 }

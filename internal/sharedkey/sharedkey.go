@@ -57,7 +57,7 @@ func TLS(purpose, peer string, secrets []string) (*tls.Config, error) {
 		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: keys[0]}},
 		MinVersion:   tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 		CurvePreferences:      strangers.FastCurves(),
-		VerifyPeerCertificate: strangers.FewURIs,
+		VerifyPeerCertificate: strangers.SmallChain,
 		InsecureSkipVerify:    true, //nolint:gosec // VerifyConnection checks the public key instead of a name and a CA
 		VerifyConnection: func(c tls.ConnectionState) error {
 			shown, _ := c.PeerCertificates[0].PublicKey.(ed25519.PublicKey)

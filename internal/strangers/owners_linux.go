@@ -27,10 +27,11 @@ const (
 // Older kernels, such as Linux 6.1, answer one query at a time, and any user can stall a query for seconds. Nothing interrupts that wait, so
 // another goroutine makes the queries.
 type owners struct {
-	self    int
-	queries chan []ends // nil if sock_diag is unavailable
-	answers chan []int
-	thread  atomic.Int64 // the ID of the thread that is making a query, or 0
+	self      int
+	addresses ownAddresses
+	queries   chan []ends // nil if sock_diag is unavailable
+	answers   chan []int
+	thread    atomic.Int64 // the ID of the thread that is making a query, or 0
 
 	sample    *time.Timer
 	abandoned bool      // the next answer is for earlier connections
@@ -39,6 +40,7 @@ type owners struct {
 
 func newOwners() *owners {
 	o := &owners{self: os.Geteuid()}
+	o.addresses.read()
 	if fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG); err == nil {
 		o.start(func(c ends) int { return queryUser(fd, c) }, func() { _ = unix.Close(fd) })
 	}

@@ -54,22 +54,25 @@ func endsOf(fd int) (_ ends, connected bool) {
 	return ends{convert(client), convert(server)}, true
 }
 
-func (c ends) isRemote() bool {
-	return !c.client.Addr().IsLoopback() && !c.server.Addr().IsLoopback() && c.client.Addr() != c.server.Addr()
+// isRemote reports whether the client is on another machine. A local one can connect from one of the machine's addresses to another.
+func (c ends) isRemote(own map[netip.Addr]bool) bool {
+	client, server := c.client.Addr(), c.server.Addr()
+	return !client.IsLoopback() && !server.IsLoopback() && client != server && !own[client.WithZone("")]
 }
 
 // sources returns the Source of each connection. A local client can use any local address, so its user is the source instead. Root
 // and this process's user have no reason to cheat, so they're still identified by address.
 func (o *owners) sources(conns ...ends) []string {
-	uids := o.users(slices.DeleteFunc(slices.Clone(conns), ends.isRemote))
+	own := o.addresses.get()
+	uids := o.users(slices.DeleteFunc(slices.Clone(conns), func(c ends) bool { return c.isRemote(own) }))
 	sources := make([]string, len(conns))
 	for i, c := range conns {
 		uid := unknownUser
-		if !c.isRemote() && uids != nil {
+		if !c.isRemote(own) && uids != nil {
 			uid, uids = uids[0], uids[1:]
 		}
 		switch {
-		case c.isRemote() || uid == 0 || uid == o.self:
+		case c.isRemote(own) || uid == 0 || uid == o.self:
 			sources[i] = remoteSource(c.client.Addr())
 		case uid == unknownUser:
 			sources[i] = "unknown user"

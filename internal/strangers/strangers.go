@@ -22,8 +22,8 @@ type Budget struct {
 	Each, PerByte int
 	// Total is for all connections that aren't trusted.
 	Total int
-	// Once a connection has sent something, it costs an extra Begun, plus an extra Parsed for each byte, but at least Reserved in all. These
-	// extras don't count against the host, which may just have long certificates.
+	// Once a connection has sent something, it costs an extra Begun, plus an extra Parsed for each byte (see WeighHandshake), but at least
+	// Reserved in all. These extras don't count against the host, which may just have long certificates.
 	Begun, Parsed, Reserved int
 	// TLS adds the rest of an unfinished record to these extras. TLS reserves room for a whole record as soon as it has the first five bytes.
 	TLS bool
@@ -282,7 +282,7 @@ func (c *conn) count(data []byte) {
 	if c.read += len(data); l.budget.TLS {
 		c.records.Count(data)
 	}
-	extra := max(l.budget.Reserved, l.budget.Begun+c.read*l.budget.Parsed+c.records.Missing())
+	extra := max(l.budget.Reserved, l.budget.Begun+WeighHandshake(c.read)*l.budget.Parsed+c.records.Missing())
 	c.extra, l.used = extra, l.used+extra-c.extra
 }
 

@@ -97,7 +97,7 @@ func TestManyAddressesLockNobodyOut(t *testing.T) {
 func TestLongHandshakes(t *testing.T) {
 	t.Parallel()
 	p := &pipes{}
-	l := Limit(p, Handshakes(1<<20))
+	l := Limit(p, Handshakes(2<<20))
 	send := func(n int) error {
 		client, server := net.Pipe()
 		p.next = from{server, "10.0.0.1"}
