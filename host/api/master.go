@@ -197,7 +197,7 @@ func (c *Common) about(name, realm string, machine metrics.Source) *about.Daemon
 		func() float64 { return float64(len(c.Problems())) }))
 	return &about.Daemon{
 		Name: name, Realm: realm, Control: c.Control, Problems: c.Problems, Flags: c.Flags,
-		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: c.Audit, Profiling: endpoint.NewAllowance(2),
+		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: c.Audit, Profiling: endpoint.NewAllowance(2), Gathering: endpoint.NewAllowance(2),
 		Started: c.Started, Metrics: snapshot, Prometheus: metrics.Handler(c.Registry), Pacer: endpoint.NewPacer(),
 	}
 }

@@ -86,7 +86,7 @@ func TestReadsOfMetricsTakeTurns(t *testing.T) {
 			}
 			go ask("bob")
 			synctest.Wait()
-			if got, want := int(gathering.Load()), 1+min(requests, max(1, runtime.GOMAXPROCS(0)/2)); got != want {
+			if got, want := int(gathering.Load()), 1+min(2, max(1, runtime.GOMAXPROCS(0)/2)); got != want {
 				t.Errorf("%s: %d requests are gathering metrics, want %d", path, got, want)
 			}
 		})

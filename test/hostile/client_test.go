@@ -215,7 +215,11 @@ func TestUnreadMetrics(t *testing.T) {
 			info.Name = new(fmt.Sprint(i, strings.Repeat("%", 1000)))
 		})).StepAside()
 	}
-	newBystander(t, c).endures(func() { leaveUnread(t, c.Address, "/api/v1", `{"type":"GET_METRICS","get_metrics":{}}`, 8, 40) })
+	const call = `{"type":"GET_METRICS","get_metrics":{}}`
+	newBystander(t, c).endures(func() {
+		leaveUnread(t, c.Address, "/api/v1", call, 2, 3)
+		leaveUnread(t, c.Address, "/api/v1", call, 0, 40)
+	})
 }
 
 // A task that keeps the kernel's lock of a pipe in its sandbox doesn't stop the agent's threads. Nothing could wake them.

@@ -41,8 +41,10 @@ type Daemon struct {
 	Metrics *metrics.Snapshot
 	// AddMetrics adds metrics that only some callers may see. It may be nil.
 	AddMetrics func(ctx context.Context, who access.Principal, into map[string]float64) error
-	// Reading limits how many responses with metrics each principal may be reading at a time. It may be nil.
+	// Reading limits how many responses each principal may be reading at a time, including those with metrics. It may be nil.
 	Reading *endpoint.Allowance
+	// Gathering is a lower limit for those with metrics. Each keeps all of its metrics in memory, which can take 18 MB.
+	Gathering *endpoint.Allowance
 	// Pacer makes responses with metrics take turns.
 	Pacer *endpoint.Pacer
 	// Prometheus serves all metrics in Prometheus's format.
@@ -186,6 +188,11 @@ func (d *Daemon) FlagMessages(ctx context.Context, who access.Principal) ([]*mes
 // readMetrics calls write in the caller's turn, if the caller may read the path. A tenant can have tens of thousands of metrics, so a few
 // requests that gather and sort them would keep all CPUs busy.
 func (d *Daemon) readMetrics(w http.ResponseWriter, r *http.Request, who access.Principal, path string, write func(http.ResponseWriter) error) error {
+	leave, err := d.Gathering.Admit(r.Context(), who)
+	if err != nil {
+		return err
+	}
+	defer leave()
 	done, err := d.Reading.Admit(r.Context(), who)
 	if err != nil {
 		return err
