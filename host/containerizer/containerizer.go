@@ -69,7 +69,7 @@ type Store interface {
 
 // Budget limits the memory that the agent keeps for each principal. It's called from several goroutines, and doesn't block.
 type Budget interface {
-	// Claim counts bytes if the principal has room for them, and reports whether it has.
+	// Claim counts bytes if the principal has room for them, and reports whether there was room.
 	Claim(principal string, bytes int) bool
 	// Charge counts bytes even if there is no room. A negative amount gives them back.
 	Charge(principal string, bytes int)

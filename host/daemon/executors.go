@@ -27,7 +27,7 @@ type executorService struct {
 }
 
 // waitingMessages limits the messages for executors that wait for the state machine. They may get lost, and frameworks can send
-// any number of them. Each principal has maxWaitingMessages even if its budget is used up. More than that comes out of the budget.
+// any number of them. Each principal has room for maxWaitingMessages bytes, even if its budget is used up. More than that comes out of the budget.
 // The zero value is ready.
 type waitingMessages struct {
 	mu    sync.Mutex
@@ -50,7 +50,8 @@ func (w *waitingMessages) admit(loop *agentLoop, budget *endpoint.Budget, m *lin
 	}
 	own := w.add(whose, size)
 	return func() {
-		if _ = loop.Settle(context.Background()); own {
+		_ = loop.Settle(context.Background())
+		if own {
 			w.add(whose, -size)
 		} else {
 			budget.AddBuffer(whose, -size)

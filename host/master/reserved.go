@@ -43,8 +43,8 @@ func excessReserved(total resource.Resources) map[string]int {
 	return sizes
 }
 
-// checkReserved returns an error if a conversion would give a principal too many reservations and volumes in the cluster. That can be
-// somebody else than the caller, whose reserved ranges the caller splits.
+// checkReserved returns an error if a conversion would give a principal too many reservations and volumes in the cluster. That needn't be
+// the caller, who can also split the ranges that others have reserved.
 func (m *Master) checkReserved(a *Agent, principal string, c conversion.Conversion) error {
 	total, err := c.Apply(a.reported)
 	if err != nil || principal == "" {

@@ -7,7 +7,8 @@ import (
 )
 
 // Lines makes requests without credentials take turns, so that a flood delays only its own source. One machine can have several
-// sources, such as its users or parts of its IPv6 network. They also share a second line, so the machine gets no more turns than others. The zero value is ready.
+// sources, such as its users or parts of its IPv6 network. They also share a second line, so the machine gets no more turns than others.
+// The zero value is ready.
 type Lines struct{ sources, machines turn.Lines }
 
 // Take waits until fewer than atOnce requests from the client's machine have a turn, or until ctx ends. ctx is the request's context, and

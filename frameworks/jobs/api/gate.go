@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
-// The master checks up to maxStrangers unknown credentials at once, and up to maxPerSource for each source.
+// The master checks up to maxStrangers unknown credentials at once, and up to maxPerSource for each machine.
 const maxStrangers, maxPerSource = 8, 2
 
 // gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead of other

@@ -90,8 +90,8 @@ func (t *Turns) remove(hash [sha256.Size]byte) {
 	}
 }
 
-// inTurn calls check, which must not wait for anything. Tasks on another machine, and clients behind a proxy, are one source. So tokens that
-// were accepted before have a second line for each source, in which principals take turns.
+// inTurn calls check, which must not wait for anything. All tasks on a remote machine are one source, and so are all clients behind
+// a proxy. So tokens that were accepted before have a second line for each source, in which principals take turns.
 func (t *Turns) inTurn(ctx context.Context, from sender, check func() error) (err error) {
 	atOnce := max(1, runtime.GOMAXPROCS(0)/2)
 	onCPU := func() error { return t.cpus.Do(ctx, "", atOnce, check) }

@@ -44,7 +44,7 @@ from them, so pass --user to measure what a tenant's launch costs. Compare only 
 			return r.print(append(c.configuration(), "tasks run as "+user), figures)
 		},
 	}
-	cmd.Flags().IntVar(&tasks, "tasks", tasks, "how many tasks to launch at once; an agent has room for 3,500 to 5,000")
+	cmd.Flags().IntVar(&tasks, "tasks", tasks, "how many tasks to launch at once; an agent has room for about 1,900")
 	cmd.Flags().StringVar(&user, "user", user, "run the tasks as this `USER`; try nobody to measure an ordinary task")
 	return cmd
 }

@@ -30,7 +30,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
 
-// A principal can have 5,000 containers on an agent, and must not take 200 MB from the plugin. Garbage can double what this test counts.
+// A principal can have thousands of containers on an agent, and must not take 200 MB from the plugin. Garbage can double what this test counts.
 func TestMemoryOfContainers(t *testing.T) {
 	if os.Getenv("MEZZO_TEST_CGROUP2") != "" {
 		t.Skip("this takes minutes in the virtual machine, and the plugin's memory doesn't depend on the version of cgroups")
