@@ -55,7 +55,7 @@ const (
 	maxForwarded = 2 * maxBusy
 	// maxOpenMemory limits the memory for the headers and connections of a team's open requests. Ordinary requests reach maxOpen first.
 	maxOpenMemory = 48 << 20
-	// Requests with a body larger than largeBody are served one at a time, because each uses several times its size in memory.
+	// A body larger than largeBody makes a request large; see isLarge.
 	largeBody = 256 << 10
 )
 
@@ -250,6 +250,12 @@ func (t *Team) enter(r *http.Request) (leave func(), err error) {
 // isStream reports whether the response to a request has no end.
 func isStream(r *http.Request) bool { return r.Method == http.MethodGet && r.URL.Path == "/v2/events" }
 
+// isLarge reports whether a request can take tens of megabytes. A team's large requests are served one at a time. A body takes several
+// times its size, and even a short change in Marathon's API can decode and replace megabytes of stored definitions.
+func isLarge(r *http.Request) bool {
+	return r.ContentLength < 0 || r.ContentLength > largeBody || r.Method != http.MethodGet && strings.HasPrefix(r.URL.Path, "/v2/")
+}
+
 // whileAdmitted returns a context that ends when a request's credentials no longer give access to a team.
 func (s *Server) whileAdmitted(r *http.Request, t *Team) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(r.Context())
@@ -271,7 +277,7 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	turns := []chan struct{}{t.busy}
-	if r.ContentLength < 0 || r.ContentLength > largeBody {
+	if isLarge(r) {
 		turns = []chan struct{}{t.large, t.busy}
 	}
 	for _, slots := range turns {

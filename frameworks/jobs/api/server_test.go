@@ -200,6 +200,43 @@ func TestFormerMemberLosesItsTurn(t *testing.T) {
 	})
 }
 
+// A large body and a change of stored apps must not be in memory together. Other requests wait for neither.
+func TestLargeRequestsAreServedOneAtATime(t *testing.T) {
+	t.Parallel()
+	for request, want := range map[string]int64{
+		"PUT /v2/apps": 1, "DELETE /v2/deployments/1": 1, "GET /v2/apps": 2, "POST /v1/jobs": 2, "POST /v1/plan": 2,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			team := &Team{busy: make(chan struct{}, maxBusy), large: make(chan struct{}, 1)}
+			data, err := store.Open(store.Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer data.Close()
+			team.Team = &scheduler.Team{Store: data}
+			var served atomic.Int64
+			var serving sync.WaitGroup
+			finish := make(chan struct{})
+			team.Routes.HandleFunc("/", func(http.ResponseWriter, *http.Request) { served.Add(1); <-finish })
+			send := func(method, path, body string) {
+				serving.Go(func() {
+					_ = team.serve(httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body)))
+				})
+				synctest.Wait()
+			}
+			send(http.MethodPost, "/v1/jobs", strings.Repeat(" ", largeBody+1))
+			method, path, _ := strings.Cut(request, " ")
+			if send(method, path, "{}"); served.Load() != want {
+				t.Errorf("%s: %d requests are served at once, want %d", request, served.Load(), want)
+			}
+			close(finish)
+			if serving.Wait(); served.Load() != 2 {
+				t.Errorf("%s was never served", request)
+			}
+		})
+	}
+}
+
 // promptLeader answers every request at once.
 type promptLeader struct{}
 
