@@ -59,15 +59,26 @@ func (c *Core) checkTargets(s job.Submission) error {
 	return nil
 }
 
+// CheckChange returns an error if the new versions of some jobs are too large for one submission.
+func CheckChange(jobs, size int) error {
+	if size > maxChange {
+		return fmt.Errorf("%w: the new versions of %d jobs would have more than %d MiB; submit fewer at once, or let fewer use the same secret",
+			job.ErrConflict, jobs, maxChange>>20)
+	}
+	return nil
+}
+
+// SizeOf returns the least that a version with a normalized spec counts as in CheckChange.
+func SizeOf(s job.Spec) int { return sizeOf([]*job.Version{{Spec: s}}) }
+
 // checkVersions checks new versions against the team's other jobs. Stopping jobs is always possible.
 func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 	if len(versions) == 0 {
 		return nil
 	}
 	specs, size, instances := map[string]*job.Spec{}, sizeOf(versions), 0
-	if size > maxChange {
-		return fmt.Errorf("%w: the new versions of %d jobs would have more than %d MiB; submit fewer at once, or let fewer use the same secret",
-			job.ErrConflict, len(versions), maxChange>>20)
+	if err := CheckChange(len(versions), size); err != nil {
+		return err
 	}
 	memory := 0
 	for _, v := range versions {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -169,6 +170,7 @@ func (c *call) prepare(ch *change) error {
 			members[above] = append(members[above], id[1:])
 		}
 	}
+	size := 0
 	for _, id := range ids {
 		spec, err := ch.apps[id].spec(c.team.Role)
 		if err == nil {
@@ -179,6 +181,11 @@ func (c *call) prepare(ch *change) error {
 		}
 		if err != nil {
 			return fmt.Errorf("%w (app %s)", err, id)
+		}
+		// A job can be several times larger than its definition, so don't make them all before the core refuses them.
+		size += core.SizeOf(spec)
+		if err := core.CheckChange(len(ids), size); err != nil {
+			return err
 		}
 		ch.Jobs = append(ch.Jobs, spec)
 	}

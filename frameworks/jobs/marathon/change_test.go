@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -117,6 +118,24 @@ func TestChangeCountsItems(t *testing.T) {
 		if err == nil || !strings.Contains(fmt.Sprint(refusalOf(err).Details), "too large") {
 			t.Errorf("got the error %v, want one about the size", err)
 		}
+	}
+}
+
+// Each label also becomes a variable, so apps can fit into a change although their jobs are far too large for a submission.
+func TestChangeStopsOnceItsJobsAreTooLarge(t *testing.T) {
+	t.Parallel()
+	const apps = 120
+	labels := object{}
+	for n := range 1000 {
+		labels[fmt.Sprintf("%x", n)] = ""
+	}
+	ch := newChange()
+	for n := range apps {
+		must(t, ch.add(fmt.Sprint("/a", n), object{"cmd": "x", "labels": labels}, nil))
+	}
+	err := dryRun(job.NewState(), http.MethodPut, "/", "").prepare(ch)
+	if !errors.Is(err, job.ErrConflict) || len(ch.Jobs) == apps {
+		t.Errorf("%d jobs were made, and the error is %v", len(ch.Jobs), err)
 	}
 }
 
