@@ -23,8 +23,6 @@ const (
 	writeTime = 30 * time.Second
 	// backlog is how many events about requests a client can be behind, and maxBacklog how many bytes. All clients share those events.
 	backlog, maxBacklog = 256, 8 << 20
-	// maxUnsent limits the bytes of the events that a team's streams are writing. An event about a deployment lists all its apps twice.
-	maxUnsent = 32 << 20
 	// maxStreams is how many clients a team can have. Each takes up to a megabyte.
 	maxStreams = 64
 	// maxFollowed is how many apps a stream's unfinished deployments can have together. It's twice as many as a team can have, because a
@@ -84,15 +82,11 @@ func (s *stream) inTurn(work func()) {
 
 // sendAll sends events, or hangs up if the team's clients have left too much unread.
 func (s *stream) sendAll(events ...event) {
-	var size int64
-	for _, e := range events {
-		size += int64(len(e.text))
-	}
-	defer s.server.unsent.Add(-size)
-	if s.server.unsent.Add(size) > maxUnsent && size > 0 {
+	if !s.server.unsent.add(events) {
 		s.hangUp()
 		return
 	}
+	defer s.server.unsent.remove(events)
 	for _, e := range events {
 		s.send(e)
 	}

@@ -164,20 +164,66 @@ func TestBacklogIsLimitedInBytes(t *testing.T) {
 	}
 }
 
-// Each stream has its own copy of an event, and keeps it until the client has read it.
+// Each stream makes its own copy of an event, and needs it until the client has read it.
 func TestStreamsShareALimitOnUnsentEvents(t *testing.T) {
 	t.Parallel()
-	s, large, ended, written := &server{}, event{text: strings.Repeat("x", maxUnsent/2+1)}, 0, 0
-	send := func(duringWrite func()) {
+	s, ended, written := &server{}, 0, 0
+	send := func(letter string, duringWrite func()) {
 		out := &stream{server: s, end: func() { ended++ }, w: watchedWriter{watch: func() { written++; duringWrite() }}}
-		out.inTurn(func() { out.unsent = append(out.unsent, large) })
+		out.inTurn(func() { out.unsent = []event{{text: letter}, {text: strings.Repeat(letter, maxUnsent/2+1)}} })
 	}
-	send(func() { send(func() {}) })
-	if written != 1 || ended != 1 {
-		t.Errorf("with room for one event, %d were written and %d streams were closed", written, ended)
+	expect := func(when string, streams, closed int) {
+		if written != 2*streams || ended != closed || s.unsent.size != 0 {
+			t.Errorf("%s, %d events were written, %d streams were closed, and %d bytes still count", when, written, ended, s.unsent.size)
+		}
+		written, ended = 0, 0
 	}
-	written, ended = 0, 0
-	if send(func() {}); written != 1 || ended != 0 {
-		t.Errorf("after the client has read it, %d events were written and %d streams were closed", written, ended)
+	send("a", func() {
+		if written == 1 {
+			send("b", func() {})
+		}
+	})
+	expect("with room for one stream's events", 1, 1)
+	send("b", func() {})
+	expect("after the client has read them", 1, 0)
+	send("a", func() {
+		if written == 1 {
+			send("a", func() {})
+		}
+	})
+	expect("with the same events in both streams", 2, 0)
+}
+
+// It measures the heap, so it can't be parallel.
+func TestStreamsKeepTheSameEventOnlyOnce(t *testing.T) {
+	const size = 350 << 10
+	s, streams := &server{}, 0
+	var before, after runtime.MemStats
+	var send func()
+	send = func() {
+		if streams++; streams > maxStreams {
+			runtime.GC()
+			runtime.ReadMemStats(&after)
+			return
+		}
+		out := &stream{server: s, end: func() { t.Fatal("a stream was closed") }, w: stuckWriter{during: send}}
+		out.inTurn(func() { out.unsent = []event{{text: strings.Repeat("x", size)}} })
 	}
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	if send(); after.HeapAlloc > before.HeapAlloc+4*size {
+		t.Errorf("%d streams keep %d bytes", maxStreams, after.HeapAlloc-before.HeapAlloc)
+	}
+}
+
+// stuckWriter keeps a text in memory while it calls a function.
+type stuckWriter struct {
+	http.ResponseWriter
+	during func()
+}
+
+func (w stuckWriter) WriteString(text string) (int, error) {
+	w.during()
+	runtime.KeepAlive(text)
+	return len(text), nil
 }

@@ -39,8 +39,7 @@ type server struct {
 	// streams has a *stream as the key for each client of /v2/events.
 	streams   sync.Map
 	listeners atomic.Int64
-	// unsent is the size of the events that the streams are writing.
-	unsent atomic.Int64
+	unsent    unsent
 	// translating makes the streams take turns, so that they take at most one CPU. It guards the overview that they share.
 	translating sync.Mutex
 	overview    overview
