@@ -13,6 +13,8 @@ const (
 	quickMatch = 1000
 	// maxRemembered limits the memory of patterns, in bytes.
 	maxRemembered = 16 << 20
+	// maxPlanned is how much of that a plan keeps from one job to the next. It has its own patterns, and tries each job only once.
+	maxPlanned = 2 << 20
 )
 
 // patterns remembers regular expressions and their slow results. Every review tries a job's expressions on all agents again.
@@ -31,12 +33,17 @@ type pattern struct {
 	results  map[string]bool
 }
 
+// trim forgets all expressions if they take more than limit bytes.
+func (p *patterns) trim(limit int) {
+	if p.byText == nil || p.size > limit {
+		p.byText, p.size = map[string]*pattern{}, 0
+	}
+}
+
 // get returns the expression of a valid constraint.
 func (p *patterns) get(c job.Constraint) *pattern {
 	text := c.Like + c.Unlike
-	if p.byText == nil || p.size > maxRemembered {
-		p.byText, p.size = map[string]*pattern{}, 0
-	}
+	p.trim(maxRemembered)
 	if p.byText[text] == nil {
 		// A compiled character class keeps all the memory that the parser needed for it, which grows with the cost.
 		const stepSize, leastTables, bytesPerCost = 64, 80 << 10, 8

@@ -37,6 +37,7 @@ func (c *Core) Planner() Planner {
 				plan.Changes = append(plan.Changes[:room:room], fmt.Sprintf("(changes not shown: %d)", left))
 			}
 			plans, room = append(plans, plan), max(0, room-len(plan.Changes))
+			trial.patterns.trim(maxPlanned)
 			if err := next(trial.wasSlow()); err != nil {
 				return nil, err
 			}

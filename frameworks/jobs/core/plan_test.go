@@ -6,6 +6,25 @@ import (
 	"testing"
 )
 
+// A plan has its own compiled expressions, on top of the core's.
+func TestPlansKeepFewPatterns(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const jobs = 60
+	var text strings.Builder
+	for n := range jobs {
+		fmt.Fprintf(&text, `job "%d" { task { command = "x" }; constraint "a" { like = "%[1]d%s" } }`, n, strings.Repeat(`\\pL`, 14))
+	}
+	w := newWorld(t)
+	s := w.parse(text.String())
+	before, most := liveHeap(), 0
+	_, err := w.Planner()(w.state, s, func(bool) error {
+		most = max(most, liveHeap()-before)
+		return nil
+	})
+	if w.must(err); most > maxPlanned {
+		t.Errorf("the plan took %d bytes", most)
+	}
+}
+
 // The jobs of a submission share the limit.
 func TestPlansListOnlySoManyChanges(t *testing.T) {
 	t.Parallel()
