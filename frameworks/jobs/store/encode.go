@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// encode passes a record's JSON to write, one job or instance at a time. Encoding it at once would take several times its size in memory.
+// encode passes a record's JSON to write, one job, instance, secret or note at a time. Encoding it at once would take several times its
+// size in memory.
 func (r record) encode(write func([]byte)) error {
 	e, teams := &encoder{write: write}, r.Teams
 	r.Teams = nil
@@ -15,10 +16,12 @@ func (r record) encode(write func([]byte)) error {
 	e.text(`"teams":{`)
 	for n, team := range slices.Sorted(maps.Keys(teams)) {
 		rest := teams[team]
-		rest.Jobs, rest.Instances = nil, nil
+		rest.Jobs, rest.Instances, rest.Secrets, rest.Notes = nil, nil, nil, nil
 		e.item(n, team)
 		e.text(":")
 		e.open(rest)
+		encodeMap(e, `"secrets":`, teams[team].Secrets)
+		encodeMap(e, `"notes":`, teams[team].Notes)
 		encodeList(e, `"jobs":`, teams[team].Jobs)
 		encodeList(e, `,"instances":`, teams[team].Instances)
 		e.text("}")
@@ -62,4 +65,18 @@ func encodeList[T any](e *encoder, before string, list []T) {
 		e.item(n, value)
 	}
 	e.text("]")
+}
+
+// encodeMap writes a field and a comma, unless the map is empty.
+func encodeMap[T any](e *encoder, before string, all map[string]T) {
+	if len(all) == 0 {
+		return
+	}
+	e.text(before + "{")
+	for n, name := range slices.Sorted(maps.Keys(all)) {
+		e.item(n, name)
+		e.text(":")
+		e.item(0, all[name])
+	}
+	e.text("},")
 }

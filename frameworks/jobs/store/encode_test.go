@@ -2,6 +2,9 @@ package store
 
 import (
 	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -23,5 +26,24 @@ func TestRecordsSurviveEncoding(t *testing.T) {
 		if want, _ := json.Marshal(r); string(got) != string(want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+// Snapshots have all of a team's secrets and notes, and JSON can make a note six times as long.
+func TestSecretsAndNotesAreEncodedOneAtATime(t *testing.T) {
+	t.Parallel()
+	c := job.Change{Secrets: map[string][]byte{}, Notes: map[string]string{}}
+	for n := range 10 {
+		c.Secrets[fmt.Sprint(n)], c.Notes[fmt.Sprint(n)] = make([]byte, 1000), strings.Repeat("x", 1000)
+	}
+	var data []byte
+	must(t, record{Format: format, Teams: map[string]job.Change{"web": c}}.encode(func(piece []byte) {
+		if data = append(data, piece...); len(piece) > 2000 {
+			t.Errorf("a piece has %d bytes", len(piece))
+		}
+	}))
+	r, err := decode(data)
+	if must(t, err); !reflect.DeepEqual(r.Teams["web"].Secrets, c.Secrets) || !reflect.DeepEqual(r.Teams["web"].Notes, c.Notes) {
+		t.Errorf("got %.200s", data)
 	}
 }
