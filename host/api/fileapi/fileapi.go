@@ -181,12 +181,8 @@ type pacedFile struct {
 	io.Seeker
 }
 
-// maxRanges is how many ranges a download can ask for; with more, it gets the whole file. A header has room for thousands, and serving
-// them takes a hundred times as long as an ordinary request.
-const maxRanges = 16
-
 func send(w http.ResponseWriter, r *http.Request, f io.ReadSeeker, info fs.FileInfo) error {
-	if strings.Count(r.Header.Get("Range"), ",") >= maxRanges {
+	if strings.Contains(r.Header.Get("Range"), ",") { // several ranges would take far more memory than a request is charged for
 		r.Header.Del("Range")
 	}
 	h := w.Header()

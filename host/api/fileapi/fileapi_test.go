@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 )
 
-func TestManyRangesAreIgnored(t *testing.T) {
+func TestSeveralRangesAreIgnored(t *testing.T) {
 	t.Parallel()
 	f, err := os.Open("fileapi.go")
 	if err != nil {
@@ -25,7 +25,7 @@ func TestManyRangesAreIgnored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for ranges, want := range map[int]int{1: http.StatusPartialContent, 16: http.StatusPartialContent, 17: http.StatusOK} {
+	for ranges, want := range map[int]int{1: http.StatusPartialContent, 2: http.StatusOK} {
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 		r.Header.Set("Range", "bytes=0-0"+strings.Repeat(",0-0", ranges-1))
 		if err := send(w, r, f, info); err != nil || w.Code != want {
