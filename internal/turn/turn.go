@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"time"
 )
 
 // Lines has a line of callers for each key. Callers with different keys never wait for each other. The zero value is ready.
@@ -47,6 +48,18 @@ func (l *Lines) Take(ctx context.Context, key string, atOnce int) (done func(), 
 		leave()
 		return nil, context.Cause(ctx)
 	}
+}
+
+// TakeBriefly is like Take, but the turn ends after patience at the latest. Use it for work that keeps a CPU busy unless it hangs. done is
+// never nil.
+func (l *Lines) TakeBriefly(ctx context.Context, key string, atOnce int, patience time.Duration) (done func(), err error) {
+	leave, err := l.Take(ctx, key, atOnce)
+	if err != nil {
+		return func() {}, err
+	}
+	leave = sync.OnceFunc(leave)
+	late := time.AfterFunc(patience, leave)
+	return func() { late.Stop(); leave() }, nil
 }
 
 // Do calls f during a turn; see Take.

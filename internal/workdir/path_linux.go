@@ -2,6 +2,7 @@ package workdir
 
 import (
 	"errors"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -9,10 +10,16 @@ import (
 // Open opens a path below a folder with O_PATH. scope says what to do with links that lead out of the folder, as in openat2(2).
 func Open(folder int, path string, scope uint64) (int, error) {
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: scope | unix.RESOLVE_NO_MAGICLINKS}
-	// The kernel gives up if another container moves folders of the path at the same time.
-	const tries = 1000
-	for range tries {
-		if fd, err := unix.Openat2(folder, path, &how); !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EINTR) {
+	return retry(func() (int, error) { return unix.Openat2(folder, path, &how) })
+}
+
+// retry calls open until the kernel doesn't give up, which it does if a path has ".." and anybody renames a file meanwhile. A task's
+// links can make each try take milliseconds, so there is a limit on the time, too.
+func retry(open func() (int, error)) (int, error) {
+	const tries, fewTries, patience = 1000, 8, 50 * time.Millisecond
+	began := time.Now()
+	for try := 0; try < fewTries || try < tries && time.Since(began) < patience; try++ {
+		if fd, err := open(); !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EINTR) {
 			return fd, err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/api/events"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/provider"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -77,6 +78,8 @@ type Endpoints struct {
 	fast *access.Shares
 	// listing lets one listing of each principal work at a time; see inTurn.
 	listing *endpoint.Allowance
+	// opening lets each principal look up one path in a sandbox at a time; see openTurn.
+	opening turn.Lines
 	// viewing lets each principal's reads of the state take turns; see pacer.
 	viewing *endpoint.Allowance
 	// downloads is for fileapi.Reader.

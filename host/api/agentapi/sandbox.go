@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/agent"
@@ -119,6 +120,10 @@ func find(s *agent.State, p string) (box sandbox, rest string, err error) {
 	return sandbox{}, "", errNoFile
 }
 
+// openTurn is how long a principal's other requests wait for the one that is looking up a path. A task's links can keep a CPU busy for a good
+// part of that. A lookup that takes longer is waiting for a locked folder.
+const openTurn = 250 * time.Millisecond
+
 // open opens the file with the given path if the caller may read the sandbox. Links can't lead out of the sandbox. The
 // caller must close the file.
 func (e *Endpoints) open(ctx context.Context, who access.Principal, p string) (*os.File, fs.FileInfo, error) {
@@ -140,6 +145,16 @@ func (e *Endpoints) open(ctx context.Context, who access.Principal, p string) (*
 	if directory == "" {
 		directory, inside = box.resolve(rest)
 	}
+	return e.openIn(ctx, who, directory, inside)
+}
+
+// openIn opens a file in a sandbox during the caller's turn, if the sandbox's owner may read it.
+func (e *Endpoints) openIn(ctx context.Context, who access.Principal, directory, inside string) (*os.File, fs.FileInfo, error) {
+	done, err := e.opening.TakeBriefly(context.WithoutCancel(ctx), who.Name, 1, openTurn) // a client that has stopped sending still gets its file
+	if err != nil {
+		return nil, nil, err
+	}
+	defer done()
 	root, err := os.OpenRoot(directory)
 	if err != nil {
 		return nil, nil, errNoFile

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/agent"
@@ -70,6 +71,23 @@ func TestDownloadsOfOnePrincipalTakeTurns(t *testing.T) {
 		leave()
 		if err := <-ended; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestLookupsOfOnePrincipalTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		e := New(Config{})
+		_, _ = e.opening.TakeBriefly(t.Context(), "mallory", 1, openTurn) // it hangs
+		for _, c := range []struct {
+			name  string
+			waits time.Duration
+		}{{"shop", 0}, {"mallory", openTurn}} {
+			began := time.Now()
+			if _, _, err := e.openIn(t.Context(), access.Principal{Name: c.name}, ".", "missing"); err == nil || time.Since(began) != c.waits {
+				t.Errorf("%s gets %v after %v, want an error after %v", c.name, err, time.Since(began), c.waits)
+			}
 		}
 	})
 }

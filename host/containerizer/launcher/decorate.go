@@ -43,7 +43,7 @@ func (l *Launcher) announceEnd(c *container) error {
 		// Any number of calls can be waiting here. So after the timeout, the call is made without a turn.
 		ctx, stop := l.withTimeout(l.ctx)
 		defer stop()
-		done, _ := l.announcing.takeBrieflyFor(ctx, tenant, hookCallsAtOnce, hookTurn)
+		done, _ := l.announcing.lines.TakeBriefly(ctx, tenant, hookCallsAtOnce, hookTurn)
 		defer done()
 		if err := l.config.Hooks.ContainerEnded(l.ctx, r); err != nil {
 			log.Warn("hook missed the end of a container", "error", err)

@@ -91,7 +91,7 @@ func (t *tail) over() bool {
 // readInTurn lets a principal's tails read one at a time, after the agent's other work. A task can make each read open a hundred
 // rotated files, and its principal can have hundreds of tails.
 func (t *tail) readInTurn(b []byte) (int, error) {
-	done, err := t.turns.takeBrieflyFor(t.ctx, t.tenant, 1, tailTurn)
+	done, err := t.turns.lines.TakeBriefly(t.ctx, t.tenant, 1, tailTurn)
 	if err != nil {
 		return 0, os.ErrClosed
 	}

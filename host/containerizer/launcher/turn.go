@@ -3,7 +3,6 @@ package launcher
 import (
 	"cmp"
 	"context"
-	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
@@ -103,18 +102,7 @@ func (l *Launcher) takeExitTurn(c *container) (done func()) {
 // takeBriefly is like take, but the turn ends after patience at the latest. It also works for recovered containers, and done
 // is never nil.
 func (t *turns) takeBriefly(ctx context.Context, c *container, atOnce int, patience time.Duration) (done func(), err error) {
-	return t.takeBrieflyFor(ctx, c.record.tenant(), atOnce, patience)
-}
-
-// takeBrieflyFor is like takeBriefly, for callers that have only the container's tenant.
-func (t *turns) takeBrieflyFor(ctx context.Context, tenant string, atOnce int, patience time.Duration) (done func(), err error) {
-	leave, err := t.lines.Take(ctx, tenant, atOnce)
-	if err != nil {
-		return func() {}, err
-	}
-	leave = sync.OnceFunc(leave)
-	late := time.AfterFunc(patience, leave)
-	return func() { late.Stop(); leave() }, nil
+	return t.lines.TakeBriefly(ctx, c.record.tenant(), atOnce, patience)
 }
 
 // largeAtOnce is how many launches of one principal may have images or referenced secrets in memory. Those can take over 2 MiB
