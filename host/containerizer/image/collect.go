@@ -49,7 +49,7 @@ func (s *Store) makeRoom() error {
 	}
 }
 
-// The store keeps at most this many images and layers, unless containers need more. Even tiny ones use memory. A layer counts once for
+// The store keeps at most this many images and layers, unless containers or modest tenants need more. Even tiny ones use memory. A layer counts once for
 // each image that includes it.
 const maxImages, maxLayers = 1000, 50_000
 
@@ -69,17 +69,50 @@ func (s *Store) hasPlace(key string, i *Image) bool {
 	return layers <= maxLayers
 }
 
-// makePlace removes unused images until there is room for one more. Watch removes their layers.
+// makePlace removes unused images until there is room for one more. Watch removes their layers. It spares the images of modest tenants,
+// or one tenant could make all others pull theirs again.
 func (s *Store) makePlace(key string, i *Image) error {
 	if s.hasPlace(key, i) {
 		return nil
 	}
-	return s.removeUnused(s.config.Keep, func(string) bool { return !s.hasPlace(key, i) })
+	spared := s.ofModestTenants()
+	others := slices.DeleteFunc(s.unused(s.config.Keep), func(u lastUse) bool { return spared[u.key] })
+	return s.removeUnused(others, func(string) bool { return !s.hasPlace(key, i) })
+}
+
+// noteTenant notes that a tenant has used an image, if the store has it.
+func (s *Store) noteTenant(key, tenant string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.images[key] != nil && !slices.Contains(s.tenants[key], tenant) {
+		s.tenants[key] = append(s.tenants[key], tenant)
+	}
+}
+
+// A tenant is modest if the images that it has used take no more than 1/modestShare of either limit.
+const modestShare = 10
+
+// ofModestTenants returns the keys of the images that modest tenants have used.
+func (s *Store) ofModestTenants() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	images, layers := map[string]int{}, map[string]int{}
+	for key, tenants := range s.tenants {
+		for _, t := range tenants {
+			images[t]++
+			layers[t] += len(s.images[key].Layers)
+		}
+	}
+	keys := map[string]bool{}
+	for key, tenants := range s.tenants {
+		keys[key] = slices.ContainsFunc(tenants, func(t string) bool { return images[t] <= maxImages/modestShare && layers[t] <= maxLayers/modestShare })
+	}
+	return keys
 }
 
 // Prune removes all images that no container uses, except those in keep and in the configuration.
 func (s *Store) Prune(keep []string) error {
-	err := s.removeUnused(slices.Concat(keep, s.config.Keep), func(name string) bool {
+	err := s.removeUnused(s.unused(slices.Concat(keep, s.config.Keep)), func(name string) bool {
 		s.config.Log.Info("image removed", "image", name)
 		return true
 	})
@@ -92,14 +125,14 @@ func (s *Store) Prune(keep []string) error {
 // removeOldest removes the description of the unused image that was used least recently, and returns its name, or "" if there is
 // none.
 func (s *Store) removeOldest(keep []string) (removed string, err error) {
-	err = s.removeUnused(keep, func(name string) bool { removed = name; return false })
+	err = s.removeUnused(s.unused(keep), func(name string) bool { removed = name; return false })
 	return removed, err
 }
 
-// removeUnused removes the descriptions of unused images, beginning with the one that was used least recently. After each, it calls
-// more with the image's name, and stops if that returns false.
-func (s *Store) removeUnused(keep []string, more func(name string) bool) error {
-	for _, u := range s.unused(keep) {
+// removeUnused removes the descriptions of images that unused has returned, in order. After each, it calls more with the image's name,
+// and stops if that returns false.
+func (s *Store) removeUnused(images []lastUse, more func(name string) bool) error {
+	for _, u := range images {
 		if removed, err := s.removeDescription(u); err != nil || removed && !more(u.Name) {
 			return err
 		}
@@ -118,6 +151,7 @@ func (s *Store) removeDescription(u lastUse) (removed bool, err error) {
 		return false, err
 	}
 	delete(s.images, u.key)
+	delete(s.tenants, u.key)
 	return true, nil
 }
 

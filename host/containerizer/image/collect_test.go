@@ -251,6 +251,38 @@ func TestManyImages(t *testing.T) {
 	}
 }
 
+// A tenant that fills the store loses its own images, except those that others have used, too.
+func TestOneTenantCannotPushOutOthers(t *testing.T) {
+	t.Parallel()
+	folder, layer := t.TempDir(), "sha256:"+strings.Repeat("0", 64)
+	s := open(t, folder, func(c *image.Config) {
+		c.Pull = func(_ context.Context, job image.Job, _ func(string), deliver func(*image.Image) error) error {
+			return deliver(&image.Image{Name: job.Name, Digest: layer, Layers: slices.Repeat([]string{layer}, 500)})
+		}
+	})
+	if err := os.Mkdir(image.LayerFolder(folder, layer), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	use := func(tenant, name string) {
+		var err error
+		if r := (image.Request{Tenant: tenant, Name: name}); s.Cached("c", r) == nil {
+			_, err = s.Pull(t.Context(), "c", r, func(string) {})
+		}
+		if err = errors.Join(err, s.Remove("c")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	use("shop", "own")
+	use("mallory", "shared")
+	use("shop", "shared")
+	for i := range 110 {
+		use("mallory", "name"+strconv.Itoa(i))
+	}
+	if kept, _ := os.ReadDir(filepath.Join(folder, "images")); len(kept) != 100 || cached(s, "own", "shared", "name0") != "ab" {
+		t.Errorf("the store has %d images, among them %q", len(kept), cached(s, "own", "shared", "name0"))
+	}
+}
+
 // Each set of credentials has its own description of an image. A container keeps only one of them.
 func TestManyCredentials(t *testing.T) {
 	t.Parallel()

@@ -54,6 +54,7 @@ func (s *Store) Pull(ctx context.Context, container string, r Request, progress 
 	if p.err != nil {
 		return nil, fmt.Errorf("pull image %.256q: %w", r.Name, p.err)
 	}
+	s.noteTenant(p.key.image, r.Tenant)
 	return p.image, nil
 }
 

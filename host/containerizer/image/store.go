@@ -54,6 +54,8 @@ type Counts struct {
 
 // Request says which image a container needs.
 type Request struct {
+	// Tenant is who needs the image. It only decides which images are removed when the store is full.
+	Tenant       string
 	Name         string
 	Appc         *Appc  // see Job
 	DockerConfig string // the task's own credentials; see Job
@@ -99,6 +101,8 @@ type Store struct {
 	images map[string]*Image // by the request's key; their configurations stay on the disk
 	pulls  map[pullKey]*pull
 	users  map[string][]*Image // by container
+	// tenants has those who have used each image since the agent started, by the request's key.
+	tenants map[string][]string
 	// delivered holds the images that were added since discardLayers last checked. It's nil unless discardLayers is running.
 	delivered []*Image
 	// unsettled holds the digests of the layers that are queued for settle. It's nil unless settleLater's goroutine is running.
@@ -114,7 +118,7 @@ func New(c Config) (*Store, error) {
 	}
 	s := &Store{
 		config: c, syncDisk: syncDisk, lockLayer: tryLock, decode: json.Unmarshal,
-		images: map[string]*Image{}, pulls: map[pullKey]*pull{}, users: map[string][]*Image{},
+		images: map[string]*Image{}, pulls: map[pullKey]*pull{}, users: map[string][]*Image{}, tenants: map[string][]string{},
 	}
 	for _, name := range []string{"", layersFolder, stagingFolder, imagesFolder, containersFolder, removedFolder} {
 		if err := os.MkdirAll(filepath.Join(c.Folder, name), 0o700); err != nil {
@@ -214,11 +218,13 @@ func (s *Store) Cached(container string, r Request) *Image {
 	if r.Refresh {
 		return nil
 	}
+	key := r.key()
+	defer s.noteTenant(key, r.Tenant)
 	if r.Brief {
-		return s.useBrief(container, r.key())
+		return s.useBrief(container, key)
 	}
 	found := &Image{}
-	text, layers := s.readAndUse(container, r.key())
+	text, layers := s.readAndUse(container, key)
 	if text == nil || s.decode(text, found) != nil {
 		return nil // a pull writes it again
 	}

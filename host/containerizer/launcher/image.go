@@ -89,7 +89,9 @@ func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer
 	if err := checkImageText(i); err != nil {
 		return nil, err
 	}
-	want := image.Request{Name: i.Name, Appc: (*image.Appc)(i.Appc), DockerConfig: i.DockerConfig, Refresh: i.Refresh, Brief: brief}
+	want := image.Request{
+		Tenant: c.record.Principal, Name: i.Name, Appc: (*image.Appc)(i.Appc), DockerConfig: i.DockerConfig, Refresh: i.Refresh, Brief: brief,
+	}
 	if found := l.images.Cached(c.id, want); found != nil {
 		return found, nil
 	}
