@@ -27,7 +27,7 @@ func (l *Launcher) countStuck(c *container, ended <-chan error) {
 	c.mu.Unlock()
 	l.stuck.set(c, 1)
 	go func() {
-		<-ended
+		<-ended //nolint:errcheck // after an error, nothing could tell when it ends
 		p.close()
 		l.stuck.set(c, 0)
 	}()
