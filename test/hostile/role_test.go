@@ -31,11 +31,7 @@ func inRole(who cluster.Login, role string) cluster.Option {
 // team in the meantime, the first team must lose the role's volumes.
 func TestRoleGivenToAnotherTeam(t *testing.T) {
 	c := configure(t, cluster.Site{Allocator: `config { allocation_interval = "20ms" }`})
-	give := func(shops, mallorys string) {
-		cluster.Write(t, c.Site.Policies, "data.json", fmt.Sprintf(`{"admins": ["operator"], "teams": {
-			"shop": {"roles": [%q], "users": ["nobody"]}, "mallory": {"roles": [%q], "users": ["nobody"], "reserve": true}}}`, shops, mallorys))
-	}
-	give("shop", "db")
+	giveRoles(t, c, "shop", "db")
 	c.Start()
 	space := cluster.Disk(10, "db")
 	space.Reservations[0].Principal = &mallory.Principal
@@ -45,12 +41,8 @@ func TestRoleGivenToAnotherTeam(t *testing.T) {
 	former.MustOperate(former.OfferWith(), cluster.Reserve(space), cluster.Create(orders))
 	former.StepAside()
 
-	give("db", "mallory")
-	for _, address := range []string{c.Address, c.Agents[0].Address} {
-		if r := cluster.Ask(t, http.MethodPost, address, "/plugins/reload?kind=authorizer&name=opa", "", nil, c.Site.Operator.Header()...); r.Status != http.StatusOK {
-			t.Fatalf("reload: %d %s", r.Status, r.Body)
-		}
-	}
+	giveRoles(t, c, "db", "mallory")
+	reloadPolicies(t, c)
 	owner := cluster.Subscribe(t, c, inRole(shop, "db"))
 	owner.Operate(owner.OfferWith(orders), cluster.Launch(cluster.Shell("write", "echo private >orders/file", cluster.Using(orders))))
 	owner.End("write", "STARTING RUNNING FINISHED")
@@ -149,5 +141,47 @@ func TestTeamsDivideTheirRoles(t *testing.T) {
 	} {
 		expect(`{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{"role":%q,"weight":0.01}]}}`, role, want)
 		expect(`{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[{"role":%q,"guarantees":{"cpus":{"value":1}}}]}}`, role, http.StatusForbidden)
+	}
+}
+
+// A task that is still running must not get the secrets of the role's next team through a session.
+func TestSessionInRoleGivenToAnotherTeam(t *testing.T) {
+	folder := t.TempDir()
+	c := configure(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
+		return c.Plugin("secret", "files", fmt.Sprintf("config { folder = %q }", folder))
+	}})
+	giveRoles(t, c, "shop", "db")
+	c.Start()
+	if err := os.Mkdir(filepath.Join(folder, "db"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	cluster.Write(t, filepath.Join(folder, "db"), "password", "private")
+	former := cluster.Subscribe(t, c, inRole(mallory, "db"))
+	former.Run(cluster.Sleeper("old"))
+	const read = `"command":{"value":"true","environment":{"variables":[
+		{"name":"S","type":"SECRET","secret":{"type":"REFERENCE","reference":{"name":"password"}}}]}}`
+	api := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: mallory.Header()}
+	api.Must(cluster.ContainerCall(launchSession, former.ContainerOf("old")+".before", read), http.StatusOK, "")
+
+	giveRoles(t, c, "db", "mallory")
+	reloadPolicies(t, c)
+	api.Must(cluster.ContainerCall(launchSession, former.ContainerOf("old")+".after", read), http.StatusForbidden, "no longer has this role")
+	api.Must(cluster.ContainerCall(launchSession, former.ContainerOf("old")+".plain", cluster.Running("true")), http.StatusOK, "")
+}
+
+// giveRoles writes policies in which each team has one role.
+func giveRoles(t *testing.T, c *cluster.Cluster, shops, mallorys string) {
+	t.Helper()
+	cluster.Write(t, c.Site.Policies, "data.json", fmt.Sprintf(`{"admins": ["operator"], "teams": {
+		"shop": {"roles": [%q], "users": ["nobody"]}, "mallory": {"roles": [%q], "users": ["nobody"], "reserve": true}}}`, shops, mallorys))
+}
+
+// reloadPolicies makes the master and the first agent read their policies again.
+func reloadPolicies(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	for _, address := range []string{c.Address, c.Agents[0].Address} {
+		if r := cluster.Ask(t, http.MethodPost, address, "/plugins/reload?kind=authorizer&name=opa", "", nil, c.Site.Operator.Header()...); r.Status != http.StatusOK {
+			t.Fatalf("reload: %d %s", r.Status, r.Body)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -213,8 +214,9 @@ func (l *launching) question(s *agent.State, parent *target) question {
 		q.nested = authorizer.LaunchNestedContainerSession
 	}
 	// Only a session is confined as its parent is. Another container that asks for nothing has neither the parent's image nor its
-	// seccomp profile.
-	if !l.Spec.Debug || l.User != parent.User {
+	// seccomp profile. A session that refers to secrets gets more than its parent has, perhaps from a role that its framework has lost.
+	refers := slices.ContainsFunc(l.Spec.Command.Environment, func(v containerizer.Variable) bool { return v.Reference != nil })
+	if !l.Spec.Debug || l.User != parent.User || refers {
 		q.task = access.NestedTask{Task: task}
 	}
 	return q
