@@ -25,7 +25,7 @@ func serverTLS(c *config.TLS) (*tls.Config, error) {
 	if err != nil {
 		return nil, c.At("cert_file", fmt.Errorf("read certificate: %w", err))
 	}
-	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
+	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12, CurvePreferences: strangers.CommonCurves()}, nil
 }
 
 // mutualTLS returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil without one.

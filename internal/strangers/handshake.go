@@ -26,6 +26,11 @@ func FastCurves() []tls.CurveID {
 	return []tls.CurveID{tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.X25519, tls.CurveP256}
 }
 
+// CommonCurves is like FastCurves, for ports that any client can use. It adds P-384, which some sites require, but not P-521.
+func CommonCurves() []tls.CurveID {
+	return append(FastCurves(), tls.SecP384r1MLKEM1024, tls.CurveP384)
+}
+
 // SmallChain is for tls.Config.VerifyPeerCertificate. It refuses certificates that would take megabytes for as long as the connection
 // lasts: a URI of two bytes takes almost 200 in memory, and a certificate of 65 bytes takes 1,500. VerifyConnection is too late for that,
 // because TLS 1.2 first waits for the client's next message.

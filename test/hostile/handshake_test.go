@@ -196,3 +196,18 @@ func (s *stopping) Write(b []byte) (int, error) {
 	}
 	return 0, io.ErrClosedPipe
 }
+
+// A stranger with a few addresses could keep a daemon's CPUs busy with these.
+func TestSlowestKeyExchangeIsRefused(t *testing.T) {
+	_, address := masterWithTLS(t, "listen")
+	for curve, want := range map[tls.CurveID]bool{tls.CurveP384: true, tls.CurveP521: false} {
+		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: cluster.Timeout}, "tcp", address,
+			&tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{curve}})
+		if (err == nil) != want {
+			t.Errorf("%s: got error %v", curve, err)
+		}
+		if err == nil {
+			conn.Close()
+		}
+	}
+}

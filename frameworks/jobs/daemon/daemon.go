@@ -199,7 +199,7 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		if err != nil {
 			return fmt.Errorf("read cert_file and key_file: %w", err)
 		}
-		settings = &tls.Config{Certificates: []tls.Certificate{certificate}}
+		settings = &tls.Config{Certificates: []tls.Certificate{certificate}, CurvePreferences: strangers.CommonCurves()}
 	}
 	server, l := newHTTPServer(s, l, settings, log)
 	group.Go(func() error { return errors.Join(server.Serve(l), server.Close()) })
