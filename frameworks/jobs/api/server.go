@@ -46,6 +46,8 @@ const (
 	maxValues = 30_000
 	// maxFields limits the number of header fields. Each takes over a hundred bytes of memory while the request is open.
 	maxFields = 100
+	// maxParameters limits those of a query, which is parsed several times. Thousands would take milliseconds.
+	maxParameters = 100
 	// A team can have maxOpen requests. Of those that don't wait for changes, maxBusy are served at once, each for requestTime.
 	maxOpen     = 500
 	maxBusy     = 4
@@ -121,6 +123,10 @@ func (s *Server) Handler() http.Handler {
 		}
 		if fieldsIn(r.Header) > maxFields {
 			http.Error(w, fmt.Sprintf("a request's header can have %d fields", maxFields), http.StatusRequestHeaderFieldsTooLarge)
+			return
+		}
+		if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
+			http.Error(w, fmt.Sprintf("a request's query can have %d parameters", maxParameters), http.StatusBadRequest)
 			return
 		}
 		// Scripts for Marathon put IDs with a leading slash behind /v2/apps/, and don't follow the redirect that mux would send.
