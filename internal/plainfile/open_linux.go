@@ -48,7 +48,8 @@ func OpenIn(root *os.Root, name string) (*os.File, error) {
 	if info, err := place.Stat(); err != nil || !info.IsDir() {
 		return reopen(place, os.O_RDONLY)
 	}
-	folder, err := os.OpenRoot(pathOf(place)) // the entries of any other file would look themselves up by its name
+	// Open the folder through a Root. Otherwise, DirEntry.Info would look up its entries by path, and a task can change where that leads.
+	folder, err := os.OpenRoot(pathOf(place))
 	if err != nil {
 		return nil, err
 	}

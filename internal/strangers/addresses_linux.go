@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// addressesLast is how long ownAddresses are used before they're read again.
-const addressesLast = 5 * time.Second
+// maxAddressAge is how long the list of addresses is used before it's read again.
+const maxAddressAge = 5 * time.Second
 
-// ownAddresses are those of this machine. The zero value has none until they've been read. It's safe for concurrent use.
+// ownAddresses caches this machine's addresses. The zero value is empty until the first read. It's safe for concurrent use.
 type ownAddresses struct {
 	mu      sync.Mutex
 	all     map[netip.Addr]bool
@@ -23,7 +23,7 @@ type ownAddresses struct {
 func (a *ownAddresses) get() map[netip.Addr]bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.reading && time.Since(a.at) > addressesLast {
+	if !a.reading && time.Since(a.at) > maxAddressAge {
 		a.reading = true
 		go a.read()
 	}

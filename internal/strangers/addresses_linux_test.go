@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A local user could otherwise share the source of root's clients at the first address.
+// A local user who connects from one of the machine's addresses to another must not share a source with root's clients.
 func TestLocalUserBetweenTwoAddresses(t *testing.T) {
 	t.Parallel()
 	first, second, other := netip.MustParseAddrPort("192.0.2.1:1"), netip.MustParseAddrPort("192.0.2.2:1"), netip.MustParseAddrPort("192.0.2.3:1")

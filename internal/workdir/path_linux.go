@@ -13,8 +13,8 @@ func Open(folder int, path string, scope uint64) (int, error) {
 	return retry(func() (int, error) { return unix.Openat2(folder, path, &how) })
 }
 
-// retry calls open until the kernel doesn't give up, which it does if a path has ".." and anybody renames a file meanwhile. A task's
-// links can make each try take milliseconds, so there is a limit on the time, too.
+// retry repeats open while it fails with EAGAIN. That happens if a path has ".." and anybody renames a file during the lookup. A task's
+// links can make each try take milliseconds, so retry limits the time as well as the tries.
 func retry(open func() (int, error)) (int, error) {
 	const tries, fewTries, patience = 1000, 8, 50 * time.Millisecond
 	began := time.Now()

@@ -150,10 +150,8 @@ func (e *Endpoints) open(ctx context.Context, who access.Principal, p string) (*
 
 // openIn opens a file in a sandbox during the caller's turn, if the sandbox's owner may read it.
 func (e *Endpoints) openIn(ctx context.Context, who access.Principal, directory, inside string) (*os.File, fs.FileInfo, error) {
-	done, err := e.opening.TakeBriefly(context.WithoutCancel(ctx), who.Name, 1, openTurn) // a client that has stopped sending still gets its file
-	if err != nil {
-		return nil, nil, err
-	}
+	// The wait can't fail. It ignores cancellation, because a client that has only stopped sending still gets its file.
+	done, _ := e.opening.TakeBriefly(context.WithoutCancel(ctx), who.Name, 1, openTurn)
 	defer done()
 	root, err := os.OpenRoot(directory)
 	if err != nil {

@@ -107,7 +107,7 @@ func (e *Endpoint) check(who access.Principal, call *scheduler.Call) error {
 }
 
 // subscribe serves a subscription until it ends. It calls done once the call has failed, or the master has answered it. That's true even if
-// the client hangs up, or a tenant could have any number of heavy calls in the master's queue.
+// the client hangs up. Otherwise, a tenant could fill the master's queue with heavy calls.
 func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who access.Principal, call *scheduler.Call_Subscribe,
 	done func(),
 ) error {

@@ -69,8 +69,8 @@ func (s *Store) hasPlace(key string, i *Image) bool {
 	return layers <= maxLayers
 }
 
-// makePlace removes unused images until there is room for one more. Watch removes their layers. It spares the images of modest tenants,
-// or one tenant could make all others pull theirs again.
+// makePlace removes unused images until there is room for one more. Watch removes their layers. It spares the images of modest tenants.
+// Otherwise, one tenant could make all others pull their images again.
 func (s *Store) makePlace(key string, i *Image) error {
 	if s.hasPlace(key, i) {
 		return nil
@@ -80,7 +80,7 @@ func (s *Store) makePlace(key string, i *Image) error {
 	return s.removeUnused(others, func(string) bool { return !s.hasPlace(key, i) })
 }
 
-// noteTenant notes that a tenant has used an image, if the store has it.
+// noteTenant records that a tenant has used an image. It does nothing if the image isn't in the store.
 func (s *Store) noteTenant(key, tenant string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +129,7 @@ func (s *Store) removeOldest(keep []string) (removed string, err error) {
 	return removed, err
 }
 
-// removeUnused removes the descriptions of images that unused has returned, in order. After each, it calls more with the image's name,
+// removeUnused removes the descriptions of the given images, in order. After each, it calls more with the image's name,
 // and stops if that returns false.
 func (s *Store) removeUnused(images []lastUse, more func(name string) bool) error {
 	for _, u := range images {
