@@ -14,10 +14,10 @@ import (
 // The stage is the time between fork and exec in which the command's process sets its own limits and rights; see script.
 
 // needsStage reports whether the plan has limits or rights that only the command's own process can set. A visitor always needs it,
-// because it has descriptors of the machine's folders.
+// because it has descriptors of the machine's folders. So does a search of another user's PATH, which must not have our rights.
 func needsStage(plan *initproto.Plan) bool {
 	return len(plan.Rlimits) > 0 || plan.Capabilities != nil || plan.NoNewPrivs || plan.Seccomp != "" || plan.Users != nil ||
-		plan.Outside() || plan.Cgroup != "" || plan.Root != nil && len(plan.Root.Start) > 0
+		plan.Outside() || plan.Cgroup != "" || plan.Root != nil && len(plan.Root.Start) > 0 || plan.SwitchUser && !isPath(plan.Path)
 }
 
 // spawnStage starts a process that sets its own limits and rights, and becomes the command. It returns when the process has its own

@@ -3,6 +3,7 @@
 package linux_test
 
 import (
+	"errors"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -39,6 +40,23 @@ func TestStageSearchesPath(t *testing.T) {
 		s.Command.Environment = []containerizer.Variable{{Name: "PATH", Value: c.path}}
 		if status, stdout, stderr := r.runToEnd(s); !strings.HasSuffix(stdout+stderr, c.want) || (status == 0) != (stderr == "") {
 			t.Errorf("%s: status %d, stdout %q, stderr %.200q", id, status, stdout, stderr)
+		}
+	}
+}
+
+// A task can't use its PATH to find out which files are in a folder that it can't enter.
+func TestPathIsSearchedAsTheUser(t *testing.T) {
+	t.Parallel()
+	r, closed := newRig(t), t.TempDir()
+	if err := errors.Join(os.Chmod(closed, 0o700), os.WriteFile(filepath.Join(closed, "present"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"present", "absent"} {
+		s := r.shell(name, "")
+		s.User = "nobody"
+		s.Command = containerizer.Command{Value: name, Environment: []containerizer.Variable{{Name: "PATH", Value: closed}}}
+		if _, _, stderr := r.runToEnd(s); !strings.HasSuffix(stderr, ": permission denied\n") {
+			t.Errorf("%s: got %q, want permission denied", name, stderr)
 		}
 	}
 }
