@@ -27,8 +27,8 @@ const repeatPrice = 12 << 10
 const (
 	// From fullBacklog on, AwaitRoom waits.
 	fullBacklog = 4 << 20
-	// Above lossyBacklog, framework messages are dropped. It leaves room for the calls that get past AwaitRoom together.
-	lossyBacklog = 40 << 20
+	// Above lossyBacklog, framework messages are dropped. It leaves room for those that have just passed AwaitRoom.
+	lossyBacklog = 16 << 20
 	// Above maxBacklog, the oldest messages are sent without credit, because updates must not get lost.
 	maxBacklog = 96 << 20
 )

@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/api/stream"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
@@ -47,6 +48,7 @@ type API struct {
 	agent             Agent
 	calls             *endpoint.Calls
 	asking            *endpoint.Allowance
+	sending           turn.Lines // see awaitRoom
 	sent              *access.Meter
 	heartbeatInterval time.Duration
 

@@ -26,17 +26,20 @@ const maxAsking = 4
 
 // ask passes an executor's call to the agent and waits for the answer.
 func (x *API) ask(ctx context.Context, from *caller, call agent.ExecutorCall) (agent.Answer, error) {
-	if err := x.awaitRoom(ctx, from.principal, call.Call); err != nil {
+	leave, err := x.awaitRoom(ctx, from.principal, call.Call)
+	if err != nil {
 		return 0, err
 	}
 	done, err := x.asking.Take(ctx, access.Principal{Name: from.principal + ofExecutors}, 1)
 	if err != nil {
+		leave()
 		return 0, err
 	}
 	answer := make(chan agent.Answer, 1)
 	x.mu.Lock()
 	x.answers[call.ID] = func(a agent.Answer) {
 		done() // only now, even if the executor has hung up
+		leave()
 		answer <- a
 	}
 	x.mu.Unlock()

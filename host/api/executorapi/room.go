@@ -11,18 +11,22 @@ import (
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
-// awaitRoom delays a call with a message or a large update while the principal is over its rate for the whole cluster.
-func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) error {
+// awaitRoom delays a call with a message or a large update while the principal is over its rate for the whole cluster. Call leave once the agent
+// has handled it. A principal's calls go one at a time, or all that have waited would take the same room.
+func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) (leave func(), err error) {
 	if call.GetType() != executorv1.Call_MESSAGE && !isLarge(call.GetUpdate()) &&
 		!slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge) {
-		return nil
+		return func() {}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if x.agent.AwaitRoom(ctx, principal) != nil {
-		return endpoint.Unavailable(time.Second, "This principal's executors are sending too much data to the master; try again later")
+	if leave, err = x.sending.Take(ctx, principal, 1); err == nil {
+		if x.agent.AwaitRoom(ctx, principal) == nil {
+			return leave, nil
+		}
+		leave()
 	}
-	return nil
+	return nil, endpoint.Unavailable(time.Second, "This principal's executors are sending too much data to the master; try again later")
 }
 
 func isLarge(u *executorv1.Call_Update) bool { return proto.Size(u) > freeCall }

@@ -50,3 +50,42 @@ func TestCallsWithDataWaitForRoom(t *testing.T) {
 		}
 	})
 }
+
+// busy is an agent that always has room, and queues calls without answering them.
+type busy struct {
+	Agent
+
+	queue chan agent.Event
+}
+
+func (b busy) Post(e agent.Event)                    { b.queue <- e }
+func (busy) AwaitRoom(context.Context, string) error { return nil }
+
+func TestCallsWithDataDontTakeTheSameRoom(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := busy{queue: make(chan agent.Event, 10)}
+		x, message := New(a, nil, 0), &executorv1.Call{Type: executorv1.Call_MESSAGE.Enum()}
+		send := func(ctx context.Context, principal string, call *executorv1.Call) {
+			go x.ask(ctx, &caller{principal: principal}, agent.ExecutorCall{ID: x.newID(), Call: call}) //nolint:errcheck // only the queue matters
+		}
+		expect := func(want int, after string) {
+			t.Helper()
+			if synctest.Wait(); len(a.queue) != want {
+				t.Fatalf("after %s, the agent has received %d calls, want %d", after, len(a.queue), want)
+			}
+		}
+		ctx, hangUp := context.WithCancel(t.Context())
+		send(ctx, "loud", message)
+		expect(1, "the first message")
+		hangUp()
+		send(t.Context(), "loud", message)
+		send(t.Context(), "loud", message)
+		expect(1, "two more")
+		send(t.Context(), "loud", &executorv1.Call{Update: &executorv1.Call_Update{}})
+		send(t.Context(), "other", message)
+		expect(3, "a small update and another principal's message")
+		x.Answer(1, agent.AnswerAccepted)
+		expect(4, "the answer to the first message")
+	})
+}
