@@ -17,6 +17,9 @@ import (
 // exact compares the measurements with the targets in docs/benchmarks.md. By default, slow machines get more time.
 var exact = flag.Bool("exact", false, "fail if a measurement misses its target, even on a slow machine")
 
+// masterDisk tells delays in the master apart from those of the disk, which it otherwise shares with the agents and their tasks.
+var masterDisk = flag.String("master-disk", "", "keep the master's data below this `folder`, for example on another disk or in /dev/shm")
+
 func TestMain(m *testing.M) {
 	switch {
 	case len(os.Args) > 2 && os.Args[1] == "intrude": // this process is a task
@@ -69,7 +72,24 @@ func configure(t *testing.T, s cluster.Site) *cluster.Cluster {
 	}
 	authentication := fmt.Sprintf("\n  authentication \"basic\" {\n    credentials_file = %q\n  }", file)
 	s.Master, s.Agent, s.AgentAuthorizer = s.Master+authentication, s.Agent+authentication, true
-	return cluster.New(t, s)
+	c := cluster.New(t, s)
+	if *masterDisk != "" {
+		linkToMasterDisk(t, filepath.Join(c.Dir, "master"))
+	}
+	return c
+}
+
+// linkToMasterDisk makes path a link to a temporary folder below masterDisk.
+func linkToMasterDisk(t *testing.T, path string) {
+	t.Helper()
+	dir, err := os.MkdirTemp(*masterDisk, "mezzo-master")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	if err := os.Symlink(dir, path); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // as returns an option that sets a framework's tenant, with the tenant's role and an ordinary user.
