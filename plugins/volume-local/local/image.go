@@ -26,7 +26,7 @@ const (
 	maker = "trusted.mezzo.user"
 )
 
-// checkRoom returns an error if a user may not have another volume. Volumes count with their full size, since they can grow to it at any time.
+// checkRoom returns an error if a user may not have another volume.
 func (v *Volumes) checkRoom(uid uint32) error {
 	var fs unix.Statfs_t
 	entries, err := os.ReadDir(v.folder)
@@ -51,6 +51,9 @@ func (v *Volumes) checkRoom(uid uint32) error {
 	if all > total {
 		return fmt.Errorf(tooMuch, "all volumes together", all>>20, "max_total_size", total>>20)
 	}
+	if free := int64(fs.Bavail) * int64(fs.Frsize); free < int64(v.config.Size) { //nolint:gosec,unconvert // as above
+		return fmt.Errorf("a volume takes %d MiB, but only %d MiB are free in %s; use another agent, or try again later", v.config.Size>>20, free>>20, v.folder)
+	}
 	return nil
 }
 
@@ -62,7 +65,27 @@ func makeImage(ctx context.Context, image, root string, size int64, uid uint32) 
 	if err := unix.Setxattr(image, maker, []byte(strconv.Itoa(int(uid))), 0); err != nil {
 		return fmt.Errorf("set the attribute %s: %w; %s", maker, err, withoutImages)
 	}
-	return run(ctx, "mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1", "-d", root, image)
+	if err := run(ctx, "mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1", "-d", root, image); err != nil {
+		return err
+	}
+	return allocate(image, size) // last, because mkfs frees the unused blocks
+}
+
+// allocate reserves the disk space for an image, if its file system can do that. Otherwise, any task that fills the disk could damage the volume:
+// the file system in the image would accept writes that it can't store.
+func allocate(image string, size int64) error {
+	file, err := os.OpenFile(image, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer file.Close() //nolint:errcheck // nothing is written through it
+	for err = unix.EINTR; errors.Is(err, unix.EINTR); {
+		err = unix.Fallocate(int(file.Fd()), 0, 0, size) //nolint:gosec // a descriptor
+	}
+	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
+		return fmt.Errorf("reserve %d MiB of disk space: %w", size>>20, err)
+	}
+	return nil
 }
 
 // mountImage does nothing if the image is mounted there. If a task still has one of its files open, mount(8) finds the same loop device, so
@@ -74,7 +97,7 @@ func mountImage(ctx context.Context, image, at string) error {
 	if err := os.MkdirAll(at, 0o700); err != nil {
 		return err
 	}
-	return run(ctx, "mount", "-t", "ext4", "-o", "loop,nosuid,nodev,discard,noinit_itable", image, at)
+	return run(ctx, "mount", "-t", "ext4", "-o", "loop,nosuid,nodev,noinit_itable", image, at)
 }
 
 const withoutImages = "to keep volumes in folders without a limit, set size = 0"

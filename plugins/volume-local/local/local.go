@@ -2,7 +2,7 @@
 
 // Package local keeps volumes on the agent's machine. A volume is made when it's first used, and stays until the operator deletes it.
 //
-// Each volume is a sparse ext4 image. That limits its size on any machine, and tasks can't get around the limit. If there is a folder
+// Each volume is an ext4 image. That limits its size on any machine, and tasks can't get around the limit. If there is a folder
 // with the volume's name instead, it's used as it is, without a limit.
 package local
 
