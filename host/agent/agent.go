@@ -62,6 +62,7 @@ type Agent struct {
 	exit       *exit                // set once the agent is shutting down
 	timers     map[TimerID]time.Duration
 	repeating  map[string]time.Duration // by principal: when its repeated updates will all have been sent; see repeatSoon
+	ended      map[string][]*task       // by principal: those of removed frameworks, oldest first; see forgetSoon
 	counts     counts
 
 	// A step may touch only so many objects: records, effects, and tasks that it visits. If an event needs more, the
@@ -97,7 +98,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 		operations: map[string]*operation{},
 		providers:  providers{waiting: map[string]*operation{}},
 		machine:    cfg.Resources,
-		timers:     map[TimerID]time.Duration{}, repeating: map[string]time.Duration{},
+		timers:     map[TimerID]time.Duration{}, repeating: map[string]time.Duration{}, ended: map[string][]*task{},
 
 		withoutMaster: t.Wall,
 	}
@@ -297,7 +298,7 @@ func (a *Agent) timerFired(id TimerID) {
 	case TimerResume:
 		a.resumeUpdates(a.frameworks[id.Key])
 	case TimerForget:
-		a.forgetEnded(a.frameworks[id.Key])
+		a.forgetNextBatch(id.Key)
 	case TimerOperation:
 		a.resendOperation(id.Key)
 	default:

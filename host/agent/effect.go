@@ -136,7 +136,7 @@ const (
 	TimerHold
 	// TimerResume fires when a framework that has subscribed several times in a row may get its updates again. Key: its id.
 	TimerResume
-	// TimerForget fires when the agent may forget more ended tasks of a removed framework. Key: its id.
+	// TimerForget fires when the agent may forget more ended tasks of removed frameworks. Key: their principal.
 	TimerForget
 )
 

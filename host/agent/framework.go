@@ -27,7 +27,6 @@ type framework struct {
 	recorded       bool // it's in the run store
 
 	nextResume time.Duration // on the monotonic clock; see resumeUpdates
-	ended      []*task       // see forgetEnded
 
 	executors map[string]*executor // by key
 	current   map[string]*executor // by id: the custom and default executors that the master counts
@@ -113,45 +112,20 @@ func (a *Agent) shutdownFramework(id string) {
 		a.recordFramework(f)
 	}
 	work.Each(a.budget, f.currentExecutors(), a.shutDown)
+	var ended []*task
 	work.Each(a.budget, f.sortedTasks(), func(t *task) {
 		if !terminal(t.state) {
 			a.endTask(t, kill{cause: causeShutdown}, a.shutdownGrace(t.executor))
 		} else if f.tasks[t.id] == t {
-			f.ended = append(f.ended, t)
+			ended = append(ended, t)
 		}
 	})
-	a.budget.Then(func() { a.forgetEnded(f) })
-}
-
-// forgetAtOnce is how many ended tasks of a removed framework the agent forgets before it handles other events. Forgetting thousands takes a second.
-const forgetAtOnce = 250
-
-// forgetEnded forgets the tasks that had ended when their framework was shut down. If there are many, a timer continues with the rest.
-func (a *Agent) forgetEnded(f *framework) {
-	now := f.ended[:min(len(f.ended), forgetAtOnce)]
-	f.ended = f.ended[len(now):]
-	work.Each(a.budget, now, func(t *task) {
-		if len(t.stream.waiting) > 0 {
-			a.countRepeat(t)
-		}
-		if len(t.stream.waiting) == 1 { // a busy master may have dropped it, and would then hold the task's resources forever
-			a.sendUpdate(t)
-		}
-		a.forget(t)
-	})
-	a.budget.Then(func() {
-		clear(now) // free the tasks: the framework may be around for a long time
-		if a.completeFramework(f); len(f.ended) > 0 && a.frameworks[f.id] == f {
-			a.setTimer(f.forgetTimer(), a.repeatWait(f))
-		}
-	})
+	a.budget.Then(func() { a.forgetSoon(f, ended) })
 }
 
 // reportsOn reports whether the agent may send the master news of a framework now. A master that the agent hasn't told about the framework may have
 // given its id to another principal.
 func (a *Agent) reportsOn(f *framework) bool { return a.link.registered && !f.unreported }
-
-func (f *framework) forgetTimer() TimerID { return TimerID{Kind: TimerForget, Key: f.id} }
 
 // completeFramework removes a framework if it has no executors left.
 func (a *Agent) completeFramework(f *framework) {
@@ -161,7 +135,6 @@ func (a *Agent) completeFramework(f *framework) {
 	delete(a.frameworks, f.id)
 	delete(a.link.launches, f.id)
 	a.cancelTimer(f.resumeTimer())
-	a.cancelTimer(f.forgetTimer())
 	a.charge(f, -len(f.info))
 	a.counts.frameworks--
 	if f.recorded {

@@ -51,6 +51,7 @@ func (a *Agent) runGroup(m *linkv1.RunGroup) {
 	if f := a.frameworkFor(runs[0], fi, infos...); f != nil {
 		a.runInExecutor(f, fi, &group{atomic: true}, runs, infos)
 	}
+	a.forgetOldest(fi.GetPrincipal(), len(runs))
 }
 
 // arrival is a launch that the agent has neither accepted nor refused yet.

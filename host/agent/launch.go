@@ -18,6 +18,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 	if !ok {
 		return
 	}
+	defer a.forgetOldest(fi.GetPrincipal(), 1)
 	f := a.frameworkFor(m, fi, ti)
 	if f == nil {
 		return

@@ -5,15 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 func authorizeTasks(c *Config) { c.AuthorizeTasks = true }
-
-func (r *rig) removeFramework() {
-	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
-}
 
 // asked returns all questions so far, and how many bytes they have.
 func (r *rig) asked() (all []Authorize, size int) {
@@ -34,15 +29,15 @@ func TestUnansweredQuestionsAreCharged(t *testing.T) {
 	for name, round := range map[string]func(r *rig, id string){
 		"ended tasks": func(r *rig, id string) {
 			r.say(runMessage("f1", id, data))
-			r.removeFramework()
+			r.removeFramework("f1")
 		},
 		"ended tasks of executors": func(r *rig, id string) {
 			r.say(inExecutor(id, true, data))
-			r.removeFramework()
+			r.removeFramework("f1")
 		},
 		"ended executors": func(r *rig, id string) {
 			r.say(inExecutor(id, true, with(func(ti *mesos.TaskInfo) { ti.Executor.Command.Value = &text })))
-			r.removeFramework()
+			r.removeFramework("f1")
 		},
 		"descriptions": func(r *rig, id string) {
 			r.say(runMessage("f1", id, func(fi *mesos.FrameworkInfo, ti *mesos.TaskInfo) {
@@ -61,7 +56,7 @@ func TestUnansweredQuestionsAreCharged(t *testing.T) {
 			if size > defaultPrincipalBytes || size < defaultPrincipalBytes/2 {
 				t.Errorf("%d questions have %d MiB", len(all), size>>20)
 			}
-			r.removeFramework()
+			r.removeFramework("f1")
 			for _, q := range all {
 				r.step(Authorized{Container: q.Container})
 			}

@@ -51,11 +51,14 @@ func (u *update) parts() int {
 	return parts
 }
 
-// brief returns the status without the fields that can have many parts.
+// brief returns the status with a short message, and without the other fields that can be large.
 func (u *update) brief() []byte {
 	var s mesos.TaskStatus
 	_ = proto.Unmarshal(u.status, &s) // the agent has encoded it
 	s.Labels, s.ContainerStatus, s.Limitation, s.Data = nil, nil, nil, nil
+	if len(s.GetMessage()) > shortMessage {
+		s.Message = proto.String(excerpt.Of(s.GetMessage(), shortMessage))
+	}
 	return encode(&s)
 }
 
@@ -256,8 +259,9 @@ func (a *Agent) sendUpdate(t *task) {
 // sendStatus sends an update to the master. launch is the number of the task's launch, or 0. It matters only once the agent has forgotten the
 // framework's launches. Even then, the update must not count for a later task with the same ID: the master would stop counting that task.
 func (a *Agent) sendStatus(framework, principal, executor string, launch uint64, u update, latest mesos.TaskState) {
-	if f := a.frameworks[framework]; f != nil && f.terminating && u.parts() > ordinaryParts {
-		u.status = u.brief() // one TEARDOWN can release thousands, and only the master reads them
+	if f := a.frameworks[framework]; f != nil && f.terminating {
+		// Only the master reads it, to free the task's resources. The link would hold back a long update or a repeat.
+		u.status, u.sent = u.brief(), false
 	}
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
 		FrameworkId: framework,

@@ -324,6 +324,9 @@ func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error 
 			s.outbox.granted(credit)
 			continue
 		}
+		if removed := msg.GetShutdownFramework(); removed != nil {
+			s.outbox.removeFramework(removed.GetFrameworkId())
+		}
 		described.restore(msg)
 		c.agent.Received(s.id, msg)
 	}

@@ -154,6 +154,25 @@ func TestOnlyItsFrameworkWaitsBehindAHeldMessage(t *testing.T) {
 	})
 }
 
+func TestRemovedFrameworkLeavesTheBacklog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newCreditor(t)
+		a, sibling, small := m.connect(t, 1), updateOf("loud", "t", 1<<20), updateOf("loud", "b", 0)
+		sibling.GetUpdate().FrameworkId = "sibling"
+		a.send(sibling, updateOf("loud", "a", 1<<20), small, messageOf("loud", 1))
+		m.server.Send(a.current().id, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "loud"}}})
+		wantMessages(t, m.after(0), small)
+		end := updateOf("loud", "a", 0)
+		a.send(end)
+		wantMessages(t, m.after(0), end)
+		wantMessages(t, m.after(time.Minute), sibling)
+		if o := a.current().outbox; len(o.backlogs)+len(o.last)+len(o.updates) > 0 {
+			t.Error("the outbox isn't empty")
+		}
+	})
+}
+
 func TestAwaitRoom(t *testing.T) {
 	t.Parallel()
 	for leaves, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Hour: fullBacklog / creditBatch * time.Second} {

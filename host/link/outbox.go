@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -204,6 +205,13 @@ func (o *outbox) sendOldest(b *backlog) {
 	h := b.items[0]
 	b.items[0] = nil
 	b.items = b.items[1:]
+	o.forget(h)
+	o.send(h.msg)
+}
+
+// forget stops counting a message that has left its backlog.
+func (o *outbox) forget(h *held) {
+	b := h.in
 	delete(o.updates, keyOf(h.msg.GetUpdate()))
 	if f := frameworkOf(h.msg); o.last[f] == h {
 		delete(o.last, f)
@@ -212,7 +220,26 @@ func (o *outbox) sendOldest(b *backlog) {
 		close(b.room)
 		b.room = nil
 	}
-	o.send(h.msg)
+}
+
+// removeFramework drops a framework's messages that need credit, and sends its others. No scheduler is left to read them, and the agent reports
+// the ends of its tasks again. Otherwise, a tenant could pile up the data of removed frameworks, and keep their resources until all of it is sent.
+func (o *outbox) removeFramework(id string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.last[id] == nil {
+		return
+	}
+	b := o.last[id].in
+	b.items = slices.DeleteFunc(b.items, func(h *held) bool {
+		if frameworkOf(h.msg) != id {
+			return false
+		}
+		if o.forget(h); h.price == 0 {
+			o.send(h.msg)
+		}
+		return true
+	})
 }
 
 // flush sends all held messages without credit. From then on, the outbox holds nothing back.
