@@ -144,6 +144,26 @@ func TestManyAbandonedFrameworksAreForgotten(t *testing.T) {
 	}
 }
 
+// Everybody's SUBSCRIBE would wait behind thousands of commits.
+func TestManyClaimsBecomeFinalInBatches(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for i := range 5 * ownerBatch {
+		r.subscribe(of("web", fmt.Sprintf("F%d", i)))
+	}
+	r.held = true
+	r.advance(r.m.cfg.ReregisterTimeout + r.m.cfg.RegistryInterval)
+	if n := len(r.commits); n == 0 || n > ownerBatch+1 {
+		t.Errorf("%d commits are waiting, want one batch", n)
+	}
+	r.settle()
+	for id, f := range r.reg.Frameworks {
+		if f.Claimed {
+			t.Fatalf("the claim of %s isn't final", id)
+		}
+	}
+}
+
 // TestPendingSubscriptionsShareAnAccount subscribes frameworks of which each fits the limit, but not all together.
 func TestPendingSubscriptionsShareAnAccount(t *testing.T) {
 	t.Parallel()

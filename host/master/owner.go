@@ -138,11 +138,12 @@ func (m *Master) forgetOwner(id string) {
 const ownerBatch = 15
 
 // forgetAbandonedOwners forgets the owners of frameworks that haven't subscribed to this master in time and have no
-// tasks on any agent. It also makes claims final. It starts after the given id and removes a batch from the registry. When that is
+// tasks on any agent. It also makes claims final. It starts after the given id and changes a batch in the registry. When that is
 // committed, it is called again for the rest.
 func (m *Master) forgetAbandonedOwners(after string) {
 	m.budget.Do(func() (done bool) {
 		var ids []string
+		before := m.nextCommit
 		for range ownerBatch {
 			id, o := m.owners.next("", after)
 			if o == nil {
@@ -163,7 +164,7 @@ func (m *Master) forgetAbandonedOwners(after string) {
 		for _, id := range ids {
 			m.dropOperations(id)
 		}
-		if len(ids) == 0 {
+		if len(ids) == 0 && m.nextCommit == before { // otherwise, even an empty Prune makes the next batch wait for this one
 			return done
 		}
 		m.commit(subject{}, registry.Prune{Frameworks: ids}, func() { m.forgetAbandonedOwners(after) })
