@@ -49,7 +49,7 @@ const modest = 8
 const burstShare = 8
 
 // Limit returns a listener that keeps to a budget. It closes the oldest connections of the host that takes the most, so that no
-// host can lock out the others. If all hosts are modest, it closes the oldest of all: one machine can have many addresses, and
+// host can lock out the others. If all hosts are modest, it goes by age and size: one machine can have many addresses, and
 // take less with each than an honest client does. For the same reason, it can spare a burst; see Budget.Bursts.
 func Limit(l net.Listener, b Budget) *Listener {
 	return &Listener{Listener: l, budget: b, hosts: Usage{}, turns: make(chan struct{}, turnsInTotal*runtime.GOMAXPROCS(0))}
@@ -72,6 +72,7 @@ type Listener struct {
 	// lingering is how many of conns are closed; see conn.Close. They aren't part of a crowd, because waiting doesn't help them.
 	lingering int
 	garbage   int64 // see Garbage
+	added     int64 // how many times a connection was added to conns
 }
 
 // Accept implements net.Listener.
@@ -146,14 +147,14 @@ func (l *Listener) excess(total int) *conn {
 	return c
 }
 
-// nextToClose returns the oldest connection of the largest host that is neither modest nor in a burst, or else the oldest of all. It must be
+// nextToClose returns the oldest connection of the largest host that is neither modest nor in a burst, or else the costliest. It must be
 // called with the lock.
 func (l *Listener) nextToClose() *conn {
 	least, burst, older := modest*l.budget.Each, 0, 0
 	if l.budget.Bursts {
 		burst, older = l.used/burstShare, l.used/2
 	}
-	next, _ := l.conns.Front().Value.(*conn)
+	var next *conn
 	if own := l.hosts.Largest(max(least, burst)); own != nil {
 		next, _ = own.Front().Value.(*conn)
 		return next
@@ -164,6 +165,36 @@ func (l *Listener) nextToClose() *conn {
 			next, least = c, used
 		}
 		older -= c.used + c.extra
+	}
+	if next == nil {
+		return l.costliest()
+	}
+	return next
+}
+
+// costliest returns the connection with the largest product of size and age, where age is counted in new connections. By age alone, a few
+// dozen large handshakes would push out a client during one round trip. It must be called with the lock.
+func (l *Listener) costliest() *conn {
+	next, _ := l.conns.Front().Value.(*conn)
+	// Size doesn't matter if only file descriptors are short. And a stale connection must go, because nobody waits for a crowd that has one.
+	if l.used <= l.budget.Total || time.Since(next.since) >= patience {
+		return next
+	}
+	var squares, most float64
+	for age := l.conns.Front(); age != nil; age = age.Next() {
+		c, _ := age.Value.(*conn)
+		size := float64(c.used + c.extra)
+		squares += size * size
+	}
+	for age := l.conns.Front(); age != nil; age = age.Next() {
+		c, _ := age.Value.(*conn)
+		size := float64(c.used + c.extra)
+		// A connection counts as no larger than the average of the others, weighted by memory. Otherwise, a flood of small ones would
+		// push out a client with long certificates.
+		others := (squares - size*size) / max(1, float64(l.used)-size)
+		if cost := min(size, others) * float64(l.added-c.order); cost > most {
+			next, most = c, cost
+		}
 	}
 	return next
 }
@@ -184,6 +215,7 @@ type conn struct {
 	place *list.Element // among those of its host
 	age   *list.Element // among all
 	since time.Time
+	order int64 // Listener.added before it was added
 	used  int
 	read  int // bytes
 	extra int // what it takes besides used; see Budget.Begun
@@ -221,6 +253,7 @@ func (l *Listener) add(c *conn) {
 		return
 	}
 	c.place, c.age, c.since = l.hosts.Add(c.host, c, 0), l.conns.PushBack(c), time.Now()
+	c.order, l.added = l.added, l.added+1
 	l.charge(c, l.budget.Each+c.held)
 }
 
