@@ -43,6 +43,7 @@ type Isolator struct {
 	listeners listeners
 	families  families
 	holders   holders
+	sweeper   sweeper
 }
 
 // New returns an isolator, or an error that says what is wrong with the configuration.
@@ -56,6 +57,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	c.warn(host)
 	i := &Isolator{config: c, runner: &runner{timeout: c.Timeout}, log: host.Logger, data: host.DataDir}
 	i.holders.all = map[string]holder{}
+	i.sweeper.pass = deleteFlows
 	if c.Ports != nil {
 		i.checked, _ = c.Ports.bounds() // which check has found valid
 		i.listeners.every = c.Ports.Interval

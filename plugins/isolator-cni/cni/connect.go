@@ -197,13 +197,11 @@ func (i *Isolator) disconnect(ctx context.Context, c isolator.Container, r *reco
 		if err != nil {
 			return err
 		}
-		return i.deleting.Do(ctx, c.ID, 1, func() error {
-			if err := lib.DelNetworkList(ctx, list, args); err != nil {
-				return err
-			}
-			return i.endFlows(ctx, c, from)
-		})
+		return i.deleting.Do(ctx, c.ID, 1, func() error { return lib.DelNetworkList(ctx, list, args) })
 	})
+	if err == nil {
+		err = i.endFlows(ctx, i.flowsOf(c, from))
+	}
 	if err != nil {
 		return sdk.Errorf(codeOf(err), "disconnect from network %q: %w", from.Network, err)
 	}

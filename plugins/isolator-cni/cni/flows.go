@@ -3,6 +3,7 @@
 package cni
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,23 +15,35 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// endFlows makes the kernel forget the flows that a connection's port mappings have redirected. Call it after removing the mappings. The kernel
-// consults the firewall only for a flow's first packet, so clients of the ports' next owner would still be sent to the container's address.
-func (i *Isolator) endFlows(ctx context.Context, c isolator.Container, from connection) error {
+// flowsOf returns the flows that a connection's port mappings have redirected, or nil if there can't be any.
+func (i *Isolator) flowsOf(c isolator.Container, from connection) []flowSet {
 	ports := union(from.hostPorts())
-	// An interrupted launch hasn't recorded its addresses. All flows to the ports are its own until they have a new owner.
-	_, stale := i.stale.Load(c.ID)
-	if len(ports) == 0 || len(from.Addresses) == 0 && !stale {
+	switch {
+	case len(ports) == 0:
+		return nil
+	case len(from.Addresses) > 0:
+		return []flowSet{{ports, func(to netip.Addr) bool { return slices.Contains(from.Addresses, to.String()) }}}
+	case i.isStale(c):
+		// An interrupted launch hasn't recorded its addresses. All flows to the ports are its own until they have a new owner, which
+		// can happen before the sweep ends.
+		return []flowSet{{ports, func(netip.Addr) bool { return i.isStale(c) }}}
+	default:
 		return nil
 	}
-	err := deleteFlows(ctx, func(port uint64, to netip.Addr) bool {
-		return ports.Overlaps(resource.Ranges{{Begin: port, End: port}}) && (len(from.Addresses) == 0 || slices.Contains(from.Addresses, to.String()))
-	})
+}
+
+// endFlows makes the kernel forget flows. Call it after removing their mappings. The kernel consults the firewall only for a flow's first
+// packet, so clients of the ports' next owner would still be sent to the old address. endFlows can be slow, so don't hold a slot or a lock.
+// It returns an error only if ctx has ended.
+func (i *Isolator) endFlows(ctx context.Context, flows []flowSet) error {
+	if len(flows) == 0 {
+		return nil
+	}
+	err := i.sweeper.delete(ctx, flows)
 	if err != nil && ctx.Err() == nil { // another try wouldn't help if the kernel lacks the module
-		i.log.Warn("could not end the flows to a container's mapped ports; is nf_conntrack_netlink available?", "container", c.ID, "error", err)
+		i.log.Warn("could not end the flows to a container's mapped ports; is nf_conntrack_netlink available?", "error", err)
 		return nil
 	}
 	return err
@@ -52,7 +65,7 @@ const (
 
 // deleteFlows deletes the redirected flows that match accepts. match gets the port that the client used, and the address that answers.
 // A task can fill the kernel's table with hundreds of thousands of flows, so deleteFlows never has more than a few in memory.
-func deleteFlows(ctx context.Context, match func(port uint64, to netip.Addr) bool) error {
+func deleteFlows(match func(port uint64, to netip.Addr) bool) error {
 	var sockets [2]int // a socket that is receiving a list can't take other answers
 	for n := range sockets {
 		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
@@ -63,20 +76,28 @@ func deleteFlows(ctx context.Context, match func(port uint64, to netip.Addr) boo
 		sockets[n] = fd
 	}
 	list, reply := make([]byte, 64<<10), make([]byte, 4<<10)
-	return askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, make([]byte, familyHeader), list, func(flow []byte) error {
-		if port, to, ok := redirection(flow); !ok || !match(port, to) || ctx.Err() != nil {
-			return ctx.Err()
+	var failed error // one container's flow must not keep those of others from being deleted
+	err := askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, onlyRedirected(), list, func(flow []byte) {
+		if port, to, ok := redirection(flow); !ok || !match(port, to) {
+			return
 		}
-		err := askNetfilter(sockets[1], deleteFlow, unix.NLM_F_ACK, flow, reply, func([]byte) error { return nil })
-		if errors.Is(err, unix.ENOENT) { // it has just expired
-			return nil
+		err := askNetfilter(sockets[1], deleteFlow, unix.NLM_F_ACK, flow, reply, func([]byte) {})
+		if !errors.Is(err, unix.ENOENT) { // unless it has just expired
+			failed = cmp.Or(failed, err)
 		}
-		return err
 	})
+	return errors.Join(err, failed)
+}
+
+// onlyRedirected returns the body of a request that lists the redirected flows. Old kernels ignore the filter, and list all flows.
+func onlyRedirected() []byte {
+	body := binary.NativeEndian.AppendUint16(make([]byte, familyHeader), unix.NLA_HDRLEN+4)
+	body = binary.NativeEndian.AppendUint16(body, flowStatus)
+	return binary.BigEndian.AppendUint32(body, statusRedirected)
 }
 
 // askNetfilter sends a request, and passes each message of the answer to a function.
-func askNetfilter(socket int, kind, flags uint16, body, buffer []byte, each func([]byte) error) error {
+func askNetfilter(socket int, kind, flags uint16, body, buffer []byte, each func([]byte)) error {
 	request := make([]byte, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN+len(body))
 	binary.NativeEndian.PutUint32(request, uint32(cap(request))) //nolint:gosec // it's short
 	binary.NativeEndian.PutUint16(request[4:], kind)
@@ -100,9 +121,7 @@ func askNetfilter(socket int, kind, flags uint16, body, buffer []byte, each func
 				}
 				return nil
 			}
-			if err := each(m.Data); err != nil {
-				return err
-			}
+			each(m.Data)
 		}
 	}
 }

@@ -32,6 +32,12 @@ func (i *Isolator) noteStale(c isolator.Container, r *record) {
 	}
 }
 
+// isStale reports whether an ended container may still have port mappings, or flows that they have redirected.
+func (i *Isolator) isStale(c isolator.Container) bool {
+	_, stale := i.stale.Load(c.ID)
+	return stale
+}
+
 // hostPorts returns the machine's ports that a connection in a loaded record maps.
 func (c connection) hostPorts() (ports resource.Ranges) {
 	mappings, _ := c.Capabilities[portsCapability].([]any)
@@ -43,13 +49,15 @@ func (c connection) hostPorts() (ports resource.Ranges) {
 	return ports
 }
 
-// freePorts removes stale mappings of the ports that a container is about to get. The work runs as that container's principal, so it
-// doesn't wait for the previous owner's other containers.
+// freePorts removes stale mappings of the ports that a container is about to get, and then their flows. The work runs as that
+// container's principal, so it doesn't wait for the previous owner's other containers.
 func (i *Isolator) freePorts(ctx context.Context, principal string, r resource.Resources) {
 	ports := union(portsIn(r))
 	if len(ports) == 0 {
 		return
 	}
+	var unmapped []string
+	var flows []flowSet
 	for _, value := range i.stale.Range {
 		old := value.(*staleMappings)
 		if !old.ports.Overlaps(ports) {
@@ -58,15 +66,26 @@ func (i *Isolator) freePorts(ctx context.Context, principal string, r resource.R
 		err := i.runner.inSlot(ctx, queue{principal: principal}, func() error {
 			return i.deleting.Do(ctx, old.container.ID, 1, func() error { return i.unmap(ctx, old, principal) })
 		})
-		if err != nil && ctx.Err() == nil {
+		if err == nil {
+			unmapped = append(unmapped, old.container.ID)
+		} else if ctx.Err() == nil {
 			i.log.Warn("could not remove the port mappings of an ended container", "container", old.container.ID, "error", err)
 		}
+		for _, from := range old.record.Connections { // even after an error, some mappings may be gone
+			flows = append(flows, i.flowsOf(old.container, from)...)
+		}
+	}
+	if i.endFlows(ctx, flows) != nil {
+		return
+	}
+	for _, id := range unmapped { // not earlier, or the next owners of their other ports wouldn't wait
+		i.stale.Delete(id)
 	}
 }
 
 // unmap runs only the CNI plugin portmap with DEL. Other plugins can't safely run twice, because the address may have a new owner by then.
 func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal string) error {
-	if now, _ := i.stale.Load(old.container.ID); now == nil {
+	if !i.isStale(old.container) {
 		return nil // it was removed in the meantime
 	}
 	r := &old.record
@@ -82,10 +101,6 @@ func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal stri
 		if err := lib.DelNetworkList(ctx, list, args); err != nil {
 			return err
 		}
-		if err := i.endFlows(ctx, old.container, from); err != nil {
-			return err
-		}
 	}
-	i.stale.Delete(old.container.ID)
 	return nil
 }
