@@ -7,7 +7,7 @@ import (
 )
 
 // Forgetting thousands of tasks takes a second. So when a framework is removed, the agent forgets only forgetAtOnce of its ended tasks right away.
-// The others wait in their principal's queue, which shrinks by as many every forgetEvery.
+// The others wait in their principal's queue, and a timer continues with one batch at a time.
 //
 // The master no longer counts the tasks in that queue. To keep them from piling up, each new task of the principal pushes one out.
 const forgetAtOnce, forgetEvery = 250, 100 * time.Millisecond

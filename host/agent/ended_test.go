@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
 func (r *rig) removeFramework(id string) {
@@ -71,7 +72,20 @@ func TestEndsOfRemovedFrameworksNeedNoCredit(t *testing.T) {
 			last = sent.Msg.GetUpdate()
 		}
 	}
-	if last == nil || last.GetRepeat() || len(last.GetStatus()) > 2*shortMessage {
-		t.Errorf("got an update with %d bytes and repeat = %t, want a short one that isn't a repeat", len(last.GetStatus()), last.GetRepeat())
+	if !last.GetFrameworkRemoved() || len(last.GetStatus()) > 2*shortMessage {
+		t.Errorf("got an update with %d bytes and framework_removed = %t, want a short one with true", len(last.GetStatus()), last.GetFrameworkRemoved())
+	}
+}
+
+// The executor's exit would wait behind its messages.
+func TestMessagesToRemovedFrameworksAreDropped(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor()
+	r.removeFramework("f1")
+	for _, e := range r.step(ExecutorCall{ID: 2, Container: c, Call: &executorv1.Call{Type: executorv1.Call_MESSAGE.Enum()}}) {
+		if sent, ok := e.(SendMaster); ok {
+			t.Errorf("the agent sent %v", sent.Msg)
+		}
 	}
 }

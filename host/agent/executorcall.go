@@ -78,7 +78,7 @@ func (a *Agent) executorCall(ev ExecutorCall) {
 		answer = AnswerUnsubscribed
 	case ev.Call.GetType() == executorv1.Call_UPDATE:
 		answer = a.executorUpdate(c.executor, ev.Call.GetUpdate().GetStatus())
-	case !a.reportsOn(c.executor.framework):
+	case !a.reportsOn(c.executor.framework), c.executor.framework.terminating:
 		a.counts.invalidMessages++
 	default:
 		a.counts.validMessages++

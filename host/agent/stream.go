@@ -259,19 +259,21 @@ func (a *Agent) sendUpdate(t *task) {
 // sendStatus sends an update to the master. launch is the number of the task's launch, or 0. It matters only once the agent has forgotten the
 // framework's launches. Even then, the update must not count for a later task with the same ID: the master would stop counting that task.
 func (a *Agent) sendStatus(framework, principal, executor string, launch uint64, u update, latest mesos.TaskState) {
-	if f := a.frameworks[framework]; f != nil && f.terminating {
-		// Only the master reads it, to free the task's resources. The link would hold back a long update or a repeat.
-		u.status, u.sent = u.brief(), false
+	f := a.frameworks[framework]
+	removed := f != nil && f.terminating
+	if removed {
+		u.status = u.brief() // one TEARDOWN can release thousands, and only the master reads them
 	}
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{
-		FrameworkId: framework,
-		ExecutorId:  executor,
-		Status:      u.status,
-		Uuid:        u.uuid,
-		LatestState: int32(latest),
-		NextLaunch:  max(a.link.launches[framework], launch) + 1,
-		Principal:   []byte(principal),
-		Repeat:      u.sent,
+		FrameworkId:      framework,
+		ExecutorId:       executor,
+		Status:           u.status,
+		Uuid:             u.uuid,
+		LatestState:      int32(latest),
+		NextLaunch:       max(a.link.launches[framework], launch) + 1,
+		Principal:        []byte(principal),
+		Repeat:           u.sent,
+		FrameworkRemoved: removed,
 	}}})
 }
 

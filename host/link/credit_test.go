@@ -164,7 +164,8 @@ func TestRemovedFrameworkLeavesTheBacklog(t *testing.T) {
 		m.server.Send(a.current().id, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "loud"}}})
 		wantMessages(t, m.after(0), small)
 		end := updateOf("loud", "a", 0)
-		a.send(end)
+		end.GetUpdate().Repeat, end.GetUpdate().FrameworkRemoved = true, true
+		a.send(updateOf("loud", "late", 1<<20), end)
 		wantMessages(t, m.after(0), end)
 		wantMessages(t, m.after(time.Minute), sibling)
 		if o := a.current().outbox; len(o.backlogs)+len(o.last)+len(o.updates) > 0 {

@@ -111,6 +111,11 @@ func (o *outbox) add(msg *linkv1.ToMaster) {
 	if msg.GetUnregister() != nil {
 		o.flush()
 	}
+	if u := msg.GetUpdate(); u.GetFrameworkRemoved() {
+		o.removeFramework(u.GetFrameworkId()) // again: more may have come while ShutdownFramework waited for its turn
+		o.send(msg)
+		return
+	}
 	payer, extra := billFor(msg)
 	o.mu.Lock()
 	defer o.mu.Unlock()

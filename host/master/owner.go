@@ -164,9 +164,10 @@ func (m *Master) forgetAbandonedOwners(after string) {
 		for _, id := range ids {
 			m.dropOperations(id)
 		}
-		if len(ids) == 0 && m.nextCommit == before { // otherwise, even an empty Prune makes the next batch wait for this one
+		if len(ids) == 0 && m.nextCommit == before {
 			return done
 		}
+		// Commit even an empty Prune, so that the next batch waits for the claims.
 		m.commit(subject{}, registry.Prune{Frameworks: ids}, func() { m.forgetAbandonedOwners(after) })
 		return true
 	})

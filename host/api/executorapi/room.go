@@ -12,10 +12,11 @@ import (
 )
 
 // awaitRoom delays a call with a message or a large update while the principal is over its rate for the whole cluster. Call leave once the agent
-// has handled it. A principal's calls go one at a time, or all that have waited would take the same room.
+// has handled it. A principal's calls go one at a time. Otherwise, all waiting calls would proceed at once and overfill the backlog.
 func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) (leave func(), err error) {
-	if call.GetType() != executorv1.Call_MESSAGE && !isLarge(call.GetUpdate()) &&
-		!slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge) {
+	hasData := call.GetType() == executorv1.Call_MESSAGE || isLarge(call.GetUpdate()) ||
+		slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge)
+	if !hasData || principal == "" {
 		return func() {}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

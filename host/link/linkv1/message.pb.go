@@ -1760,9 +1760,11 @@ type StatusUpdate struct {
 	// The principal of the task's framework. It's empty if there is none, if the agent doesn't keep the task, or if the agent is older.
 	Principal []byte `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
 	// Set if the agent has sent this update before. Repeats need credit, because one SUBSCRIBE can make all agents send them at once.
-	Repeat        bool `protobuf:"varint,8,opt,name=repeat,proto3" json:"repeat,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Repeat bool `protobuf:"varint,8,opt,name=repeat,proto3" json:"repeat,omitempty"`
+	// Set if the framework has been removed. Such an update is short and never needs credit, because it frees resources for other tenants.
+	FrameworkRemoved bool `protobuf:"varint,9,opt,name=framework_removed,json=frameworkRemoved,proto3" json:"framework_removed,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusUpdate) Reset() {
@@ -1847,6 +1849,13 @@ func (x *StatusUpdate) GetPrincipal() []byte {
 func (x *StatusUpdate) GetRepeat() bool {
 	if x != nil {
 		return x.Repeat
+	}
+	return false
+}
+
+func (x *StatusUpdate) GetFrameworkRemoved() bool {
+	if x != nil {
+		return x.FrameworkRemoved
 	}
 	return false
 }
@@ -2831,7 +2840,7 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x14AcknowledgeOperation\x12%\n" +
 	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\x12\x1f\n" +
 	"\vstatus_uuid\x18\x02 \x01(\fR\n" +
-	"statusUuid\"\xf8\x01\n" +
+	"statusUuid\"\xa5\x02\n" +
 	"\fStatusUpdate\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1f\n" +
 	"\vexecutor_id\x18\x02 \x01(\tR\n" +
@@ -2842,7 +2851,8 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\vnext_launch\x18\x06 \x01(\x04R\n" +
 	"nextLaunch\x12\x1c\n" +
 	"\tprincipal\x18\a \x01(\fR\tprincipal\x12\x16\n" +
-	"\x06repeat\x18\b \x01(\bR\x06repeat\"\xa0\x02\n" +
+	"\x06repeat\x18\b \x01(\bR\x06repeat\x12+\n" +
+	"\x11framework_removed\x18\t \x01(\bR\x10frameworkRemoved\"\xa0\x02\n" +
 	"\aRunTask\x12%\n" +
 	"\x0eframework_info\x18\x01 \x01(\fR\rframeworkInfo\x12\x1b\n" +
 	"\ttask_info\x18\x02 \x01(\fR\btaskInfo\x12\x14\n" +
