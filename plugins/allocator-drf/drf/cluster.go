@@ -26,6 +26,8 @@ type agent struct {
 	restarts int              // how often passed was cleared before all had been asked
 	index    int              // in Allocator.list
 	wastes   map[string]waste // by principal
+	// shortages has one entry for each principal that is short of ports, in the order of their latest offers.
+	shortages []shortage
 	// longest is the length of the longest text that constraints compare.
 	longest int
 	// weight multiplies the effort to ask a client about this agent. It grows with the number of resources.

@@ -63,9 +63,11 @@ func (a *agent) forgive(now time.Time) {
 
 func (s *search) isLast(c *client) bool { return slices.Contains(s.last, c.framework.Principal) }
 
-// runInOrder is like run, but asks the principals that come last only if nobody else wants the agent.
+// runInOrder is like run, but asks the principals that are short of ports first. It asks those that come last only if nobody else wants the agent.
 func (s *search) runInOrder() {
-	s.last = s.agent.wasters(s.now)
+	if s.last = s.agent.wasters(s.now); s.askShortOfPorts() {
+		return
+	}
 	if s.run(); s.client == nil && s.skippedLast && s.skipped {
 		s.agent.passed.keep(func(slot int) bool { return s.isLast(s.slots.clients[slot-1]) })
 		s.skipped = false
