@@ -200,7 +200,7 @@ func (i *Isolator) disconnect(ctx context.Context, c isolator.Container, r *reco
 		return i.deleting.Do(ctx, c.ID, 1, func() error { return lib.DelNetworkList(ctx, list, args) })
 	})
 	if err == nil {
-		err = i.endFlows(ctx, i.flowsOf(c, from))
+		err = i.endFlows(ctx, r.Principal, i.flowsOf(c, from))
 	}
 	if err != nil {
 		return sdk.Errorf(codeOf(err), "disconnect from network %q: %w", from.Network, err)

@@ -37,11 +37,11 @@ func (i *Isolator) flowsOf(c isolator.Container, from connection) []flowSet {
 // endFlows makes the kernel forget flows. Call it after removing their mappings. The kernel consults the firewall only for a flow's first
 // packet, so clients of the ports' next owner would still be sent to the old address. endFlows can be slow, so don't hold a slot or a lock.
 // It returns an error only if ctx has ended.
-func (i *Isolator) endFlows(ctx context.Context, flows []flowSet) error {
+func (i *Isolator) endFlows(ctx context.Context, principal string, flows []flowSet) error {
 	if len(flows) == 0 {
 		return nil
 	}
-	err := i.sweeper.delete(ctx, flows)
+	err := i.sweeper.delete(ctx, principal, flows)
 	if err != nil && ctx.Err() == nil { // another try wouldn't help if the kernel lacks the module
 		i.log.Warn("could not end the flows to a container's mapped ports; is nf_conntrack_netlink available?", "error", err)
 		return nil

@@ -75,7 +75,7 @@ func (i *Isolator) freePorts(ctx context.Context, principal string, r resource.R
 			flows = append(flows, i.flowsOf(old.container, from)...)
 		}
 	}
-	if i.endFlows(ctx, flows) != nil {
+	if i.endFlows(ctx, principal, flows) != nil {
 		return
 	}
 	for _, id := range unmapped { // not earlier, or the next owners of their other ports wouldn't wait

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -17,14 +18,14 @@ type flowSet struct {
 	match func(to netip.Addr) bool
 }
 
-// sweeper deletes flows. That takes a pass over the kernel's whole table, which any task can fill. So only one pass runs at a time, and it
-// serves all callers that were waiting when it began. Nobody waits for more than two passes.
+// sweeper deletes flows. That takes a pass over the kernel's whole table, which any task can fill. So each principal runs only one pass at
+// a time, for all of its callers that were waiting when the pass began. Principals don't share passes, because deleting takes longer than reading.
 type sweeper struct {
 	pass func(match func(port uint64, to netip.Addr) bool) error // deleteFlows, except in tests
 
-	running sync.Mutex // held during a pass
-	mu      sync.Mutex // guards next
-	next    *sweep     // hasn't begun; nil if nobody has asked for one
+	running turn.Lines        // by principal
+	mu      sync.Mutex        // guards next
+	next    map[string]*sweep // by principal; these haven't begun
 }
 
 // sweep is one pass over the table.
@@ -35,8 +36,8 @@ type sweep struct {
 }
 
 // delete returns when the flows are gone, or ctx ends. The pass runs in either case.
-func (s *sweeper) delete(ctx context.Context, sets []flowSet) error {
-	next := s.join(sets)
+func (s *sweeper) delete(ctx context.Context, principal string, sets []flowSet) error {
+	next := s.join(principal, sets)
 	select {
 	case <-next.done:
 		return next.err
@@ -45,30 +46,35 @@ func (s *sweeper) delete(ctx context.Context, sets []flowSet) error {
 	}
 }
 
-// join adds flows to the next sweep. The one that is running may have passed them already.
-func (s *sweeper) join(sets []flowSet) *sweep {
+// join adds flows to a principal's next sweep. The one that is running may have passed them already.
+func (s *sweeper) join(principal string, sets []flowSet) *sweep {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next == nil {
-		s.next = &sweep{byPort: map[uint64][]flowSet{}, done: make(chan struct{})}
-		go s.runNext()
+		s.next = map[string]*sweep{}
+	}
+	next := s.next[principal]
+	if next == nil {
+		next = &sweep{byPort: map[uint64][]flowSet{}, done: make(chan struct{})}
+		s.next[principal] = next
+		go s.runNext(principal)
 	}
 	for _, set := range sets {
 		for _, r := range set.ports {
 			for port := r.Begin; port <= r.End; port++ {
-				s.next.byPort[port] = append(s.next.byPort[port], set)
+				next.byPort[port] = append(next.byPort[port], set)
 			}
 		}
 	}
-	return s.next
+	return next
 }
 
-func (s *sweeper) runNext() {
-	s.running.Lock()
-	defer s.running.Unlock()
+func (s *sweeper) runNext(principal string) {
+	done, _ := s.running.Take(context.Background(), principal, 1) // fails only if the context ends
+	defer done()
 	s.mu.Lock()
-	now := s.next
-	s.next = nil
+	now := s.next[principal]
+	delete(s.next, principal)
 	s.mu.Unlock()
 	now.err = s.pass(func(port uint64, to netip.Addr) bool {
 		return slices.ContainsFunc(now.byPort[port], func(set flowSet) bool { return set.match(to) })

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -27,19 +28,38 @@ func TestSweepsAreShared(t *testing.T) {
 	flows := func(first, last uint64) []flowSet {
 		return []flowSet{{resource.Ranges{{Begin: first, End: last}}, func(netip.Addr) bool { return true }}}
 	}
-	s.join(flows(1, 1))
+	s.join("web", flows(1, 1))
 	<-began
 	ended, stop := context.WithCancel(t.Context())
 	stop()
-	if s.delete(ended, flows(2, 2)) == nil {
+	if s.delete(ended, "web", flows(2, 2)) == nil {
 		t.Error("delete succeeded before its pass")
 	}
-	last := s.join(flows(3, 4))
+	last := s.join("web", flows(3, 4))
 	close(finish)
 	<-last.done
 	if got, want := fmt.Sprint(passes), "[[1] [2 3 4]]"; got != want {
 		t.Errorf("the passes deleted the flows to ports %s, want %s", got, want)
 	}
+}
+
+func TestPrincipalsDontWaitForOthersSweeps(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		began := make(chan struct{}, 3)
+		s := sweeper{pass: func(func(uint64, netip.Addr) bool) error {
+			began <- struct{}{}
+			<-t.Context().Done()
+			return nil
+		}}
+		for _, principal := range []string{"slow", "slow", "other"} {
+			s.join(principal, nil)
+			synctest.Wait()
+		}
+		if len(began) != 2 {
+			t.Errorf("%d passes are running, want one for each principal", len(began))
+		}
+	})
 }
 
 // A launch needs one pass for all previous owners of its ports. No pass keeps others from removing mappings.
