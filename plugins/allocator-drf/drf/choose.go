@@ -91,11 +91,6 @@ func (s *search) ask(c *client) bool {
 		s.skipped = true
 		return s.skip(c)
 	}
-	return s.try(c)
-}
-
-// try is like ask, even if it isn't the client's turn.
-func (s *search) try(c *client) bool {
 	c.visit = s.visits
 	s.asked++
 	if !s.spend(s.now, c.framework.effort, c.effort*s.agent.weight) {

@@ -26,8 +26,9 @@ type agent struct {
 	restarts int              // how often passed was cleared before all had been asked
 	index    int              // in Allocator.list
 	wastes   map[string]waste // by principal
-	// shortages has one entry for each principal that is short of ports, in the order of their latest offers.
-	shortages []shortage
+
+	shortages map[string]shortage // by principal
+	ports     map[string]uint64   // cached results of portsOf, or nil
 	// longest is the length of the longest text that constraints compare.
 	longest int
 	// weight multiplies the effort to ask a client about this agent. It grows with the number of resources.
@@ -75,7 +76,7 @@ func (a *agent) set(agent allocator.Agent) {
 func (a *agent) available() resource.Resources {
 	if !a.fresh {
 		a.free = a.Total.NonShared().Minus(a.used)
-		a.fresh, a.bytes = true, 0
+		a.fresh, a.bytes, a.ports = true, 0, nil
 	}
 	return a.free
 }

@@ -54,6 +54,12 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent, last *reduction) ve
 	if usable.Len() < free.Len() {
 		last = &reduction{} // others may be able to use more
 	}
+	if kept := ag.portsKeptFrom(now, c.framework.Principal); !kept.IsEmpty() {
+		a.mark(ag) // to offer them when the shortage is over
+		if usable, last = usable.Minus(kept), new(reduction); usable.IsEmpty() {
+			return refuse(allocator.ReasonShare)
+		}
+	}
 	reused := last.reason != "" && last.quota == c.node.quota
 	if !reused {
 		rest, reason, err := a.quotas.fit(a.names, c.node.quota, usable)

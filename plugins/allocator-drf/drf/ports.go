@@ -1,66 +1,100 @@
 package drf
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// An offer has all free ports, even if a quota leaves most of the agent to others. So a tenant with the lowest share could get the ports
-// again and again, while everybody else takes turns with the rest. To prevent that, a principal whose offers have been short of ports for
-// longer than grace is asked first when more become free.
+// An offer has all free ports, even if a quota leaves most of the agent to others. So one tenant could get the ports again and again, while
+// everybody else takes turns with the rest. Once a principal has been short of ports for longer than grace, a few are left out of the offers
+// to those that have more.
 
-// shortage records that a principal's latest offers of an agent had less than a quarter of its ports.
-type shortage struct {
-	principal       string
-	framework, role string    // of the latest offer
-	ports           uint64    // how many were free for that offer
-	due             time.Time // from then on, it's asked first
-}
+const (
+	// maxSparePorts is small, because a framework may need a certain port.
+	maxSparePorts = 32
+	// A shortage ends afterNoPorts after the latest offer without enough ports, or afterPorts after one with enough. It doesn't end at
+	// once, because that offer may have lacked something else.
+	afterNoPorts, afterPorts = 5 * time.Minute, time.Minute
+)
 
-// countPorts returns the number of unreserved ports.
-func countPorts(r resource.Resources) (n uint64) {
+// shortage is the time during which an agent's spare ports are kept for a principal.
+type shortage struct{ from, until time.Time }
+
+// portsIn returns the unreserved ports.
+func portsIn(r resource.Resources) resource.Ranges {
 	for x := range r.All() {
-		if x.Name == "ports" && len(x.Reservations) == 0 {
-			n += x.Ranges.Cardinality()
+		if x.Name == "ports" && len(x.Reservations) == 0 && !x.Revocable {
+			return x.Ranges
 		}
 	}
-	return n
+	return nil
 }
 
-// notePorts starts, continues or ends the shortage of a client's principal. Call it before the client is granted an offer.
-func (a *agent) notePorts(now time.Time, c *client) {
-	principal, due := c.framework.Principal, now.Add(grace)
+func countPorts(r resource.Resources) uint64 { return portsIn(r).Cardinality() }
+
+// sparePorts returns how many ports are kept during a shortage.
+func (a *agent) sparePorts() uint64 { return min(maxSparePorts, countPorts(a.Total)/16) }
+
+// notePorts starts, continues or ends a principal's shortage. Call it before the principal is granted an offer.
+func (a *agent) notePorts(now time.Time, principal string) {
 	if principal == "" {
 		return
 	}
-	if i := slices.IndexFunc(a.shortages, func(s shortage) bool { return s.principal == principal }); i >= 0 {
-		due = a.shortages[i].due
-		a.shortages = slices.Delete(a.shortages, i, i+1)
-	}
-	if free := countPorts(a.available()); 4*free < countPorts(a.Total) {
-		a.shortages = append(a.shortages, shortage{principal, c.framework.ID, c.role, free, due})
+	maps.DeleteFunc(a.shortages, func(_ string, s shortage) bool { return !now.Before(s.until) })
+	s, known := a.shortages[principal]
+	switch short := countPorts(a.available()) < a.sparePorts(); {
+	case short && known:
+		a.shortages[principal] = shortage{s.from, now.Add(afterNoPorts)}
+	case short:
+		if a.shortages == nil {
+			a.shortages = map[string]shortage{}
+		}
+		a.shortages[principal] = shortage{now.Add(grace), now.Add(afterNoPorts)}
+	case now.Before(s.from):
+		delete(a.shortages, principal)
+	case s.until.After(now.Add(afterPorts)):
+		a.shortages[principal] = shortage{s.from, now.Add(afterPorts)}
 	}
 }
 
-// askShortOfPorts asks the clients whose shortage is due, if the free ports have more than doubled since their latest offer. It reports
-// whether one gets an offer. Those that can't take one lose their place.
-func (s *search) askShortOfPorts() bool {
-	if len(s.agent.shortages) == 0 {
-		return false
+// portsKeptFrom returns the free ports that a principal can't be offered, because another one needs them more.
+func (a *agent) portsKeptFrom(now time.Time, principal string) resource.Resources {
+	for other, s := range a.shortages {
+		if other == principal || now.Before(s.from) || !now.Before(s.until) {
+			continue
+		}
+		// The principal must have more even if the other one takes the spare ports. Otherwise, they could be kept from both.
+		free, spare := portsIn(a.available()), a.sparePorts()
+		if a.portsOf(principal)+free.Cardinality() > a.portsOf(other)+2*spare {
+			return highestPorts(free, spare)
+		}
 	}
-	free := countPorts(s.agent.available())
-	s.agent.shortages = slices.DeleteFunc(s.agent.shortages, func(short shortage) bool {
-		if s.client != nil || s.now.Before(short.due) || free <= 2*short.ports {
-			return false
+	return resource.Resources{}
+}
+
+// portsOf returns how many unreserved ports a principal has in its tasks and offers.
+func (a *agent) portsOf(principal string) uint64 {
+	if a.available(); a.ports == nil {
+		a.ports = map[string]uint64{}
+		for _, u := range a.uses {
+			a.ports[u.client.framework.Principal] += countPorts(u.resources)
 		}
-		if f := s.frameworks[short.framework]; f != nil {
-			if c := f.find(short.role); c != nil && c.takesPart() && !s.isLast(c) {
-				s.try(c)
-			}
-		}
-		return s.client == nil
-	})
-	return s.client != nil
+	}
+	return a.ports[principal]
+}
+
+// highestPorts returns up to n of the ports.
+func highestPorts(ports resource.Ranges, n uint64) resource.Resources {
+	var highest resource.Ranges
+	for i := len(ports) - 1; i >= 0 && n > 0; i-- {
+		r := ports[i]
+		r.Begin = r.End - min(n-1, r.End-r.Begin)
+		highest, n = append(highest, r), n-(r.End-r.Begin+1)
+	}
+	slices.Reverse(highest)
+	out, _ := resource.New(resource.Resource{Name: "ports", Kind: resource.KindRanges, Ranges: highest}) // a part of valid ranges is valid
+	return out
 }

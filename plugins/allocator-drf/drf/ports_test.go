@@ -3,43 +3,54 @@ package drf
 import (
 	"testing"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
 // A tenant with a tiny quota always has the lowest share. It starts a short task with each offer, so it never comes last.
 func TestTinyQuotaCantKeepThePorts(t *testing.T) {
 	t.Parallel()
-	for _, suppressed := range []bool{false, true} {
-		w := newWorld(t)
-		w.frameworkOf("victim", "busy", "a")
-		w.agent("x", "cpus:4;mem:4000")
-		w.one()
-		w.quota("b", "", "cpus:0.1;mem:32")
-		w.frameworkOf("tenant", "tiny", "b")
-		w.agent("y", "cpus:4;mem:4000;ports:[31000-32000]")
-		var turns []time.Duration
-		for began := w.now; w.now.Sub(began) < 3*grace; {
+	w := newWorld(t)
+	w.frameworkOf("victim", "busy", "a")
+	w.agent("x", "cpus:4;mem:4000")
+	w.one()
+	w.quota("b", "", "cpus:0.1;mem:32")
+	w.frameworkOf("tenant", "tiny", "b")
+	w.agent("y", "cpus:4;mem:4000;ports:[31001-31990,32001-32010]")
+	began := w.now
+	for _, step := range []struct {
+		at     time.Duration
+		victim uint64
+	}{{grace / 2, 0}, {2 * grace, maxSparePorts}, {afterPorts, maxSparePorts}, {grace + afterPorts + grace/2, 0}, {2 * afterPorts, maxSparePorts}} {
+		got := map[string]uint64{}
+		for w.now.Sub(began) < step.at {
 			for _, p := range w.tick() {
-				if p.Framework == "tiny" {
+				if got[p.Framework] = countPorts(p.Resources); p.Framework == "tiny" {
 					w.recover(p, p.Resources, nil)
-					continue
-				}
-				if w.decline(p, 0); countPorts(p.Resources) > 0 {
-					turns = append(turns, w.now.Sub(began))
-				}
-				if suppressed {
-					f := scheduler("busy", "a")
-					f.Principal, f.Suppressed = "victim", []string{"a"}
-					w.update(allocator.FrameworkChanged{Framework: f})
+				} else {
+					w.decline(p, 0)
 				}
 			}
 		}
-		if suppressed && len(turns) > 0 {
-			t.Errorf("a framework that has suppressed offers got the ports after %v", turns)
+		if got["busy"] != step.victim || got["tiny"] != 1000-step.victim {
+			t.Errorf("after %v, the offers have %v ports, want %d for the victim and the rest for the tenant", step.at, got, step.victim)
 		}
-		if !suppressed && (len(turns) != 2 || turns[0] < grace) {
-			t.Errorf("the victim got the ports after %v, want about every %v", turns, grace)
+	}
+}
+
+// A tenant that holds the ports gains nothing by being short of them, too.
+func TestSparePortsGoToWhoHasFewer(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.frameworkOf("tenant", "first", "b")
+	w.agent("y", "cpus:4;mem:4000;ports:[31001-32000]")
+	p, ag := w.one(), w.a.agents["y"]
+	want := map[string]uint64{"tenant": maxSparePorts, "victim": 0, "other": 0}
+	for principal := range want {
+		ag.notePorts(w.now, principal)
+	}
+	w.recover(p, parse(t, "ports:[31001-31032]"), nil)
+	for principal, n := range want {
+		if got := countPorts(ag.portsKeptFrom(w.now.Add(grace), principal)); got != n {
+			t.Errorf("%d ports are kept from %s, want %d", got, principal, n)
 		}
 	}
 }

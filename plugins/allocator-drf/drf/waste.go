@@ -37,7 +37,11 @@ func (a *agent) wasted(now time.Time, principal string, offered time.Duration) {
 	w := a.wastes[principal]
 	// What is left from earlier offers counts only up to grace. It would pile up on an agent that nobody else wants.
 	left := min(max(w.until.Sub(now.Add(-offered)), 0), grace)
-	a.wastes[principal] = waste{round: w.round + offered + turnCost, until: now.Add(left + offered), last: left+offered > grace}
+	w.round += offered + turnCost
+	if until := now.Add(left + offered); !w.last || until.After(w.until) { // a quick answer doesn't shorten the time in last place
+		w.until, w.last = until, left+offered > grace
+	}
+	a.wastes[principal] = w
 }
 
 // wasters returns the principals that come last on the agent.
@@ -63,11 +67,9 @@ func (a *agent) forgive(now time.Time) {
 
 func (s *search) isLast(c *client) bool { return slices.Contains(s.last, c.framework.Principal) }
 
-// runInOrder is like run, but asks the principals that are short of ports first. It asks those that come last only if nobody else wants the agent.
+// runInOrder is like run, but asks the principals that come last only if nobody else wants the agent.
 func (s *search) runInOrder() {
-	if s.last = s.agent.wasters(s.now); s.askShortOfPorts() {
-		return
-	}
+	s.last = s.agent.wasters(s.now)
 	if s.run(); s.client == nil && s.skippedLast && s.skipped {
 		s.agent.passed.keep(func(slot int) bool { return s.isLast(s.slots.clients[slot-1]) })
 		s.skipped = false

@@ -132,3 +132,17 @@ func TestRefusedProposalsUseUpTurns(t *testing.T) {
 		t.Errorf("got %v, want an offer to the victim", all)
 	}
 }
+
+func TestQuickDeclinesDontEndAPenalty(t *testing.T) {
+	t.Parallel()
+	ag, now := &agent{}, time.Unix(1e9, 0)
+	ag.wasted(now, "tenant", 5*time.Minute)
+	ag.wasted(now.Add(time.Second), "tenant", time.Millisecond)
+	ag.wasted(now.Add(2*time.Second), "tenant", time.Millisecond)
+	ag.forgive(now.Add(3 * time.Second))
+	for after, want := range map[time.Duration]int{4 * time.Minute: 1, 6 * time.Minute: 0} {
+		if got := ag.wasters(now.Add(after)); len(got) != want {
+			t.Errorf("after %v, %v come last, want %d", after, got, want)
+		}
+	}
+}
