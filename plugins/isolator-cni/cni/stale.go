@@ -19,6 +19,7 @@ type staleMappings struct {
 	container isolator.Container
 	record    record
 	ports     resource.Ranges
+	unmapped  bool // only its flows are left; Isolator.deleting guards it
 }
 
 // noteStale notes the port mappings in a loaded record, if it has any.
@@ -28,7 +29,7 @@ func (i *Isolator) noteStale(c isolator.Container, r *record) {
 		ports = append(ports, from.hostPorts()...)
 	}
 	if len(ports) > 0 {
-		i.stale.Store(c.ID, &staleMappings{c, *r, union(ports)})
+		i.stale.Store(c.ID, &staleMappings{container: c, record: *r, ports: union(ports)})
 	}
 }
 
@@ -85,7 +86,7 @@ func (i *Isolator) freePorts(ctx context.Context, principal string, r resource.R
 
 // unmap runs only the CNI plugin portmap with DEL. Other plugins can't safely run twice, because the address may have a new owner by then.
 func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal string) error {
-	if !i.isStale(old.container) {
+	if old.unmapped || !i.isStale(old.container) {
 		return nil // it was removed in the meantime
 	}
 	r := &old.record
@@ -102,5 +103,6 @@ func (i *Isolator) unmap(ctx context.Context, old *staleMappings, principal stri
 			return err
 		}
 	}
+	old.unmapped = true
 	return nil
 }
