@@ -44,8 +44,12 @@ func (a *agent) notePorts(now time.Time, principal string) {
 		return
 	}
 	maps.DeleteFunc(a.shortages, func(_ string, s shortage) bool { return !now.Before(s.until) })
+	free, spare := countPorts(a.available()), a.sparePorts()
+	if free > spare {
+		a.gotPorts = principal
+	}
 	s, known := a.shortages[principal]
-	switch short := countPorts(a.available()) < a.sparePorts(); {
+	switch short := free < spare; {
 	case short && known:
 		a.shortages[principal] = shortage{s.from, now.Add(afterNoPorts)}
 	case short:
@@ -62,14 +66,18 @@ func (a *agent) notePorts(now time.Time, principal string) {
 
 // portsKeptFrom returns the free ports that a principal can't be offered, because another one needs them more.
 func (a *agent) portsKeptFrom(now time.Time, principal string) resource.Resources {
+	if len(a.shortages) == 0 {
+		return resource.Resources{}
+	}
+	ports := portsIn(a.available())
+	free, spare, own := ports.Cardinality(), a.sparePorts(), a.portsOf(principal)
+	if free <= spare && principal != a.gotPorts && 2*own <= countPorts(a.Total) {
+		return resource.Resources{} // otherwise, a principal that never uses ports would keep the spare ones from all who do
+	}
 	for other, s := range a.shortages {
-		if other == principal || now.Before(s.from) || !now.Before(s.until) {
-			continue
-		}
-		// The principal must have more even if the other one takes the spare ports. Otherwise, they could be kept from both.
-		free, spare := portsIn(a.available()), a.sparePorts()
-		if a.portsOf(principal)+free.Cardinality() > a.portsOf(other)+2*spare {
-			return highestPorts(free, spare)
+		// The principal must have more even if the other one takes the spare ports.
+		if other != principal && !now.Before(s.from) && now.Before(s.until) && own+free > a.portsOf(other)+2*spare {
+			return highestPorts(ports, spare)
 		}
 	}
 	return resource.Resources{}

@@ -3,6 +3,8 @@ package drf
 import (
 	"testing"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
 // A tenant with a tiny quota always has the lowest share. It starts a short task with each offer, so it never comes last.
@@ -36,13 +38,17 @@ func TestTinyQuotaCantKeepThePorts(t *testing.T) {
 	}
 }
 
-// A tenant that holds the ports gains nothing by being short of them, too.
+// A tenant that holds the ports gains nothing by being short of them, too. Nor does a principal without ports block one that has a few.
 func TestSparePortsGoToWhoHasFewer(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.frameworkOf("tenant", "first", "b")
 	w.agent("y", "cpus:4;mem:4000;ports:[31001-32000]")
 	p, ag := w.one(), w.a.agents["y"]
+	used := parse(t, "ports:[31901-32000]")
+	w.recover(p, used, nil)
+	w.frameworkOf("victim", "second", "a")
+	w.update(allocator.Allocated{Framework: "second", Agent: "y", Resources: used.Allocate("a")})
 	want := map[string]uint64{"tenant": maxSparePorts, "victim": 0, "other": 0}
 	for principal := range want {
 		ag.notePorts(w.now, principal)
