@@ -147,12 +147,14 @@ func TestAgentsShareAPrincipalsRate(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), cluster.Timeout)
 	defer cancel()
 	began := time.Now()
-	for i := range 12 {
-		agents[i%2].send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Message{Message: message}})
-	}
-	for _, r := range agents {
-		if err := r.client.AwaitRoom(ctx, mallory.Principal); err != nil {
-			t.Fatal("wait for credit:", err)
+	for range 6 {
+		for _, r := range agents {
+			r.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Message{Message: message}})
+		}
+		for _, r := range agents { // as executors do, or the agents would drop messages
+			if err := r.client.AwaitRoom(ctx, mallory.Principal); err != nil {
+				t.Fatal("wait for credit:", err)
+			}
 		}
 	}
 	if took := time.Since(began); took < time.Second {
