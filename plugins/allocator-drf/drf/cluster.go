@@ -27,9 +27,7 @@ type agent struct {
 	index    int              // in Allocator.list
 	wastes   map[string]waste // by principal
 
-	shortages map[string]shortage // by principal
-	gotPorts  string              // the last principal to get an offer while more than the spare ports were free
-	ports     map[string]uint64   // cached results of portsOf, or nil
+	ports map[string]uint64 // cached results of portsOf, or nil
 	// longest is the length of the longest text that constraints compare.
 	longest int
 	// weight multiplies the effort to ask a client about this agent. It grows with the number of resources.

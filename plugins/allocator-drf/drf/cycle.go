@@ -140,7 +140,6 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 			}
 			return out, true, nil
 		}
-		ag.notePorts(now, c.framework.Principal)
 		if err := a.grant(ag, c, offer); err != nil {
 			return nil, false, err
 		}

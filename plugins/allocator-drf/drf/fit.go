@@ -54,12 +54,6 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent, last *reduction) ve
 	if usable.Len() < free.Len() {
 		last = &reduction{} // others may be able to use more
 	}
-	if kept := ag.portsKeptFrom(now, c.framework.Principal); !kept.IsEmpty() {
-		a.mark(ag) // to offer them when the shortage is over
-		if usable, last = usable.Minus(kept), new(reduction); usable.IsEmpty() {
-			return refuse(allocator.ReasonShare)
-		}
-	}
 	reused := last.reason != "" && last.quota == c.node.quota
 	if !reused {
 		rest, reason, err := a.quotas.fit(a.names, c.node.quota, usable)
@@ -81,9 +75,27 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent, last *reduction) ve
 		}
 		return v
 	}
-	v.resources = withShared(c, ag, cut)
-	if until, filtered := ag.filtered(now, c, v.resources); filtered {
-		v.resources, v.reason, v.until, v.readRanges = resource.Resources{}, allocator.ReasonFiltered, until, true
+	return a.finish(now, c, ag, v)
+}
+
+// finish takes the spare ports out of what fits, adds shared volumes, and applies the client's filters.
+func (a *Allocator) finish(now time.Time, c *client, ag *agent, v verdict) verdict {
+	versions := []resource.Resources{v.resources}
+	if both, ok := ag.withoutSparePorts(c, v.resources, v.capped); ok {
+		if versions = both[:]; both[0].IsEmpty() || !enough(a.minimum(c), both[0]) {
+			v.resources, v.reason, v.readRanges = resource.Resources{}, allocator.ReasonTooSmall, true
+			return v
+		}
+	}
+	for i := range versions {
+		versions[i] = withShared(c, ag, versions[i])
+		if until, filtered := ag.filtered(now, c, versions[i]); filtered {
+			v.resources, v.reason, v.until, v.readRanges = resource.Resources{}, allocator.ReasonFiltered, until, true
+			return v
+		}
+	}
+	if v.resources = versions[0]; len(versions) > 1 {
+		v.resources = versions[a.random.IntN(len(versions))]
 	}
 	return v
 }

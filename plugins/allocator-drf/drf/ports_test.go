@@ -3,60 +3,74 @@ package drf
 import (
 	"testing"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// A tenant with a tiny quota always has the lowest share. It starts a short task with each offer, so it never comes last.
-func TestTinyQuotaCantKeepThePorts(t *testing.T) {
+func TestOffersLeaveSparePorts(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.frameworkOf("victim", "busy", "a")
-	w.agent("x", "cpus:4;mem:4000")
-	w.one()
-	w.quota("b", "", "cpus:0.1;mem:32")
-	w.frameworkOf("tenant", "tiny", "b")
-	w.agent("y", "cpus:4;mem:4000;ports:[31001-31990,32001-32010]")
-	began := w.now
-	for _, step := range []struct {
-		at     time.Duration
-		victim uint64
-	}{{grace / 2, 0}, {2 * grace, maxSparePorts}, {afterPorts, maxSparePorts}, {grace + afterPorts + grace/2, 0}, {2 * afterPorts, maxSparePorts}} {
-		got := map[string]uint64{}
-		for w.now.Sub(began) < step.at {
-			for _, p := range w.tick() {
-				if got[p.Framework] = countPorts(p.Resources); p.Framework == "tiny" {
-					w.recover(p, p.Resources, nil)
-				} else {
-					w.decline(p, 0)
-				}
-			}
-		}
-		if got["busy"] != step.victim || got["tiny"] != 1000-step.victim {
-			t.Errorf("after %v, the offers have %v ports, want %d for the victim and the rest for the tenant", step.at, got, step.victim)
+	const tiny = "cpus:0.1;mem:32"
+	for name, tt := range map[string]struct {
+		principal, role, guarantee, limit, ports string
+		want                                     uint64
+	}{
+		"a limit":              {"tenant", "a/b", "", tiny, "[1-990,2001-2010]", 968},
+		"a limit of a parent":  {"tenant", "a", "", tiny, "[1-1000]", 968},
+		"another's guarantee":  {"tenant", "other", "cpus:1;mem:100", "", "[1-1000]", 968},
+		"another's limit":      {"tenant", "other", "", tiny, "[1-1000]", 1000},
+		"room for all of it":   {"tenant", "a/b", "", "cpus:4;mem:4000", "[1-1000]", 1000},
+		"no authentication":    {"", "a/b", "", tiny, "[1-1000]", 1000},
+		"few ports":            {"tenant", "a/b", "", tiny, "[1-56]", 46},
+		"too few to leave any": {"tenant", "a/b", "", tiny, "[1-16]", 16},
+	} {
+		w := newWorld(t)
+		w.quota(tt.role, tt.guarantee, tt.limit)
+		w.frameworkOf(tt.principal, "f", "a/b")
+		w.agent("x", "cpus:4;mem:4000;ports:"+tt.ports)
+		if got := countPorts(w.one().Resources); got != tt.want {
+			t.Errorf("%s: the offer has %d ports, want %d", name, got, tt.want)
 		}
 	}
 }
 
-// A tenant that holds the ports gains nothing by being short of them, too. Nor does a principal without ports block one that has a few.
-func TestSparePortsGoToWhoHasFewer(t *testing.T) {
+// A principal gains nothing by having several frameworks. Another one gets most of the spare ports, even if it has a limit, too.
+func TestSparePortsGoToOthers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.frameworkOf("tenant", "first", "b")
-	w.agent("y", "cpus:4;mem:4000;ports:[31001-32000]")
-	p, ag := w.one(), w.a.agents["y"]
-	used := parse(t, "ports:[31901-32000]")
-	w.recover(p, used, nil)
-	w.frameworkOf("victim", "second", "a")
-	w.update(allocator.Allocated{Framework: "second", Agent: "y", Resources: used.Allocate("a")})
-	want := map[string]uint64{"tenant": maxSparePorts, "victim": 0, "other": 0}
-	for principal := range want {
-		ag.notePorts(w.now, principal)
+	w.quota("a", "", "cpus:1;mem:100")
+	w.frameworkOf("tenant", "first", "a")
+	w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
+	w.recover(w.one(), parse(t, "cpus:0.9;mem:90"), nil)
+	w.frameworkOf("tenant", "second", "a")
+	if p := w.one(); countPorts(p.Resources) != 0 {
+		t.Errorf("the same principal got %s, want no more ports", p.Resources)
+	} else {
+		w.recover(p, p.Resources, nil)
 	}
-	w.recover(p, parse(t, "ports:[31001-31032]"), nil)
-	for principal, n := range want {
-		if got := countPorts(ag.portsKeptFrom(w.now.Add(grace), principal)); got != n {
-			t.Errorf("%d ports are kept from %s, want %d", got, principal, n)
+	w.frameworkOf("other", "second", "a")
+	w.now = w.now.Add(time.Second)
+	if p := w.one(); countPorts(p.Resources) != 28 {
+		t.Errorf("another principal got %s, want 28 ports", p.Resources)
+	}
+}
+
+func TestEachPortIsOfferedOnceFiltersExpire(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.quota("a", "", "cpus:1;mem:100")
+	w.frameworkOf("tenant", "f", "a")
+	w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
+	missing := parse(t, "ports:[1-1000]")
+	for range 10 {
+		p := w.one()
+		missing = missing.Minus(p.Resources)
+		w.decline(p, 5*time.Second)
+		for range 4 {
+			if early := w.tick(); len(early) > 0 {
+				t.Fatalf("got %v while the filter holds", early)
+			}
 		}
+		w.now = w.now.Add(time.Second)
+	}
+	if !missing.IsEmpty() {
+		t.Errorf("%s was never offered", missing)
 	}
 }

@@ -207,6 +207,9 @@ func (q *quotas) room(one *quota, owner string, name int) (int64, allocator.Reas
 	return max(room, 0), allocator.ReasonQuotaLimit
 }
 
+// limited reports whether the role or one of its ancestors has a limit.
+func (q *quota) limited() bool { return q != nil && (len(q.limits) > 0 || q.parent.limited()) }
+
 // exhausted reports whether the role has reached its limit of cpus or mem.
 func (q *quota) exhausted() bool {
 	return q != nil && slices.ContainsFunc(q.limits, func(l limit) bool {
