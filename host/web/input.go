@@ -104,9 +104,6 @@ const maxHandshakeField = 300
 // checkHandshake refuses long fields. The library would quote them in its response, at up to eight times their length, and keep two copies
 // of that until the client reads it.
 func checkHandshake(r *http.Request) error {
-	if len(r.Host) > maxHandshakeField {
-		return endpoint.BadRequest("The host is longer than %d bytes", maxHandshakeField)
-	}
 	for _, name := range []string{"Connection", "Upgrade", "Origin", "Sec-WebSocket-Version", "Sec-WebSocket-Key"} {
 		if len(r.Header.Get(name)) > maxHandshakeField {
 			return endpoint.BadRequest("The header '%s' is longer than %d bytes", name, maxHandshakeField)

@@ -19,18 +19,14 @@ import (
 // A refusal stays in memory until the client has read it, and no budget counts it.
 func TestRefusedHandshakesAreShort(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"Connection", "Upgrade", "Sec-WebSocket-Version", "Sec-WebSocket-Key", "Origin", "Host"} {
+	for _, name := range []string{"Connection", "Upgrade", "Sec-WebSocket-Version", "Sec-WebSocket-Key", "Origin"} {
 		for _, length := range []int{maxHandshakeField, 16_000} {
 			r, long := httptest.NewRequest(http.MethodGet, "/ui/input", nil), strings.Repeat("\x80", length)
 			r.Header = http.Header{
 				"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Origin": {"http://elsewhere"},
 				"Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {strings.Repeat("A", 22) + "=="},
 			}
-			if name == "Host" {
-				r.Host = long
-			} else {
-				r.Header.Set(name, long)
-			}
+			r.Header.Set(name, long)
 			w := httptest.NewRecorder()
 			if err := new(UI).input(w, r, access.Anonymous); err != nil {
 				endpoint.Fail(w, err)

@@ -78,6 +78,9 @@ func refuse(w http.ResponseWriter, status int, format string, args ...any) {
 // memory than its text.
 const maxFields = 100
 
+// maxHost has room for the longest host name and a port. Responses repeat the host in redirects and cookies, at several times its length.
+const maxHost = 300
+
 func fields(h http.Header) int {
 	n := 0
 	for _, values := range h {
@@ -102,6 +105,10 @@ func limitBody(next http.Handler, limits Limits) http.Handler {
 		}
 		if fields(r.Header) > maxFields {
 			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request's header has more than %d fields", maxFields)
+			return
+		}
+		if len(r.Host) > maxHost {
+			refuse(w, http.StatusBadRequest, "The request's host is longer than %d bytes", maxHost)
 			return
 		}
 		if strings.Count(r.URL.RawQuery, "&") >= maxParams {
