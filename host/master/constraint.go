@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/internal/regexcost"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -212,37 +212,20 @@ func (k *constraintCompiler) checkRegex(text string) error {
 	return nil
 }
 
-var (
-	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
-	wideRunes   = regexp.MustCompile(`[^\x00-\x7f]|\\x\{`)
-)
-
-// parsingCost estimates the work to parse an expression, in ordinary characters. The parser copies a table for each Unicode class, and to
-// ignore case, it visits every character of a range.
-func parsingCost(text string) int {
-	const perClass, withoutCase = 256, 16
-	cost := len(text) + perClass*(strings.Count(text, `\p`)+strings.Count(text, `\P`))
-	if ignoresCase.MatchString(text) {
-		cost *= withoutCase
-	}
-	return cost
-}
-
 // regexSize returns how much a valid expression counts toward its principal's memory. A compiled character class keeps all the memory that
 // the parser needed for it, even if few ranges are left. This also limits how long the allocator takes to parse a principal's expressions.
 func regexSize(text string) int {
 	const perCharacter = 128
-	return max(regexOverhead, perCharacter*parsingCost(text))
+	return max(regexOverhead, perCharacter*regexcost.Of(text))
 }
 
 // checkParsing returns an error if parsing an expression could take long, however small its program is.
 func (k *constraintCompiler) checkParsing(text string) error {
-	const most = 32 << 10
-	if ignoresCase.MatchString(text) && wideRunes.MatchString(text) && strings.Contains(text, "[") {
-		return mesosErrorf("Regex '%s' is too complex: with (?i) and a character class, it can have only ASCII characters", text)
+	if regexcost.FoldsWideRange(text) {
+		return mesosErrorf("Regex '%s' is too complex: with (?i) and a range, it can have only ASCII characters", text)
 	}
-	if k.parsing += parsingCost(text); k.parsing > most {
-		return mesosErrorf("Regexes are too complex together: use fewer or shorter ones, and avoid (?i) and Unicode classes")
+	if k.parsing += regexcost.Of(text); k.parsing > regexcost.Budget {
+		return mesosErrorf("Regexes are too complex together: use fewer or shorter ones with fewer groups, and avoid (?i) and Unicode classes")
 	}
 	return nil
 }

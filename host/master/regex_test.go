@@ -16,6 +16,7 @@ func TestSlowExpressions(t *testing.T) {
 		`(?i)rack-[a-c]`: true, `(?i)zürich`: true, `[ä-ü]\p{Greek}`: true,
 		"(?i)[B-\U0001e942]": false, `(?si:[B-\x{1e942}])`: false,
 		"(?i)[" + strings.Repeat(`A-\777`, 160) + "]": false, "[" + strings.Repeat(`\pL\PL`, 160) + "]": false,
+		strings.Repeat("(?:", 100) + `[\p{Ll}\p{Cn}]` + strings.Repeat(`|\w|\s)`, 100) + "|(?s:.)": false,
 	} {
 		var k constraintCompiler
 		var err error

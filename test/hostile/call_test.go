@@ -51,6 +51,8 @@ func calls() []call {
 		{name: "departed frameworks with long constraints", times: 3, rounds: 10, body: subscribe(`"roles":["mallory"]`, strings.ReplaceAll(constraints(1), `"mallory"`, `"`+megabytes(15)+`"`))},
 		{name: "regular expressions in constraints", body: subscribe(`"roles":["mallory"]`, constraints(5000))},
 		{name: "regular expressions from a tenant without the role", body: subscribe(`"roles":["shop"]`, strings.ReplaceAll(constraints(5000), "mallory", "shop"))},
+		{name: "Unicode classes in nested groups", times: 16, body: subscribe(`"roles":["mallory"]`,
+			strings.ReplaceAll(constraints(21), `(\\pL){1000}`, strings.Repeat("(?:", 100)+`[\\p{Ll}\\p{Cn}]`+strings.Repeat(`|\\w|\\s)`, 100)+"|(?s:.)"))},
 		{name: "empty messages in JSON", times: 10, body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(700_000, `{}`) + `]}`)},
 		{name: "empty messages in protobuf", times: 10, body: field(5, strings.Repeat("\x0a\x00", 1_000_000))},
 		{name: "16 MiB of empty messages in protobuf", body: field(5, strings.Repeat("\x0a\x00", 8_000_000))},

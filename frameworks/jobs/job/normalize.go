@@ -13,6 +13,8 @@ import (
 	_ "time/tzdata" // every scheduler must know the same time zones
 
 	"github.com/robfig/cron/v3"
+
+	"github.com/mezzo-cluster/mezzo/internal/regexcost"
 )
 
 // The limits of a job.
@@ -96,8 +98,8 @@ func (s *Spec) normalize(p *problems) {
 	t.normalize(p)
 	s.Update.normalize(p, s.Type)
 	s.Restart.normalize(p, s.Type)
-	if s.PatternCost() > maxPatternCost {
-		p.require(false, `the regular expressions are too complex together; use fewer or shorter ones, and avoid \p and (?i), above all with characters beyond ASCII`)
+	if s.PatternCost() > regexcost.Budget {
+		p.require(false, `the regular expressions are too complex together; use fewer or shorter ones with fewer groups, and avoid \p and (?i), above all with characters beyond ASCII`)
 		return
 	}
 	steps := 0

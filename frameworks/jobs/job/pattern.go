@@ -5,15 +5,8 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
-	"strings"
-)
 
-// maxPatternCost limits a job's PatternCost, so that its expressions compile in a few milliseconds.
-const maxPatternCost = 32 << 10
-
-var (
-	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
-	wideRunes   = regexp.MustCompile(`[^\x00-\x7f]|\\x\{`)
+	"github.com/mezzo-cluster/mezzo/internal/regexcost"
 )
 
 // PatternCost adds up the PatternCost of a job's constraints and affinities.
@@ -25,18 +18,7 @@ func (s *Spec) PatternCost() (sum int) {
 }
 
 // PatternCost estimates how long it takes to compile Like or Unlike, without compiling it. An ordinary character costs 1.
-func (c Constraint) PatternCost() int {
-	// The parser copies a table for each Unicode class, and to ignore case, it visits every character of a range.
-	const perClass, withoutCase = 1024, 16
-	text := c.Like + c.Unlike
-	cost := len(text) + perClass*(strings.Count(text, `\p`)+strings.Count(text, `\P`))
-	if ignoresCase.MatchString(text) {
-		if cost *= withoutCase; wideRunes.MatchString(text) && strings.Contains(text, "[") && strings.Contains(text, "-") {
-			cost += maxPatternCost
-		}
-	}
-	return cost
-}
+func (c Constraint) PatternCost() int { return regexcost.Of(c.Like + c.Unlike) }
 
 // maxJobSteps limits the steps of a job's expressions together, so that trying them on an agent takes under a millisecond.
 const maxJobSteps = 2000
