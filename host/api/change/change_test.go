@@ -103,6 +103,41 @@ func TestOnePrincipalHasFewChangesAtTheAllocator(t *testing.T) {
 	})
 }
 
+// An allocator that is slow, but works, falls no further behind however long a principal keeps sending changes.
+func TestSlowAllocatorKeepsUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const each = 200 * time.Millisecond
+		queue, replies := busyMaster{make(chan master.Event, 1000)}, NewReplies()
+		idle := time.Now() // when the allocator will have considered all changes
+		until := make(chan time.Time, 1)
+		sender := NewSender(queue, access.NewAuditor(slog.New(slog.DiscardHandler)), replies, func(ctx context.Context) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Until(<-until)):
+			}
+		})
+		for range 300 {
+			err := sender.Send(t.Context(), Change{
+				Who: access.Principal{Name: "greedy"}, Authorize: func(context.Context) (d Decision, err error) { return d, nil }, Offers: true,
+				Event: func(id master.ReplyID) master.Event {
+					replies.Reply(master.Reply{ID: id})
+					idle = idle.Add(each)
+					until <- idle
+					return master.Subscribe{}
+				},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if behind := time.Until(idle); behind > maxWorking*each {
+			t.Errorf("the allocator is %v behind, want at most %v", behind, maxWorking*each)
+		}
+		time.Sleep(maxConsidering) // all goroutines must end
+	})
+}
+
 // A client can't put more changes into the queue by hanging up.
 func TestChangesCountAfterHangup(t *testing.T) {
 	t.Parallel()
