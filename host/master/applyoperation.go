@@ -41,7 +41,7 @@ func (ev ApplyOperation) handle(m *Master) {
 		if ev.Operation.GetType() == mesos.Offer_Operation_UNRESERVE {
 			unused = unused.Reserved()
 		}
-		m.reply(ev.Reply, ReplyConflict, truncate(unused.String()+" does not contain "+c.From.String()))
+		m.reply(ev.Reply, ReplyConflict, truncate(concerning(c, unused).String()+" does not contain "+c.From.String()))
 		return
 	}
 	m.rescindFor(a.ID, c.From, func(a *Agent) {
@@ -58,6 +58,24 @@ func (ev ApplyOperation) handle(m *Master) {
 			m.reply(ev.Reply, ReplyOK, "")
 		}
 	})
+}
+
+// concerning returns the resources that are unreserved, or reserved by a principal for a role as in the operation. Policies may hide other
+// reservations from the caller.
+func concerning(c conversion.Conversion, all resource.Resources) resource.Resources {
+	owner := func(x resource.Resource) (roleAndPrincipal [2]string) {
+		if n := len(x.Reservations); n > 0 {
+			return [2]string{x.Reservations[n-1].Role, x.Reservations[n-1].Principal}
+		}
+		return roleAndPrincipal
+	}
+	named := map[[2]string]bool{{}: true}
+	for _, side := range []resource.Resources{c.From, c.To} {
+		for x := range side.All() {
+			named[owner(x)] = true
+		}
+	}
+	return all.Filter(func(x resource.Resource) bool { return named[owner(x)] })
 }
 
 // Check returns what the operation does on the agent, or what is wrong with it.

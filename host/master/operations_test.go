@@ -412,7 +412,9 @@ func TestOperatorReserves(t *testing.T) {
 	change := reserving("", reservedFor("cpus:6", "op", "b"))
 	change.Reserve.Source = wire.ToMesos(six, refined)
 	try(change, ReplyOK, "")
-	try(unreserving("", six), ReplyConflict, "does not contain cpus(reservations: [(DYNAMIC,a,op)]):6")
+	// Neither refusal shows the reservation for b.
+	try(unreserving("", reservedFor("cpus:1", "other", "b")), ReplyConflict, "{} does not contain")
+	try(unreserving("", six), ReplyConflict, "{} does not contain cpus(reservations: [(DYNAMIC,a,op)]):6")
 	try(unreserving("", reservedFor("cpus:5", "op", "b")), ReplyOK, "")
 	if total := r.m.State().Agent(agent).Total; !total.DynamicallyReserved().Equal(reservedFor("cpus:1", "op", "b")) {
 		t.Errorf("total is %s", total)
