@@ -140,9 +140,34 @@ func restore(b *testing.B, a *Allocator, now time.Time, offers, again []allocato
 
 // BenchmarkAllFiltered measures a cycle over all agents when every framework has declined each of them.
 func BenchmarkAllFiltered(b *testing.B) {
-	const agents, frameworks = 1_000, 50
+	const agents = 1_000
+	b.Run("no quotas", func(b *testing.B) { benchFiltered(b, benchCluster(b, agents)) })
+	b.Run("limits", func(b *testing.B) { benchFiltered(b, withLimits(b, benchCluster(b, agents))) })
+}
+
+// withLimits gives each role its own principal and a high limit, and each agent a task. So all offers lack the spare ports.
+func withLimits(b *testing.B, updates []allocator.Update) []allocator.Update {
+	b.Helper()
+	quotas := map[string]allocator.Quota{}
+	for i, u := range updates {
+		switch u := u.(type) {
+		case allocator.FrameworkAdded:
+			role := u.Framework.Roles[0]
+			u.Framework.Principal, quotas[role] = role, quotaOf(b, "", "cpus:100000;mem:10000000")
+			updates[i] = u
+		case allocator.AgentAdded:
+			u.Uses = []allocator.Use{{Framework: "f000", Resources: parse(b, "cpus:1;mem:128").Allocate("role00")}}
+			updates[i] = u
+		}
+	}
+	return append(updates, allocator.QuotaChanged{Quotas: quotas})
+}
+
+func benchFiltered(b *testing.B, cluster []allocator.Update) {
+	b.Helper()
+	const frameworks = 50
 	a := benchAllocator(b)
-	if err := a.Update(allocator.UpdateRequest{Now: start, Updates: benchCluster(b, agents)}); err != nil {
+	if err := a.Update(allocator.UpdateRequest{Now: start, Updates: cluster}); err != nil {
 		b.Fatal(err)
 	}
 	now := start
@@ -163,6 +188,9 @@ func BenchmarkAllFiltered(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		a.markAll()
+		for _, e := range a.efforts {
+			e.spent = 0 // otherwise, the allocator would soon stop asking
+		}
 		if rest := drain(b, a, now); len(rest) > 0 {
 			b.Fatalf("got %d allocations, want none: everything is filtered", len(rest))
 		}

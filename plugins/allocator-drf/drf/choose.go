@@ -113,7 +113,8 @@ func (s *search) ask(c *client) bool {
 // all of them, and one pass over the filters is much cheaper than asking each.
 func (a *Allocator) skipDecliners(now time.Time, ag *agent) {
 	var checked *refusal
-	var covers bool
+	var covers, coversLimited bool
+	var forLimited resource.Resources
 	var waiting *client // its principal has no effort left, so it won't be asked either
 	for i := range ag.filters {
 		f := &ag.filters[i]
@@ -125,9 +126,16 @@ func (a *Allocator) skipDecliners(now time.Time, ag *agent) {
 				waiting = f.client
 				continue
 			}
-			checked, covers = f.refused, f.refused.Contains(ag.available()) && f.refused.Contains(ag.Total.Shared())
+			shared := f.refused.Contains(ag.Total.Shared())
+			checked, covers, coversLimited = f.refused, shared && f.refused.Contains(ag.available()), false
+			if shared && !covers && f.client.limited() {
+				if forLimited.IsEmpty() {
+					forLimited = ag.freeForLimited()
+				}
+				coversLimited = f.refused.Contains(forLimited)
+			}
 		}
-		if covers && f.holds(now) {
+		if f.holds(now) && (covers || coversLimited && f.client.limited()) {
 			f.client.visit = a.visits
 		}
 	}

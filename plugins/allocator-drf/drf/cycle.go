@@ -151,7 +151,7 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 		out = append(out, allocator.Allocation{
 			ID: a.lastID, Framework: c.framework.ID, Role: c.role, Agent: ag.ID, Resources: offer,
 		})
-		if ag.available().IsEmpty() {
+		if ag.available().IsEmpty() || ag.onlySparePortsFree() { // hardly anybody wants those alone, and asking everybody takes long
 			return out, true, nil
 		}
 	}

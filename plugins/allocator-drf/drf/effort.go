@@ -49,6 +49,9 @@ func (v *verdict) extraEffort(c *client, ag *agent) (work int) {
 	if v.capped && !v.reused {
 		work = cutEffort
 	}
+	if v.spared && v.resources.IsEmpty() { // otherwise, making the offer takes much longer anyway
+		work += cutEffort * (1 + ag.availableBytes()/fitBytes)
+	}
 	if v.readRanges {
 		work += c.effort * (ag.availableBytes() / fitBytes)
 	}

@@ -154,6 +154,10 @@ func (a *Allocator) words(code allocator.ReasonCode, c *client) string {
 	case allocator.ReasonReserved:
 		return fmt.Sprintf("What's free, or nearly all of it, is reserved for roles other than %s and its ancestors.", c.role)
 	case allocator.ReasonTooSmall:
+		if c.countsRanges && c.limited() {
+			return fmt.Sprintf("Less is free than the minimum for an offer (%s). A role with a limit must leave up to %d ports to others.",
+				minimumText(a, c), maxSparePorts)
+		}
 		return "Less is free than the minimum for an offer (" + minimumText(a, c) + ")."
 	case allocator.ReasonFiltered:
 		return "The framework has declined what's free. It gets new offers when its filters expire."

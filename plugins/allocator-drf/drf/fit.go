@@ -14,6 +14,7 @@ type verdict struct {
 	until     time.Time            // when the reason goes away by itself; zero if it doesn't
 	capped    bool                 // a quota has reduced the resources
 	reused    bool                 // that was already worked out for another client
+	spared    bool                 // spare ports were left out
 	// readRanges is set if the ranges of the resources were counted or compared.
 	readRanges bool
 }
@@ -78,24 +79,22 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent, last *reduction) ve
 	return a.finish(now, c, ag, v)
 }
 
-// finish takes the spare ports out of what fits, adds shared volumes, and applies the client's filters.
+// finish applies the client's filters to what fits, takes out the spare ports, and adds shared volumes.
 func (a *Allocator) finish(now time.Time, c *client, ag *agent, v verdict) verdict {
-	versions := []resource.Resources{v.resources}
-	if both, ok := ag.withoutSparePorts(c, v.resources, v.capped); ok {
-		if versions = both[:]; both[0].IsEmpty() || !enough(a.minimum(c), both[0]) {
-			v.resources, v.reason, v.readRanges = resource.Resources{}, allocator.ReasonTooSmall, true
-			return v
-		}
+	offer, spare := withShared(c, ag, v.resources), ag.countSparePorts(c, v.resources, v.capped)
+	certain := offer
+	if v.spared = spare > 0; v.spared {
+		certain = certainPart(offer, spare)
 	}
-	for i := range versions {
-		versions[i] = withShared(c, ag, versions[i])
-		if until, filtered := ag.filtered(now, c, versions[i]); filtered {
-			v.resources, v.reason, v.until, v.readRanges = resource.Resources{}, allocator.ReasonFiltered, until, true
-			return v
-		}
+	if until, filtered := ag.filtered(now, c, certain); filtered {
+		v.resources, v.reason, v.until, v.readRanges = resource.Resources{}, allocator.ReasonFiltered, until, true
+		return v
 	}
-	if v.resources = versions[0]; len(versions) > 1 {
-		v.resources = versions[a.random.IntN(len(versions))]
+	if v.resources = offer; v.spared {
+		v.resources = withoutSparePorts(now, offer, spare)
+		if rest := v.resources.NonShared(); rest.IsEmpty() || !enough(a.minimum(c), rest) {
+			v.resources, v.reason = resource.Resources{}, allocator.ReasonTooSmall
+		}
 	}
 	return v
 }

@@ -1,7 +1,9 @@
 package drf
 
 import (
+	mathbits "math/bits"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -13,31 +15,61 @@ const (
 	maxSparePorts = 32
 	// leastPorts is how many ports a principal can be offered in any case. Some agents have only a few.
 	leastPorts = 16
+	// sparePeriod is how many seconds the same ports are the spare ones.
+	sparePeriod = 10
 )
 
-// withoutSparePorts returns two versions of an offer that lack different ports, because a framework may need a certain one. It returns false if
-// the client can have the whole offer. capped says whether a quota has reduced it.
-func (a *agent) withoutSparePorts(c *client, offer resource.Resources, capped bool) (versions [2]resource.Resources, ok bool) {
-	principal := c.framework.Principal
-	if principal == "" || !capped && !c.node.quota.limited() || a.filledBy(offer) {
-		return versions, false
+// limited reports whether the client belongs to a tenant whose role has a limit.
+func (c *client) limited() bool { return c.framework.Principal != "" && c.node.quota.limited() }
+
+// countSparePorts returns how many ports the client must leave of an offer. capped says whether a quota has reduced the offer.
+func (a *agent) countSparePorts(c *client, offer resource.Resources, capped bool) uint64 {
+	if c.framework.Principal == "" || !capped && !c.limited() || a.filledBy(offer) {
+		return 0
 	}
-	ports := portsIn(offer)
-	free := ports.Cardinality()
-	spare := min(free, sparePortsOf(free+a.portsOf(principal)))
-	if spare == 0 {
-		return versions, false
+	free := countPorts(offer)
+	if free == 0 || sparePortsOf(free) == maxSparePorts {
+		return sparePortsOf(free)
 	}
-	top := highestPorts(ports, min(free, 2*spare))
-	first := highestPorts(portsIn(top), spare)
-	second := top.Minus(highestPorts(portsIn(top), countPorts(top)-spare))
-	return [2]resource.Resources{offer.Minus(first), offer.Minus(second)}, true
+	return min(free, sparePortsOf(free+a.portsOf(c.framework.Principal)))
 }
 
-// sparePortsOf returns how many a principal must leave of the ports that others have left. It's at most a quarter, which the master
-// wouldn't let it use anyway.
+// sparePortsOf returns how many a principal must leave of the ports that others have left. It's less than a quarter, which max_agent_share
+// keeps for others by default.
 func sparePortsOf(ports uint64) uint64 {
 	return min(maxSparePorts, (max(ports, leastPorts)-leastPorts)/4)
+}
+
+// withoutSparePorts removes n ports from an offer: either the highest ones or those just below them, because a framework may need a certain
+// port. The choice follows no cycle, so a framework that declines at regular intervals sees both.
+func withoutSparePorts(now time.Time, offer resource.Resources, n uint64) resource.Resources {
+	ports := portsIn(offer)
+	if mathbits.OnesCount64(uint64(now.Unix()/sparePeriod))%2 == 1 { //nolint:gosec // any bits will do
+		return offer.Minus(highestPorts(ports, n))
+	}
+	top := highestPorts(ports, 2*n)
+	return offer.Minus(top.Minus(highestPorts(ports, countPorts(top)-n)))
+}
+
+// certainPart returns what is in both results of withoutSparePorts. Filters are compared with it, so that they hold when the spare ports change.
+func certainPart(offer resource.Resources, n uint64) resource.Resources {
+	return offer.Minus(highestPorts(portsIn(offer), 2*n))
+}
+
+// freeForLimited returns the certain part of what is free, if that's the same for all limited clients. Otherwise, it returns all that is free.
+func (a *agent) freeForLimited() resource.Resources {
+	free := a.available()
+	if a.filledBy(free) || sparePortsOf(countPorts(free)) < maxSparePorts {
+		return free
+	}
+	return certainPart(free, maxSparePorts)
+}
+
+// onlySparePortsFree reports whether nothing is free but a few ports.
+func (a *agent) onlySparePortsFree() bool {
+	free := a.available()
+	n := countPorts(free)
+	return free.Len() == 1 && n > 0 && n <= maxSparePorts
 }
 
 // filledBy reports whether an offer has all of the agent's cpus or mem. Nobody else could use spare ports then.

@@ -3,6 +3,8 @@ package drf
 import (
 	"testing"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
 func TestOffersLeaveSparePorts(t *testing.T) {
@@ -52,25 +54,47 @@ func TestSparePortsGoToOthers(t *testing.T) {
 	}
 }
 
-func TestEachPortIsOfferedOnceFiltersExpire(t *testing.T) {
+// A framework gets each port sooner or later, but nothing while its filter holds.
+func TestEachPortIsOffered(t *testing.T) {
+	t.Parallel()
+	for _, refuse := range []time.Duration{5 * time.Second, 20 * time.Second, 2 * time.Minute, time.Hour} {
+		w := newWorld(t)
+		w.quota("a", "", "cpus:1;mem:100")
+		w.frameworkOf("tenant", "f", "a")
+		w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
+		missing := parse(t, "ports:[1-1000]")
+		for range 10 {
+			p := w.one()
+			missing = missing.Minus(p.Resources)
+			w.decline(p, refuse)
+			w.now = w.now.Add(refuse - 2*time.Second)
+			if early := w.tick(); len(early) > 0 {
+				t.Fatalf("got %v during a filter of %v", early, refuse)
+			}
+			w.now = w.now.Add(time.Second)
+		}
+		if !missing.IsEmpty() {
+			t.Errorf("with filters of %v, %s was never offered", refuse, missing)
+		}
+	}
+}
+
+// A high limit causes no extra work: nobody is asked about the spare ports alone, and a client that has declined the rest is skipped.
+func TestSparePortsCostNoQuestions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.quota("a", "", "cpus:1;mem:100")
+	w.quota("a", "", "cpus:100;mem:100000")
 	w.frameworkOf("tenant", "f", "a")
+	w.frameworkOf("other", "g", "a")
 	w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
-	missing := parse(t, "ports:[1-1000]")
-	for range 10 {
-		p := w.one()
-		missing = missing.Minus(p.Resources)
-		w.decline(p, 5*time.Second)
-		for range 4 {
-			if early := w.tick(); len(early) > 0 {
-				t.Fatalf("got %v while the filter holds", early)
-			}
+	w.update(allocator.Allocated{Framework: "f", Agent: "x", Resources: parse(t, "cpus:1;mem:100").Allocate("a")})
+	for round, want := range []int{1, 1, 0} {
+		offers := w.tick()
+		if w.a.asked != want || len(offers) != want {
+			t.Fatalf("round %d: %d offers after %d questions, want %d of each", round, len(offers), w.a.asked, want)
 		}
-		w.now = w.now.Add(time.Second)
-	}
-	if !missing.IsEmpty() {
-		t.Errorf("%s was never offered", missing)
+		for _, p := range offers {
+			w.decline(p, time.Hour)
+		}
 	}
 }
