@@ -1,4 +1,4 @@
-// Package regexcost estimates how long Go takes to parse a regular expression, so that a client's can be refused before it's parsed. A short
+// Package regexcost estimates how long Go takes to parse a regular expression, so that a slow one can be refused before it's parsed. A short
 // expression with a tiny program can still take a long time. The package imports only the standard library.
 package regexcost
 

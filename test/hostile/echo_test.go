@@ -14,10 +14,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// echoedFields are the header fields that daemons read, with the beginning of a plausible value.
+// echoedFields are the header fields that daemons read in a stranger's GET, with the beginning of a plausible value.
 var echoedFields = []string{
 	"Host: localhost:", "Origin: http://", "Authorization: Bearer ", "Authorization: Basic ", "Cookie: mezzo-session-error=", "Cookie: mezzo-session-attempt=",
-	"Accept: ", "Accept-Encoding: ", "Content-Type: ", "Message-Content-Type: ", "Mesos-Stream-Id: ", "Range: bytes=", "Upgrade: ", "X-Forwarded-Proto: ",
+	"Accept: ", "Accept-Encoding: ", "Range: bytes=", "Upgrade: ", "X-Forwarded-Proto: ",
 }
 
 // A response stays in memory until its client reads it, and a stranger's is counted only by the size of the request. So no endpoint may repeat

@@ -76,8 +76,8 @@ const (
 	// maxWorking is how many changes of one principal the state machine, or the allocator, may have at a time.
 	maxWorking = 16
 	// maxConsidering is how long a change can count as one that the allocator hasn't considered. Frameworks can still
-	// subscribe if the allocator hangs. It must be far longer than maxWorking of the costliest changes take, or a principal could
-	// send them faster than the allocator works.
+	// subscribe if the allocator hangs. It must exceed the time that the allocator needs for maxWorking costly changes.
+	// Otherwise, a principal could send them faster than the allocator works.
 	maxConsidering = 5 * time.Second
 )
 

@@ -32,6 +32,18 @@ func TestHeadersHaveFewFields(t *testing.T) {
 	}
 }
 
+func TestLongHost(t *testing.T) {
+	t.Parallel()
+	guarded := Guard(http.NotFoundHandler(), DefaultLimits(), false)
+	for length, want := range map[int]int{maxHost: http.StatusNotFound, maxHost + 1: http.StatusBadRequest} {
+		r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
+		r.Host = strings.Repeat("a", length)
+		if guarded.ServeHTTP(w, r); w.Code != want {
+			t.Errorf("host of %d bytes: got %d, want %d", length, w.Code, want)
+		}
+	}
+}
+
 // The proxy reads a body on one goroutine while it writes the response's header on another.
 func TestLongBodyLeavesTheHeaderAlone(t *testing.T) {
 	t.Parallel()
