@@ -137,7 +137,7 @@ func TestForgedTokensAreNotDecoded(t *testing.T) {
 	}
 }
 
-// Validating a private key takes cubic time, and anybody can send one without credentials.
+// Keys in the header are ignored. Anybody can send them, and validating a private key or parsing a certificate can take long.
 func TestKeysInHeader(t *testing.T) {
 	t.Parallel()
 	key, public := newKey()
@@ -150,11 +150,11 @@ func TestKeysInHeader(t *testing.T) {
 	payload := strings.Split(sign(t, other.SigningMethodEdDSA, key, nil), ".")[1]
 	const private = `{"kty":"RSA","n":"____","e":"AQAB","d":"Aw","q":"Aw","p":"____"}`
 	for fields, says := range map[string]string{
-		`"jwk":` + public:                "<nil>",
-		`"jwk":` + private:               "private key",
-		`"j\u0077k":` + private:          "private key",
-		`"jwk":` + private + `,"JWK":{}`: "private key",
-		`"jwk":` + private + `,"jwk":{}`: "malformed",
+		`"jwk":` + public:        "<nil>",
+		`"jwk":` + private:       "<nil>",
+		`"x5c":["bm90aGluZw=="]`: "<nil>",
+		`"crit":["x"],"x":1`:     "(crit)",
+		`"alg":"none"`:           "malformed",
 	} {
 		text := encode([]byte(`{"alg":"EdDSA",`+fields+"}")) + "." + payload
 		if _, err := present(j, text+"."+encode(ed25519.Sign(key, []byte(text)))); !strings.Contains(fmt.Sprint(err), says) {

@@ -5,13 +5,11 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rsa"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -39,8 +37,6 @@ const (
 	maxKeys = 32
 	// maxSetParts limits the fields and list items in a JWKS. Each key is parsed separately, even a useless one of two bytes.
 	maxSetParts = 10_000
-	// maxHeaderParts limits the fields and list items in a token's header. One with a key and certificates has about 20.
-	maxHeaderParts = 32
 )
 
 // Keys are the keys that sign tokens. They're read again from time to time, so they can be rotated. Keys is safe for
@@ -124,7 +120,7 @@ func publicKeys(data []byte) (*jose.JSONWebKeySet, error) {
 	return set, nil
 }
 
-// publicKey parses only the public fields of a JWK. The library would validate a private key; see checkHeader.
+// publicKey parses only the public fields of a JWK. The library would validate a private key, which can take minutes.
 func publicKey(text []byte) (key jose.JSONWebKey, err error) {
 	var public struct {
 		Type      string `json:"kty"`
@@ -155,48 +151,15 @@ func usable(key any) bool {
 	return key != nil
 }
 
-// checkHeader refuses a token whose header contains a private key. The library does, too, but first it validates the key, and
-// that can take minutes for an RSA key of a few kilobytes. It also refuses a header with many parts, because the library decodes
-// them all; see audience.
-func checkHeader(token string) error {
-	var header struct {
-		Key map[string]exactjson.RawMessage `json:"jwk"`
-	}
-	encoded, _, _ := strings.Cut(token, ".")
-	text, err := base64.RawURLEncoding.DecodeString(encoded)
-	if partsIn(text) > maxHeaderParts {
-		return fmt.Errorf("the token's header has more than %d fields and list items", maxHeaderParts)
-	}
-	if err != nil || exactjson.Unmarshal(text, &header) != nil { // use the library's parser, so we see the same header
-		return errors.New("the token's header is malformed")
-	}
-	if _, private := header.Key["d"]; private {
-		return errors.New("the token's header has a private key (jwk)")
-	}
-	return nil
-}
-
 // partsIn returns the most fields and list items that some JSON can have.
 func partsIn(text []byte) int {
 	return bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
 }
 
-// signedBy reports whether a token has a key's signature.
-func signedBy(key jose.JSONWebKey, token string) bool {
-	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{
-		jose.HS256, jose.HS384, jose.HS512, jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
-		jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
-	})
-	if err != nil || key.Use != "" && key.Use != "sig" || key.Algorithm != "" && key.Algorithm != signed.Signatures[0].Header.Algorithm {
-		return false
-	}
-	_, err = signed.Verify(key.Key)
-	return err == nil
-}
-
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
 func (k *Keys) verify(ctx context.Context, turns *Turns, from sender, token string) error {
-	if err := turns.inTurn(ctx, from, func() error { return checkHeader(token) }); err != nil {
+	var sig signature
+	if err := turns.inTurn(ctx, from, func() (err error) { sig, err = signatureOf(token); return err }); err != nil {
 		return err
 	}
 	var tried *jose.JSONWebKeySet
@@ -211,7 +174,7 @@ func (k *Keys) verify(ctx context.Context, turns *Turns, from sender, token stri
 		tried = set
 		for _, key := range set.Keys { // one in each turn, because a large key takes milliseconds
 			signed := false
-			if err := turns.inTurn(ctx, from, func() error { signed = signedBy(key, token); return nil }); err != nil || signed {
+			if err := turns.inTurn(ctx, from, func() error { signed = sig.madeWith(key); return nil }); err != nil || signed {
 				return err
 			}
 		}

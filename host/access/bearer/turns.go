@@ -19,7 +19,7 @@ const maxAccepted = 10_000
 // Turns decides whose token is checked next. Anybody can send tokens, and each can take milliseconds. So they get only half of the CPUs,
 // and each source waits in its own line. The zero value is ready.
 type Turns struct {
-	principals, cpus turn.Lines
+	principals, allUnknown, cpus turn.Lines
 	// known is for tokens that were accepted before.
 	known, unknown strangers.Lines
 
@@ -96,7 +96,8 @@ func (t *Turns) inTurn(ctx context.Context, from sender, check func() error) (er
 	atOnce := max(1, runtime.GOMAXPROCS(0)/2)
 	onCPU := func() error { return t.cpus.Do(ctx, "", atOnce, check) }
 	if from.principal == "" {
-		err = t.unknown.Do(ctx, from.remote, atOnce, onCPU)
+		// However many sources send new tokens, only a few of them are ahead of a known one.
+		err = t.unknown.Do(ctx, from.remote, atOnce, func() error { return t.allUnknown.Do(ctx, "", atOnce, onCPU) })
 	} else {
 		err = t.principals.Do(ctx, from.principal, atOnce, func() error { return t.known.Do(ctx, from.remote, atOnce, onCPU) })
 	}

@@ -3,6 +3,7 @@ package bearer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"runtime"
@@ -32,6 +33,32 @@ func (key workInContext) RoundTrip(r *http.Request) (*http.Response, error) {
 		work()
 	}
 	return nil, errors.New("no token")
+}
+
+func TestKnownTokensDontWaitForManySources(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const flood = 250
+		turns, began, step := &Turns{}, make(chan string, flood+1), make(chan struct{})
+		defer close(step)
+		check := func(from sender) {
+			_ = turns.inTurn(t.Context(), from, func() error { began <- from.principal; <-step; return nil })
+		}
+		for n := range flood {
+			go check(sender{remote: fmt.Sprintf("192.0.2.%d:1", n)})
+		}
+		synctest.Wait()
+		go check(sender{remote: "198.51.100.1:1", principal: "shop"})
+		synctest.Wait()
+		ahead := 0
+		for ; <-began != "shop"; ahead++ {
+			step <- struct{}{}
+			synctest.Wait()
+		}
+		if ahead > runtime.GOMAXPROCS(0) {
+			t.Errorf("%d of the flood went first", ahead)
+		}
+	})
 }
 
 // The users of the daemon's own machine share an address, but each is a source. Two loopback addresses stand for them here.
