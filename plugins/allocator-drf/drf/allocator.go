@@ -117,7 +117,9 @@ func (a *Allocator) Answer(r allocator.AnswerRequest) error {
 		}
 		// An update with the cause of the refusal is on its way. Without the filter, the same proposal
 		// would be made, and refused, again until it arrives.
-		a.filterFor(r.Now, p.agent, p.client, p.resources, 0)
+		if p.client.subscribed { // a filter that holds must have a client in the tree
+			a.filterFor(r.Now, p.agent, p.client, p.resources, 0)
+		}
 		// A tenant can cause refusals on purpose. Like an unused offer, each one makes others wait for this agent.
 		if e := p.client.framework.effort; e != nil {
 			p.agent.wasted(r.Now, e.principal, time.Nanosecond)

@@ -365,3 +365,18 @@ func TestPromptOffers(t *testing.T) {
 		t.Errorf("after the interval: got %v, want one offer", got)
 	}
 }
+
+// A framework can drop a role while a proposal for it is on its way to the master.
+func TestRefusalForDroppedRole(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.quota("a", "", "cpus:1;mem:100")
+	w.frameworkOf("tenant", "f", "a")
+	w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
+	changed := scheduler("f", "b")
+	changed.Principal = "tenant"
+	w.refuseAll(allocator.FrameworkChanged{Framework: changed})
+	if p := w.one(); p.Role != "b" {
+		t.Errorf("got an offer for %s, want one for b", p.Role)
+	}
+}

@@ -183,6 +183,14 @@ func TestAccounting(t *testing.T) {
 		w := newWorld(t, func(c *Config) { c.Seed = rapid.Uint64Range(1, 5).Draw(rt, "seed") })
 		var offers []allocator.Allocation
 		frameworks, agents := map[string]bool{}, map[string]bool{}
+		if rapid.Bool().Draw(rt, "limit") {
+			w.quota("a", "", "cpus:2")
+		}
+		describe := func(id string) allocator.Framework {
+			f := scheduler(id, rapid.SampledFrom([][]string{{"a"}, {"a/b", "b"}, {"*"}}).Draw(rt, "roles")...)
+			f.Principal = id
+			return f
+		}
 		for range rapid.IntRange(1, 60).Draw(rt, "steps") {
 			id := fmt.Sprint(rapid.IntRange(0, 3).Draw(rt, "id"))
 			switch rapid.IntRange(0, 6).Draw(rt, "event") {
@@ -192,7 +200,7 @@ func TestAccounting(t *testing.T) {
 					offers = slices.DeleteFunc(offers, func(p allocator.Allocation) bool { return p.Agent == id })
 					delete(w.used, id)
 				} else {
-					w.agent(id, rapid.SampledFrom([]string{"cpus:1;mem:64", "cpus:4;mem:64;ports:[1-9]", "cpus(a):1;mem(a):50;cpus(b):3;mem:40"}).Draw(rt, "total"))
+					w.agent(id, rapid.SampledFrom([]string{"cpus:1;mem:64", "cpus:4;mem:64;ports:[1-900]", "cpus(a):1;mem(a):50;cpus(b):3;mem:40"}).Draw(rt, "total"))
 				}
 				agents[id] = !agents[id]
 			case 1:
@@ -205,7 +213,7 @@ func TestAccounting(t *testing.T) {
 						return p.Framework == id
 					})
 				} else {
-					w.framework(id, rapid.SampledFrom([][]string{{"a"}, {"a/b", "b"}, {"*"}}).Draw(rt, "roles")...)
+					w.update(allocator.FrameworkAdded{Framework: describe(id)})
 				}
 				frameworks[id] = !frameworks[id]
 			case 2:
@@ -215,7 +223,12 @@ func TestAccounting(t *testing.T) {
 					offers = slices.Delete(offers, i, i+1)
 				}
 			case 3:
-				w.refuseAll()
+				var meanwhile []allocator.Update
+				if frameworks[id] {
+					meanwhile = append(meanwhile, allocator.FrameworkChanged{Framework: describe(id)})
+				}
+				w.refuseAll(meanwhile...)
+				offers = append(offers, w.allocate()...)
 			default:
 				offers = append(offers, w.tick()...)
 			}

@@ -128,14 +128,15 @@ func (w *world) decline(p allocator.Allocation, refuse time.Duration) {
 	w.recover(p, p.Resources, &allocator.Filter{Refuse: refuse})
 }
 
-// refuseAll lets an interval pass and refuses all proposals.
-func (w *world) refuseAll() {
+// refuseAll lets an interval pass and refuses all proposals. The updates arrive before the answers.
+func (w *world) refuseAll(meanwhile ...allocator.Update) {
 	w.Helper()
 	w.now = w.now.Add(time.Second)
 	proposed, _, err := w.a.Allocate(context.Background(), allocator.AllocateRequest{Now: w.now, Max: 100})
 	if err != nil {
 		w.Fatal(err)
 	}
+	w.update(meanwhile...)
 	var answers []allocator.Answer
 	for _, p := range proposed {
 		w.lastID = p.ID
