@@ -23,21 +23,16 @@ const (
 func (c *client) limited() bool { return c.framework.Principal != "" && c.node.quota.limited() }
 
 // countSparePorts returns how many ports the client must leave of an offer. capped says whether a quota has reduced the offer.
+//
+// The spare ports are for principals that have few: up to a quarter of the agent's, or up to the offer's share of its cpus or mem. Their other
+// tasks and offers don't raise that share, because those could end first.
 func (a *agent) countSparePorts(c *client, offer resource.Resources, capped bool) uint64 {
-	if c.framework.Principal == "" || !capped && !c.limited() || a.filledBy(offer) {
+	if c.framework.Principal == "" || !capped && !c.limited() {
 		return 0
 	}
-	free := countPorts(offer)
-	if free == 0 || sparePortsOf(free) == maxSparePorts {
-		return sparePortsOf(free)
-	}
-	return min(free, sparePortsOf(free+a.portsOf(c.framework.Principal)))
-}
-
-// sparePortsOf returns how many a principal must leave of the ports that others have left. It's less than a quarter, which max_agent_share
-// keeps for others by default.
-func sparePortsOf(ports uint64) uint64 {
-	return min(maxSparePorts, (max(ports, leastPorts)-leastPorts)/4)
+	total, free := countPorts(a.Total), countPorts(offer)
+	few := max(leastPorts, total/4, uint64(a.shareOf(offer)*float64(total)))
+	return min(maxSparePorts, total/4, free, max(a.portsOf(c.framework.Principal)+free, few)-few)
 }
 
 // withoutSparePorts removes n ports from an offer: either the highest ones or those just below them, because a framework may need a certain
@@ -56,10 +51,10 @@ func certainPart(offer resource.Resources, n uint64) resource.Resources {
 	return offer.Minus(highestPorts(portsIn(offer), 2*n))
 }
 
-// freeForLimited returns the certain part of what is free, if that's the same for all limited clients. Otherwise, it returns all that is free.
+// freeForLimited returns what a limited client must have declined to be skipped. If few ports are free, each of them matters.
 func (a *agent) freeForLimited() resource.Resources {
 	free := a.available()
-	if a.filledBy(free) || sparePortsOf(countPorts(free)) < maxSparePorts {
+	if countPorts(free) < 4*maxSparePorts {
 		return free
 	}
 	return certainPart(free, maxSparePorts)
@@ -72,9 +67,14 @@ func (a *agent) onlySparePortsFree() bool {
 	return free.Len() == 1 && n > 0 && n <= maxSparePorts
 }
 
-// filledBy reports whether an offer has all of the agent's cpus or mem. Nobody else could use spare ports then.
-func (a *agent) filledBy(offer resource.Resources) bool {
-	return offer.Amount("cpus") >= a.Total.Amount("cpus") || offer.Amount("mem") >= a.Total.Amount("mem")
+// shareOf returns the fraction of the agent's cpus or mem that an offer has, whichever is larger.
+func (a *agent) shareOf(offer resource.Resources) (share float64) {
+	for _, name := range [...]string{"cpus", "mem"} {
+		if total := a.Total.Amount(name); total > 0 {
+			share = max(share, offer.Amount(name).Float()/total.Float())
+		}
+	}
+	return share
 }
 
 // portsOf returns how many unreserved ports a principal has in its tasks and offers.

@@ -16,11 +16,11 @@ func TestOffersLeaveSparePorts(t *testing.T) {
 	}{
 		"a limit":              {"tenant", "a/b", "", tiny, "[1-990,2001-2010]", 968},
 		"a limit of a parent":  {"tenant", "a", "", tiny, "[1-1000]", 968},
-		"another's guarantee":  {"tenant", "other", "cpus:1;mem:100", "", "[1-1000]", 968},
+		"another's guarantee":  {"tenant", "other", "cpus:1;mem:1000", "", "[1-1000]", 968},
 		"another's limit":      {"tenant", "other", "", tiny, "[1-1000]", 1000},
 		"room for all of it":   {"tenant", "a/b", "", "cpus:4;mem:4000", "[1-1000]", 1000},
 		"no authentication":    {"", "a/b", "", tiny, "[1-1000]", 1000},
-		"few ports":            {"tenant", "a/b", "", tiny, "[1-56]", 46},
+		"few ports":            {"tenant", "a/b", "", tiny, "[1-56]", 42},
 		"too few to leave any": {"tenant", "a/b", "", tiny, "[1-16]", 16},
 	} {
 		w := newWorld(t)
@@ -33,7 +33,7 @@ func TestOffersLeaveSparePorts(t *testing.T) {
 	}
 }
 
-// A principal gains nothing by having several frameworks. Another one gets most of the spare ports, even if it has a limit, too.
+// A principal gains nothing by having several frameworks. Another one gets the spare ports, even if it has a limit, too.
 func TestSparePortsGoToOthers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -49,8 +49,8 @@ func TestSparePortsGoToOthers(t *testing.T) {
 	}
 	w.frameworkOf("other", "second", "a")
 	w.now = w.now.Add(time.Second)
-	if p := w.one(); countPorts(p.Resources) != 28 {
-		t.Errorf("another principal got %s, want 28 ports", p.Resources)
+	if p := w.one(); countPorts(p.Resources) != maxSparePorts {
+		t.Errorf("another principal got %s, want the spare ports", p.Resources)
 	}
 }
 

@@ -15,8 +15,7 @@ import (
 const (
 	// rivalStep is how often the tenants of a rivalry act.
 	rivalStep = 250 * time.Millisecond
-	// The master lets a principal use mostPorts of an agent's 1,000. It rescinds offers beyond that after hoardingTimeout.
-	mostPorts       = 750
+	// hoardingTimeout is how long the master lets a principal have more ports in offers than it may use.
 	hoardingTimeout = 15 * time.Second
 	// longestWait is how long the victim may have to wait for an offer that it can use. Its own filters last up to half of that.
 	longestWait = 10 * time.Second
@@ -51,6 +50,7 @@ type rivalry struct {
 	tactics       map[string]tactic // by framework
 	offers, tasks []lease
 	launched      time.Time // by the victim
+	mostPorts     uint64    // that the master lets the tenant use
 }
 
 // A tenant whose quota leaves half of an agent to others can't keep them from it, however it answers its offers.
@@ -73,7 +73,11 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 	w.frameworkOf("victim", "victim", "a")
 	w.agent("elsewhere", "cpus:40;mem:40000")
 	w.one() // so the victim always has the larger share
-	w.quota("b", "", rapid.SampledFrom([]string{"cpus:0.1;mem:32", "cpus:2;mem:2000"}).Draw(rt, "limit"))
+	quotas := map[string]allocator.Quota{"b": quotaOf(w, "", rapid.SampledFrom([]string{"cpus:0.1;mem:32", "cpus:2;mem:2000"}).Draw(rt, "limit"))}
+	if limit := rapid.SampledFrom([]string{"", "cpus:100;mem:100000", "cpus:41.5;mem:40500"}).Draw(rt, "victim's limit"); limit != "" {
+		quotas["a"] = quotaOf(w, "", limit)
+	}
+	w.update(allocator.QuotaChanged{Quotas: quotas})
 	r := &rivalry{world: w, tactics: map[string]tactic{}, launched: start, victim: victim{
 		Latency: steps("latency", time.Second), Refuse: time.Second + steps("refuse", 4*time.Second), Ports: rapid.Uint64Range(0, maxSparePorts).Draw(rt, "ports"),
 	}}
@@ -81,7 +85,7 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 		f := scheduler(fmt.Sprint("hostile", i), "b")
 		x := tactic{
 			AnySize: rapid.Bool().Draw(rt, "any size"), Hold: steps("hold", time.Minute), Timed: rapid.Bool().Draw(rt, "timed"),
-			Ports: rapid.SampledFrom([]uint64{0, 1, 250, mostPorts}).Draw(rt, "task's ports"), Runs: steps("runs", time.Minute),
+			Ports: rapid.SampledFrom([]uint64{0, 1, 250, 750}).Draw(rt, "task's ports"), Runs: steps("runs", time.Minute),
 		}
 		if f.Principal, r.tactics[f.ID] = "tenant", x; x.AnySize {
 			f.MinAllocatable = map[string][]resource.Quantities{"b": nil}
@@ -89,6 +93,10 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 		w.update(allocator.FrameworkAdded{Framework: f})
 	}
 	w.agent("shared", "cpus:4;mem:4000;ports:[31001-32000]")
+	running := sum(w, parse(w, "cpus:0.01"), highestPorts(portsIn(w.total["shared"]), rapid.Uint64Range(0, 200).Draw(rt, "victim's running ports")))
+	w.used["shared"] = running
+	w.update(allocator.Allocated{Framework: "victim", Agent: "shared", Resources: running.Allocate("a")})
+	r.mostPorts = (1000 - countPorts(running)) * 3 / 4
 	return r
 }
 
@@ -127,14 +135,14 @@ func (r *rivalry) answer(o lease) bool {
 		if r.launch(o, "cpus:1;mem:100", r.victim.Ports, r.victim.Refuse) {
 			r.launched = r.now
 		}
-	case age >= hoardingTimeout && hostilePorts(r.offers)+hostilePorts(r.tasks) > mostPorts:
+	case age >= hoardingTimeout && hostilePorts(r.offers)+hostilePorts(r.tasks) > r.mostPorts:
 		r.returnRest(o, o.Resources, 0)
 	case age < x.Hold || x.Timed && !slices.ContainsFunc(r.offers, func(o lease) bool { return o.Framework == "victim" }):
 		return false
 	case x.Ports == 0:
 		r.returnRest(o, o.Resources, 0)
 	default:
-		r.launch(o, "cpus:0.01;mem:1", min(x.Ports, mostPorts-hostilePorts(r.tasks), countPorts(o.Resources)), 0)
+		r.launch(o, "cpus:0.01;mem:1", min(x.Ports, r.mostPorts-hostilePorts(r.tasks), countPorts(o.Resources)), 0)
 	}
 	return true
 }
