@@ -53,8 +53,8 @@ func (c shareCap) amount(r resource.Resources) (sum float64) {
 type holding struct {
 	// taken is used or reserved by the principal, offered is in its offers, and most is the cap.
 	taken, offered, most float64
-	// othersWait is set if cpus and mem are free or offered to others.
-	othersWait bool
+	// cpus and mem are what other principals don't use.
+	cpus, mem resource.Scalar
 }
 
 // holdingOf adds up what a principal has on an agent. That includes tasks from before a failover, and those of removed frameworks.
@@ -64,7 +64,8 @@ func (m *Master) holdingOf(principal string, a *Agent, c shareCap) (h holding) {
 			h.taken += x.Quantity().Float()
 		}
 	}
-	unused, cpus, mem, read := c.amount(a.Free), a.Free.Amount("cpus") > 0, a.Free.Amount("mem") > 0, 0
+	unused, read := c.amount(a.Free), 0
+	h.cpus, h.mem = a.Total.Amount("cpus"), a.Total.Amount("mem")
 	for i := range a.Uses {
 		u := &a.Uses[i]
 		used, offered := c.amount(u.Used), c.amount(u.Offered)
@@ -72,13 +73,13 @@ func (m *Master) holdingOf(principal string, a *Agent, c shareCap) (h holding) {
 		if u.principal == principal {
 			h.taken, h.offered = h.taken+used, h.offered+offered
 		} else {
-			cpus, mem = cpus || u.Offered.Amount("cpus") > 0, mem || u.Offered.Amount("mem") > 0
+			h.cpus, h.mem = h.cpus-u.Used.Amount("cpus"), h.mem-u.Used.Amount("mem")
 		}
 	}
 	if read > longRead {
 		m.budget.End()
 	}
-	h.most, h.othersWait = math.Ceil(c.fraction*(h.taken+unused)), cpus && mem
+	h.most = math.Ceil(c.fraction * (h.taken + unused))
 	if c.name == "ports" {
 		h.most = max(h.most, leastPorts)
 	}
@@ -132,7 +133,8 @@ func (m *Master) mayHoard(f *Framework, a *Agent, o *Offer) bool {
 	return f.Principal != "" && slices.ContainsFunc(m.caps, func(c shareCap) bool { return c.amount(o.Resources) > 0 }) && a.shareOf(o.Resources) < 1
 }
 
-// hoards reports whether an offer keeps its principal over a cap while others could use the agent.
+// hoards reports whether an offer keeps its principal over a cap while others could use the agent. The principal's other tasks and offers
+// don't count as filling the agent, because it could have them just for the moment of this check.
 func (m *Master) hoards(o *Offer) bool {
 	f, a := m.frameworks.get(o.Framework), m.agents.get(o.Agent)
 	return f != nil && a != nil && slices.ContainsFunc(m.caps, func(c shareCap) bool {
@@ -140,6 +142,6 @@ func (m *Master) hoards(o *Offer) bool {
 			return false
 		}
 		h := m.holdingOf(f.Principal, a, c)
-		return h.othersWait && h.taken+h.offered > h.most
+		return h.cpus > o.Resources.Amount("cpus") && h.mem > o.Resources.Amount("mem") && h.taken+h.offered > h.most
 	})
 }

@@ -123,7 +123,8 @@ func TestOffersCannotHoardPorts(t *testing.T) {
 		"all ports":              {"a", []string{"cpus:1;mem:32;ports:[31000-31999]"}, hoardingTimeout},
 		"in two offers":          {"a", []string{"mem:32;ports:[31000-31499]", "mem:32;ports:[31500-31999]"}, hoardingTimeout},
 		"within the cap":         {"a", []string{"cpus:1;mem:32;ports:[31000-31749]"}, 50 * time.Second},
-		"nothing left to run on": {"a", []string{"cpus:1;mem:32;ports:[31000-31999]", "cpus:7"}, 50 * time.Second},
+		"the rest in an offer":   {"a", []string{"cpus:1;mem:32;ports:[31000-31999]", "cpus:7"}, hoardingTimeout},
+		"nothing left to run on": {"a", []string{"cpus:8;mem:32;ports:[31000-31999]"}, 50 * time.Second},
 		"the whole agent":        {"a", []string{testTotal}, 50 * time.Second},
 		"without a principal":    {"", []string{"cpus:1;mem:32;ports:[31000-31999]"}, 50 * time.Second},
 	} {
