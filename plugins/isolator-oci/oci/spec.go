@@ -306,16 +306,15 @@ func (c *Container) addMounts(mounts []isolator.Mount) error {
 // makes missing mount points, as root. Also, usedBelow compares paths as text, so two different paths must never lead to the same place.
 func (c *Container) refusal(path string) string {
 	in := func(folder string) bool { return strings.HasPrefix(path+"/", folder+"/") }
-	resolved, _ := filepath.EvalSymlinks(path) // empty if it's missing
 	sharedShm := slices.ContainsFunc(c.Spec.Mounts, func(m specs.Mount) bool { return m.Source == "/dev/shm" })
 	switch {
 	case strings.Contains(path, "\x00"): // crun ignores everything after it
 		return "the path has a zero byte"
-	case len(c.Root.Mounts) == 0 && (filepath.Dir(path) != "/dev" || resolved != path):
+	case len(c.Root.Mounts) == 0 && (filepath.Dir(path) != "/dev" || !existsWithoutLinks(path)):
 		return "with other runtimes, this path needs an image"
 	case in("/proc"):
 		return "nothing can be mounted in /proc"
-	case in("/sys") && !in(cgroupTop) && resolved != path:
+	case in("/sys") && !in(cgroupTop) && !existsWithoutLinks(path):
 		return "with other runtimes, a path in /sys must exist on the machine, and can't lead through a link"
 	case path == os.DevNull: // the runtime would open the file as root, and use it for the standard streams
 		return "with other runtimes, no volume can replace it"
@@ -323,6 +322,12 @@ func (c *Container) refusal(path string) string {
 		return "with other runtimes, no volume can be inside the machine's /dev/shm"
 	}
 	return ""
+}
+
+// existsWithoutLinks reports whether a path exists on the machine. It follows no link, because a task can make that take seconds.
+func existsWithoutLinks(path string) bool {
+	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
+	return err == nil && unix.Close(fd) == nil
 }
 
 // usedBelow returns a path below a folder at which the runtime is going to make or mount something, or "" if there is none.

@@ -4,6 +4,8 @@ package oci
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -101,5 +103,19 @@ func TestOverlayOptionsStayWithTheHolder(t *testing.T) {
 	err := c.addMounts([]isolator.Mount{{Destination: "/dev/image", Type: "overlay", Options: []string{"nodev", "volatile", "lowerdir=/a", "workdir=/b"}}})
 	if err != nil || len(c.Spec.Mounts) != 1 || !slices.Equal(c.Spec.Mounts[0].Options, []string{"rbind", "nodev"}) {
 		t.Errorf("got %+v, %v", c.Spec.Mounts, err)
+	}
+}
+
+// A task can choose a path that leads through its own links. The plugin would follow them for seconds, even after the launch was killed.
+func TestRefusalFollowsNoLinks(t *testing.T) { //nolint:paralleltest // it counts allocations
+	dir := t.TempDir()
+	if err := os.Symlink(strings.Repeat("../"+filepath.Base(dir)+"/", 100), dir+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"/proc/self/root" + dir + "/link", "/dev/fd/../root" + dir + "/link"} {
+		c := &Container{}
+		if n := testing.AllocsPerRun(1, func() { _ = c.refusal(path) }); n > 50 || c.refusal(path) == "" {
+			t.Errorf("%s: got the refusal %q after %v allocations, want one after a few", path, c.refusal(path), n)
+		}
 	}
 }
