@@ -18,9 +18,24 @@ const (
 	maxVolumeName = 1024
 	// maxVolumePath is the most bytes that each of its paths can have, as in Linux.
 	maxVolumePath = 4096
+	// maxVolumeDepth is the most slashes in each path. Mounting looks up every folder on the way, and a task can make that slow.
+	maxVolumeDepth = 64
 	// maxVolumes is how many volumes a task can have. The agent mounts them one by one, and keeps the layers of each image in memory.
 	maxVolumes = 100
 )
+
+// checkPathSizes returns an error if a path of a volume is too long or too deep.
+func checkPathSizes(v *mesos.Volume) error {
+	for _, path := range [...]string{v.GetContainerPath(), v.GetHostPath(), v.GetSource().GetHostPath().GetPath(), v.GetSource().GetSandboxPath().GetPath()} {
+		if len(path) > maxVolumePath {
+			return fmt.Errorf("a path of a volume has more than %d bytes", maxVolumePath)
+		}
+		if strings.Count(path, "/") > maxVolumeDepth {
+			return fmt.Errorf("a path of a volume has more than %d levels", maxVolumeDepth)
+		}
+	}
+	return nil
+}
 
 // checkVolumes returns an error for the first volume that this agent can't mount.
 func checkVolumes(all []*mesos.Volume) error {
@@ -29,8 +44,8 @@ func checkVolumes(all []*mesos.Volume) error {
 	}
 	volumes, paths := map[string]bool{}, map[string]bool{}
 	for _, v := range all {
-		if max(len(v.GetContainerPath()), len(v.GetHostPath()), len(v.GetSource().GetHostPath().GetPath()), len(v.GetSource().GetSandboxPath().GetPath())) > maxVolumePath {
-			return fmt.Errorf("a path of a volume has more than %d bytes", maxVolumePath)
+		if err := checkPathSizes(v); err != nil {
+			return err
 		}
 		if v.Image != nil {
 			if err := checkImageVolume(v, paths); err != nil {

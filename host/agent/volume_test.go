@@ -29,3 +29,13 @@ func TestNamesOfVolumes(t *testing.T) {
 		}
 	}
 }
+
+func TestDeepVolumePaths(t *testing.T) {
+	t.Parallel()
+	for depth, valid := range map[int]bool{maxVolumeDepth: true, maxVolumeDepth + 1: false} {
+		err := checkVolumes([]*mesos.Volume{{Mode: mesos.Volume_RW.Enum(), HostPath: new("/data"), ContainerPath: new(strings.Repeat("/a", depth))}})
+		if (err == nil) != valid {
+			t.Errorf("%d levels: got %v, want it to be valid: %v", depth, err, valid)
+		}
+	}
+}

@@ -27,9 +27,55 @@ func Open(path string, flags int) (*os.File, error) {
 	return reopen(place, flags&^(os.O_CREATE|unix.O_NOFOLLOW))
 }
 
+// OpenAbsolute opens a regular file for reading. Unlike Open, it limits the time that links can take; see workdir.Open.
+func OpenAbsolute(path string) (*os.File, error) {
+	place, err := placeOf(path)
+	if err != nil {
+		return nil, err
+	}
+	defer place.Close() //nolint:errcheck // it only names the file
+	return reopen(place, os.O_RDONLY)
+}
+
+// Stat is like os.Stat for an absolute path, but limits the time that links can take.
+func Stat(path string) (fs.FileInfo, error) {
+	place, err := placeOf(path)
+	if err != nil {
+		return nil, err
+	}
+	defer place.Close() //nolint:errcheck // it only names the file
+	return place.Stat()
+}
+
+// Lstat is like Stat, but doesn't follow a link at the end of the path, which must be clean.
+func Lstat(path string) (fs.FileInfo, error) {
+	folder, err := placeOf(filepath.Dir(path) + "/") // the slash lets autofs mount the folder
+	var info fs.FileInfo
+	if err == nil {
+		defer folder.Close() //nolint:errcheck // it only names the folder
+		info, err = os.Lstat(pathOf(folder) + "/" + filepath.Base(path))
+	}
+	if inner, ok := errors.AsType[*fs.PathError](err); ok {
+		inner.Op, inner.Path = "lstat", path
+	}
+	return info, err
+}
+
+// placeOf opens an absolute path with O_PATH.
+func placeOf(path string) (*os.File, error) {
+	fd, err := workdir.OpenAbsolute(path)
+	if errors.Is(err, unix.ENOSYS) { // before Linux 5.6
+		return os.OpenFile(path, unix.O_PATH, 0)
+	}
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	return os.NewFile(uintptr(fd), path), nil
+}
+
 // OpenIn opens a regular file or a folder for reading. It follows links, but none that are absolute or lead out of the root.
 //
-// It lets the kernel find the file. Links can lead through thousands of folders, and os.Root would need seconds for those.
+// Links can lead through thousands of folders, and os.Root would need seconds for those. OpenIn refuses them.
 func OpenIn(root *os.Root, name string) (*os.File, error) {
 	top, err := root.OpenFile(".", unix.O_PATH, 0)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -55,32 +56,54 @@ func TestOnlyRegularFilesAreOpened(t *testing.T) {
 	}
 }
 
-// A task decides how many folders its links lead through, so the agent's own work must not depend on that.
-func TestLinksThroughManyFolders(t *testing.T) { //nolint:paralleltest // it counts allocations
+// A task decides how many folders its links lead through, so the agent follows them only so far.
+func TestLinksThroughManyFolders(t *testing.T) {
+	t.Parallel()
 	root, err := os.OpenRoot(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	deep := strings.Repeat("d/", 200)
-	if err := errors.Join(root.MkdirAll(deep, 0o700), root.WriteFile(deep+"file", []byte("text"), 0o600), root.Symlink(deep, "link")); err != nil {
-		t.Fatal(err)
-	}
-	allocations := testing.AllocsPerRun(1, func() {
-		folder, err := OpenIn(root, "link")
-		if err != nil {
+	for depth, want := range map[int]error{200: nil, 300: unix.ELOOP} {
+		deep, link := strings.Repeat("d/", depth), strconv.Itoa(depth)
+		if err := errors.Join(root.MkdirAll(deep, 0o700), root.WriteFile(deep+"file", []byte("text"), 0o600), root.Symlink(deep, link)); err != nil {
 			t.Fatal(err)
 		}
-		defer folder.Close()
-		entries, err := folder.ReadDir(0)
-		if err != nil || len(entries) != 1 {
-			t.Fatalf("the folder has %v: %v", entries, err)
+		path := filepath.Join(root.Name(), link, "file")
+		_, statErr := Stat(path)
+		_, lstatErr := Lstat(path)
+		file, fileErr := OpenAbsolute(path)
+		folder, folderErr := OpenIn(root, link)
+		defer func() { _, _ = file.Close(), folder.Close() }() //nolint:gocritic // there are only two rounds
+		for i, err := range []error{statErr, lstatErr, fileErr, folderErr} {
+			if !errors.Is(err, want) {
+				t.Fatalf("lookup %d through %d folders: got %v, want %v", i, depth, err, want)
+			}
 		}
-		if info, err := entries[0].Info(); err != nil || info.Size() != 4 {
-			t.Errorf("its file is %v: %v", info, err)
-		}
-	})
-	if allocations > 100 {
-		t.Errorf("listing the folder takes %v allocations, want at most 100", allocations)
+	}
+}
+
+// Listing a folder must not follow its link again for each entry.
+func TestEntriesOfLinkedFolder(t *testing.T) {
+	t.Parallel()
+	root, err := os.OpenRoot(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	if err := errors.Join(root.Mkdir("d", 0o700), root.WriteFile("d/file", []byte("text"), 0o600), root.Symlink("d", "link")); err != nil {
+		t.Fatal(err)
+	}
+	folder, err := OpenIn(root, "link")
+	if err := errors.Join(err, root.Remove("link")); err != nil {
+		t.Fatal(err)
+	}
+	defer folder.Close()
+	entries, err := folder.ReadDir(0)
+	if err != nil || len(entries) != 1 {
+		t.Fatalf("the folder has %v: %v", entries, err)
+	}
+	if info, err := entries[0].Info(); err != nil || info.Size() != 4 {
+		t.Errorf("its file is %v: %v", info, err)
 	}
 }

@@ -13,6 +13,15 @@ func Open(path string, flags int) (*os.File, error) {
 	return os.OpenFile(path, flags|withoutWaiting(), 0o644)
 }
 
+// OpenAbsolute is like Open, for reading.
+func OpenAbsolute(path string) (*os.File, error) { return Open(path, os.O_RDONLY) }
+
+// Stat is os.Stat.
+func Stat(path string) (os.FileInfo, error) { return os.Stat(path) }
+
+// Lstat is os.Lstat.
+func Lstat(path string) (os.FileInfo, error) { return os.Lstat(path) }
+
 // OpenIn is like root.Open, but doesn't wait for the writer of a pipe.
 func OpenIn(root *os.Root, name string) (*os.File, error) {
 	return root.OpenFile(name, os.O_RDONLY|withoutWaiting(), 0)

@@ -125,12 +125,12 @@ func (t tree) checkPlace(path string, earlier []initproto.Mount) error {
 		return nil
 	}
 	top := earlier[i].Target // volumes are sorted, so this is the outermost one, and no volume can redirect its path
-	outer, err := openRoot(top)
+	outer, err := workdir.OpenAbsolute(top)
 	if err != nil {
 		return err
 	}
-	defer outer.close()
-	if !workdir.StaysInside(int(outer), path[len(top)+1:], int(t)) {
+	defer closeAll(outer)
+	if !workdir.StaysInside(outer, path[len(top)+1:], int(t)) {
 		return errors.New("a symbolic link leads out of the volume at " + top)
 	}
 	return nil
@@ -221,7 +221,7 @@ func volumeTarget(path, sandbox string, volume tree) (int, error) {
 		defer top.close()
 		return top.target("/"+below, folder)
 	}
-	target, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
+	target, err := workdir.OpenAbsolute(path)
 	if err != nil {
 		return -1, err
 	}

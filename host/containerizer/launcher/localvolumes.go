@@ -11,10 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -225,10 +227,14 @@ func (m *merged) placeVolumes(sandbox string) error {
 		case len(m.RootFS) == 0:
 			// One in the sandbox may not exist yet. Then it's going to be a folder.
 			wanted := "folder"
-			if info, err := os.Lstat(v.Source); v.Type == initproto.SecretFile || err == nil && info.Mode().IsRegular() {
+			if info, err := plainfile.Lstat(v.Source); v.Type == initproto.SecretFile || err == nil && info.Mode().IsRegular() {
 				wanted = "file"
 			}
-			if info, err := os.Stat(v.Destination); err != nil || info.IsDir() != (wanted == "folder") {
+			info, err := plainfile.Stat(v.Destination)
+			if errors.Is(err, syscall.ELOOP) {
+				return fmt.Errorf("container_path %s leads through too many links: use the path that they lead to", v.Destination)
+			}
+			if err != nil || info.IsDir() != (wanted == "folder") {
 				return fmt.Errorf("container_path %s is not a %s on the agent, which a task without an image needs: "+
 					"use a relative path, which is made in the sandbox", v.Destination, wanted)
 			}

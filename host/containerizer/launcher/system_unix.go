@@ -34,7 +34,7 @@ func refuseLinks(path string) error {
 		if end < len(path) && path[end] != '/' {
 			continue
 		}
-		info, err := os.Lstat(path[:end])
+		info, err := plainfile.Lstat(path[:end])
 		if err != nil {
 			return err
 		}
