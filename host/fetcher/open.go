@@ -11,7 +11,7 @@ import (
 
 // openRegular opens a file. It returns an error for folders, devices and pipes.
 func openRegular(name string) (*os.File, error) {
-	file, err := plainfile.OpenAbsolute(name)
+	file, err := plainfile.Follow(name)
 	if err != nil {
 		var inner *fs.PathError
 		if errors.As(err, &inner) {

@@ -27,8 +27,8 @@ func Open(path string, flags int) (*os.File, error) {
 	return reopen(place, flags&^(os.O_CREATE|unix.O_NOFOLLOW))
 }
 
-// OpenAbsolute opens a regular file for reading. Unlike Open, it limits the time that links can take; see workdir.Open.
-func OpenAbsolute(path string) (*os.File, error) {
+// Follow opens a regular file for reading. Unlike Open, it limits the time that links can take; see workdir.Open.
+func Follow(path string) (*os.File, error) {
 	place, err := placeOf(path)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func OpenAbsolute(path string) (*os.File, error) {
 	return reopen(place, os.O_RDONLY)
 }
 
-// Stat is like os.Stat for an absolute path, but limits the time that links can take.
+// Stat is like os.Stat, but limits the time that links can take.
 func Stat(path string) (fs.FileInfo, error) {
 	place, err := placeOf(path)
 	if err != nil {
@@ -61,8 +61,15 @@ func Lstat(path string) (fs.FileInfo, error) {
 	return info, err
 }
 
-// placeOf opens an absolute path with O_PATH.
+// placeOf opens a path with O_PATH.
 func placeOf(path string) (*os.File, error) {
+	if !filepath.IsAbs(path) {
+		here, err := os.Getwd()
+		if err != nil {
+			return nil, err
+		}
+		path = here + "/" + path // not cleaned, because a ".." may come after a link
+	}
 	fd, err := workdir.OpenAbsolute(path)
 	if errors.Is(err, unix.ENOSYS) { // before Linux 5.6
 		return os.OpenFile(path, unix.O_PATH, 0)

@@ -72,7 +72,7 @@ func TestLinksThroughManyFolders(t *testing.T) {
 		path := filepath.Join(root.Name(), link, "file")
 		_, statErr := Stat(path)
 		_, lstatErr := Lstat(path)
-		file, fileErr := OpenAbsolute(path)
+		file, fileErr := Follow(path)
 		folder, folderErr := OpenIn(root, link)
 		defer func() { _, _ = file.Close(), folder.Close() }() //nolint:gocritic // there are only two rounds
 		for i, err := range []error{statErr, lstatErr, fileErr, folderErr} {

@@ -13,8 +13,8 @@ func Open(path string, flags int) (*os.File, error) {
 	return os.OpenFile(path, flags|withoutWaiting(), 0o644)
 }
 
-// OpenAbsolute is like Open, for reading.
-func OpenAbsolute(path string) (*os.File, error) { return Open(path, os.O_RDONLY) }
+// Follow is like Open, for reading.
+func Follow(path string) (*os.File, error) { return Open(path, os.O_RDONLY) }
 
 // Stat is os.Stat.
 func Stat(path string) (os.FileInfo, error) { return os.Stat(path) }

@@ -12,25 +12,21 @@ const maxSteps, maxLinks = 256, 40
 
 // walk follows a path one name at a time.
 type walk struct {
-	top   int
 	scope uint64
-	names []string // lead from top to at, without links
-	at    int
-	steps int
-	links int
+	// names lead from the top to the current file, without links. places has the top's descriptor, and one for each name.
+	names        []string
+	places       []int
+	steps, links int
 }
 
 // withoutLinks returns a path that leads to the same file as another one, and has no links. A task can change its files meanwhile. So only
 // opening the result shows whether it's within the scope.
 func withoutLinks(top int, path string, scope uint64) (string, error) {
-	w := walk{top: top, scope: scope, at: -1}
-	defer w.enter(-1)
-	if err := w.goUpTo(0); err != nil {
-		return "", err
-	}
+	w := walk{scope: scope, places: []int{top}}
+	defer w.goUpTo(0)
 	for {
 		name, rest, more := strings.Cut(path, "/")
-		target, err := w.step(name)
+		target, err := w.step(name, strings.Trim(rest, "/") == "")
 		switch {
 		case err != nil:
 			return "", err
@@ -48,24 +44,18 @@ func withoutLinks(top int, path string, scope uint64) (string, error) {
 
 func (w *walk) path() string { return strings.Join(append([]string{"."}, w.names...), "/") }
 
-// enter replaces the walk's descriptor.
-func (w *walk) enter(fd int) {
-	if w.at >= 0 {
-		_ = unix.Close(w.at) // it only names the file
-	}
-	w.at = fd
-}
+func (w *walk) at() int { return w.places[len(w.names)] }
 
-// goUpTo returns to the folder at a depth. It starts from the top, because ".." leads elsewhere if a task has moved a folder.
-func (w *walk) goUpTo(depth int) error {
-	w.names, w.steps = w.names[:depth], w.steps+depth
-	fd, err := openPlain(w.top, w.path(), w.scope)
-	w.enter(fd)
-	return err
+// goUpTo returns to the folder at a depth. It doesn't use "..", which leads elsewhere if a task has moved a folder.
+func (w *walk) goUpTo(depth int) {
+	for _, fd := range w.places[depth+1:] {
+		_ = unix.Close(fd) // it only names the file
+	}
+	w.names, w.places = w.names[:depth], w.places[:depth+1]
 }
 
 // step goes to a name in the current folder. If that's a link, it returns the target, and goes to where the target begins.
-func (w *walk) step(name string) (target string, err error) {
+func (w *walk) step(name string, last bool) (target string, err error) {
 	if w.steps++; w.steps > maxSteps {
 		return "", unix.ELOOP
 	}
@@ -73,9 +63,9 @@ func (w *walk) step(name string) (target string, err error) {
 		return "", nil
 	}
 	const flags = unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC
-	fd, err := unix.Openat(w.at, name, flags|unix.O_DIRECTORY, 0) // only that flag lets autofs mount a folder
+	fd, err := unix.Openat(w.at(), name, flags|unix.O_DIRECTORY, 0) // only that flag lets autofs mount a folder
 	if errors.Is(err, unix.ENOTDIR) {
-		fd, err = unix.Openat(w.at, name, flags, 0)
+		fd, err = unix.Openat(w.at(), name, flags, 0)
 	}
 	if err != nil {
 		return "", err
@@ -85,16 +75,16 @@ func (w *walk) step(name string) (target string, err error) {
 		if len(w.names) == 0 && w.scope == unix.RESOLVE_BENEATH {
 			return "", unix.EXDEV
 		}
-		return "", w.goUpTo(max(len(w.names)-1, 0))
+		w.goUpTo(max(len(w.names)-1, 0))
+		return "", nil
 	}
 	var s unix.Stat_t
 	if err := unix.Fstat(fd, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFLNK {
-		w.enter(fd)
-		w.names = append(w.names, name)
+		w.names, w.places = append(w.names, name), append(w.places, fd)
 		return "", err
 	}
 	defer unix.Close(fd) //nolint:errcheck // it only names the link
-	if err := w.checkLink(name, s.Uid); err != nil {
+	if err := w.checkLink(name, s.Uid, last); err != nil {
 		return "", err
 	}
 	return w.follow(fd)
@@ -117,26 +107,28 @@ func (w *walk) follow(link int) (target string, err error) {
 	case w.scope == unix.RESOLVE_BENEATH:
 		return "", unix.EXDEV
 	default:
-		return string(buffer[:n]), w.goUpTo(0)
+		w.goUpTo(0)
+		return string(buffer[:n]), nil
 	}
 }
 
-// checkLink returns an error if the kernel wouldn't follow a link in the current folder. It assumes that fs.protected_symlinks is set.
-func (w *walk) checkLink(name string, owner uint32) error {
+// checkLink returns an error if the kernel wouldn't follow a link in the current folder. It assumes that fs.protected_symlinks is set, which
+// applies only to the last name of a path.
+func (w *walk) checkLink(name string, owner uint32, last bool) error {
 	const noSymfollow, shared = 0x2000, unix.S_ISVTX | unix.S_IWOTH
 	var folder unix.Stat_t
 	var fs unix.Statfs_t
-	if err := errors.Join(unix.Fstat(w.at, &folder), unix.Fstatfs(w.at, &fs)); err != nil {
+	if err := errors.Join(unix.Fstat(w.at(), &folder), unix.Fstatfs(w.at(), &fs)); err != nil {
 		return err
 	}
 	self, _ := unix.SetfsuidRetUid(-1) // an invalid ID changes nothing
 	switch {
 	case fs.Flags&noSymfollow != 0:
 		return unix.ELOOP
-	case folder.Mode&shared == shared && owner != folder.Uid && int(owner) != self:
+	case last && folder.Mode&shared == shared && owner != folder.Uid && int(owner) != self:
 		return unix.EACCES
 	case fs.Type == unix.PROC_SUPER_MAGIC: // only the kernel knows which of these are magic, and tasks can't make any
-		fd, err := unix.Openat2(w.at, name, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_MAGICLINKS})
+		fd, err := unix.Openat2(w.at(), name, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_MAGICLINKS})
 		if err != nil {
 			return err
 		}

@@ -78,7 +78,7 @@ func TestLinksThatTheKernelRefuses(t *testing.T) {
 	if err := errors.Join(os.Chmod(dir, os.ModeSticky|0o777), os.Symlink("/", dir+"/own"), os.Symlink("/", dir+"/foreign"), os.Lchown(dir+"/foreign", 1, 1)); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]error{dir + "/own": nil, dir + "/foreign": unix.EACCES, "/proc/self/status": nil, "/proc/self/root": unix.ELOOP} {
+	for path, want := range map[string]error{dir + "/own": nil, dir + "/foreign": unix.EACCES, dir + "/foreign/proc": nil, "/proc/self/status": nil, "/proc/self/root": unix.ELOOP} {
 		fd, err := OpenAbsolute(path)
 		if _ = unix.Close(fd); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", path, err, want)

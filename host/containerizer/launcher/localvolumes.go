@@ -232,7 +232,7 @@ func (m *merged) placeVolumes(sandbox string) error {
 			}
 			info, err := plainfile.Stat(v.Destination)
 			if errors.Is(err, syscall.ELOOP) {
-				return fmt.Errorf("container_path %s leads through too many links: use the path that they lead to", v.Destination)
+				return fmt.Errorf("container_path %s leads through too many links, or through one in /proc: use the path that they lead to", v.Destination)
 			}
 			if err != nil || info.IsDir() != (wanted == "folder") {
 				return fmt.Errorf("container_path %s is not a %s on the agent, which a task without an image needs: "+

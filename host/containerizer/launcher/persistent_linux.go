@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -84,8 +85,7 @@ func inContainer(c *container, path string, resolve uint64, do func(folder int) 
 		if err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(m.namespaces[0].Fd()), unix.CLONE_NEWNS)); err != nil {
 			return err
 		}
-		how := unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_MAGICLINKS}
-		sandbox, err := unix.Openat2(unix.AT_FDCWD, cmp.Or(h.Inside, h.Sandbox), &how)
+		sandbox, err := workdir.OpenAbsolute(cmp.Or(h.Inside, h.Sandbox))
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func inContainer(c *container, path string, resolve uint64, do func(folder int) 
 		if err := unix.Fstat(sandbox, &found); err != nil || found.Dev != own.Dev || found.Ino != own.Ino {
 			return cmp.Or(err, errors.New("the container has replaced its sandbox"))
 		}
-		how.Resolve = unix.RESOLVE_NO_SYMLINKS | resolve
+		how := unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS | resolve}
 		folder, err := unix.Openat2(sandbox, path, &how)
 		if err != nil {
 			return err
