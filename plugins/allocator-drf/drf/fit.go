@@ -82,11 +82,11 @@ func (a *Allocator) fit(now time.Time, c *client, ag *agent, last *reduction) ve
 // finish applies the client's filters to what fits, takes out the spare ports, and adds shared volumes.
 func (a *Allocator) finish(now time.Time, c *client, ag *agent, v verdict) verdict {
 	offer, spare := withShared(c, ag, v.resources), ag.countSparePorts(c, v.resources, v.capped)
-	certain := offer
+	compared := offer
 	if v.spared = spare > 0; v.spared {
-		certain = certainPart(offer, spare)
+		compared = forFilters(now, offer, spare)
 	}
-	if until, filtered := ag.filtered(now, c, certain); filtered {
+	if until, filtered := ag.filtered(now, c, compared); filtered {
 		v.resources, v.reason, v.until, v.readRanges = resource.Resources{}, allocator.ReasonFiltered, until, true
 		return v
 	}

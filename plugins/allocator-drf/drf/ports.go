@@ -46,9 +46,18 @@ func withoutSparePorts(now time.Time, offer resource.Resources, n uint64) resour
 	return offer.Minus(top.Minus(highestPorts(ports, countPorts(top)-n)))
 }
 
-// certainPart returns what is in both results of withoutSparePorts. Filters are compared with it, so that they hold when the spare ports change.
+// certainPart returns what is in both results of withoutSparePorts.
 func certainPart(offer resource.Resources, n uint64) resource.Resources {
 	return offer.Minus(highestPorts(portsIn(offer), 2*n))
+}
+
+// forFilters returns what to compare filters with, so that they hold when the spare ports change. If the certain part has no ports, that's the
+// offer itself: a framework may have declined the last one for lack of ports.
+func forFilters(now time.Time, offer resource.Resources, n uint64) resource.Resources {
+	if countPorts(offer) <= 2*n {
+		return withoutSparePorts(now, offer, n)
+	}
+	return certainPart(offer, n)
 }
 
 // freeForLimited returns what a limited client must have declined to be skipped. If few ports are free, each of them matters.

@@ -98,3 +98,18 @@ func TestSparePortsCostNoQuestions(t *testing.T) {
 		}
 	}
 }
+
+func TestFewFreedPortsEndAFilter(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.quota("a", "", "cpus:1;mem:100")
+	w.frameworkOf("tenant", "f", "a")
+	w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
+	first := w.one()
+	w.recover(first, parse(t, "cpus:1;mem:100"), nil)
+	w.decline(w.tick()[0], time.Hour) // it has no ports
+	w.recover(first, parse(t, "ports:[1-10]"), nil)
+	if offers := w.tick(); len(offers) != 1 || countPorts(offers[0].Resources) != 10 {
+		t.Errorf("got %v, want an offer with 10 ports", offers)
+	}
+}
