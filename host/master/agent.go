@@ -45,6 +45,7 @@ type Agent struct {
 	converting    resource.Resources // see reservedSource
 	excess        map[string]int     // see countReserved; replaced, never changed
 	totals        uint64             // the number of that total; see linkv1.ApplyOperation
+	lastOffer     string             // the ID of its latest offer
 	overcommitted bool               // tasks use more than Total
 	ready         bool               // it's connected, and its tasks are reconciled
 	emptyFor      time.Duration      // how long its drain has waited only for acknowledgements

@@ -53,8 +53,6 @@ func (c shareCap) amount(r resource.Resources) (sum float64) {
 type holding struct {
 	// taken is used or reserved by the principal, offered is in its offers, and most is the cap.
 	taken, offered, most float64
-	// cpus and mem are what other principals don't use.
-	cpus, mem resource.Scalar
 }
 
 // holdingOf adds up what a principal has on an agent. That includes tasks from before a failover, and those of removed frameworks.
@@ -65,15 +63,12 @@ func (m *Master) holdingOf(principal string, a *Agent, c shareCap) (h holding) {
 		}
 	}
 	unused, read := c.amount(a.Free), 0
-	h.cpus, h.mem = a.Total.Amount("cpus"), a.Total.Amount("mem")
 	for i := range a.Uses {
 		u := &a.Uses[i]
 		used, offered := c.amount(u.Used), c.amount(u.Offered)
 		unused, read = unused+offered, read+u.Used.Len()+u.Offered.Len()
 		if u.principal == principal {
 			h.taken, h.offered = h.taken+used, h.offered+offered
-		} else {
-			h.cpus, h.mem = h.cpus-u.Used.Amount("cpus"), h.mem-u.Used.Amount("mem")
 		}
 	}
 	if read > longRead {
@@ -133,8 +128,7 @@ func (m *Master) mayHoard(f *Framework, a *Agent, o *Offer) bool {
 	return f.Principal != "" && slices.ContainsFunc(m.caps, func(c shareCap) bool { return c.amount(o.Resources) > 0 }) && a.shareOf(o.Resources) < 1
 }
 
-// hoards reports whether an offer keeps its principal over a cap while others could use the agent. The principal's other tasks and offers
-// don't count as filling the agent, because it could have them just for the moment of this check.
+// hoards reports whether an offer keeps its principal over a cap while others could use the agent.
 func (m *Master) hoards(o *Offer) bool {
 	f, a := m.frameworks.get(o.Framework), m.agents.get(o.Agent)
 	return f != nil && a != nil && slices.ContainsFunc(m.caps, func(c shareCap) bool {
@@ -142,6 +136,18 @@ func (m *Master) hoards(o *Offer) bool {
 			return false
 		}
 		h := m.holdingOf(f.Principal, a, c)
-		return h.cpus > o.Resources.Amount("cpus") && h.mem > o.Resources.Amount("mem") && h.taken+h.offered > h.most
+		return h.taken+h.offered > h.most && a.hasBeside(o, "cpus") && a.hasBeside(o, "mem")
 	})
+}
+
+// hasBeside reports whether the agent has some of a scalar that is neither in this offer nor used by tasks. If the agent has been offered
+// again since, the tasks of the offer's principal don't count. A tenant could start those just for the moment of this check.
+func (a *Agent) hasBeside(o *Offer, name string) bool {
+	left := a.Total.NonRevocable().Amount(name) - o.Resources.NonRevocable().Amount(name)
+	for i := range a.Uses {
+		if u := &a.Uses[i]; u.principal != o.principal || a.lastOffer == o.ID {
+			left -= u.Used.NonRevocable().Amount(name)
+		}
+	}
+	return left > 0
 }

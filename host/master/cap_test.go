@@ -141,3 +141,23 @@ func TestOffersCannotHoardPorts(t *testing.T) {
 		}
 	}
 }
+
+// A tenant's own task can fill the agent. That protects its offer only if the task was there first.
+func TestOwnTaskDoesntHideHoarding(t *testing.T) {
+	t.Parallel()
+	const ports, rest = "cpus:1;mem:32;ports:[31000-31999]", "cpus:7;mem:32"
+	for _, taskFirst := range []bool{true, false} {
+		r := newCappedRig(t, usualCaps)
+		stream, id := r.subscribe(of("a", ""))
+		if !taskFirst {
+			r.mustOffer(id, "*", r.id, ports)
+		}
+		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", r.id, rest)}, command("t", r.id, rest)))
+		if taskFirst {
+			r.mustOffer(id, "*", r.id, ports)
+		}
+		if r.advance(hoardingTimeout); (r.m.offers.len() == 1) != taskFirst {
+			t.Errorf("the task came first: %v; %d offers are left", taskFirst, r.m.offers.len())
+		}
+	}
+}

@@ -82,6 +82,7 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 	}
 	m.nextOffer++
 	agent.offer(o.Framework, o.Resources)
+	agent.lastOffer = o.ID
 	agent.editUse(f.ID).principal, o.watched = f.Principal, m.mayHoard(f, agent, o)
 	m.sizeOffer(o)
 	m.sizeFragments(o)
