@@ -23,6 +23,15 @@ type line struct {
 // Take waits until fewer than atOnce callers with this key have a turn, or until ctx ends. Unless it returns an error, call done once
 // when the turn is over. All callers must pass the same atOnce.
 func (l *Lines) Take(ctx context.Context, key string, atOnce int) (done func(), err error) {
+	return l.take(ctx, key, atOnce, false)
+}
+
+// TakeToFinish is like Take, but always gets a turn that is free, even if ctx has ended. Use it for cleaning up.
+func (l *Lines) TakeToFinish(ctx context.Context, key string, atOnce int) (done func(), err error) {
+	return l.take(ctx, key, atOnce, true)
+}
+
+func (l *Lines) take(ctx context.Context, key string, atOnce int, finishing bool) (done func(), err error) {
 	l.mu.Lock()
 	own := l.lines[key]
 	if own == nil {
@@ -41,9 +50,17 @@ func (l *Lines) Take(ctx context.Context, key string, atOnce int) (done func(), 
 			delete(l.lines, key)
 		}
 	}
+	done = func() { <-own.taken; leave() }
+	if finishing {
+		select {
+		case own.taken <- struct{}{}:
+			return done, nil
+		default:
+		}
+	}
 	select {
 	case own.taken <- struct{}{}:
-		return func() { <-own.taken; leave() }, nil
+		return done, nil
 	case <-ctx.Done():
 		leave()
 		return nil, context.Cause(ctx)

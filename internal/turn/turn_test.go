@@ -32,3 +32,21 @@ func TestOnlyTheSameKeyWaits(t *testing.T) {
 		}
 	})
 }
+
+// An agent that leaves its cluster has no successor, so its clean-up must not fail by chance.
+func TestFinishingGetsAFreeTurn(t *testing.T) {
+	t.Parallel()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	var l Lines
+	for range 100 {
+		done, err := l.TakeToFinish(ended, "", 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := l.TakeToFinish(ended, "", 1); err == nil {
+			t.Fatal("got a turn that isn't free")
+		}
+		done()
+	}
+}

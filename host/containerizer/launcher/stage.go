@@ -70,8 +70,11 @@ func (l *Launcher) cleanUp(c *container, report func()) error {
 	}
 	report()
 	// Wait for calls that inSandbox has abandoned. Each keeps a thread blocked for as long as another container holds a folder's lock.
-	errs = errors.Join(errs, l.placing.Do(l.ctx, c.id, 1, func() error { return nil }))
-	if errs == nil {
+	done, err := l.placing.TakeToFinish(l.ctx, c.id, 1)
+	if err == nil {
+		done()
+	}
+	if errs = errors.Join(errs, err); errs == nil {
 		l.leaveBacklog(c)
 	}
 	return errs
