@@ -60,8 +60,8 @@ func (ev ApplyOperation) handle(m *Master) {
 	})
 }
 
-// concerning returns the resources that are unreserved, or reserved by a principal for a role as in the operation. Policies may hide other
-// reservations from the caller.
+// concerning returns the resources that are unreserved, or reserved with a role and principal that the operation names. Policies may hide
+// other reservations from the caller.
 func concerning(c conversion.Conversion, all resource.Resources) resource.Resources {
 	owner := func(x resource.Resource) (roleAndPrincipal [2]string) {
 		if n := len(x.Reservations); n > 0 {

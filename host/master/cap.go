@@ -140,7 +140,7 @@ func (m *Master) hoards(o *Offer) bool {
 	})
 }
 
-// hasBeside reports whether the agent has some of a scalar that is neither in this offer nor used by tasks. If the agent has been offered
+// hasBeside reports whether any of a resource is left besides this offer and the running tasks. If the agent has been offered
 // again since, the tasks of the offer's principal don't count. A tenant could start those just for the moment of this check.
 func (a *Agent) hasBeside(o *Offer, name string) bool {
 	left := a.Total.NonRevocable().Amount(name) - o.Resources.NonRevocable().Amount(name)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Budget is a cost that takes a few milliseconds.
+// Budget is the total cost that a client may cause at once. Parsing that much takes up to about 20 ms.
 const Budget = 32 << 10
 
 const (
@@ -39,7 +39,7 @@ func Of(text string) int {
 	return cost
 }
 
-// FoldsWideRange reports whether an expression may ignore case in a range beyond ASCII. One such range costs more than Budget.
+// FoldsWideRange reports whether an expression may ignore case in a range beyond ASCII. Of rates such an expression above Budget.
 func FoldsWideRange(text string) bool {
 	return ignoresCase.MatchString(text) && wideRunes.MatchString(text) && strings.Contains(text, "[") && strings.Contains(text, "-")
 }

@@ -26,7 +26,7 @@ func (l *Lines) Take(ctx context.Context, key string, atOnce int) (done func(), 
 	return l.take(ctx, key, atOnce, false)
 }
 
-// TakeToFinish is like Take, but always gets a turn that is free, even if ctx has ended. Use it for cleaning up.
+// TakeToFinish is like Take, but if a turn is free, it takes it even after ctx has ended. Use it for cleaning up.
 func (l *Lines) TakeToFinish(ctx context.Context, key string, atOnce int) (done func(), err error) {
 	return l.take(ctx, key, atOnce, true)
 }

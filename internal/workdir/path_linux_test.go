@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A task can make every try slow with its folders, and make every try fail by renaming a file.
+// A task can slow down every try with deep folders, and make it fail by renaming a file.
 func TestSlowLookupsGiveUpSooner(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -46,7 +46,7 @@ func withoutSparePorts(now time.Time, offer resource.Resources, n uint64) resour
 	return offer.Minus(top.Minus(highestPorts(ports, countPorts(top)-n)))
 }
 
-// certainPart returns what is in both results of withoutSparePorts.
+// certainPart returns the part of an offer that stays, whichever ports withoutSparePorts removes.
 func certainPart(offer resource.Resources, n uint64) resource.Resources {
 	return offer.Minus(highestPorts(portsIn(offer), 2*n))
 }

@@ -324,7 +324,7 @@ func (c *Container) refusal(path string) string {
 	return ""
 }
 
-// existsWithoutLinks reports whether a path exists on the machine. It follows no link, because a task can make that take seconds.
+// existsWithoutLinks reports whether a path exists on the machine. It follows no link, because following a task's links can take seconds.
 func existsWithoutLinks(path string) bool {
 	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
 	return err == nil && unix.Close(fd) == nil
