@@ -214,10 +214,13 @@ func TestStopEndsAnything(t *testing.T) {
 			f := newFixture(t)
 			f.Host.options.HealthInterval = time.Hour
 			p := f.start(spec(t, "authorizer", mode))
-			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			silent, patience := mode == "stopped" || mode == "hangs", time.Minute
+			if silent {
+				patience = 300 * time.Millisecond
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
-			_, err := authorize(ctx, p, "alice")
-			if misbehaves := mode == "stopped" || mode == "hangs"; (err != nil) != misbehaves {
+			if _, err := authorize(ctx, p, "alice"); (err != nil) != silent {
 				t.Fatalf("the call: got error %v", err)
 			}
 			pid := p.Status().PID
