@@ -136,7 +136,8 @@ func (p *prober) start(ctx context.Context) {
 }
 
 // try doesn't follow redirects, so jobs can't make the scheduler call anything but their own ports.
-func (p *prober) try(ctx context.Context, b *probe) error {
+func (p *prober) try(ctx context.Context, b *probe) (err error) {
+	defer p.session.catchPanic(&err)
 	if b.HTTPS && b.Path != "" {
 		select {
 		case p.secure <- struct{}{}:

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -86,10 +87,21 @@ func (s *session) run(ctx context.Context) error {
 	defer s.team.dropListeners(func(chan *job.Event) bool { return true })
 	defer s.team.session.Store(nil)
 	group.Go(func() error { return s.framework.Run(ctx, s.handlers()) })
-	group.Go(func() error { return s.watchAgents(ctx) })
-	group.Go(func() error { return s.prober.run(ctx) })
-	group.Go(func() error { return s.loop(ctx) })
+	for _, part := range []func(context.Context) error{s.watchAgents, s.prober.run, s.loop} {
+		group.Go(func() (err error) {
+			defer s.catchPanic(&err)
+			return part(ctx)
+		})
+	}
 	return group.Wait()
+}
+
+// catchPanic turns a panic into an error, so that a bug that one team's jobs trigger doesn't end the scheduler for all teams. It must be deferred.
+func (s *session) catchPanic(err *error) {
+	if problem := recover(); problem != nil {
+		s.team.Log.Error("internal error; please report it", "panic", problem, "stack", string(debug.Stack()))
+		*err = errors.New("internal error (the scheduler's log has the details)")
+	}
 }
 
 // post has the loop call a function.

@@ -6,12 +6,16 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 func TestClientThatHangsUpLeavesNoWorkBehind(t *testing.T) {
@@ -35,6 +39,33 @@ func TestClientThatHangsUpLeavesNoWorkBehind(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// All teams share the process, so a bug that one of them triggers must only restart that team's session.
+func TestPanicRestartsOnlyTheSession(t *testing.T) {
+	t.Parallel()
+	log := slog.New(slog.DiscardHandler)
+	s, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: log})
+	must(t, err)
+	defer s.Close()
+	masters, err := leader.New(leader.Config{Masters: []string{"127.0.0.1:1"}})
+	must(t, err)
+	team := &Team{Name: "web", Role: "web", Store: s, Masters: masters, Log: log}
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	var leading sync.WaitGroup
+	defer leading.Wait()
+	defer stop()
+	leading.Go(func() { team.Lead(ctx, func(string, job.Change) error { return nil }) })
+
+	var before *session
+	for range 2 {
+		now := team.session.Load()
+		for ; now == nil || now == before; now = team.session.Load() {
+			must(t, backoff.Sleep(ctx, time.Millisecond))
+		}
+		now.post(func() { panic("a bug") })
+		before = now
+	}
 }
 
 func TestLargeSubmissionsAreStoredOneByOne(t *testing.T) {
