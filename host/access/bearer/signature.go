@@ -1,6 +1,8 @@
 package bearer
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -25,6 +27,9 @@ var algorithms = map[string]string{
 
 // longSharedKeys has the algorithms that need more than minSharedKey bytes.
 var longSharedKeys = map[string]int{"HS384": 48, "HS512": 64}
+
+// curves has the only curve that each algorithm can use. dsig doesn't check that.
+var curves = map[string]elliptic.Curve{"ES256": elliptic.P256(), "ES384": elliptic.P384(), "ES512": elliptic.P521()}
 
 // signature is a token's signature, in base64, and the text that it signs.
 type signature struct{ algorithm, signed, value string }
@@ -57,6 +62,9 @@ func (s signature) madeWith(key jose.JSONWebKey) bool {
 		return false
 	}
 	if shared, ok := key.Key.([]byte); ok && len(shared) < longSharedKeys[s.algorithm] {
+		return false
+	}
+	if public, ok := key.Key.(*ecdsa.PublicKey); ok && public.Curve != curves[s.algorithm] {
 		return false
 	}
 	value, err := base64.RawURLEncoding.DecodeString(s.value)

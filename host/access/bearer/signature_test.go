@@ -1,6 +1,7 @@
 package bearer
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
@@ -54,5 +55,18 @@ func TestSignatures(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAlgorithmMustMatchCurve(t *testing.T) {
+	t.Parallel()
+	key, _ := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
+	mixed := &other.SigningMethodECDSA{Name: "ES256", Hash: crypto.SHA256, KeySize: 48, CurveBits: 384}
+	token, err := other.New(mixed).SignedString(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if sig, err := signatureOf(token); err != nil || sig.madeWith(jose.JSONWebKey{Key: &key.PublicKey}) {
+		t.Errorf("ES256 with P-384: got the error %v, want a signature that doesn't match", err)
 	}
 }
