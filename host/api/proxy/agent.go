@@ -34,6 +34,7 @@ type principalKey struct{}
 func withCaller(api http.Handler, ask Ask) http.Handler {
 	turns, open := access.NewShares(1), endpoint.NewAllowance(maxOpen)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w = &reply{ResponseWriter: w}
 		var c caller
 		encoded, err := base64.StdEncoding.DecodeString(r.Header.Get(callerHeader))
 		if err != nil || json.Unmarshal(encoded, &c) != nil {
@@ -53,7 +54,7 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 		}
 		r = r.WithContext(ctx)
 		r.RemoteAddr, r.Body = c.Address, liveBody{r.Body, ctx}
-		api.ServeHTTP(keepOpen{w}, r)
+		api.ServeHTTP(w, r)
 		w.Header().Del("Connection")
 	})
 }
@@ -131,26 +132,6 @@ func (c Callers) Authenticate(r *http.Request) (access.Principal, error) {
 		return who, nil
 	}
 	return c.Authenticator.Authenticate(r)
-}
-
-// keepOpen drops "Connection: close". Handlers mean the connection of one client, but all clients share the tunnel.
-type keepOpen struct{ http.ResponseWriter }
-
-// Unwrap returns the real writer, also for http.ResponseController.
-func (k keepOpen) Unwrap() http.ResponseWriter { return k.ResponseWriter }
-
-// WriteHeader implements http.ResponseWriter.
-func (k keepOpen) WriteHeader(status int) { k.cleaned().WriteHeader(status) }
-
-// Write implements http.ResponseWriter.
-func (k keepOpen) Write(p []byte) (int, error) { return k.cleaned().Write(p) }
-
-// FlushError flushes the response.
-func (k keepOpen) FlushError() error { return http.NewResponseController(k.cleaned()).Flush() }
-
-func (k keepOpen) cleaned() http.ResponseWriter {
-	k.Header().Del("Connection")
-	return k.ResponseWriter
 }
 
 // oneConn is a listener with a single connection.

@@ -27,7 +27,7 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who access.Princi
 	case r.Header.Get("Content-Type") == endpoint.TypeRecordIO:
 		defer interruptible(r, control)()
 	default:
-		r.Body = io.NopCloser(r.Body)
+		r.Body = detached(r.Body)
 	}
 	resp, err := p.Do(who, agent, r)
 	if err != nil {

@@ -2,14 +2,17 @@ package proxy
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
 )
 
 // proxyTo returns a Proxy whose agents have this API.
@@ -77,6 +80,75 @@ func TestResponseCountsUntilItIsClosed(t *testing.T) {
 		_ = resp.Body.Close()
 		if _, err := p.open.Take(t.Context(), who, maxOpen); err != nil {
 			t.Errorf("after the response was closed: %v", err)
+		}
+	})
+}
+
+// stuckBody fails when it's told to. Closing it takes until it's released, which keeps Go's client from cleaning up the request.
+type stuckBody struct{ fail, release chan struct{} }
+
+func (b stuckBody) Read([]byte) (int, error) { <-b.fail; return 0, io.ErrUnexpectedEOF }
+func (b stuckBody) Close() error             { <-b.release; return nil }
+
+// Responses that arrive just after their requests have failed don't use up the tunnel's window.
+func TestLateResponsesLeaveRoomInTheWindow(t *testing.T) {
+	t.Parallel()
+	for _, hangsUp := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			respond, data := make(chan struct{}), make([]byte, endpoint.TunnelWindow)
+			p := proxyTo(t, func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodPost {
+					<-respond
+				}
+				_, _ = w.Write(data)
+			})
+			for range maxStreams + 1 {
+				body := stuckBody{make(chan struct{}), make(chan struct{})}
+				ctx, hangUp := context.WithCancel(t.Context())
+				go func() {
+					if resp, err := p.Do(access.Anonymous, "a", httptest.NewRequestWithContext(ctx, http.MethodPost, "/api/v1", body)); err == nil {
+						_ = resp.Body.Close()
+					}
+				}()
+				if synctest.Wait(); hangsUp {
+					hangUp()
+					synctest.Wait()
+				}
+				close(body.fail)
+				synctest.Wait()
+				respond <- struct{}{}
+				synctest.Wait()
+				close(body.release)
+				hangUp()
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			resp, err := p.Do(access.Anonymous, "a", httptest.NewRequestWithContext(ctx, http.MethodGet, "/version", nil))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+				t.Errorf("read the next response (hung up: %v): %v", hangsUp, err)
+			}
+		})
+	}
+}
+
+// A request that has been answered has no place in the tunnel, even if its client still withholds the body.
+func TestWithheldBodiesLeaveRoomInTheTunnel(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := proxyTo(t, func(http.ResponseWriter, *http.Request) {})
+		withheld, client := io.Pipe()
+		defer client.Close()
+		for n := range maxStreams + 1 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/agents/a/health", withheld)
+			err := p.Handle(httptest.NewRecorder(), r, access.Principal{Name: "greedy"})
+			if cancel(); err != nil {
+				t.Fatalf("request %d: %v", n, err)
+			}
 		}
 	})
 }

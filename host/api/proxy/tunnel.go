@@ -77,7 +77,7 @@ func (ts *tunnels) roundTrip(connection string, r *http.Request) (*http.Response
 	if t.err != nil {
 		return nil, t.err
 	}
-	return t.conn.RoundTrip(r)
+	return exchange(t.conn, r)
 }
 
 func (ts *tunnels) use(connection string) *tunnel {

@@ -3,6 +3,8 @@ package proxy
 import (
 	"context"
 	"io"
+	"net/http"
+	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -37,4 +39,44 @@ func (u upload) Read(b []byte) (int, error) {
 		err = backoff.Sleep(u.ctx, wait)
 	}
 	return n, err
+}
+
+// detachedBody is a client's body whose reads return once it's closed. Otherwise, a client that withholds its body would keep its place in
+// the tunnel after its request has ended. The read underneath continues until the body's time is up.
+type detachedBody struct {
+	from   io.Reader
+	buffer []byte // a read that nobody waits for must not write to the caller's
+	closed chan struct{}
+	close  func()
+}
+
+func detached(from io.Reader) *detachedBody {
+	closed := make(chan struct{})
+	return &detachedBody{from: from, closed: closed, close: sync.OnceFunc(func() { close(closed) })}
+}
+
+// Read implements io.Reader. Don't call it again after an error.
+func (b *detachedBody) Read(p []byte) (int, error) {
+	if b.buffer == nil {
+		b.buffer = make([]byte, min(len(p), maxRead))
+	}
+	var n int
+	result := make(chan error, 1)
+	go func(into []byte) {
+		var err error
+		n, err = b.from.Read(into)
+		result <- err
+	}(b.buffer[:min(len(p), len(b.buffer))])
+	select {
+	case err := <-result:
+		return copy(p, b.buffer[:n]), err
+	case <-b.closed:
+		return 0, http.ErrBodyReadAfterClose
+	}
+}
+
+// Close implements io.Closer.
+func (b *detachedBody) Close() error {
+	b.close()
+	return nil
 }
