@@ -21,17 +21,9 @@ type line struct {
 }
 
 // Take waits until fewer than atOnce callers with this key have a turn, or until ctx ends. Unless it returns an error, call done once
-// when the turn is over. All callers must pass the same atOnce.
+// when the turn is over. All callers must pass the same atOnce. If a turn is free, Take takes it even after ctx has ended, so that
+// clean-ups aren't skipped by chance.
 func (l *Lines) Take(ctx context.Context, key string, atOnce int) (done func(), err error) {
-	return l.take(ctx, key, atOnce, false)
-}
-
-// TakeToFinish is like Take, but if a turn is free, it takes it even after ctx has ended. Use it for cleaning up.
-func (l *Lines) TakeToFinish(ctx context.Context, key string, atOnce int) (done func(), err error) {
-	return l.take(ctx, key, atOnce, true)
-}
-
-func (l *Lines) take(ctx context.Context, key string, atOnce int, finishing bool) (done func(), err error) {
 	l.mu.Lock()
 	own := l.lines[key]
 	if own == nil {
@@ -51,12 +43,10 @@ func (l *Lines) take(ctx context.Context, key string, atOnce int, finishing bool
 		}
 	}
 	done = func() { <-own.taken; leave() }
-	if finishing {
-		select {
-		case own.taken <- struct{}{}:
-			return done, nil
-		default:
-		}
+	select {
+	case own.taken <- struct{}{}:
+		return done, nil
+	default:
 	}
 	select {
 	case own.taken <- struct{}{}:

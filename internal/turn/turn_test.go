@@ -40,11 +40,11 @@ func TestFinishingGetsAFreeTurn(t *testing.T) {
 	cancel()
 	var l Lines
 	for range 100 {
-		done, err := l.TakeToFinish(ended, "", 1)
+		done, err := l.Take(ended, "", 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := l.TakeToFinish(ended, "", 1); err == nil {
+		if _, err := l.Take(ended, "", 1); err == nil {
 			t.Fatal("got a turn that isn't free")
 		}
 		done()

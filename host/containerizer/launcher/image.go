@@ -176,7 +176,7 @@ func (l *Launcher) removeImageFiles(c *container) error {
 		return nil
 	}
 	if l.images.HasFiles(c.id) { // don't wait if there are no files: failed launches could pile up here without limit
-		done, err := l.removing.lines.TakeToFinish(l.ctx, c.record.tenant(), removalsAtOnce)
+		done, err := l.removing.lines.Take(l.ctx, c.record.tenant(), removalsAtOnce)
 		if err != nil {
 			return err
 		}

@@ -70,7 +70,7 @@ func (l *Launcher) cleanUp(c *container, report func()) error {
 	}
 	report()
 	// Wait for calls that inSandbox has abandoned. Each keeps a thread blocked for as long as another container holds a folder's lock.
-	done, err := l.placing.TakeToFinish(l.ctx, c.id, 1)
+	done, err := l.placing.Take(l.ctx, c.id, 1)
 	if err == nil {
 		done()
 	}
