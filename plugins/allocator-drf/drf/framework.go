@@ -47,9 +47,7 @@ func (a *Allocator) drop(c *client) {
 	a.tree.remove(c.role, c.node)
 	f.clients = slices.Delete(f.clients, i, i+1)
 	delete(f.byRole, c.role)
-	delete(a.constrained, c)
-	// Filters and proposals may point to the client for a long time, and nobody pays for its memory anymore.
-	c.node, c.constraints = nil, constraints{}
+	c.node = nil // filters and proposals may point to the client for a long time, and nobody pays for its memory anymore
 	if isSparse(len(f.clients), cap(f.clients)) {
 		f.clients, f.byRole = append([]*client(nil), f.clients...), maps.Collect(maps.All(f.byRole))
 	}
@@ -110,7 +108,8 @@ func (a *Allocator) unsubscribe(f *framework, except map[string]bool) {
 	var left []*client
 	for _, c := range f.clients {
 		if c.subscribed && !except[c.role] {
-			c.subscribed = false
+			c.subscribed, c.constraints = false, constraints{} // tasks can keep the client, but don't pay for its constraints
+			delete(a.constrained, c)
 			c.generation++
 			left = append(left, c)
 		}
@@ -163,7 +162,7 @@ func (a *Allocator) removeFramework(id string) {
 	if f == nil {
 		return
 	}
-	f.Framework, f.known = allocator.Framework{ID: id}, false
+	f.Framework, f.known = allocator.Framework{ID: id, Principal: f.Principal}, false // its tasks keep their ports until they end
 	a.unsubscribe(f, nil)
 	a.settle(f)
 	a.forgetIfUnused(f)

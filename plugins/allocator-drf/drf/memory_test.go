@@ -27,7 +27,13 @@ func TestMemoryIsReleased(t *testing.T) { //nolint:paralleltest // it measures t
 	}
 	for name, round := range map[string]func(w *world, id string){
 		"constraints of a removed framework": func(w *world, id string) { leave(w, matching(t, id, "p", slices.Repeat([]string{".*"}, 200)...)) },
-		"roles of a removed framework":       func(w *world, id string) { leave(w, manyRoles(id)) },
+		"constraints of a role that has only tasks left": func(w *world, id string) {
+			w.update(allocator.FrameworkAdded{Framework: matching(t, id, "p", slices.Repeat([]string{".*"}, 200)...)})
+			p := w.one()
+			w.recover(p, p.Resources.Unallocate().Minus(parse(t, "cpus:0.01;mem:1")), nil)
+			w.update(allocator.FrameworkChanged{Framework: scheduler(id)})
+		},
+		"roles of a removed framework": func(w *world, id string) { leave(w, manyRoles(id)) },
 		"roles that a framework has left": func(w *world, id string) {
 			w.update(allocator.FrameworkAdded{Framework: manyRoles(id)}, allocator.FrameworkChanged{Framework: scheduler(id, id+"/0")})
 		},

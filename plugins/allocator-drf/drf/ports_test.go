@@ -54,6 +54,20 @@ func TestSparePortsGoToOthers(t *testing.T) {
 	}
 }
 
+func TestTasksOfARemovedFrameworkKeepTheirPorts(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.quota("a", "", "cpus:1;mem:100")
+	w.frameworkOf("tenant", "first", "a")
+	w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
+	w.recover(w.one(), parse(t, "cpus:0.9;mem:90;ports:[1-200]"), nil)
+	w.update(allocator.FrameworkRemoved{ID: "first"})
+	w.frameworkOf("tenant", "second", "a")
+	if p := w.one(); countPorts(p.Resources) != 200 {
+		t.Errorf("got %s, want it without the spare ports", p.Resources)
+	}
+}
+
 // A framework gets each port sooner or later, but nothing while its filter holds.
 func TestEachPortIsOffered(t *testing.T) {
 	t.Parallel()
