@@ -141,7 +141,7 @@ func (m *Master) recoverFramework(agent string, rf *reportedFramework) {
 	}
 	info := &mesos.FrameworkInfo{}
 	mustDecode(rf.encoded, info)
-	parts, err := m.checkInfo(info, nil, nil)
+	parts, err := m.checkInfo(info, nil, Constraints{})
 	if err != nil {
 		m.warn("framework ignored", slog.String("agent", agent), slog.String("framework", id),
 			slog.String("reason", err.Error()))

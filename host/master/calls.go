@@ -27,6 +27,8 @@ type Call struct {
 	Stream StreamID
 	// Call is kept by the master and must not be modified afterwards.
 	Call *scheduler.Call
+	// Constraints are those of an UPDATE_FRAMEWORK. The master doesn't read them from Call.
+	Constraints Constraints
 	// More has the other calls of the same request. It's set only if all calls are ACKNOWLEDGE.
 	More      []*scheduler.Call
 	Principal string
@@ -75,7 +77,7 @@ func (ev Call) handle(m *Master) {
 		return
 	}
 	if ev.Call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
-		m.updateFramework(m.editFramework(f.ID), ev.Call.GetUpdateFramework(), ev.Reply)
+		m.updateFramework(m.editFramework(f.ID), ev.Call.GetUpdateFramework(), ev.Constraints, ev.Reply)
 		return
 	}
 	m.callOf(f, ev)

@@ -72,6 +72,20 @@ func minAllocatableOf(info *mesos.FrameworkInfo) (map[string][]resource.Quantiti
 	return out, nil
 }
 
+// Constraints are a framework's compiled offer constraints. The zero value has none.
+type Constraints struct {
+	message *scheduler.OfferConstraints
+	byRole  map[string]allocator.RoleConstraints
+	invalid error
+}
+
+// CompileConstraints prepares constraints for an event. If they are invalid, the master refuses the event. Regular expressions are too slow for
+// the master's loop, so don't call it there. in must not be modified afterwards.
+func CompileConstraints(in *scheduler.OfferConstraints) Constraints {
+	byRole, err := constraintsOf(in)
+	return Constraints{message: in, byRole: byRole, invalid: err}
+}
+
 // constraintsOf compiles a framework's offer constraints.
 func constraintsOf(in *scheduler.OfferConstraints) (map[string]allocator.RoleConstraints, error) {
 	if len(in.GetRoleConstraints()) == 0 {
@@ -96,7 +110,7 @@ func constraintsOf(in *scheduler.OfferConstraints) (map[string]allocator.RoleCon
 }
 
 // As in Mesos, a regular expression may compile to at most maxProgram instructions. All expressions of a
-// framework together may have maxPrograms, which the master can compile in a few milliseconds. Even the shortest takes about as long as
+// framework together may have maxPrograms, which compile in a few milliseconds. Even the shortest takes about as long as
 // minProgram instructions. Text longer than maxRegex isn't even parsed.
 const (
 	minProgram  = 5
@@ -225,7 +239,7 @@ func (k *constraintCompiler) checkParsing(text string) error {
 		return mesosErrorf("Regex '%s' is too complex: with (?i) and a range, it can have only ASCII characters", text)
 	}
 	if k.parsing += regexcost.Of(text); k.parsing > regexcost.Budget {
-		return mesosErrorf("Regexes are too complex together: use fewer or shorter ones with fewer groups, and avoid (?i) and Unicode classes")
+		return mesosErrorf("Regexes are too complex together: use fewer or shorter ones with fewer groups and alternatives, and avoid (?i) and Unicode classes")
 	}
 	return nil
 }

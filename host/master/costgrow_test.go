@@ -119,7 +119,7 @@ func (g *grower) next() (framework, role string) {
 
 func (g *grower) send(framework string, c *scheduler.Call, more ...*scheduler.Call) {
 	if f := g.m.frameworks.get(framework); f != nil {
-		g.step(Call{Framework: framework, Stream: f.Stream, Call: c, More: more})
+		g.step(Call{Framework: framework, Stream: f.Stream, Call: c, Constraints: constraintsIn(c), More: more})
 	}
 }
 

@@ -32,7 +32,7 @@ func TestFrameworksAreChargedInFull(t *testing.T) { //nolint:paralleltest // it 
 		before := heap()
 		for i := range all {
 			info := &mesos.FrameworkInfo{OfferFilters: one.filters}
-			parts, err := m.checkInfo(info, one.suppressed, nil)
+			parts, err := m.checkInfo(info, one.suppressed, Constraints{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -46,7 +46,7 @@ func FuzzGrownCalls(f *testing.F) {
 		r.stepOn(Call{Framework: id, Stream: stream, Call: &scheduler.Call{
 			Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: make([]*mesos.OfferID, random.IntN(1000))},
 		}})
-		r.stepOn(Call{Framework: id, Stream: stream, Call: chosen.call, Reply: 1})
+		r.stepOn(Call{Framework: id, Stream: stream, Call: chosen.call, Constraints: constraintsIn(chosen.call), Reply: 1})
 		for r.m.Unfinished() {
 			r.did, r.streams[stream] = nil, nil
 			r.stepOn(TimerFired{ID: TimerID{Kind: TimerWork}})

@@ -118,7 +118,7 @@ func (h *hoarder) stepThroughAPI(ev Event) []Effect {
 		if e.Call = h.deliver(e.Call); e.Call == nil {
 			return nil
 		}
-		e.Reply = 1
+		e.Constraints, e.Reply = constraintsIn(e.Call), 1
 		ev = e
 	case Subscribe:
 		s := h.deliver(&scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{
@@ -127,7 +127,7 @@ func (h *hoarder) stepThroughAPI(ev Event) []Effect {
 		if s.GetFrameworkInfo().GetPrincipal() != grownPrincipal {
 			return nil
 		}
-		ev = Subscribe{Stream: e.Stream, Info: s.GetFrameworkInfo(), Suppressed: s.GetSuppressedRoles(), Constraints: s.GetOfferConstraints()}
+		ev = Subscribe{Stream: e.Stream, Info: s.GetFrameworkInfo(), Suppressed: s.GetSuppressedRoles(), Constraints: CompileConstraints(s.GetOfferConstraints())}
 	}
 	effects := h.m.Step(h.now, ev)
 	for _, e := range effects {

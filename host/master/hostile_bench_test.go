@@ -58,13 +58,13 @@ func BenchmarkHostile(b *testing.B) {
 			return Subscribe{Info: info, Suppressed: roles}
 		},
 		"many regular expressions": func(*discard) Event {
-			return Subscribe{Info: proto.CloneOf(regexes), Constraints: matching(2000, `[a-z]+-\d+`)}
+			return Subscribe{Info: proto.CloneOf(regexes), Constraints: CompileConstraints(matching(2000, `[a-z]+-\d+`))}
 		},
 		"one expensive expression": func(*discard) Event {
-			return Subscribe{Info: proto.CloneOf(regexes), Constraints: matching(1, `((a{10}){10}){10}`)}
+			return Subscribe{Info: proto.CloneOf(regexes), Constraints: CompileConstraints(matching(1, `((a{10}){10}){10}`))}
 		},
 		"long expressions": func(*discard) Event {
-			return Subscribe{Info: proto.CloneOf(regexes), Constraints: matching(100, strings.Repeat("(a|b)", 800))}
+			return Subscribe{Info: proto.CloneOf(regexes), Constraints: CompileConstraints(matching(100, strings.Repeat("(a|b)", 800)))}
 		},
 	} {
 		b.Run(name, func(b *testing.B) {

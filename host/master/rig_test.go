@@ -376,7 +376,12 @@ func (r *rig) mustOffer(framework, role, agent, text string) string {
 // call makes a call on a framework's stream.
 func (r *rig) call(framework string, stream StreamID, c *scheduler.Call) {
 	r.t.Helper()
-	r.step(Call{Framework: framework, Stream: stream, Call: c})
+	r.step(Call{Framework: framework, Stream: stream, Call: c, Constraints: constraintsIn(c)})
+}
+
+// constraintsIn compiles the constraints of a call, as the API does.
+func constraintsIn(c *scheduler.Call) Constraints {
+	return CompileConstraints(c.GetUpdateFramework().GetOfferConstraints())
 }
 
 // command returns a task that uses the given resources of an agent.

@@ -20,8 +20,8 @@ type Subscribe struct {
 	Info *mesos.FrameworkInfo
 	// Suppressed are the roles for which the framework doesn't want offers yet.
 	Suppressed []string
-	// Constraints limit which agents the framework is offered. Nil means no limits.
-	Constraints *scheduler.OfferConstraints
+	// Constraints limit which agents the framework is offered.
+	Constraints Constraints
 	// Principal is the authenticated principal, or empty.
 	Principal string
 	// Denied is the authorizer's reason to refuse the subscription, or empty if it allows it.
@@ -69,7 +69,7 @@ func (m *Master) join(s subscription) {
 		if f.Recovered { // an agent that was taken over could have chosen the user for the tasks on all others
 			f.User, f.Checkpoint = s.Info.GetUser(), s.Info.GetCheckpoint()
 		}
-		m.describe(f, s.Info, s.Suppressed, s.Constraints, s.parts)
+		m.describe(f, s.Info, s.Suppressed, s.Constraints.message, s.parts)
 		m.connect(f, s.Stream, added)
 	}
 	if added {
@@ -280,9 +280,9 @@ func (m *Master) heartbeatTimer(id string) {
 }
 
 // updateFramework handles UPDATE_FRAMEWORK. It changes everything or nothing.
-func (m *Master) updateFramework(f *Framework, call *scheduler.Call_UpdateFramework, reply ReplyID) {
+func (m *Master) updateFramework(f *Framework, call *scheduler.Call_UpdateFramework, constraints Constraints, reply ReplyID) {
 	info := call.GetFrameworkInfo()
-	parts, err := m.checkUpdate(f, info, call.GetSuppressedRoles(), call.GetOfferConstraints())
+	parts, err := m.checkUpdate(f, info, call.GetSuppressedRoles(), constraints)
 	if err != nil {
 		m.reply(reply, ReplyInvalid, "'UpdateFramework.framework_info' is not valid: "+err.Error())
 		return
@@ -290,7 +290,7 @@ func (m *Master) updateFramework(f *Framework, call *scheduler.Call_UpdateFramew
 	if info.GetPrincipal() == "" && f.Principal != "" {
 		info.Principal = proto.String(f.Principal)
 	}
-	m.describe(f, info, call.GetSuppressedRoles(), call.GetOfferConstraints(), parts)
+	m.describe(f, info, call.GetSuppressedRoles(), constraints.message, parts)
 	if o := m.owners.get(f.ID); o != nil && o.FailoverTimeout != f.FailoverTimeout {
 		changed := o.Framework
 		changed.FailoverTimeout = f.FailoverTimeout

@@ -127,9 +127,9 @@ func TestSubscribeRefused(t *testing.T) {
 			"",
 		},
 		"constraints": {
-			Subscribe{Info: framework("x"), Constraints: &scheduler.OfferConstraints{
+			Subscribe{Info: framework("x"), Constraints: CompileConstraints(&scheduler.OfferConstraints{
 				RoleConstraints: map[string]*scheduler.OfferConstraints_RoleConstraints{"*": {}},
-			}},
+			})},
 			"offer constraints of role \"*\" are invalid: there is no group",
 		},
 	}

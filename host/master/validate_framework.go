@@ -11,7 +11,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -46,7 +45,7 @@ func (m *Master) checkSubscription(ev Subscribe) (allocatorParts, error) {
 // checkRoom returns an error if the framework's principal has too little memory left for it. A framework that returns after a failover can
 // exceed the limit by a quarter: it may be larger than agents have reported, and its principal's other frameworks may have taken the room.
 func (m *Master) checkRoom(ev Subscribe) error {
-	id, more, limit := ev.Info.GetId().GetValue(), sizeOf(ev.Info, ev.Constraints), m.cfg.MaxPrincipalBytes
+	id, more, limit := ev.Info.GetId().GetValue(), sizeOf(ev.Info, ev.Constraints.message), m.cfg.MaxPrincipalBytes
 	switch f, o := m.frameworks.get(id), m.owners.get(id); {
 	case f != nil && f.Recovered:
 		more, limit = more-f.inherited, limit+limit/4
@@ -59,9 +58,7 @@ func (m *Master) checkRoom(ev Subscribe) error {
 }
 
 // checkUpdate validates an UPDATE_FRAMEWORK call.
-func (m *Master) checkUpdate(f *Framework, info *mesos.FrameworkInfo, suppressed []string,
-	constraints *scheduler.OfferConstraints,
-) (allocatorParts, error) {
+func (m *Master) checkUpdate(f *Framework, info *mesos.FrameworkInfo, suppressed []string, constraints Constraints) (allocatorParts, error) {
 	parts, err := m.checkInfo(info, suppressed, constraints)
 	if err != nil {
 		return parts, err
@@ -81,13 +78,11 @@ func (m *Master) checkUpdate(f *Framework, info *mesos.FrameworkInfo, suppressed
 			"Updating 'FrameworkInfo.principal' is unsupported; attempted to update from '%s' to '%s'",
 			f.Principal, principal)
 	}
-	return parts, m.checkMemory(f.Principal, sizeOf(info, constraints)-f.charged)
+	return parts, m.checkMemory(f.Principal, sizeOf(info, constraints.message)-f.charged)
 }
 
 // checkInfo validates a framework's description on its own.
-func (m *Master) checkInfo(info *mesos.FrameworkInfo, suppressed []string,
-	constraints *scheduler.OfferConstraints,
-) (allocatorParts, error) {
+func (m *Master) checkInfo(info *mesos.FrameworkInfo, suppressed []string, constraints Constraints) (allocatorParts, error) {
 	var parts allocatorParts
 	if err := checkRoles(info); err != nil {
 		return parts, err
@@ -106,8 +101,7 @@ func (m *Master) checkInfo(info *mesos.FrameworkInfo, suppressed []string,
 	if err != nil {
 		return parts, err
 	}
-	compiled, err := constraintsOf(constraints)
-	return allocatorParts{least: least, constraints: compiled, leastSize: minimumsSize(info)}, err
+	return allocatorParts{least: least, constraints: constraints.byRole, leastSize: minimumsSize(info)}, constraints.invalid
 }
 
 // checkAllowed checks a framework against the master's configuration.

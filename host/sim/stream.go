@@ -71,7 +71,7 @@ func (st *stream) subscribe(data []byte, denied string) {
 	l.streams[st.id] = st
 	l.post(master.Subscribe{
 		Stream: st.id, Info: call.GetFrameworkInfo(), Suppressed: call.GetSuppressedRoles(),
-		Constraints: call.GetOfferConstraints(), Principal: st.s.principal, Denied: denied,
+		Constraints: master.CompileConstraints(call.GetOfferConstraints()), Principal: st.s.principal, Denied: denied,
 	})
 }
 
@@ -92,5 +92,6 @@ func (st *stream) call(data []byte, denied []master.Denial, reply master.ReplyID
 	}
 	l.post(master.Call{
 		Framework: id, Stream: st.id, Call: call, Principal: st.s.principal, Denied: denied, Reply: reply,
+		Constraints: master.CompileConstraints(call.GetUpdateFramework().GetOfferConstraints()),
 	})
 }

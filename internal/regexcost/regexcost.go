@@ -15,6 +15,8 @@ const (
 	perClass = 1024
 	// At the end of each group, it can go through everything in the group again. That takes about a quarter as long.
 	groupsPerRepeat = 4
+	// If alternatives begin alike, it goes through them again for each part that they share. That takes about a 64th as long.
+	prefixesPerRepeat = 64
 	// To ignore case, the parser visits every character of a range.
 	withoutCase = 16
 )
@@ -29,10 +31,13 @@ var (
 func Of(text string) int {
 	classes := strings.Count(text, `\p`) + strings.Count(text, `\P`)
 	cost := len(text) + perClass*classes
-	cost += cost * strings.Count(text, "(") / groupsPerRepeat
 	if ignoresCase.MatchString(text) {
 		cost *= withoutCase
 	}
+	if strings.Contains(text, "|") {
+		cost += len(text) * len(text) / prefixesPerRepeat
+	}
+	cost += cost * strings.Count(text, "(") / groupsPerRepeat
 	if FoldsWideRange(text) {
 		cost += Budget
 	}

@@ -25,6 +25,8 @@ var shapes = map[string]struct {
 	"a class in many groups": {nested(20, "(?:", `[\p{Ll}\p{Cn}]`, `|\w|\s)`), 0, 2},
 	"repeats in many groups": {nested(76, "(?:a|a{2}|", "a*ă", ")"), 0, 2},
 	"ranges without case":    {"(?i)[" + strings.Repeat(`A-\777`, 160) + "]", 0, 2},
+	"a list of hosts":        {strings.Repeat(`web-1\.example\.com|`, 10) + "db", 30, 160},
+	"a shared beginning":     {strings.Repeat("a{4}", 9) + strings.Repeat("|"+strings.Repeat(".", 50), 19), 0, 2},
 	"a wide range":           {`(?i)[B-\x{1e942}]`, 0, 0},
 }
 

@@ -50,6 +50,8 @@ func calls() []call {
 		{name: "1,000 roles that change all the time", times: 10, rounds: 200, body: update(`"roles":[` + list(1000, `"mallory/%d`+strings.Repeat("x", 15)+`"`) + `]`)},
 		{name: "departed frameworks with long constraints", times: 3, rounds: 10, body: subscribe(`"roles":["mallory"]`, strings.ReplaceAll(constraints(1), `"mallory"`, `"`+megabytes(15)+`"`))},
 		{name: "regular expressions in constraints", body: subscribe(`"roles":["mallory"]`, constraints(5000))},
+		{name: "regular expressions with alternatives that begin alike", times: 16, body: subscribe(`"roles":["mallory"]`,
+			strings.ReplaceAll(constraints(32), `(\\pL){1000}`, strings.Repeat(strings.Repeat(".", 30)+"|", 33)))},
 		{name: "regular expressions from a tenant without the role", body: subscribe(`"roles":["shop"]`, strings.ReplaceAll(constraints(5000), "mallory", "shop"))},
 		{name: "Unicode classes in nested groups", times: 16, body: subscribe(`"roles":["mallory"]`,
 			strings.ReplaceAll(constraints(21), `(\\pL){1000}`, strings.Repeat("(?:", 100)+`[\\p{Ll}\\p{Cn}]`+strings.Repeat(`|\\w|\\s)`, 100)+"|(?s:.)"))},

@@ -54,6 +54,7 @@ type Endpoint struct {
 	broadcasts *access.Meter
 	decorating turn.Lines // see tasksAtOnce
 	accepting  turn.Lines // see acceptsAtOnce
+	compiling  turn.Lines // see compile
 }
 
 // New returns an Endpoint.
@@ -187,23 +188,32 @@ func (e *Endpoint) sendSubscribe(r *http.Request, who access.Principal, sub *sch
 	if err := e.awaitBroadcast(r.Context(), who, info); err != nil {
 		return err
 	}
-	denied := ""
+	event := master.Subscribe{Stream: id, Info: info, Suppressed: sub.GetSuppressedRoles(), Principal: who.Name}
 	return e.Changes.Send(r.Context(), change.Change{
 		Who: who, Address: r.RemoteAddr, Name: scheduler.Call_SUBSCRIBE.String(), Object: subscriber(info),
 		Authorize: func(ctx context.Context) (d change.Decision, err error) {
-			if denied, d.Revision, err = e.maySubscribe(ctx, who, info); denied != "" {
-				d.Denied = []string{denied}
+			if event.Denied, d.Revision, err = e.maySubscribe(ctx, who, info); event.Denied != "" {
+				d.Denied = []string{event.Denied}
+			} else if err == nil {
+				event.Constraints, err = e.compile(ctx, who, sub.GetOfferConstraints())
 			}
 			return d, err
 		},
 		Offers: true, Wait: queued.wait, OnStream: func(replied func()) { e.streams.expect(id, func() { replied(); answered() }) },
-		Event: func(master.ReplyID) master.Event {
-			return master.Subscribe{
-				Stream: id, Info: info, Suppressed: sub.GetSuppressedRoles(), Constraints: sub.GetOfferConstraints(),
-				Principal: who.Name, Denied: denied,
-			}
-		},
+		Event: func(master.ReplyID) master.Event { return event },
 	})
+}
+
+// compile compiles offer constraints. A principal's calls take turns, so that its regular expressions use at most one CPU.
+func (e *Endpoint) compile(ctx context.Context, who access.Principal, in *scheduler.OfferConstraints) (out master.Constraints, err error) {
+	if in == nil {
+		return out, nil
+	}
+	err = e.compiling.Do(ctx, who.Name, 1, func() error {
+		out = master.CompileConstraints(in)
+		return nil
+	})
+	return out, err
 }
 
 func (e *Endpoint) call(w http.ResponseWriter, r *http.Request, who access.Principal, call *scheduler.Call) error {
@@ -273,6 +283,9 @@ func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call 
 			}
 			for _, part := range event.Denied {
 				d.Denied = append(d.Denied, part.Reason)
+			}
+			if err == nil && d.Denied == nil && call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
+				event.Constraints, err = e.compile(ctx, c.who, call.GetUpdateFramework().GetOfferConstraints())
 			}
 			return d, err
 		},
