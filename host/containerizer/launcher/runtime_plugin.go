@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"syscall"
@@ -267,11 +268,12 @@ func (p *pluginProcess) sendSignals() {
 			if done(); err == nil || ctx.Err() != nil || sdk.CodeOf(err) == sdk.NotFound {
 				continue
 			}
-			p.runtime.launcher.log(p.c).Error("signal not delivered", "signal", s.String(), "error", i.named(err))
 			if s == syscall.SIGKILL {
+				p.runtime.launcher.log(p.c).Error("signal not delivered", "signal", s.String(), "error", i.named(err))
 				close(p.givenUp) // Cleanup will end the container
 				return
 			}
+			p.runtime.launcher.complain(p.c, "signal not delivered", slog.String("signal", s.String()), slog.Any("error", i.named(err)))
 		}
 	}
 }

@@ -4,6 +4,7 @@ package launcher
 
 import (
 	"fmt"
+	"log/slog"
 	"sync"
 	"syscall"
 	"time"
@@ -39,7 +40,7 @@ func (q *signalQueue) add(l *Launcher, c *container, s syscall.Signal, send func
 			done, _ := l.signaling.takeBriefly(l.ctx, c, signalsAtOnce, signalTurn) // if the launcher is closed, send goes ahead
 			err := send(s)
 			if done(); err != nil {
-				l.log(c).Error("signal not delivered", "signal", s.String(), "error", err)
+				l.complain(c, "signal not delivered", slog.String("signal", s.String()), slog.Any("error", err))
 			}
 		}
 	})
