@@ -112,6 +112,31 @@ func TestGroupPaysForSearches(t *testing.T) {
 	}
 }
 
+// A task can keep the namespaces of its group's other tasks open after they have ended, so the agent must not pay for those.
+func TestGroupPaysForNamespaces(t *testing.T) {
+	c := start(t, cluster.Site{})
+	f := cluster.Subscribe(t, c, as(mallory))
+	f.LaunchGroup(cluster.DefaultExecutor("group"), cluster.Sleeper("first"))
+	f.Await("first", mesos.TaskState_TASK_RUNNING)
+	root, _, _ := strings.Cut(f.ContainerOf("first"), ".")
+	all := c.Agents[0].Cgroups(root)
+	at := slices.IndexFunc(all, func(folder string) bool { return strings.HasPrefix(folder, "/sys/fs/cgroup/memory") })
+	if at < 0 {
+		t.Skip("with cgroups version 2, all of mezzo-init is in the group's cgroup")
+	}
+	list := func(file string) []string {
+		b, err := os.ReadFile(all[at] + "/" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Fields(string(b))
+	}
+	// The task has one thread. Of mezzo-init, the first thread is there, and the one that makes namespaces must be, too.
+	if threads, processes := list("tasks"), list("cgroup.procs"); len(threads) <= len(processes) {
+		t.Errorf("the memory cgroup has the threads %v of the processes %v, want one more", threads, processes)
+	}
+}
+
 // readByInits returns how many bytes mezzo-init's threads have read, inside and outside the container's CPU cgroup.
 func readByInits(cgroups []string) (inside, outside int) {
 	sum := func(threads []string) (total int) {

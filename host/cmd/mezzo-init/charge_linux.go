@@ -19,17 +19,23 @@ import (
 // processes can join, and all but visitors are in the container's cgroup from the start.
 var threadCgroups []int
 
+// threadMemory is the one of threadCgroups that counts memory, or -1.
+var threadMemory = -1
+
 // openThreadCgroups opens threadCgroups. Call it before the container's mounts are made, which could put other files in their place.
 func openThreadCgroups(plan *initproto.Plan) error {
 	for _, name := range plan.JoinFiles {
-		if !strings.HasPrefix(name, "/sys/fs/cgroup/cpu") && !strings.HasPrefix(name, "/sys/fs/cgroup/memory") { // also cpuacct and cpuset
+		memory := strings.HasPrefix(name, "/sys/fs/cgroup/memory")
+		if !memory && !strings.HasPrefix(name, "/sys/fs/cgroup/cpu") { // also cpuacct and cpuset
 			continue
 		}
 		fd, err := unix.Open(name, unix.O_WRONLY|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return errors.New("join a cgroup: open " + name + ": " + err.Error())
 		}
-		threadCgroups = append(threadCgroups, fd)
+		if threadCgroups = append(threadCgroups, fd); memory {
+			threadMemory = fd
+		}
 	}
 	return nil
 }
@@ -42,6 +48,13 @@ func chargeContainer() {
 	runtime.LockOSThread() // it isn't unlocked, so the thread ends with this goroutine
 	for _, fd := range threadCgroups {
 		_, _ = unix.Write(fd, []byte("0")) // the cgroup can't be gone, because the first thread is in it
+	}
+}
+
+// chargeMemory makes the container pay for the kernel's memory that this thread allocates. The caller must keep the thread locked.
+func chargeMemory() {
+	if threadMemory >= 0 {
+		_, _ = unix.Write(threadMemory, []byte("0")) // as above
 	}
 }
 
