@@ -33,8 +33,8 @@ type principalKey struct{}
 // withCaller adds what the master says about a request to its context.
 func withCaller(api http.Handler, ask Ask) http.Handler {
 	turns, open := access.NewShares(1), endpoint.NewAllowance(maxOpen)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w = &reply{ResponseWriter: w}
+	return http.HandlerFunc(func(tunnel http.ResponseWriter, r *http.Request) {
+		w := &reply{ResponseWriter: tunnel, early: http.Header{}}
 		var c caller
 		encoded, err := base64.StdEncoding.DecodeString(r.Header.Get(callerHeader))
 		if err != nil || json.Unmarshal(encoded, &c) != nil {
@@ -55,7 +55,7 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 		r = r.WithContext(ctx)
 		r.RemoteAddr, r.Body = c.Address, liveBody{r.Body, ctx}
 		api.ServeHTTP(w, r)
-		w.Header().Del("Connection")
+		w.begin() // in case the handler has only set the header
 	})
 }
 

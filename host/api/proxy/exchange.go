@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
@@ -50,17 +51,17 @@ func exchange(tunnel http.RoundTripper, r *http.Request) (*http.Response, error)
 	return tunnel.RoundTrip(out)
 }
 
-// failingBody is a request's body that calls before if a read is about to fail.
+// failingBody is a request's body that calls onError before a read returns an error.
 type failingBody struct {
 	io.ReadCloser
-	before func()
+	onError func()
 }
 
 // Read implements io.Reader.
 func (b failingBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF { //nolint:errorlint // Go's client compares it this way
-		b.before()
+		b.onError()
 	}
 	return n, err
 }
@@ -69,7 +70,18 @@ func (b failingBody) Read(p []byte) (int, error) {
 // one client, but all clients share the tunnel.
 type reply struct {
 	http.ResponseWriter
-	announced bool
+
+	// early is the header until the announcement, and nil afterward. Go would send the real one with status 102, and can still be reading it
+	// when the handler continues. That could crash the agent.
+	early http.Header
+}
+
+// Header implements http.ResponseWriter. Call it again to set trailers.
+func (r *reply) Header() http.Header {
+	if r.early != nil {
+		return r.early
+	}
+	return r.ResponseWriter.Header()
 }
 
 // Unwrap returns the real writer, also for http.ResponseController.
@@ -85,10 +97,11 @@ func (r *reply) Write(p []byte) (int, error) { return r.begin().Write(p) }
 func (r *reply) FlushError() error { return http.NewResponseController(r.begin()).Flush() }
 
 func (r *reply) begin() http.ResponseWriter {
-	if !r.announced {
-		r.announced = true
-		r.Header().Del("Connection")
+	if r.early != nil {
 		r.ResponseWriter.WriteHeader(http.StatusProcessing)
+		r.early.Del("Connection")
+		maps.Copy(r.ResponseWriter.Header(), r.early)
+		r.early = nil
 	}
 	return r.ResponseWriter
 }

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"encoding/base64"
 	"io"
 	"log/slog"
 	"net"
@@ -135,7 +136,7 @@ func TestLateResponsesLeaveRoomInTheWindow(t *testing.T) {
 	}
 }
 
-// A request that has been answered has no place in the tunnel, even if its client still withholds the body.
+// A request that has been answered frees its stream, even if its client still withholds the body.
 func TestWithheldBodiesLeaveRoomInTheTunnel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -151,4 +152,52 @@ func TestWithheldBodiesLeaveRoomInTheTunnel(t *testing.T) {
 			}
 		}
 	})
+}
+
+// If a client hangs up after its response was announced, the master waits for the response, but not forever.
+func TestAnnouncedResponseIsAwaited(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{maxAnnounced / 2, 2 * maxAnnounced} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, hangUp := context.WithCancel(t.Context())
+			p := proxyTo(t, func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(http.StatusOK) // only the announcement is sent at once
+				synctest.Wait()
+				hangUp()
+				time.Sleep(delay)
+			})
+			resp, err := p.Do(access.Anonymous, "a", httptest.NewRequestWithContext(ctx, http.MethodGet, "/version", nil))
+			if err == nil {
+				_ = resp.Body.Close()
+			}
+			if (err == nil) != (delay < maxAnnounced) {
+				t.Errorf("a response after %v: got the error %v", delay, err)
+			}
+			time.Sleep(delay)
+		})
+	}
+}
+
+// earlyHeader fails a test if its header is used before the announcement. Go reads that map on another goroutine, even after the client has hung up.
+type earlyHeader struct {
+	*httptest.ResponseRecorder
+
+	t *testing.T
+}
+
+func (w earlyHeader) Header() http.Header {
+	if w.Code != http.StatusProcessing {
+		w.t.Error("the announcement shares the handler's header")
+	}
+	return w.ResponseRecorder.Header()
+}
+
+func TestAnnouncementHasNoHeader(t *testing.T) {
+	t.Parallel()
+	w, r := earlyHeader{httptest.NewRecorder(), t}, httptest.NewRequest(http.MethodGet, "/version", nil)
+	r.Header.Set(callerHeader, base64.StdEncoding.EncodeToString([]byte("{}")))
+	withCaller(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Allow", "GET") }), nil).ServeHTTP(w, r)
+	if got := w.Header().Get("Allow"); got != "GET" {
+		t.Errorf("the response has Allow %q, want GET", got)
+	}
 }

@@ -41,11 +41,11 @@ func (u upload) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// detachedBody is a client's body whose reads return once it's closed. Otherwise, a client that withholds its body would keep its place in
-// the tunnel after its request has ended. The read underneath continues until the body's time is up.
+// detachedBody is a client's body whose reads return once it's closed. Otherwise, a client that withholds its body would keep a stream of
+// the tunnel after its request has ended. The read underneath continues until the connection's read deadline.
 type detachedBody struct {
 	from   io.Reader
-	buffer []byte // a read that nobody waits for must not write to the caller's
+	buffer []byte // an abandoned read must not write to the caller's buffer
 	closed chan struct{}
 	close  func()
 }
