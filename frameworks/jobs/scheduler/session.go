@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -46,6 +47,8 @@ type session struct {
 	prober    *prober
 	inbox     chan func()
 	done      <-chan struct{}
+	end       context.CancelCauseFunc
+	panicked  sync.Once // hundreds of probes can have the same panic
 
 	// The rest belongs to the loop.
 	core       *core.Core
@@ -81,26 +84,32 @@ func (s *session) run(ctx context.Context) error {
 	if err := s.commit(s.team.Name, job.Change{}); err != nil {
 		return err
 	}
+	ctx, s.end = context.WithCancelCause(ctx)
+	defer s.end(nil)
 	group, ctx := errgroup.WithContext(ctx)
 	s.done, s.prober = ctx.Done(), newProber(s)
 	s.team.session.Store(s)
 	defer s.team.dropListeners(func(chan *job.Event) bool { return true })
 	defer s.team.session.Store(nil)
-	group.Go(func() error { return s.framework.Run(ctx, s.handlers()) })
-	for _, part := range []func(context.Context) error{s.watchAgents, s.prober.run, s.loop} {
+	subscribe := func(ctx context.Context) error { return s.framework.Run(ctx, s.handlers()) }
+	for _, part := range []func(context.Context) error{subscribe, s.watchAgents, s.prober.run, s.loop} {
 		group.Go(func() (err error) {
 			defer s.catchPanic(&err)
 			return part(ctx)
 		})
 	}
-	return group.Wait()
+	_ = group.Wait()
+	return context.Cause(ctx) // the first error, or a probe's panic
 }
 
-// catchPanic turns a panic into an error, so that a bug that one team's jobs trigger doesn't end the scheduler for all teams. It must be deferred.
+// catchPanic ends the session after a panic, so that one team can't trigger a bug that ends the scheduler for all. It must be deferred.
 func (s *session) catchPanic(err *error) {
 	if problem := recover(); problem != nil {
-		s.team.Log.Error("internal error; please report it", "panic", problem, "stack", string(debug.Stack()))
+		s.panicked.Do(func() {
+			s.team.Log.Error("internal error; please report it", "panic", problem, "stack", string(debug.Stack()))
+		})
 		*err = errors.New("internal error (the scheduler's log has the details)")
+		s.end(*err)
 	}
 }
 
