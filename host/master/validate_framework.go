@@ -18,7 +18,7 @@ import (
 // operators know these messages. That's why many begin with a capital letter.
 func mesosErrorf(format string, args ...any) error { return fmt.Errorf(format, args...) }
 
-// checkSubscription validates a subscription and compiles the parts that the allocator needs.
+// checkSubscription validates a subscription and returns the parts that the allocator needs.
 func (m *Master) checkSubscription(ev Subscribe) (allocatorParts, error) {
 	id := ev.Info.GetId().GetValue()
 	if id != "" {

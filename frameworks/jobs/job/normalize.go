@@ -99,7 +99,7 @@ func (s *Spec) normalize(p *problems) {
 	s.Update.normalize(p, s.Type)
 	s.Restart.normalize(p, s.Type)
 	if s.PatternCost() > regexcost.Budget {
-		p.require(false, `the regular expressions are too complex together; use fewer or shorter ones with fewer groups, and avoid \p and (?i), above all with characters beyond ASCII`)
+		p.require(false, `the regular expressions are too complex together; use fewer or shorter ones with fewer groups and alternatives, and avoid \p and (?i), above all with characters beyond ASCII`)
 		return
 	}
 	steps := 0

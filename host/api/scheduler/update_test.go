@@ -154,3 +154,15 @@ func TestWaitingCallsKeepNoOldDescription(t *testing.T) {
 		}
 	})
 }
+
+func TestUpdateHasItsConstraints(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := withOffer()
+		startCalls(t, m, nil, strings.TrimSuffix(renameCall, "}")+`, "offer_constraints": {"role_constraints": {"*": {"groups": [{"attribute_constraints": [
+			{"selector": {"attribute_name": "rack"}, "predicate": {"text_matches": {"regex": "r[12]"}}}]}]}}}}`)
+		if got := m.State().Framework("f").Constraints; len(got.GetRoleConstraints()) != 1 {
+			t.Errorf("the framework has the constraints %v", got)
+		}
+	})
+}

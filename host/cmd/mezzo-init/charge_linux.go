@@ -19,7 +19,7 @@ import (
 // processes can join, and all but visitors are in the container's cgroup from the start.
 var threadCgroups []int
 
-// threadMemory is the one of threadCgroups that counts memory, or -1.
+// threadMemory is the memory cgroup's entry in threadCgroups, or -1.
 var threadMemory = -1
 
 // openThreadCgroups opens threadCgroups. Call it before the container's mounts are made, which could put other files in their place.

@@ -21,7 +21,7 @@ import (
 // its working directory with the other threads.
 func (g *guest) fork(plan *initproto.Plan, flags uint64, files []int) (int, error) {
 	runtime.LockOSThread()
-	chargeMemory() // the host's tasks can keep the guest's namespaces open after it has ended
+	chargeMemory() // other tasks in the group can keep the guest's namespaces open after it has ended
 	first, err := unix.PidfdOpen(os.Getpid(), 0)
 	if err != nil {
 		return 0, err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -53,7 +54,7 @@ func (p *jobProcess) interrupt(pid int) {
 	l := p.runtime
 	sender, err := l.ownProgram(l.config.InitPath, "mezzo-init", initproto.InterruptArg, strconv.Itoa(pid)).Start()
 	if err != nil {
-		l.log(p.c).Error("signal not delivered", "error", err)
+		l.complain(p.c, "signal not delivered", slog.Any("error", err))
 		return
 	}
 	defer sender.Close()
