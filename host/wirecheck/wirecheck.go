@@ -23,6 +23,10 @@ const (
 	maxRuns = 32
 )
 
+// MaxEntries limits the entries of all maps in a message. The protobuf library handles maps with reflection, so each entry takes several times
+// as long as an item of a list.
+const MaxEntries = 50_000
+
 // Check checks a protobuf message before it is decoded, and returns the number of messages and items of lists in it. It
 // refuses a message with more of them than any call needs. It also refuses text that isn't UTF-8, which protobuf's decoder
 // accepts in Mesos's messages: JSON can't hold such text, and sending it on to an agent or a plugin would break the
@@ -63,6 +67,7 @@ type checker struct {
 	controls *int // nil unless they are counted
 	runs     int  // in the current item; see maxRuns
 	seen     int  // fields so far
+	entries  int  // of maps, so far
 	// unknown is the error for the first unknown value in a required enum.
 	unknown error
 }
@@ -168,6 +173,11 @@ func (c *checker) field(value []byte, f protoreflect.FieldDescriptor, depth int)
 		}
 		c.countControls(value)
 	case protoreflect.MessageKind:
+		if f.IsMap() {
+			if c.entries++; c.entries > MaxEntries {
+				return fmt.Errorf("it has more than %d map entries; use several calls", MaxEntries)
+			}
+		}
 		if f.Cardinality() == protoreflect.Repeated {
 			defer func(outer int) { c.runs = outer }(c.runs)
 			c.runs = 0

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/wirecheck"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
@@ -301,11 +302,11 @@ const (
 	noFloats  = -1
 )
 
-// DecodeJSON is like mesosjson.Unmarshal, but limits numbers that are slow to parse. Use it for input from clients.
+// DecodeJSON is like mesosjson.Unmarshal, but limits map entries and numbers, which are slow to parse. Use it for input from clients.
 func DecodeJSON(text []byte, m proto.Message) error { return decodeJSON(text, m, maxFloats) }
 
 func decodeJSON(text []byte, m proto.Message, floats int) error {
-	return mesosjson.Limits{Extremes: maxExtremes, Floats: floats}.Unmarshal(text, m)
+	return mesosjson.Limits{Extremes: maxExtremes, Floats: floats, Entries: wirecheck.MaxEntries}.Unmarshal(text, m)
 }
 
 // Encode returns a message in the given format.

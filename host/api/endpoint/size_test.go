@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"fmt"
 	"math"
 	"runtime"
 	"strings"
@@ -8,6 +9,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/wirecheck"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -94,6 +98,40 @@ func TestFloatsAreLimited(t *testing.T) {
 		} {
 			if err := decode(JSON, []byte(body), &scheduler.Call{}, maxFloats); (err == nil) != accepted {
 				t.Errorf("%d numbers in %.50s: got error %v", n, body, err)
+			}
+		}
+	}
+}
+
+// Large calls are decoded one at a time, and map entries are slow.
+func TestMapEntriesAreLimited(t *testing.T) {
+	t.Parallel()
+	for n, accepted := range map[int]bool{wirecheck.MaxEntries: true, wirecheck.MaxEntries + 1: false} {
+		volume := &mesos.Volume_Source_CSIVolume_StaticProvisioning{
+			VolumeId: new("v"), VolumeCapability: &mesos.Volume_Source_CSIVolume_VolumeCapability{
+				AccessMode: &mesos.Volume_Source_CSIVolume_VolumeCapability_AccessMode{
+					Mode: mesos.Volume_Source_CSIVolume_VolumeCapability_AccessMode_SINGLE_NODE_WRITER.Enum(),
+				},
+			},
+			NodeStageSecrets: map[string]*mesos.Secret{}, VolumeContext: map[string]string{},
+		}
+		for i := range n {
+			if key := fmt.Sprint(i); i%2 == 0 {
+				volume.NodeStageSecrets[key] = &mesos.Secret{}
+			} else {
+				volume.VolumeContext[key] = ""
+			}
+		}
+		for _, media := range []Media{JSON, Protobuf} {
+			body, err := Encode(media, volume)
+			if err != nil {
+				t.Fatal(err)
+			}
+			done, err := NewCalls().Decode(t.Context(), access.Anonymous, media, body, &mesos.Volume_Source_CSIVolume_StaticProvisioning{})
+			if (err == nil) != accepted {
+				t.Errorf("%d entries in %v: got the error %v", n, media, err)
+			} else if accepted {
+				done()
 			}
 		}
 	}

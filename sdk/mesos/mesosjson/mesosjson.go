@@ -52,6 +52,8 @@ type Limits struct {
 	// Floats limits how many numbers are parsed as floats, including those that a duplicate key overwrites. Even one that looks ordinary can
 	// take ten times as long as usual. By default, there is no limit. A negative value allows none.
 	Floats int
+	// Entries limits the entries of all maps together. Each takes several times as long as an item of a list. By default, there is no limit.
+	Entries int
 }
 
 // DefaultLimits returns the limits that [Unmarshal] uses.
@@ -99,7 +101,7 @@ func (l Limits) Unmarshal(data []byte, m proto.Message) error {
 		return &ConversionError{Reason: fmt.Sprintf("Body has %d bytes, the limit is %d", len(data), l.Bytes)}
 	}
 	proto.Reset(m)
-	limits := jsonwire.Limits{Depth: l.Depth, Messages: l.Messages, Extremes: l.Extremes, Floats: l.Floats}
+	limits := jsonwire.Limits{Depth: l.Depth, Messages: l.Messages, Extremes: l.Extremes, Floats: l.Floats, Entries: l.Entries}
 	if err := jsonwire.Decode(data, limits, into.DecodeMesosJSON); err != nil {
 		return err
 	}
@@ -111,7 +113,7 @@ func (l Limits) Unmarshal(data []byte, m proto.Message) error {
 
 func (l Limits) orDefault() Limits {
 	d := DefaultLimits()
-	d.Extremes, d.Floats = l.Extremes, l.Floats
+	d.Extremes, d.Floats, d.Entries = l.Extremes, l.Floats, l.Entries
 	if l.Bytes > 0 {
 		d.Bytes = l.Bytes
 	}

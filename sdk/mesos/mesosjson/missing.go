@@ -52,14 +52,15 @@ func appendMissingIn(out []string, name string, f protoreflect.FieldDescriptor, 
 	switch {
 	case f.IsMap() && f.MapValue().Message() != nil:
 		var keys []string
-		for k := range v.Map().Range {
-			keys = append(keys, k.String())
+		for k, item := range v.Map().Range {
+			if worthVisiting(out, item) {
+				keys = append(keys, k.String())
+			}
 		}
 		slices.Sort(keys)
-		for _, k := range keys {
-			if item := v.Map().Get(protoreflect.ValueOfString(k).MapKey()); worthVisiting(out, item) {
-				out = appendMissing(out, fmt.Sprintf("%s[%.*s].", name, maxKey, k), item.Message())
-			}
+		for _, k := range keys[:min(len(keys), maxMissing)] {
+			item := v.Map().Get(protoreflect.ValueOfString(k).MapKey())
+			out = appendMissing(out, fmt.Sprintf("%s[%.*s].", name, maxKey, k), item.Message())
 		}
 	case f.IsMap():
 	case f.IsList():

@@ -11,6 +11,7 @@ type Limits struct {
 	Depth    int // nested objects and arrays
 	Messages int // messages, map entries and repeated strings; an empty message is 2 bytes of text but far more memory
 	Extremes int // numbers that are slow to parse (see isExtreme); 0 means no limit
+	Entries  int // map entries; 0 means no limit
 	Floats   int // numbers that are parsed as floats; 0 means no limit, and a negative value allows none
 }
 
@@ -25,6 +26,7 @@ type Decoder struct {
 	messages int
 	extremes int
 	floats   int
+	entries  int
 	path     []step
 	scratch  []byte
 }

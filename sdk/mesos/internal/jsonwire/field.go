@@ -158,7 +158,7 @@ func (d *Decoder) StringMap(name string) map[string]string {
 	out := make(map[string]string)
 	for o := d.Object(); o.Next(); {
 		key := toString(o.Name())
-		if d.null() || !d.count() {
+		if d.null() || !d.countEntry(name) || !d.count() {
 			continue
 		}
 		out[key] = d.stringValue(name)
@@ -228,7 +228,7 @@ func Map[T any, P Message[T]](d *Decoder, name string) map[string]*T {
 	out := make(map[string]*T)
 	for o := d.Object(); o.Next(); {
 		key := toString(o.Name())
-		if !d.null() && d.EnterElement(name+"["+key[:min(len(key), longString)]+"]", -1) {
+		if !d.null() && d.countEntry(name) && d.EnterElement(name+"["+key[:min(len(key), longString)]+"]", -1) {
 			out[key] = new(T)
 			P(out[key]).DecodeMesosJSON(d)
 			d.Leave()
@@ -242,6 +242,14 @@ func (d *Decoder) count() bool {
 	d.messages++
 	if d.messages > d.limits.Messages && d.err == nil {
 		d.err = &ConversionError{Reason: "More than " + strconv.Itoa(d.limits.Messages) + " messages"}
+	}
+	return d.err == nil
+}
+
+// countEntry is like count, for the limit on map entries.
+func (d *Decoder) countEntry(name string) bool {
+	if d.entries++; d.limits.Entries > 0 && d.entries > d.limits.Entries {
+		d.fail(name, "More than %d map entries are not allowed; use several calls", d.limits.Entries)
 	}
 	return d.err == nil
 }
