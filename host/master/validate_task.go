@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -50,6 +52,8 @@ func (x *acceptance) checkTask(op *mesos.Offer_Operation, info *mesos.TaskInfo) 
 
 // checkAnyTask checks what is the same for tasks in a group and others.
 func (x *acceptance) checkAnyTask(info *mesos.TaskInfo, grouped bool) error {
+	const perByte = 32 // a few bytes can hold a volume or a limit, which takes far longer to check than to copy
+	x.m.budget.Weigh(perByte * proto.Size(info))
 	id := info.GetTaskId().GetValue()
 	if err := validateID(id); err != nil {
 		return err

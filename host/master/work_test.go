@@ -212,6 +212,30 @@ func TestManyAgentsBecomeUnreachableInSeveralSteps(t *testing.T) {
 	}
 }
 
+// Tasks with thousands of small parts are slow to check, even if they're invalid. So a step checks only a few.
+func TestIntricateTasksEndTheStep(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, agent := r.agent("h1")
+	stream, id := r.subscribe(framework("x"))
+	limits := map[string]*mesos.Value_Scalar{}
+	for i := range 3000 {
+		limits[fmt.Sprint(i)] = &mesos.Value_Scalar{Value: new(1.0)}
+	}
+	tasks := manyTasks(agent)[:5]
+	for _, task := range tasks {
+		task.Limits = limits
+	}
+	offer, steps := r.mustOffer(id, "*", agent, "cpus:8;mem:8192"), 1
+	r.paced = true
+	for r.step(Call{Framework: id, Stream: stream, Reply: 1, Call: accepting([]string{offer}, tasks...)}); len(r.replies) == 0 && r.more(); {
+		steps++
+	}
+	if steps < len(tasks) {
+		t.Errorf("%d tasks took %d steps", len(tasks), steps)
+	}
+}
+
 // TestOtherEventsBetweenSteps checks that the master serves others while a framework's ACCEPT takes several
 // steps, but that later calls of the same framework wait.
 func TestOtherEventsBetweenSteps(t *testing.T) {

@@ -87,6 +87,9 @@ func unchecked(t *mesos.TaskInfo) iter.Seq[*mesos.Secret] {
 			}
 			csi := v.GetSource().GetCsiVolume().GetStaticProvisioning()
 			for _, secrets := range [...]map[string]*mesos.Secret{csi.GetNodeStageSecrets(), csi.GetNodePublishSecrets()} {
+				if len(secrets) == 0 { // sorting even nothing allocates, and a task can have thousands of volumes
+					continue
+				}
 				for _, name := range slices.Sorted(maps.Keys(secrets)) {
 					if !yield(secrets[name]) {
 						return

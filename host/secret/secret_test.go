@@ -3,6 +3,7 @@ package secret_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -80,4 +81,12 @@ func encode(t *testing.T, m proto.Message) []byte {
 		t.Fatal(err)
 	}
 	return b
+}
+
+// The master takes secrets in its loop. This test isn't parallel, because it counts allocations.
+func TestVolumesWithoutSecretsAllocateNothing(t *testing.T) {
+	task := &mesos.TaskInfo{Container: &mesos.ContainerInfo{Volumes: slices.Repeat([]*mesos.Volume{{}}, 1000)}}
+	if n := testing.AllocsPerRun(1, func() { secret.Take(task) }); n > 100 {
+		t.Errorf("got %.0f allocations for 1,000 volumes", n)
+	}
 }
