@@ -70,6 +70,7 @@ type Isolator struct {
 	machine   int64    // the machine's memory in bytes
 	pids      int64    // see usablePids; 0 if it isn't known
 	free      int64    // see freeRemains
+	plenty    int64    // remains are tolerated while more memory than this is available
 	classes   *classes // nil without the controller net_cls
 
 	slab func() int64 // see reclaimableSlab
@@ -97,7 +98,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 		return nil, err
 	}
 	i := &Isolator{
-		config: c, hierarchy: h, log: host.Logger, machine: machine, free: freeRemains, pids: usablePids(machinePids()),
+		config: c, hierarchy: h, log: host.Logger, machine: machine, free: freeRemains, plenty: machine / 4, pids: usablePids(machinePids()),
 		records: map[string]*record{}, members: map[string]map[*member]bool{}, owners: map[string]string{},
 		accounts: accounts{byPath: map[string]*account{}, byContainer: map[string]*account{}}, slab: reclaimableSlab,
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,7 +66,7 @@ func (r *fixture) restart() {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.i = i
+	r.i, i.plenty = i, math.MaxInt64 // as if memory were short
 }
 
 func kindOf(h hierarchy) string {

@@ -19,6 +19,9 @@ import (
 // others. The kernel goes on charging it to the tenant's cgroup, so the remains are what that has beyond its containers. They must fit
 // into what the tenant's containers have requested and don't use.
 //
+// The kernel doesn't say who keeps such memory in use, and it can be somebody else. A client can keep the pages of a download, for example,
+// long after the server has ended. So remains are tolerated while the machine has plenty of memory, and network buffers never count.
+//
 // The kernel charges a file's inode and name to the tenant that used it first, and any other tenant can keep the kernel from dropping them.
 // So they must not count. Version 2 reports how much memory they use, but version 1 lumps them together with pipes and sockets. With
 // version 1, we therefore excuse kernel memory that can't be dropped, up to the size of the whole machine's inode and name caches. Those
@@ -52,7 +55,7 @@ func (i *Isolator) claims(a *account) []claim {
 	return slices.Collect(maps.Values(a.running))
 }
 
-// audit ends a tenant's containers if the remains don't fit into what they have requested. It returns when none are left.
+// audit ends a tenant's containers if the remains don't fit into what they have requested, and memory is short. It returns when none are left.
 func (i *Isolator) audit(a *account) {
 	i.hierarchy.squeeze(a.group, unlimited) // the plugin may have died in reclaim
 	checks, least := 0, int64(math.MaxInt64)
@@ -65,6 +68,9 @@ func (i *Isolator) audit(a *account) {
 			return
 		}
 		b := i.excuse(i.balance(a.group, claims), excused)
+		if b.excess > 0 && meminfo("MemAvailable") > i.plenty {
+			b.excess = 0
+		}
 		if checks == 0 {
 			deadline = time.Now().Add(reclaimTimeout)
 		}
@@ -148,19 +154,22 @@ func (i *Isolator) excuse(b balance, most int64) balance {
 }
 
 // reclaimableSlab returns the size of the machine's caches of inodes, names and the like, in bytes. It includes those that are in use.
-func reclaimableSlab() int64 {
-	_, rest, _ := strings.Cut(read("/proc", "meminfo"), "SReclaimable:")
+func reclaimableSlab() int64 { return meminfo("SReclaimable") }
+
+// meminfo returns a figure from /proc/meminfo in bytes, or 0 if it's unknown.
+func meminfo(name string) int64 {
+	_, rest, _ := strings.Cut(read("/proc", "meminfo"), name+":")
 	size, _, _ := strings.Cut(rest, "kB")
-	n, _ := strconv.ParseInt(strings.TrimSpace(size), 10, 64) // if it's unknown, nothing is excused
+	n, _ := strconv.ParseInt(strings.TrimSpace(size), 10, 64)
 	return n << 10
 }
 
-// held returns how much memory a cgroup and its children have, apart from caches. It subtracts those from the total, because the kernel's
+// held returns how much memory a cgroup and its children have, apart from caches and network buffers. It subtracts those from the total, because the kernel's
 // statistics have no line for some kinds of memory, such as pages that only a pipe refers to.
 func held(folder string) int64 {
 	total := count(folder, "memory.current")
 	if total == 0 {
-		total = count(folder, "memory.usage_in_bytes") + count(folder, "memory.kmem.tcp.usage_in_bytes")
+		total = count(folder, "memory.usage_in_bytes")
 	}
 	stat := table(folder, "memory.stat")
 	line := func(v1, v2 string) int64 {
@@ -173,7 +182,7 @@ func held(folder string) int64 {
 	// Some files that aren't shmem have no disk either, such as those of memfd_secret. But mapped files count as cached even if they're
 	// locked: anybody can lock a library that another tenant has read first.
 	droppable := line("active_file", "active_file") + line("inactive_file", "inactive_file") + line("mapped_file", "file_mapped")
-	return max(total-min(files, droppable)-line("", "slab_reclaimable"), 0)
+	return max(total-min(files, droppable)-line("", "slab_reclaimable")-line("", "sock"), 0)
 }
 
 // reclaim has the kernel drop a tenant's caches until it has no more than most. Some of the kernel's own caches look like remains: the

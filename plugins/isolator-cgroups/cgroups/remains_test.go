@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -127,6 +128,39 @@ func TestRemains(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Others can keep a tenant's memory in use, too. That must not get its tasks killed unless the memory is needed.
+func TestRemainsAreToleratedWhileMemoryIsPlenty(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	r.i.plenty = 0
+	watch := r.stay("shop", 4_000).watch(t.Context())
+	r.finish("shop", fill, memoryFile(t))
+	select {
+	case l := <-watch:
+		t.Errorf("got %+v", l)
+	case <-time.After(2 * graceChecks * auditInterval):
+	}
+}
+
+// A client can keep a server's buffers full after the server has ended, just by not reading.
+func TestNetworkBuffersArentRemains(t *testing.T) {
+	t.Parallel()
+	for name, files := range map[string]map[string]string{
+		"version 1": {"memory.usage_in_bytes": "1000", "memory.kmem.tcp.usage_in_bytes": "5000"},
+		"version 2": {"memory.current": "6000", "memory.stat": "sock 5000\n"},
+	} {
+		folder := t.TempDir()
+		for file, text := range files {
+			if err := os.WriteFile(filepath.Join(folder, file), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := held(folder); got != 1000 {
+			t.Errorf("%s: %d bytes count, want 1000", name, got)
+		}
 	}
 }
 
