@@ -28,7 +28,8 @@ func readBody(r *http.Request, start []byte, most int64) ([]byte, error) {
 	}
 	makeRoom(most)
 	// With room for the whole body from the start, unlike io.ReadAll, nothing is copied and left as garbage.
-	body := bytes.NewBuffer(append(make([]byte, 0, most+bytes.MinRead), start...))
+	const wrapping = 1 << 10 // older endpoints put the rest of a call around their bodies
+	body := bytes.NewBuffer(append(make([]byte, 0, most+wrapping+bytes.MinRead), start...))
 	_, err := body.ReadFrom(r.Body)
 	return body.Bytes(), readError(err)
 }

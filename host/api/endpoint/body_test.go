@@ -23,3 +23,13 @@ func TestGarbageIsFreedInAFullHeap(t *testing.T) { // not parallel: it depends o
 	}
 	runtime.KeepAlive(pointers)
 }
+
+// Older endpoints wrap a body in a call. Copying 16 MiB to make room for those few bytes would hold up the whole daemon.
+func TestWrappedBodyFitsItsBuffer(t *testing.T) {
+	t.Parallel()
+	const announced, wrapping = 1 << 20, 100
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", bytes.NewReader(make([]byte, announced+wrapping)))
+	if body, err := readBody(r, nil, announced); err != nil || cap(body) > announced*5/4 {
+		t.Errorf("got a buffer of %d bytes for %d, and the error %v", cap(body), len(body), err)
+	}
+}
