@@ -200,16 +200,24 @@ func (c *Control) CheckRead(ctx context.Context, who Principal, path string) err
 	return err
 }
 
+// maxReasons limits the bytes of all reasons in a verdict. Further decisions have none. A few bytes of a call can cause a long reason.
+const maxReasons = 1 << 20
+
 // ask asks the authorizer about objects, with as many requests as necessary. The revision is that of the last answer.
 func (c *Control) ask(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Verdict, error) {
 	var all Verdict
-	for len(objects) > 0 {
+	for reasons := 0; len(objects) > 0; {
 		answer, err := c.askNext(ctx, who, action, objects)
 		if err != nil {
 			return Verdict{}, err
 		}
-		all.Decisions, all.Revision = append(all.Decisions, answer.Decisions...), answer.Revision
-		objects = objects[len(answer.Decisions):]
+		for _, d := range answer.Decisions {
+			if reasons += len(d.Reason); reasons > maxReasons {
+				d.Reason = ""
+			}
+			all.Decisions = append(all.Decisions, d)
+		}
+		all.Revision, objects = answer.Revision, objects[len(answer.Decisions):]
 	}
 	return all, nil
 }
