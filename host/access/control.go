@@ -200,7 +200,7 @@ func (c *Control) CheckRead(ctx context.Context, who Principal, path string) err
 	return err
 }
 
-// maxReasons limits the bytes of all reasons in a verdict. Further decisions have none. A few bytes of a call can cause a long reason.
+// maxReasons limits the total size of a verdict's reasons, because a short call can cause many long ones. Later decisions get no reason.
 const maxReasons = 1 << 20
 
 // ask asks the authorizer about objects, with as many requests as necessary. The revision is that of the last answer.

@@ -131,7 +131,7 @@ func TestGroupPaysForNamespaces(t *testing.T) {
 		}
 		return strings.Fields(string(b))
 	}
-	// The task has one thread. Of mezzo-init, the first thread is there, and the one that makes namespaces must be, too.
+	// The cgroup has each process's first thread. It must also have the thread of mezzo-init that creates namespaces.
 	if threads, processes := list("tasks"), list("cgroup.procs"); len(threads) <= len(processes) {
 		t.Errorf("the memory cgroup has the threads %v of the processes %v, want one more", threads, processes)
 	}

@@ -85,7 +85,7 @@ func TestResponseCountsUntilItIsClosed(t *testing.T) {
 	})
 }
 
-// stuckBody fails when it's told to. Closing it takes until it's released, which keeps Go's client from cleaning up the request.
+// stuckBody fails when it's told to. Close blocks until release is closed, which keeps Go's client from cleaning up the request.
 type stuckBody struct{ fail, release chan struct{} }
 
 func (b stuckBody) Read([]byte) (int, error) { <-b.fail; return 0, io.ErrUnexpectedEOF }

@@ -131,7 +131,7 @@ func TestRemains(t *testing.T) {
 	}
 }
 
-// Others can keep a tenant's memory in use, too. That must not get its tasks killed unless the memory is needed.
+// Others can keep a tenant's memory in use, too. So its tasks are killed only if memory is short.
 func TestRemainsAreToleratedWhileMemoryIsPlenty(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
