@@ -72,7 +72,7 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	e.timers = newTimers(e.timerFired)
 	executor := effect.NewMasterExecutor(effect.MasterPorts{
 		Schedulers: m.api.Streams(), Agents: agentPort{m}, Registry: registryPort{e}, Allocator: allocatorPort{e},
-		Timers: e.timers, Replies: m.replies, Log: m.Log,
+		Timers: timerPort{e}, Replies: m.replies, Log: m.Log,
 	})
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
