@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,14 +20,14 @@ import (
 
 // readBody reads the rest of a request body and appends it to start. most is the longest that the body can be. If it's longer than Guard
 // allows, the error is a 413 that names the limit.
-func readBody(r *http.Request, start []byte, most int64) ([]byte, error) {
+func (c *Calls) readBody(r *http.Request, start []byte, most int64) ([]byte, error) {
 	if r.ContentLength < 0 { // most of these are short, too
 		more, err := io.ReadAll(io.LimitReader(r.Body, longBody))
 		if start = append(start, more...); err != nil || len(more) < longBody {
 			return start, readError(err)
 		}
 	}
-	makeRoom(most)
+	c.makeRoom(most)
 	// With room for the whole body from the start, unlike io.ReadAll, nothing is copied and left as garbage.
 	const wrapping = 1 << 10 // older endpoints put the rest of a call around their bodies
 	body := bytes.NewBuffer(append(make([]byte, 0, most+wrapping+bytes.MinRead), start...))
@@ -36,16 +37,21 @@ func readBody(r *http.Request, start []byte, most int64) ([]byte, error) {
 
 // makeRoom frees garbage before a huge body is read and after it is decoded, unless the heap is so large that this is slow. Such calls come
 // faster than the collector works, and each leaves holes in the heap that are too small for the next.
-func makeRoom(length int64) {
+func (c *Calls) makeRoom(length int64) {
 	// quick must be high enough that one principal can't exceed it with its frameworks and its previous call.
-	const huge, quick = 6 << 20, 64 << 20
+	const huge, quick, maxRest = 6 << 20, 64 << 20, 100 * time.Millisecond
 	if length < huge {
 		return
 	}
 	work := []metrics.Sample{{Name: "/gc/scan/total:bytes"}}
-	if metrics.Read(work); work[0].Value.Uint64() < quick {
-		debug.FreeOSMemory()
+	if metrics.Read(work); work[0].Value.Uint64() >= quick {
+		return
 	}
+	// A client only has to announce a huge body to get here. Without a rest, collections would run back to back and delay all other calls.
+	c.collecting <- struct{}{}
+	began := time.Now()
+	debug.FreeOSMemory()
+	time.AfterFunc(min(2*time.Since(began), maxRest), func() { <-c.collecting })
 }
 
 func readError(err error) error {
@@ -99,13 +105,15 @@ type Calls struct {
 	// See turn for these.
 	large  chan struct{}
 	inLine *access.Shares
+	// collecting has a token during makeRoom's collection and the rest after it.
+	collecting chan struct{}
 }
 
 // NewCalls returns Calls with the default limits.
 func NewCalls() *Calls {
 	return &Calls{
 		short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded), heavy: NewAllowance(maxHeavy),
-		large: make(chan struct{}, 1), inLine: access.NewShares(1), starts: NewAllowance(1),
+		large: make(chan struct{}, 1), inLine: access.NewShares(1), starts: NewAllowance(1), collecting: make(chan struct{}, 1),
 	}
 }
 
@@ -132,7 +140,7 @@ func (c *Calls) ReadSized(r *http.Request, who access.Principal, call proto.Mess
 		release()
 		return size, decoded, err
 	}
-	makeRoom(length)
+	c.makeRoom(length)
 	return size, func() { decoded(); release() }, nil
 }
 
@@ -151,7 +159,7 @@ func (c *Calls) receive(r *http.Request, who access.Principal) (body []byte, rel
 	if release, err = room.Take(r.Context(), who, length); err != nil {
 		return nil, nil, err
 	}
-	if body, err = readBody(r, body, length); err != nil {
+	if body, err = c.readBody(r, body, length); err != nil {
 		release()
 	}
 	return body, release, err

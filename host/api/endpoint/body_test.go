@@ -15,7 +15,7 @@ func TestGarbageIsFreedInAFullHeap(t *testing.T) { // not parallel: it depends o
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", bytes.NewReader(make([]byte, maxLong)))
-	if _, err := readBody(r, nil, maxLong); err != nil {
+	if _, err := NewCalls().readBody(r, nil, maxLong); err != nil {
 		t.Fatal(err)
 	}
 	if runtime.ReadMemStats(&after); after.NumForcedGC == before.NumForcedGC {
@@ -29,7 +29,7 @@ func TestWrappedBodyFitsItsBuffer(t *testing.T) {
 	t.Parallel()
 	const announced, wrapping = 1 << 20, 100
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", bytes.NewReader(make([]byte, announced+wrapping)))
-	if body, err := readBody(r, nil, announced); err != nil || cap(body) > announced*5/4 {
+	if body, err := NewCalls().readBody(r, nil, announced); err != nil || cap(body) > announced*5/4 {
 		t.Errorf("got a buffer of %d bytes for %d, and the error %v", cap(body), len(body), err)
 	}
 }
