@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 const (
@@ -170,7 +171,7 @@ func (c *call) prepare(ch *change) error {
 			members[above] = append(members[above], id[1:])
 		}
 	}
-	size := 0
+	size, pace := 0, scheduler.Pacer(c.request.Context())
 	for _, id := range ids {
 		spec, err := ch.apps[id].spec(c.team.Role)
 		if err == nil {
@@ -184,7 +185,7 @@ func (c *call) prepare(ch *change) error {
 		}
 		// A job can be several times larger than its definition, so don't make them all before the core refuses them.
 		size += core.SizeOf(spec)
-		if err := core.CheckChange(len(ids), size); err != nil {
+		if err := cmp.Or(core.CheckChange(len(ids), size), pace()); err != nil {
 			return err
 		}
 		ch.Jobs = append(ch.Jobs, spec)

@@ -6,6 +6,7 @@ package scheduler
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -102,7 +103,20 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 	}
 }
 
-func normalize(s *job.Submission) error {
+// Pacer returns a function to call between the jobs of a request. Checking a job can take milliseconds, and all teams share the CPUs, so the
+// function pauses after every tenth of a second. It returns ctx's error.
+func Pacer(ctx context.Context) func() error {
+	began := time.Now()
+	return func() error {
+		if took := time.Since(began); took >= 100*time.Millisecond {
+			_ = backoff.Sleep(ctx, slowFactor*took) // the error is returned below
+			began = time.Now()
+		}
+		return ctx.Err()
+	}
+}
+
+func normalize(ctx context.Context, s *job.Submission) error {
 	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Secrets)) > MaxSubmission {
 		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, MaxSubmission)
 	}
@@ -113,8 +127,9 @@ func normalize(s *job.Submission) error {
 		}
 		s.Secrets[name] = bytes.Clone(value) // the JSON decoder also allocates room for line breaks in base64, which no limit counts
 	}
+	pace := Pacer(ctx)
 	for n := range s.Jobs {
-		if err := s.Jobs[n].Normalize(); err != nil {
+		if err := cmp.Or(s.Jobs[n].Normalize(), pace()); err != nil {
 			return err
 		}
 	}
@@ -123,7 +138,7 @@ func normalize(s *job.Submission) error {
 
 // Submit starts, updates and stops jobs.
 func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error) {
-	if err := normalize(&s); err != nil {
+	if err := normalize(ctx, &s); err != nil {
 		return job.Receipt{}, err
 	}
 	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
@@ -144,7 +159,7 @@ func (t *Team) logSubmission(s job.Submission, r job.Receipt) {
 
 // Plan says what Submit would do.
 func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
-	if err := normalize(&s); err != nil {
+	if err := normalize(ctx, &s); err != nil {
 		return nil, err
 	}
 	agents, err := t.listAgents(ctx)

@@ -91,7 +91,7 @@ func TestLongNamesOfSecretsAreRefused(t *testing.T) {
 		{name + "a", "x", job.ErrInvalid},
 		{name + "a", "", nil}, // an earlier release may have stored it
 	} {
-		if err := normalize(&job.Submission{Secrets: map[string][]byte{c.name: []byte(c.value)}}); !errors.Is(err, c.want) {
+		if err := normalize(t.Context(), &job.Submission{Secrets: map[string][]byte{c.name: []byte(c.value)}}); !errors.Is(err, c.want) {
 			t.Errorf("a name of %d bytes with the value %q: got %v, want %v", len(c.name), c.value, err, c.want)
 		}
 	}
@@ -162,8 +162,36 @@ func TestLineBreaksInSecretsTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	var s job.Submission
 	must(t, json.Unmarshal([]byte(`{"secrets":{"a":"YQ==`+strings.Repeat(`\n`, 10_000)+`"}}`), &s))
-	must(t, normalize(&s))
+	must(t, normalize(t.Context(), &s))
 	if got := s.Secrets["a"]; string(got) != "a" || cap(got) > 16 {
 		t.Errorf("got %q with room for %d bytes", got, cap(got))
 	}
+}
+
+func TestJobsAreNotCheckedAfterAHangUp(t *testing.T) {
+	t.Parallel()
+	ctx, hangUp := context.WithCancel(t.Context())
+	hangUp()
+	valid := job.Spec{Name: "web", Task: job.Task{Command: "true"}}
+	if err := normalize(ctx, &job.Submission{Jobs: []job.Spec{valid, {Name: "Invalid"}}}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want it to stop after the first job", err)
+	}
+}
+
+func TestPacerPausesOnlyLongWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		pace := Pacer(t.Context())
+		for _, c := range []struct{ work, pause time.Duration }{
+			{60 * time.Millisecond, 0},
+			{60 * time.Millisecond, slowFactor * 120 * time.Millisecond},
+			{60 * time.Millisecond, 0},
+		} {
+			time.Sleep(c.work)
+			began := time.Now()
+			if must(t, pace()); time.Since(began) != c.pause {
+				t.Errorf("paused for %v, want %v", time.Since(began), c.pause)
+			}
+		}
+	})
 }
