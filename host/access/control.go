@@ -34,6 +34,8 @@ type Control struct {
 	// asking limits how many requests of each principal the authorizer has at a time, so that nobody keeps it from
 	// answering others.
 	asking *Shares
+	// queueing comes before asking, and has the same limit. The questions of other daemons skip it; see Opinion.
+	queueing *Shares
 	// sent limits their size together to requestSize. The authorizer needs many times as much memory.
 	sent *Shares
 	// building limits each principal to one request that is being built or waits for room in sent. Its size is unknown until it's built.
@@ -46,7 +48,10 @@ func maxAsking() int64 { return int64(max(1, runtime.GOMAXPROCS(0)/2)) }
 
 // NewControl returns a Control that asks auth. If auth is nil, everything is allowed.
 func NewControl(auth authorizer.Authorizer) *Control {
-	return &Control{auth: auth, cache: newCache(), asking: NewShares(maxAsking()), sent: NewShares(requestSize), building: NewShares(1)}
+	return &Control{
+		auth: auth, cache: newCache(),
+		asking: NewShares(maxAsking()), queueing: NewShares(maxAsking()), sent: NewShares(requestSize), building: NewShares(1),
+	}
 }
 
 // Enabled reports whether there is an authorizer. Agents must check requests even if there is none; see WithSecond.
@@ -163,7 +168,19 @@ func (c *Control) turn(ctx context.Context, who Principal) (release func(), err 
 	if who.Name == "" {
 		return func() {}, nil
 	}
-	return c.asking.Take(ctx, who, 1)
+	if ctx.Value(urgentKey{}) != nil {
+		return c.asking.Take(ctx, who, 1)
+	}
+	leave, err := c.queueing.Take(ctx, who, 1)
+	if err != nil {
+		return nil, err
+	}
+	asked, err := c.asking.Take(ctx, who, 1)
+	if err != nil {
+		leave()
+		return nil, err
+	}
+	return func() { asked(); leave() }, nil
 }
 
 // filter asks the authorizer which objects it allows.

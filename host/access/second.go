@@ -91,8 +91,13 @@ func (v *View) ask(ctx context.Context, objects []Object) (Verdict, error) {
 	return v.control.ask(ctx, v.who, v.action, objects)
 }
 
-// Opinion answers another daemon's question about a principal.
+// urgentKey marks the context of a Question.
+type urgentKey struct{}
+
+// Opinion answers another daemon's question about a principal. It goes ahead of the principal's waiting requests, because the other daemon
+// has room for only a few questions, which all principals share.
 func (c *Control) Opinion(ctx context.Context, who Principal, q Question) (Opinion, error) {
+	ctx = context.WithValue(ctx, urgentKey{}, true)
 	info, known := authorizer.ActionByName(string(q.Action))
 	if !known {
 		return Opinion{}, errors.New("unknown action; upgrade the masters before the agents")

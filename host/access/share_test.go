@@ -49,3 +49,29 @@ func TestOnePrincipalAsksLittleAtATime(t *testing.T) {
 		}
 	})
 }
+
+// leisurely is an authorizer that takes a second for each request.
+type leisurely struct{ authorizer.Authorizer }
+
+func (leisurely) Authorize(context.Context, authorizer.Request) (authorizer.Answer, error) {
+	time.Sleep(time.Second)
+	return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
+}
+
+// A question holds one of a tunnel's few slots. A principal must not be able to keep it there by queueing other requests.
+func TestQuestionsGoAheadOfWaitingRequests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // requests outlive their callers
+		control, who := access.NewControl(leisurely{}), access.Principal{Name: "greedy"}
+		for range 20 * runtime.GOMAXPROCS(0) {
+			go func() { _ = control.CheckRead(t.Context(), who, "/") }()
+		}
+		synctest.Wait()
+		began := time.Now()
+		o, err := control.Opinion(t.Context(), who, access.Question{Action: authorizer.GetEndpointWithPath, Object: map[string]any{}})
+		if took := time.Since(began); err != nil || !o.Allowed || took > 2*time.Second {
+			t.Errorf("got %+v and %v after %v, want an answer after one other request", o, err, took)
+		}
+	})
+}

@@ -33,7 +33,7 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		auth := &silent{}
 		control := NewControl(auth)
-		control.asking = NewShares(32)
+		control.asking, control.queueing = NewShares(32), NewShares(32)
 		t.Cleanup(func() { time.Sleep(2 * hangUpGrace) })
 		large := &Endpoint{Path: strings.Repeat("x", requestSize*2/5)}
 		for _, who := range []string{"greedy", "greedy", "greedy", "greedy", "other"} {
@@ -51,7 +51,7 @@ func TestFewRequestsAreBuilt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		control := NewControl(&silent{})
-		control.asking = NewShares(32)
+		control.asking, control.queueing = NewShares(32), NewShares(32)
 		t.Cleanup(func() { time.Sleep(2 * hangUpGrace) })
 		all := &mesos.Labels{}
 		for i := range 1000 {

@@ -163,8 +163,8 @@ func (p *Proxy) outgoing(ctx context.Context, who access.Principal, r *http.Requ
 	return out.WithContext(ctx)
 }
 
-// Answer tells an agent what the master's policies say about an open request. That waits for the principal's other
-// questions to the authorizer, so it can take long. Before it waits, Answer charges the principal for the memory and calls admitted.
+// Answer tells an agent what the master's policies say about an open request. That waits for the principal's turn
+// at the authorizer. Before it waits, Answer charges the principal for the memory and calls admitted.
 func (p *Proxy) Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error) {
 	found, _ := p.requests.Load(request)
 	r, ok := found.(*openRequest)
