@@ -18,6 +18,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
+// authorizedAtOnce is how many ACCEPT calls of a principal are authorized at a time, and also how many SUBSCRIBE and UPDATE_FRAMEWORK calls.
+// While it waits for the authorizer, each keeps objects for the policies, which can be hundreds of times as large as the call.
+const authorizedAtOnce = 16
+
 // maySubscribe checks whether a framework may subscribe. denied is the reason why not, or empty if it may. err is set
 // if there was no decision.
 func (e *Endpoint) maySubscribe(ctx context.Context, who access.Principal, info *mesos.FrameworkInfo) (denied, revision string, err error) {
@@ -53,6 +57,13 @@ func (e *Endpoint) mayRegister(ctx context.Context, who access.Principal, info *
 	if len(roles) > master.MaxRoles { // the master refuses this, too, so don't keep the authorizer busy
 		return "Too many roles", "", nil
 	}
+	if who.Name != "" {
+		done, err := e.registering.Take(ctx, who.Name, authorizedAtOnce)
+		if err != nil {
+			return "", "", err
+		}
+		defer done()
+	}
 	objects := make([]access.Object, len(roles))
 	for i, role := range roles {
 		objects[i] = &access.Role{
@@ -86,10 +97,6 @@ func (e *Endpoint) mayUpdate(ctx context.Context, c caller, call *scheduler.Call
 	return denied, revision, err
 }
 
-// acceptsAtOnce is how many ACCEPT calls of a principal are authorized at a time. Between its questions, each keeps the framework's decoded
-// labels, which can be hundreds of times as large as the call.
-const acceptsAtOnce = 16
-
 // mayAccept checks the tasks of an ACCEPT for the offers that the framework holds now. If it holds none of them,
 // mayAccept denies everything: an offer that is made later, and whose ID can be guessed, may be for another role and
 // agent.
@@ -116,7 +123,7 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, call *scheduler.Call
 		return denied, "", err
 	}
 	if c.who.Name != "" {
-		done, err := e.accepting.Take(ctx, c.who.Name, acceptsAtOnce)
+		done, err := e.accepting.Take(ctx, c.who.Name, authorizedAtOnce)
 		if err != nil {
 			return nil, "", err
 		}

@@ -30,6 +30,10 @@ func TestCallsTooLargeForAgents(t *testing.T) {
 		{linkv1.MaxFramework, func(n int) *scheduler.Call {
 			return &scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: info(n)}}
 		}},
+		{maxUser + 1, func(n int) *scheduler.Call {
+			long := &mesos.FrameworkInfo{Id: framework, User: text(n)}
+			return &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: long}}
+		}},
 		{maxName + 1, func(n int) *scheduler.Call {
 			named := &mesos.FrameworkInfo{Id: framework, Name: text(n)}
 			return &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: named}}

@@ -51,10 +51,10 @@ type Endpoint struct {
 	queues  *callQueues
 	refused refusals
 	// broadcasts counts the descriptions of frameworks that are sent to agents.
-	broadcasts *access.Meter
-	decorating turn.Lines // see tasksAtOnce
-	accepting  turn.Lines // see acceptsAtOnce
-	compiling  turn.Lines // see compile
+	broadcasts             *access.Meter
+	decorating             turn.Lines // see tasksAtOnce
+	accepting, registering turn.Lines // see authorizedAtOnce
+	compiling              turn.Lines // see compile
 }
 
 // New returns an Endpoint.

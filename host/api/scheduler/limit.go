@@ -23,12 +23,16 @@ const (
 	maxSharedParts = 1200
 	maxControls    = 64 << 10 // each takes six bytes in JSON, for every client that is reading
 	maxName        = 1024     // it's in the name of each of the framework's metrics
+	maxUser        = 512      // the authorizer gets it with each role and each task
 )
 
 // checkFramework limits the size of a framework's description.
 func checkFramework(call *scheduler.Call, name string, info *mesos.FrameworkInfo) error {
 	if n := len(info.GetName()); n > maxName {
 		return endpoint.Invalid(call, "%s.name has %d bytes; the limit is %d", name, n, maxName)
+	}
+	if n := len(info.GetUser()); n > maxUser {
+		return endpoint.Invalid(call, "%s.user has %d bytes; the limit is %d", name, n, maxUser)
 	}
 	return checkShared(call, name, info)
 }
