@@ -4,7 +4,11 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
+
+// maxFailure limits the reason why a container never started, in bytes. Nobody is charged for it, and each byte can take six in the record.
+const maxFailure = 1 << 10
 
 // End is how a container ended. It's part of the records.
 type End struct {
@@ -51,7 +55,7 @@ func (l *Life) advance(event containerizer.Event) {
 			l.end.Limitation = &e.Limitation
 		}
 	case containerizer.Failed:
-		l.end.At, l.end.Failure = time.Now(), "Failed to launch container: "+e.Message
+		l.end.At, l.end.Failure = time.Now(), "Failed to launch container: "+excerpt.Ends(e.Message, maxFailure)
 		l.ended.reach()
 	case containerizer.Exited:
 		if l.end.At = time.Now(); e.Known {
