@@ -251,6 +251,11 @@ func (l *Launcher) recall(ctx context.Context, c *container) (n *note, done func
 	if r.Guest {
 		keeper, request.Body = c.root(), []byte(c.id)
 	}
+	leave, err := l.noteRoom.takeBriefly(ctx, c, notesAtOnce, noteTurn)
+	if err != nil {
+		return nil, nil, fmt.Errorf("enter container %q: %w", c.id, err)
+	}
+	defer leave()
 	var text []byte
 	err = l.converseInTurn(ctx, keeper, func(conn *conversation) (err error) {
 		if _, err = conn.ask(request); err == nil {
@@ -266,6 +271,9 @@ func (l *Launcher) recall(ctx context.Context, c *container) (n *note, done func
 	}
 	return n, done, nil
 }
+
+// notesAtOnce is how many of a principal's notes are read or wait to be decoded. Each can take hundreds of kilobytes that nobody is charged for.
+const notesAtOnce = 8
 
 // noteTurn is how long a check or session can keep its turn to make a plan. If it takes longer, it's waiting for the kernel, so the
 // next one can start.
