@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -21,15 +22,44 @@ const (
 // maxRecord is the maximum length of a call in a stream, in bytes.
 const maxRecord = 256 << 10
 
+// A stream is charged recordMemory from the first time that a record exceeds freeRecord, because its reader keeps the buffer.
+const freeRecord, recordMemory = 16 << 10, maxRecord * 5 / 4
+
+// chargedBody is the body of a stream. It calls charge before the reader's buffer grows large.
+type chargedBody struct {
+	from    io.Reader
+	charge  func() error
+	charged bool
+	read    int // of the current record, give or take what the reader has buffered
+}
+
+// Read implements io.Reader.
+func (b *chargedBody) Read(p []byte) (int, error) {
+	if b.read > freeRecord && !b.charged {
+		if err := b.charge(); err != nil {
+			return 0, err
+		}
+		b.charged = true
+	}
+	n, err := b.from.Read(p)
+	b.read += n
+	return n, err
+}
+
 // callStream is a request whose body is a stream of calls.
 type callStream struct {
+	body    *chargedBody
 	records *recordio.Reader
 	decode  func([]byte, *agent.Call) (done func(), err error)
 }
 
 // next returns the next call, or io.EOF. The caller must call done when it no longer needs the call.
 func (s *callStream) next() (call *agent.Call, done func(), err error) {
+	s.body.read = 0
 	record, err := s.records.Next()
+	if refusal, ok := errors.AsType[*endpoint.Error](err); ok {
+		return nil, nil, refusal
+	}
 	if errors.Is(err, io.EOF) {
 		return nil, nil, err
 	}
@@ -52,11 +82,17 @@ func (e *Endpoints) readCall(w http.ResponseWriter, r *http.Request, who access.
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	leave, err := e.streams.Admit(r.Context(), who)
+	release, err := e.streams.Admit(r.Context(), who)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	rest = &callStream{recordio.NewReader(r.Body, maxRecord), func(record []byte, into *agent.Call) (func(), error) {
+	body := &chargedBody{from: r.Body, charge: func() error { return e.Calls.Budget.AwaitBuffer(r.Context(), who.Name, recordMemory) }}
+	leave := sync.OnceFunc(func() {
+		if release(); body.charged {
+			e.Calls.Budget.AddBuffer(who.Name, -recordMemory)
+		}
+	})
+	rest = &callStream{body, recordio.NewReader(body, maxRecord), func(record []byte, into *agent.Call) (func(), error) {
 		return e.Calls.Decode(r.Context(), who, media, record, into)
 	}}
 	call, decoded, err := e.readFirst(http.NewResponseController(w), rest)
