@@ -16,6 +16,15 @@ type stamped struct {
 	render func() any
 }
 
+// listed is a part that stands for a list. The viewer is charged for the whole list, although the page gets only value.
+type listed struct {
+	length int
+	value  any
+}
+
+// listEntry is the memory for an entry of a census.List, in bytes.
+const listEntry = 16
+
 // frame is a view at one time, as JSON. It never changes.
 type frame struct {
 	parts map[string]*encoded
@@ -30,6 +39,8 @@ type frame struct {
 type encoded struct {
 	stamp any
 	data  []byte // the name and the value
+	// besides is other memory that the view keeps, in bytes.
+	besides int
 }
 
 func failed(err error) *frame { return &frame{failure: appendText([]byte(`"error":`), err.Error())} }
@@ -62,6 +73,10 @@ func (f *frame) next(p parts) *frame {
 // encode encodes a part. old may be nil.
 func encode(name string, value any, old *encoded) (*encoded, error) {
 	var stamp any
+	besides := 0
+	if l, ok := value.(listed); ok {
+		besides, value = listEntry*l.length, l.value
+	}
 	if s, ok := value.(stamped); ok {
 		if old != nil && s.stamp == old.stamp {
 			return old, nil
@@ -69,7 +84,7 @@ func encode(name string, value any, old *encoded) (*encoded, error) {
 		stamp, value = s.stamp, s.render()
 	}
 	data, err := json.Marshal(value)
-	return &encoded{stamp, append(append(appendText(nil, name), ':'), data...)}, err
+	return &encoded{stamp, append(append(appendText(nil, name), ':'), data...), besides}, err
 }
 
 // since returns the field of an event for a page that has the frame old, which may be nil. It is empty if there is nothing

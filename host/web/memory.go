@@ -71,7 +71,7 @@ func (m *memory) add(k kept, n int) (bytes int) {
 	if refer(a.frames, k.frame, n) {
 		for _, e := range k.frame.parts {
 			if refer(a.parts, e, n) {
-				bytes += len(e.data)
+				bytes += len(e.data) + e.besides
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func overview(ctx context.Context, s *census.Sight, _ url.Values) func() parts {
 			}
 		}
 		p := parts{
-			"capacity": usage(s.Usage), "tasks": s.Tasks.ByStatus, "agents": s.Agents, "frameworks": byState,
+			"capacity": usage(s.Usage), "tasks": listed{failures.Len(), s.Tasks.ByStatus}, "agents": s.Agents, "frameworks": byState,
 			"roles": largest(listRoles(ctx, s, subscribed), s.Usage.Total),
 		}
 		for t := range failures.All {

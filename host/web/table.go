@@ -49,7 +49,7 @@ func tablePage[T any](params url.Values, total int, all iter.Seq[T], row func(T)
 			break
 		}
 	}
-	p["total"], p["page"], p["order"] = total, page, order
+	p["total"], p["page"], p["order"] = listed{total, total}, page, order
 	return p
 }
 

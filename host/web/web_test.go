@@ -143,3 +143,17 @@ func TestMemory(t *testing.T) {
 		t.Errorf("%d principals still have frames", len(m.of))
 	}
 }
+
+// Each view of a table has its own sorted list, which can be much larger than the page.
+func TestListsAreCharged(t *testing.T) {
+	t.Parallel()
+	m := &memory{budget: endpoint.NewBudget(0)}
+	for total, fits := range map[int]bool{100_000: true, 1_000_000: false} {
+		var k kept
+		f := (*frame)(nil).next(tablePage(nil, total, slices.Values([]int(nil)), nil))
+		if m.keep(&k, "a", f); (k.frame == f) != fits {
+			t.Errorf("a list of %d: want fits = %v", total, fits)
+		}
+		m.drop(&k)
+	}
+}
