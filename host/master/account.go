@@ -54,6 +54,11 @@ const (
 	// taskOverhead includes the task's indexes and usualResources.
 	taskOverhead   = 856
 	usualResources = 768
+	// The web UI has an entry for each task, with up to searchedText bytes of its description.
+	listedOverhead = 680
+	searchedText   = 600
+	// keyCopies is how many keys of tables and indexes have the IDs of a task or an executor, and of its framework.
+	keyCopies      = 2
 	agentOverhead  = 128 << 10
 	orphanOverhead = 512
 	// entryOverhead is for an owner or an agent's identity, with its entry in the registry.
@@ -254,5 +259,6 @@ func (t *Task) size() int {
 
 // launchedSize is size for a task that its principal pays for.
 func (t *Task) launchedSize() int {
-	return taskOverhead + len(t.Encoded) + int(t.extra) + excessOf(t.Resources)
+	described := len(t.Encoded) + min(len(t.Encoded), searchedText) + keyCopies*(len(t.Framework)+len(t.ID))
+	return taskOverhead + listedOverhead + usualStatuses + described + int(t.extra) + excessOf(t.Resources)
 }

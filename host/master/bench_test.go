@@ -24,7 +24,7 @@ type discard struct {
 }
 
 func newDiscard(tb testing.TB, agents int) *discard {
-	d := &discard{rig: newRig(tb)}
+	d := &discard{rig: newRig(tb, func(c *Config) { c.MaxPrincipalBytes = 1 << 30 })}
 	for i := range agents {
 		conn, id := d.agent(fmt.Sprintf("h%d", i))
 		d.conns, d.agents = append(d.conns, conn), append(d.agents, id)

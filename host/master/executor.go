@@ -62,7 +62,9 @@ func (e *Executor) size() int {
 	return e.launchedSize()
 }
 
-func (e *Executor) launchedSize() int { return taskOverhead + len(e.Encoded) + excessOf(e.Resources) }
+func (e *Executor) launchedSize() int {
+	return taskOverhead + len(e.Encoded) + keyCopies*(len(e.Framework)+len(e.ID)) + excessOf(e.Resources)
+}
 
 // executorPrefix tells executors from tasks among an agent's orphans. The ids of tasks have no slashes.
 const executorPrefix = "executor/"

@@ -11,13 +11,13 @@ func (m *Master) hasTooMuchHistory(a *account) bool {
 	return a != nil && a.past > max(m.cfg.MaxPrincipalBytes/leastHistoryShare, m.cfg.MaxPrincipalBytes-a.present)
 }
 
-// unpaidStatuses is how many bytes of statuses a task can always keep without being charged for them.
-const unpaidStatuses = 1024
+// usualStatuses is how many bytes of statuses every task is charged for, and can always keep.
+const usualStatuses = 1024
 
-// trimStatuses shortens a task's statuses once its principal uses a quarter of its memory. Most tasks aren't charged for them, but a tenant
-// can make them long, for example with the labels of a network or the reason for a failure. The oldest ones are dropped first.
+// trimStatuses shortens a task's statuses once its principal uses a quarter of its memory. Most tasks are charged only for usualStatuses,
+// but a tenant can make them longer, for example with the labels of a network or the reason for a failure. The oldest go first.
 func (m *Master) trimStatuses(t *Task) {
-	room, a := unpaidStatuses+int(t.extra), t.account
+	room, a := usualStatuses+int(t.extra), t.account
 	if len(t.statuses) <= room {
 		return
 	}

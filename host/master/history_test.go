@@ -77,7 +77,7 @@ func TestLongMessagesStayNearTheLimit(t *testing.T) {
 	conn, agent := r.agent("h1")
 	stream, id := r.subscribe(framework("x"))
 	long, kept := strings.Repeat("x", 2900), 0
-	for n := range 200 {
+	for n := range 80 { // nearly as many as fit
 		task := fmt.Sprint(n)
 		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "mem:1")}, command(task, agent, "mem:1")))
 		u, s := update(id, agent, task, n+1, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED), &mesos.TaskStatus{}
@@ -89,7 +89,7 @@ func TestLongMessagesStayNearTheLimit(t *testing.T) {
 		}
 		kept += len(r.m.State().Task(id, task).statuses)
 	}
-	if first := r.m.State().Task(id, "0").LatestStatus().GetMessage(); first != long || kept > limit*5/4 {
+	if first := r.m.State().Task(id, "0").LatestStatus().GetMessage(); first != long || kept > limit*5/8 {
 		t.Errorf("the statuses take %d bytes, and the first message has %d", kept, len(first))
 	}
 }

@@ -20,8 +20,8 @@ type heir struct {
 	report *linkv1.Register
 }
 
-func newHeir(t *testing.T) *heir {
-	h := &heir{rig: newRig(t, withSecret, func(c *Config) { c.MaxPrincipalBytes = heirLimit })}
+func newHeir(t *testing.T, more ...func(*Config)) *heir {
+	h := &heir{rig: newRig(t, append([]func(*Config){withSecret, func(c *Config) { c.MaxPrincipalBytes = heirLimit }}, more...)...)}
 	h.conn, h.agent = h.rig.agent("h1")
 	h.report = registering(agentInfo(h.agent, "h1"), nil)
 	return h
@@ -280,7 +280,7 @@ func TestAgentCannotChargeAnotherPrincipal(t *testing.T) {
 func TestTrimmingStatusesCountsAsWork(t *testing.T) {
 	t.Parallel()
 	steps := func(networks int) (n int) {
-		h := newHeir(t)
+		h := newHeir(t, func(c *Config) { c.MaxPrincipalBytes = 3 * heirLimit })
 		stream, id := h.subscribe(tenant("web"))
 		h.fill(stream, id)
 		for _, task := range h.report.GetTasks() {

@@ -254,7 +254,9 @@ func TestEverythingInheritedCounts(t *testing.T) {
 			Proof: r.links[conn][len(r.links[conn])-1].GetRunGroup().GetTasks()[0].GetShrunkProof(),
 		}
 		described := sizeOf(of("web", id), nil)
-		bytes, roles := described+2*taskOverhead+len(report.Tasks[0].GetTaskInfo())+len(report.Executors[0].GetExecutorInfo()), 1
+		refused := &Task{Framework: id, ID: "refused", Encoded: report.Tasks[0].GetTaskInfo()}
+		executor := &Executor{Framework: id, ID: "e", Encoded: report.Executors[0].GetExecutorInfo()}
+		bytes, roles := described+refused.launchedSize()+executor.launchedSize(), 1
 		if !proven {
 			report.Tasks[0].Proof[0]++
 			report.Executors[0].Proof[0]++

@@ -23,7 +23,7 @@ func TestDescriptionsOfWaitingLaunchesCount(t *testing.T) {
 			r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = 1 << 20 })
 			conn, agent := r.agent("h1")
 			info := framework("x")
-			info.Labels = labels(100 << 10)
+			info.Labels = labels(98 << 10)
 			stream, id := r.subscribe(info)
 			info.Id = &mesos.FrameworkID{Value: new(id)}
 			for n := 0; n < 20 && id != ""; n++ {
