@@ -1,19 +1,34 @@
 package initproto
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 const magic = "MZIP"
 
 // AppendPlan appends the plan with its header.
 func AppendPlan(dst []byte, p *Plan) []byte {
 	start := len(dst)
-	dst = append(dst, magic...)
+	dst = append(slices.Grow(dst, p.room()), magic...)
 	dst = append(dst, PlanVersion>>8, PlanVersion&0xff, 0, 0, 0, 0, 0, 0)
 	w := writer{dst}
 	w.command(p)
 	w.container(p)
 	putUint32(w.b[start+8:], uint32(len(w.b)-start-HeaderLen)) //nolint:gosec // far below 4 GiB
 	return w.b
+}
+
+// room estimates the size of the encoded plan. Variables can have megabytes, and a buffer that grows step by step leaves four times as much garbage.
+func (p *Plan) room() int {
+	const perText, rest = 4, 2 << 10
+	size := rest + len(p.Note) + len(p.Seccomp)
+	for _, command := range append([]Hook{{Args: p.Args, Env: p.Env}}, p.Probes...) {
+		for _, text := range slices.Concat(command.Args, command.Env) {
+			size += perText + len(text)
+		}
+	}
+	return size
 }
 
 // command appends the fields about the command and its user.

@@ -10,14 +10,17 @@ import (
 //
 //   - A record can be much larger than the task's description. Each volume repeats the path of a sandbox, and JSON can make that six times
 //     as long.
+//   - A short reference can stand for a long secret, which stays in memory until the launch is over.
 //   - The clean-up can take long after the dismissal, because a plugin may be down or keep failing. Such containers are the backlog.
 //
-// The charges keep the agent from admitting more containers, so the launcher itself refuses only records that don't fit.
+// The charges keep the agent from admitting more containers, so the launcher itself refuses only records and secrets that don't fit.
 const (
 	// The first freeRecord bytes of a record's JSON don't count. Ordinary records are smaller than that.
 	freeRecord = 4 << 10
 	// Each further byte counts recordCopies times, because the agent keeps a record both as JSON and decoded.
 	recordCopies = 3
+	// The first freeSecrets bytes of a launch's secrets don't count.
+	freeSecrets = 64 << 10
 	// backlogOverhead estimates the memory for a container in the backlog besides its record: mostly goroutines, and a call to a plugin.
 	backlogOverhead = 32 << 10
 )
@@ -52,6 +55,16 @@ func (l *Launcher) refundRecord(c *container) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.charge(c, &c.forRecord, 0, false)
+}
+
+// chargeSecrets charges for the total size of the secrets that a launch has looked up. It returns an error if there is no room.
+func (l *Launcher) chargeSecrets(c *container, size int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !l.charge(c, &c.forSecrets, max(size-freeSecrets, 0), true) {
+		return fmt.Errorf("%w; use smaller secrets, or launch fewer such tasks at a time", containerizer.ErrNoMemory)
+	}
+	return nil
 }
 
 // updateBacklog adds a container to its principal's backlog, or removes it. Call it after dismissed or uncounted has changed.

@@ -76,8 +76,8 @@ type container struct {
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
 	uncounted bool   // it no longer counts toward its principal's backlog
-	// forRecord and forBacklog are how many bytes its principal is charged for it; see budget.go.
-	forRecord, forBacklog int
+	// These are how many bytes its principal is charged for it; see budget.go.
+	forRecord, forSecrets, forBacklog int
 	// lost lists the persistent volumes that the executor no longer has. They stay in the record until they are unmounted.
 	lost []attachment
 	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
@@ -249,6 +249,7 @@ func (l *Launcher) run(c *container) {
 	err := shorten(l.launch(c))
 	tracing.End(c.span, err)
 	c.trimSpec()
+	_ = l.chargeSecrets(c, 0) // a refund can't fail
 	switch {
 	case l.ctx.Err() != nil:
 		c.release()

@@ -63,6 +63,7 @@ type Launcher struct {
 	visiting   turns
 	dialing    turns
 	entering   turns
+	planning   turns
 	noteRoom   turns
 	recalling  turns
 	tailing    turns

@@ -25,6 +25,11 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 	if c.record.Debug {
 		return l.createVisitor(c, plan, status)
 	}
+	done, err := l.takePlanTurn(ctx, c, plan)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	start, err := plan.initPlan(l.config, c.spec)
 	if err != nil {
 		return nil, err

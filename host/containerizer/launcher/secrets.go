@@ -55,6 +55,9 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 		case r.variable && slices.Contains(value, 0):
 			return fmt.Errorf("the secret %.100q has a zero byte, so it can't be a variable: use a volume", r.Name)
 		}
+		if err := l.chargeSecrets(c, maxResolvedBytes-room); err != nil {
+			return err
+		}
 		r.set(value)
 	}
 	return nil

@@ -105,8 +105,8 @@ func (t *turns) takeBriefly(ctx context.Context, c *container, atOnce int, patie
 	return t.lines.TakeBriefly(ctx, c.record.tenant(), atOnce, patience)
 }
 
-// largeAtOnce is how many launches of one principal may have images or referenced secrets in memory. Those can take over 2 MiB
-// that nobody is charged for, and the principal's own server can keep a launch waiting for a long time.
+// largeAtOnce is how many launches of one principal may have images or referenced secrets in memory. Nobody is charged for images
+// or short secrets, and the principal's own server can keep a launch waiting for a long time.
 const largeAtOnce = 32
 
 // takeRoom waits until the container's launch may load its images and secrets. The caller calls done when the launch is over.
