@@ -58,7 +58,8 @@ func TestHugeFramework(t *testing.T) {
 	c := start(t, cluster.Site{})
 	b := newBystander(t, c)
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf), cluster.With(func(info *mesos.FrameworkInfo) {
-		info.Name, info.User = proto.String(strings.Repeat(" ", 1024)), proto.String(strings.Repeat("u", 30_000))
+		info.Name, info.User = proto.String(strings.Repeat(" ", 1024)), proto.String(strings.Repeat("u", 512))
+		info.Hostname = proto.String(strings.Repeat("h", 29_500))
 	}))
 	f.Run(cluster.Shell("large", "sleep 1000", cluster.User("nobody"), func(t *mesos.TaskInfo) { t.Data = make([]byte, 3<<20) }))
 	file := "/files/read?path=" + f.SandboxPath("large", "stdout")

@@ -41,7 +41,7 @@ func TestFailoverAtTheLimit(t *testing.T) {
 	c.Wait()
 	f.Resubscribe()
 	tasks := fillWithTasks(f, "new", masterFull, 6)
-	f.Run(cluster.Shell("rest", "exec sleep 1000", func(task *mesos.TaskInfo) { task.Data = make([]byte, 770<<10) }))
+	f.Run(cluster.Shell("rest", "exec sleep 1000", func(task *mesos.TaskInfo) { task.Data = make([]byte, 755<<10) }))
 	back := 0
 	for status, event := comeBack(back); status != http.StatusTooManyRequests; status, event = comeBack(back) {
 		if back++; !strings.Contains(event, "SUBSCRIBED") || back == idle {
@@ -59,11 +59,13 @@ func TestFailoverAtTheLimit(t *testing.T) {
 	}
 }
 
-// A framework keeps the user of its first subscription, so its description can be twice as long as any call allows. The next leader must still
+// A framework keeps the user of its first subscription, so its description can be longer than any call allows. The next leader must still
 // accept it from the agents, or its tasks would count toward no quota.
 func TestLongestFrameworkSurvivesFailover(t *testing.T) {
 	c := start(t, cluster.Site{})
-	subscribeWith := func(info *mesos.FrameworkInfo, long *string) *cluster.Framework {
+	subscribeWith := func(info *mesos.FrameworkInfo) *cluster.Framework {
+		long := new("")
+		info.Hostname = long
 		f := cluster.NewFramework(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 		f.ID, f.Info = info.GetId(), info
 		cluster.Capable(mesos.FrameworkInfo_Capability_MULTI_ROLE)(f)
@@ -73,11 +75,8 @@ func TestLongestFrameworkSurvivesFailover(t *testing.T) {
 		f.MustSubscribe()
 		return f
 	}
-	user, host := new(""), new("")
-	first := subscribeWith(&mesos.FrameworkInfo{Name: new(""), User: user, Checkpoint: new(true)}, user)
-	f := subscribeWith(&mesos.FrameworkInfo{
-		Id: first.ID, Name: new(""), User: new(""), Hostname: host, FailoverTimeout: new(3600.0), Roles: []string{"mallory"},
-	}, host)
+	first := subscribeWith(&mesos.FrameworkInfo{Name: new(""), User: new(strings.Repeat("u", 512)), Checkpoint: new(true)})
+	f := subscribeWith(&mesos.FrameworkInfo{Id: first.ID, Name: new(""), User: new(""), FailoverTimeout: new(3600.0), Roles: []string{"mallory"}})
 	f.Run(cluster.Shell("old", "exec sleep 1000", cluster.User("nobody")))
 
 	c.Master.Kill()
