@@ -12,7 +12,7 @@ var sharedLimits = []struct {
 	name  string
 	least uint64
 }{
-	{"kernel.pty.max", 1 << 18}, {"fs.aio-max-nr", 1 << 30}, {"kernel.pid_max", 1 << 20},
+	{"kernel.pty.max", 1 << 18}, {"fs.aio-max-nr", 1 << 30}, {"kernel.pid_max", 1 << 20}, {"fs.file-max", 1 << 30},
 	{"user.max_pid_namespaces", 1 << 30}, {"user.max_mnt_namespaces", 1 << 30}, {"user.max_ipc_namespaces", 1 << 30},
 	{"user.max_uts_namespaces", 1 << 30}, {"user.max_cgroup_namespaces", 1 << 30},
 	{"net.ipv4.neigh.default.gc_thresh3", 1 << 17}, {"net.ipv6.neigh.default.gc_thresh3", 1 << 17},

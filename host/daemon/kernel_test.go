@@ -27,11 +27,11 @@ func TestLowKernelLimits(t *testing.T) {
 		}
 		return string(text)
 	}
-	const usual = "kernel.pty.max = 4096\nfs.aio-max-nr = 65536\nkernel.pid_max = 32768\n" +
+	const usual = "kernel.pty.max = 4096\nfs.aio-max-nr = 65536\nkernel.pid_max = 32768\nfs.file-max = 800000\n" +
 		"user.max_pid_namespaces = 31000\nuser.max_mnt_namespaces = 31000\nuser.max_ipc_namespaces = 31000\n" +
 		"user.max_uts_namespaces = 31000\nuser.max_cgroup_namespaces = 31000\n" +
 		"net.ipv4.neigh.default.gc_thresh3 = 1024\nnet.ipv6.neigh.default.gc_thresh3 = 1024\n"
-	if none, low, shipped := warnings(""), warnings(usual), warnings(usual+read("sysctl/60-mezzo.conf")); none != 0 || low != 10 || shipped != 0 {
+	if none, low, shipped := warnings(""), warnings(usual), warnings(usual+read("sysctl/60-mezzo.conf")); none != 0 || low != 11 || shipped != 0 {
 		t.Errorf("got %d warnings without settings, %d with the usual ones, and %d with the shipped file", none, low, shipped)
 	}
 	for _, l := range sharedLimits {
