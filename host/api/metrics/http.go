@@ -70,9 +70,19 @@ func (h *HTTP) Wrap(next http.Handler) http.Handler {
 	})
 }
 
-// Handler returns a handler that serves all metrics of g in Prometheus's format.
+// maxAccept limits the Accept header, because promhttp parses long ones slowly. Prometheus sends about 300 bytes.
+const maxAccept = 1 << 10
+
+// Handler returns a handler that serves all metrics of g in Prometheus's format. It ignores a very long Accept header, and responds with text.
 func Handler(g prometheus.Gatherer) http.Handler {
-	return promhttp.HandlerFor(g, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
+	serve := promhttp.HandlerFor(g, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.Header.Get("Accept")) > maxAccept {
+			r = r.Clone(r.Context())
+			r.Header.Del("Accept")
+		}
+		serve.ServeHTTP(w, r)
+	})
 }
 
 // methodLabel returns the label for a method. Clients can make up methods, so all unknown ones have the same label.
