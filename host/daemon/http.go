@@ -45,7 +45,7 @@ func isLoopback(l net.Listener) bool {
 // webServer is a running HTTP server.
 type webServer struct {
 	server *http.Server
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	failed chan error
 	spare  *strangers.Listener
 }
@@ -56,7 +56,7 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	if err != nil {
 		return nil, err
 	}
-	base, cancel := context.WithCancel(context.Background())
+	base, cancel := context.WithCancelCause(context.Background())
 	limits := endpoint.DefaultLimits()
 	name, _ := hostname("")
 	handler := endpoint.Guard(measured.Wrap(api), limits, isLoopback(l), name)
@@ -89,7 +89,7 @@ func afterHandshake(clients *certificate.Clients, log *handshakeLog) func(net.Co
 
 // stop closes the listener, ends all streams, and waits up to answerTime for other requests.
 func (s *webServer) stop() {
-	s.cancel()
+	s.cancel(errors.New("the server is shutting down"))
 	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
 	defer cancel()
 	if s.server.Shutdown(ctx) != nil {

@@ -26,7 +26,7 @@ func (l handedOver) Accept() (net.Conn, error) {
 func TestStopDoesntWaitForSlowClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, l := &webServer{server: &http.Server{ReadHeaderTimeout: time.Minute}, cancel: func() {}}, make(handedOver)
+		s, l := &webServer{server: &http.Server{ReadHeaderTimeout: time.Minute}, cancel: func(error) {}}, make(handedOver)
 		go func() { _ = s.server.Serve(l) }()
 		client, server := net.Pipe()
 		l <- server

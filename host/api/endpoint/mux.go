@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -97,7 +98,22 @@ func (m *Mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("X-Frame-Options", "DENY")
 	if err := m.serve(w, r); err != nil {
-		Fail(w, err)
+		Fail(w, explainCancel(r.Context(), err))
+	}
+}
+
+// statusHungUp is nginx's status for a request that its client has given up. With 500, any client could set off alerts about server errors.
+const statusHungUp = 499
+
+// explainCancel replaces context.Canceled with the reason why the request's context has ended. It returns other errors as they are.
+func explainCancel(ctx context.Context, err error) error {
+	switch cause := context.Cause(ctx); {
+	case cause == nil || !errors.Is(err, context.Canceled):
+		return err
+	case errors.Is(cause, context.Canceled):
+		return Errorf(statusHungUp, "The client closed its side of the connection before the response was ready")
+	default:
+		return cause
 	}
 }
 

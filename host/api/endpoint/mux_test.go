@@ -1,6 +1,8 @@
 package endpoint
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -33,6 +35,30 @@ func TestPathsMatchAsInLibprocess(t *testing.T) {
 		body, _ := io.ReadAll(w.Body)
 		if want == "" && w.Code != 404 || want != "" && string(body) != want {
 			t.Errorf("%s: got %d from route %q, want route %q", path, w.Code, body, want)
+		}
+	}
+}
+
+func TestCanceledRequestsSayWhy(t *testing.T) {
+	t.Parallel()
+	mux := NewMux(access.NoAuthentication{}, "master")
+	mux.Handle(Route{Path: "/wait", Handler: func(_ http.ResponseWriter, r *http.Request, _ access.Principal) error {
+		return r.Context().Err()
+	}})
+	for _, tt := range []struct {
+		cause  error
+		status int
+		text   string
+	}{
+		{nil, statusHungUp, "The client closed"},
+		{errors.New("shutting down"), http.StatusInternalServerError, "shutting down"},
+	} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(tt.cause)
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/wait", nil))
+		if w.Code != tt.status || !strings.HasPrefix(w.Body.String(), tt.text) {
+			t.Errorf("with the cause %v, got %d %q, want %d %q", tt.cause, w.Code, w.Body, tt.status, tt.text)
 		}
 	}
 }

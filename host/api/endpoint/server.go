@@ -35,7 +35,7 @@ func DefaultLimits() Limits {
 }
 
 // NewServer returns an HTTP server for a handler that is wrapped in Guard. Responses have no time limit, because event
-// streams stay open. base is the parent of all requests' contexts: cancel it to end the streams at shutdown.
+// streams stay open. base is the parent of all requests' contexts: cancel it with a cause to end the streams at shutdown.
 func NewServer(base context.Context, h http.Handler, limits Limits, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,
