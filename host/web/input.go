@@ -40,7 +40,7 @@ func (u *UI) input(w http.ResponseWriter, r *http.Request, who access.Principal)
 	body, typed := io.Pipe() // the transport closes the body, which must not close the socket
 	defer func() { _ = body.Close() }()
 	go func() {
-		_, err := io.Copy(typed, websocket.NetConn(ctx, socket, websocket.MessageText))
+		_, err := io.CopyBuffer(typed, websocket.NetConn(ctx, socket, websocket.MessageText), make([]byte, typedPiece))
 		if !errors.Is(err, io.ErrClosedPipe) { // the page is gone
 			_ = typed.Close()
 			cancel()
@@ -56,6 +56,8 @@ const (
 	// typedPerSecond limits how many bytes a principal can send over all of its WebSockets. Counting messages wouldn't be enough: the
 	// library never passes on pings, empty frames, or data that arrives while the socket is closing.
 	typedPerSecond = 128 << 10
+	// typedPiece is the size of a socket's buffer. It's small because thousands of sockets can wait for their calls to be admitted.
+	typedPiece = 1 << 10
 	// callCost is the minimum charge for a read or write, in bytes, because even a short one needs a system call.
 	callCost = 128
 )

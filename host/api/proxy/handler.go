@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/api/endpoint"
@@ -25,7 +23,9 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who access.Princi
 	case r.ContentLength == 0:
 		r.Body = nil
 	case r.Header.Get("Content-Type") == endpoint.TypeRecordIO:
-		defer interruptible(r, control)()
+		body := detached(r.Body)
+		defer body.interrupt(control) // a stream has no read deadline
+		r.Body = body
 	default:
 		r.Body = detached(r.Body)
 	}
@@ -49,24 +49,6 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who access.Princi
 		w.Header().Set(http.TrailerPrefix+endpoint.WaitStatusTrailer, status)
 	}
 	return nil
-}
-
-// interruptible replaces a body that may be silent for long by one that can be closed during a read. Call stop before the
-// handler returns.
-func interruptible(r *http.Request, control *http.ResponseController) (stop func()) {
-	body := r.Body
-	from, to := io.Pipe()
-	r.Body = from
-	var copying sync.WaitGroup
-	copying.Go(func() {
-		_, err := io.Copy(to, body)
-		to.CloseWithError(err)
-	})
-	return func() {
-		_ = from.Close()
-		_ = control.SetReadDeadline(time.Now())
-		copying.Wait()
-	}
 }
 
 // flushing sends everything at once.

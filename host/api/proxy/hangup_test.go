@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,23 @@ func proxyTo(t *testing.T, agent http.HandlerFunc) *Proxy {
 			go Serve(t.Context(), theirs, nil, agent, slog.New(slog.DiscardHandler))
 			return ours, nil
 		},
+	})
+}
+
+// A principal is charged for a request's buffers only once it's admitted, and thousands of its requests can wait for that.
+func TestWaitingStreamIsNotRead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, who := proxyTo(t, nil), access.Principal{Name: "greedy"}
+		if _, err := p.open.Take(t.Context(), who, maxOpen); err != nil {
+			t.Fatal(err)
+		}
+		body := strings.NewReader("2\n{}")
+		r := httptest.NewRequest(http.MethodPost, Path+"/a/api/v1", body)
+		r.Header.Set("Content-Type", endpoint.TypeRecordIO)
+		if err := p.Handle(httptest.NewRecorder(), r, who); err == nil || int64(body.Len()) != body.Size() {
+			t.Errorf("got %v with %d bytes left, want an error and an unread body", err, body.Len())
+		}
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -42,21 +43,29 @@ func (u upload) Read(b []byte) (int, error) {
 }
 
 // detachedBody is a client's body whose reads return once it's closed. Otherwise, a client that withholds its body would keep a stream of
-// the tunnel after its request has ended. The read underneath continues until the connection's read deadline.
+// the tunnel after its request has ended. The read underneath continues until the connection's read deadline. The buffer is allocated by the
+// first read, because nobody is charged for it while the request waits to be admitted.
 type detachedBody struct {
 	from   io.Reader
 	buffer []byte // an abandoned read must not write to the caller's buffer
-	closed chan struct{}
-	close  func()
+	// reading has a token during a read underneath, and for good after interrupt.
+	reading chan struct{}
+	closed  chan struct{}
+	close   func()
 }
 
 func detached(from io.Reader) *detachedBody {
 	closed := make(chan struct{})
-	return &detachedBody{from: from, closed: closed, close: sync.OnceFunc(func() { close(closed) })}
+	return &detachedBody{from: from, reading: make(chan struct{}, 1), closed: closed, close: sync.OnceFunc(func() { close(closed) })}
 }
 
 // Read implements io.Reader. Don't call it again after an error.
 func (b *detachedBody) Read(p []byte) (int, error) {
+	select {
+	case b.reading <- struct{}{}:
+	case <-b.closed:
+		return 0, http.ErrBodyReadAfterClose
+	}
 	if b.buffer == nil {
 		b.buffer = make([]byte, min(len(p), maxRead))
 	}
@@ -65,6 +74,7 @@ func (b *detachedBody) Read(p []byte) (int, error) {
 	go func(into []byte) {
 		var err error
 		n, err = b.from.Read(into)
+		<-b.reading
 		result <- err
 	}(b.buffer[:min(len(p), len(b.buffer))])
 	select {
@@ -79,4 +89,11 @@ func (b *detachedBody) Read(p []byte) (int, error) {
 func (b *detachedBody) Close() error {
 	b.close()
 	return nil
+}
+
+// interrupt closes the body, ends the read underneath, and waits for it.
+func (b *detachedBody) interrupt(control *http.ResponseController) {
+	b.close()
+	_ = control.SetReadDeadline(time.Now())
+	b.reading <- struct{}{}
 }
