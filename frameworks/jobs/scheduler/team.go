@@ -55,6 +55,8 @@ type Team struct {
 	// planning makes plans take turns, so that they take at most one CPU.
 	planning sync.Mutex
 
+	events eventLog
+
 	mu        sync.Mutex
 	listeners []chan *job.Event
 }
@@ -240,11 +242,7 @@ func (t *Team) dropListeners(drop func(chan *job.Event) bool) {
 }
 
 func (t *Team) publish(ev job.Event) {
-	if i, d := ev.Instance, ev.Deployment; i == nil {
-		t.Log.Info("deployment changed", "job", ev.Job, "phase", d.Phase, "message", d.Message)
-	} else if i.Phase == job.Failed || i.Phase == job.Lost {
-		t.Log.Warn("instance ended", "job", ev.Job, "task", i.ID, "phase", i.Phase, "message", i.Message)
-	}
+	t.events.log(t.Log, ev)
 	t.dropListeners(func(l chan *job.Event) bool {
 		select {
 		case l <- &ev:
