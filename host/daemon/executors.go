@@ -103,7 +103,6 @@ func (a *agentDaemon) AwaitRoom(ctx context.Context, principal string) error {
 func (a *agentDaemon) listenForExecutors() (err error) {
 	a.executors.calls = endpoint.NewCalls()
 	a.executors.calls.Budget = a.budget
-	a.executors.calls.Medium = endpoint.NewAllowance(16 << 20) // on an agent, calls can wait for a long time
 	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)
 	if !a.conf.HTTPExecutorDomainSockets {
 		return nil

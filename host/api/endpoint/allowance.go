@@ -48,10 +48,14 @@ func (a *Allowance) Take(ctx context.Context, who access.Principal, n int64) (re
 
 // Admit takes 1, like Take. Callers without a name are always admitted, because they would all share one allowance.
 func (a *Allowance) Admit(ctx context.Context, who access.Principal) (release func(), err error) {
+	return a.admit(ctx, who, 1)
+}
+
+func (a *Allowance) admit(ctx context.Context, who access.Principal, n int64) (release func(), err error) {
 	if who.Name == "" {
 		return func() {}, nil
 	}
-	return a.Take(ctx, who, 1)
+	return a.Take(ctx, who, n)
 }
 
 // Pace lets a principal's goroutines continue one at a time, and yields to all other goroutines before each. Otherwise, every step of a

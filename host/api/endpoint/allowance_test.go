@@ -60,7 +60,7 @@ func TestSizeOfStrings(t *testing.T) {
 	}
 }
 
-// A body of 2 MB that would take 250 MB in memory is refused. Of smaller ones, each principal may have a few at a time.
+// A body of 2 MB that would take 250 MB in memory is refused. A principal can have one of 25 MB at a time: two would exceed freeDecoding.
 func TestBodiesOfEmptyMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -86,8 +86,8 @@ func TestBodiesOfEmptyMessages(t *testing.T) {
 			}
 			held = append(held, done)
 		}
-		if len(held) != 2 {
-			t.Fatalf("one principal may have %d such calls at a time, want 2", len(held))
+		if len(held) != 1 {
+			t.Fatalf("one principal may have %d such calls at a time, want 1", len(held))
 		}
 		if done, err := read("y", 100_000); err != nil {
 			t.Fatalf("another principal: %v", err)

@@ -75,17 +75,21 @@ const (
 	maxShort   = 4 << 20
 	maxLong    = 16 << 20
 	maxDecoded = 64 << 20
+	// maxMedium is the part of maxDecoded for calls that are neither small nor heavy. There can be thousands, and they can wait for a long time.
+	maxMedium = 16 << 20
 	// freeDecoding is how much memory a body and its decoded call may use before Calls.Budget is charged. Calls with few parts always fit.
 	freeDecoding = 2*maxLong + 1<<20
 	// longBody is the length at which a body is long.
 	longBody = 256 << 10
 	// firstBytes is how much of a body without a length is read before it counts as the longest possible.
 	firstBytes = 8 << 10
-	// smallCall is the decoded size up to which a call doesn't count toward Calls.Medium. Calls that wait for or kill a container are smaller.
+	// smallCall is the decoded size up to which a call doesn't count toward maxMedium. Calls that wait for or kill a container are smaller.
 	smallCall = 8 << 10
 	// maxHeavy is how many heavy calls a principal may have in progress. A call is heavy if its decoded size is at least longBody. Each one
 	// keeps a CPU busy while it's checked and authorized, which delays every step of other calls.
 	maxHeavy = 2
+	// hugeCall is the decoded size above which a heavy call counts as maxHeavy calls. So calls that overlap fit into freeDecoding together.
+	hugeCall = freeDecoding / maxHeavy
 )
 
 // Calls reads the calls of clients and limits the memory that each principal's calls may take. It is safe for
@@ -96,10 +100,8 @@ type Calls struct {
 	// Budget is charged while a body is decoded, if the body and the decoded call together exceed freeDecoding. It may be nil. Set it
 	// before the first call.
 	Budget *Budget
-	// Medium limits the decoded size of a principal's calls that are neither small nor heavy. It may be nil. Set it before the first call.
-	Medium *Allowance
 
-	short, long, decoded, heavy *Allowance
+	short, long, decoded, medium, heavy *Allowance
 	// starts paces calls again if their bodies arrive late. Mux paces requests, but a client can send many headers first, then all bodies.
 	starts *Allowance
 	// See turn for these.
@@ -112,7 +114,8 @@ type Calls struct {
 // NewCalls returns Calls with the default limits.
 func NewCalls() *Calls {
 	return &Calls{
-		short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded), heavy: NewAllowance(maxHeavy),
+		short: NewAllowance(maxShort), long: NewAllowance(maxLong), decoded: NewAllowance(maxDecoded),
+		medium: NewAllowance(maxMedium), heavy: NewAllowance(maxHeavy),
 		large: make(chan struct{}, 1), inLine: access.NewShares(1), starts: NewAllowance(1), collecting: make(chan struct{}, 1),
 	}
 }
@@ -194,7 +197,7 @@ func (c *Calls) decodeSized(ctx context.Context, who access.Principal, media Med
 		return 0, nil, err
 	}
 	defer end()
-	if excess := min(len(body), len(body)+int(size)-freeDecoding); excess > 0 {
+	if excess := len(body) + int(size) - freeDecoding; excess > 0 {
 		if !c.Budget.addRequest(who.Name, excess) {
 			done()
 			return 0, nil, Unavailable(maxWait, "The call is too large for the memory that principal '%s' has left; split it "+
@@ -224,11 +227,11 @@ func (c *Calls) admit(ctx context.Context, who access.Principal, size int64, hea
 	case err != nil:
 		return nil, err
 	case heavy:
-		return c.admitHeavy(ctx, who, release)
-	case c.Medium == nil || size <= smallCall:
+		return c.admitHeavy(ctx, who, size, release)
+	case size <= smallCall:
 		return release, nil
 	}
-	leave, err := c.Medium.Take(ctx, who, size)
+	leave, err := c.medium.Take(ctx, who, size)
 	if err != nil {
 		release()
 		return nil, err
@@ -236,10 +239,14 @@ func (c *Calls) admit(ctx context.Context, who access.Principal, size int64, hea
 	return func() { leave(); release() }, nil
 }
 
-// admitHeavy waits until a principal may have another heavy call. release frees the call's memory. It's called by done, or
+// admitHeavy waits until a principal may have another heavy call with the given decoded size. release frees the call's memory. It's called by done, or
 // before admitHeavy returns an error.
-func (c *Calls) admitHeavy(ctx context.Context, who access.Principal, release func()) (done func(), err error) {
-	leave, err := c.heavy.Admit(ctx, who)
+func (c *Calls) admitHeavy(ctx context.Context, who access.Principal, size int64, release func()) (done func(), err error) {
+	places := int64(1)
+	if size > hugeCall {
+		places = maxHeavy
+	}
+	leave, err := c.heavy.admit(ctx, who, places)
 	if err != nil {
 		release()
 		return nil, err

@@ -84,7 +84,7 @@ func TestBodiesInTunnelsAreCharged(t *testing.T) {
 	}
 }
 
-func TestLongBodiesWithManyPartsAreCharged(t *testing.T) {
+func TestCallsWithManyPartsAreCharged(t *testing.T) {
 	t.Parallel()
 	c, who := NewCalls(), access.Principal{Name: "a"}
 	c.Budget = NewBudget(64 * mib)
@@ -102,6 +102,9 @@ func TestLongBodiesWithManyPartsAreCharged(t *testing.T) {
 	c.Budget.SetStored("a", 64*mib)
 	if many, few := decode(12*mib, 80_000), decode(15*mib, 100); many == nil || few != nil {
 		t.Errorf("without room: got %v and %v, want an error only for many parts", many, few)
+	}
+	if err := decode(0, 200_000); err == nil {
+		t.Error("without room, a short body with very many parts was decoded")
 	}
 }
 

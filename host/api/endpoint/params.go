@@ -36,7 +36,7 @@ func (c *Calls) Form(r *http.Request, who access.Principal) (form url.Values, do
 	if formSize(form) <= shortForm {
 		return form, release, nil
 	}
-	done, err = c.admitHeavy(r.Context(), who, release)
+	done, err = c.admitHeavy(r.Context(), who, decoded, release)
 	return form, done, err
 }
 
