@@ -308,7 +308,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	})
 	var collector frugalCollector
 	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
-		collector.update(machine.NearLimit(), 0)
+		collector.update(load{nearLimit: machine.NearLimit()})
 		machine.ReportMemory(a.budget.SetStored)
 		a.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
@@ -319,6 +319,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	close(a.ready)
 	a.providers.Start()
 	go func() {
+		collector.watch()
 		defer collector.stop()
 		if err := a.loop.Run(ctx); err != nil {
 			a.failed <- fmt.Errorf("run the agent: %w", err)

@@ -19,49 +19,6 @@ const gcPercent = 50
 // whatever a client makes a daemon keep, and collects a small heap dozens of times a second. GOGC overrides this.
 func tuneCollector() (undo func()) { return garbage.Limit(gcPercent, 16<<20) }
 
-// frugalPercent replaces gcPercent while somebody is near their limit, and for at least frugalTime: each change stops the world.
-const (
-	frugalPercent = 10
-	frugalTime    = time.Minute
-)
-
-// frugalCollector collects more often while a principal or the agents of a certificate use much of a daemon's memory. Otherwise, garbage
-// would add another 50%. Large clusters are left to relaxCollector.
-type frugalCollector struct {
-	since   time.Time // zero unless it's frugal
-	percent int
-}
-
-// With manyStreams event streams or more, streamsPercent replaces frugalPercent. Each collection then has to scan many goroutines, so at
-// frugalPercent, collections would run back to back and delay calls.
-const (
-	manyStreams    = 600
-	streamsPercent = 20
-)
-
-// update adjusts the garbage collector. Call it after each round of the state machine's loop. streams is the number of connected
-// frameworks.
-func (c *frugalCollector) update(wanted bool, streams int) {
-	percent := frugalPercent
-	if streams >= manyStreams || c.percent == streamsPercent && streams >= manyStreams/2 {
-		percent = streamsPercent
-	}
-	switch {
-	case wanted && c.percent != percent && os.Getenv("GOGC") == "":
-		c.since, c.percent = time.Now(), percent
-		debug.SetGCPercent(percent)
-	case !wanted && !c.since.IsZero() && time.Since(c.since) > frugalTime:
-		c.stop()
-	}
-}
-
-func (c *frugalCollector) stop() {
-	if !c.since.IsZero() {
-		*c = frugalCollector{}
-		debug.SetGCPercent(gcPercent)
-	}
-}
-
 const (
 	// A master with manyAgents or more is busy in each second in which it allocates busyBytes; see workload.
 	manyAgents = 1000

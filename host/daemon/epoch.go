@@ -38,9 +38,8 @@ type epoch struct {
 	loop       *masterLoop
 	timers     *timers[master.TimerID]
 	departures departures
-	// collector belongs to the loop.
-	collector frugalCollector
-	driver    *pluginallocator.Driver // nil without an allocator
+	collector  frugalCollector
+	driver     *pluginallocator.Driver // nil without an allocator
 	// registering has a value for each registration that is on its way to the state machine.
 	registering chan struct{}
 
@@ -76,7 +75,7 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	})
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
-		e.collector.update(machine.NearLimit() && !hasManyAgents(e.loop.State()), m.api.Streams().Len())
+		e.collector.update(load{nearLimit: machine.NearLimit(), large: hasManyAgents(e.loop.State()), streams: m.api.Streams().Len()})
 		machine.ReportMemory(m.budget.SetStored)
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
@@ -136,6 +135,7 @@ func (e *epoch) start() {
 	e.loop.Post(master.Started{})
 	e.daemon.budget.Connect(func(principal string, bytes int) { e.loop.Post(master.Borrowed{Principal: principal, Bytes: bytes}) })
 	e.done.Go(func() {
+		e.collector.watch()
 		defer e.collector.stop()
 		if err := e.loop.Run(e.ctx); err != nil {
 			e.fail(fmt.Errorf("run the master: %w", err))
