@@ -39,7 +39,7 @@ func TestWaitingStreamIsNotRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		body := strings.NewReader("2\n{}")
-		r := httptest.NewRequest(http.MethodPost, Path+"/a/api/v1", body)
+		r := httptest.NewRequest(http.MethodPost, Path+"/a/api/v1", struct{ io.Reader }{body}) // a real body has no WriteTo
 		r.Header.Set("Content-Type", endpoint.TypeRecordIO)
 		if err := p.Handle(httptest.NewRecorder(), r, who); err == nil || int64(body.Len()) != body.Size() {
 			t.Errorf("got %v with %d bytes left, want an error and an unread body", err, body.Len())
