@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/web/census"
@@ -56,18 +57,44 @@ func openTopology(ctx context.Context, s *census.Sight, params url.Values) func(
 	if t.past = err == nil; !t.past {
 		return t.renderer(s, &s.Layout, params)
 	}
-	// Render the past only once. Keeping its layout would hold the tasks of that time in memory for as long as the page is open.
-	p := t.renderer(s, s.LayoutAt(ctx, time.UnixMilli(at)), params)()
-	for name, value := range p {
-		if shard, ok := value.(stamped); ok {
-			boxes := shard.render()
-			p[name] = stamped{shard.stamp, func() any { return boxes }}
-		}
-	}
+	render := renderOnce(func() parts { return t.renderer(s, s.LayoutAt(ctx, time.UnixMilli(at)), params)() })
 	return func() parts {
+		p := render()
 		p["since"] = millis(s.Since)
 		return p
 	}
+}
+
+// renderOnce returns a renderer for parts that never change. Of stamped parts, it keeps only the stamps, because nobody is charged for
+// anything but their JSON. So it calls render again if the viewer had no room for the previous frame.
+func renderOnce(render func() parts) func() parts {
+	var outline parts
+	return func() parts {
+		rendered := sync.OnceValue(render)
+		if outline == nil {
+			outline = maps.Clone(rendered())
+			for name, value := range outline {
+				if s, ok := value.(stamped); ok {
+					outline[name] = stamped{stamp: s.stamp}
+				}
+			}
+		}
+		p := maps.Clone(outline)
+		for name, value := range p {
+			if s, ok := value.(stamped); ok {
+				p[name] = stamped{s.stamp, func() any { return renderPart(rendered()[name]) }}
+			}
+		}
+		return p
+	}
+}
+
+// renderPart returns the value of a stamped part, or nil if the part no longer exists.
+func renderPart(part any) any {
+	if s, ok := part.(stamped); ok {
+		return s.render()
+	}
+	return nil
 }
 
 // renderer returns a function that renders a layout.

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	"pgregory.net/rapid"
 
@@ -155,5 +157,27 @@ func TestListsAreCharged(t *testing.T) {
 			t.Errorf("a list of %d: want fits = %v", total, fits)
 		}
 		m.drop(&k)
+	}
+}
+
+// A view of the past may keep only its JSON, which the viewer is charged for.
+func TestPastKeepsOnlyItsFrame(t *testing.T) {
+	t.Parallel()
+	var boxes weak.Pointer[[100]int]
+	renders := 0
+	render := renderOnce(func() parts {
+		value := &[100]int{7}
+		boxes, renders = weak.Make(value), renders+1
+		return parts{"agents0": stamped{1, func() any { return value }}}
+	})
+	first := (*frame)(nil).next(render())
+	if runtime.GC(); boxes.Value() != nil {
+		t.Error("the value is still in memory")
+	}
+	if second := first.next(render()); second.parts["agents0"] != first.parts["agents0"] || renders != 1 {
+		t.Errorf("the part was rendered %d times, want once", renders)
+	}
+	if again := tooLarge.next(render()); !bytes.Equal(again.parts["agents0"].data, first.parts["agents0"].data) {
+		t.Errorf("after a refused frame, got %s", again.parts["agents0"].data)
 	}
 }
