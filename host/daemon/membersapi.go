@@ -41,6 +41,9 @@ const (
 	backupPath   = "/registry/backup"
 	// maxMasterName is the maximum length of a master's name or address in a request.
 	maxMasterName = 300
+	// surveyTime is the shortest time for a list of masters, even if the client hangs up. Each list needs a new connection to every master, and
+	// a closed connection keeps its port for a minute.
+	surveyTime = 20 * time.Millisecond
 )
 
 func (m *masterDaemon) memberRoutes() []endpoint.Route {
@@ -65,7 +68,11 @@ func (a membersAPI) list(w http.ResponseWriter, r *http.Request, who access.Prin
 	if !a.store.IsMember() {
 		return endpoint.Unavailable(time.Second, "%s", a.notMember())
 	}
-	answer := a.read(mastersPath, func(ctx context.Context, _ access.Principal) (any, error) { return a.store.Members(ctx), nil })
+	answer := a.read(mastersPath, func(ctx context.Context, _ access.Principal) (any, error) {
+		rested := time.After(surveyTime)
+		defer func() { <-rested }()
+		return a.store.Members(ctx), nil
+	})
 	if a.Leader().Address != "" {
 		answer = endpoint.LeaderOnly(a, answer)
 	}
