@@ -306,9 +306,9 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		Timers:     a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
 		Executors: a.executors.api, Resizer: &resizePort{daemon: a, ctx: ctx}, Post: a.Post, Providers: a.providers.Send,
 	})
-	var collector frugalCollector
+	var gc collector
 	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
-		collector.update(load{nearLimit: machine.NearLimit()})
+		gc.update(load{nearLimit: machine.NearLimit()})
 		machine.ReportMemory(a.budget.SetStored)
 		a.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
@@ -319,8 +319,8 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	close(a.ready)
 	a.providers.Start()
 	go func() {
-		collector.watch()
-		defer collector.stop()
+		gc.watch()
+		defer gc.stop()
 		if err := a.loop.Run(ctx); err != nil {
 			a.failed <- fmt.Errorf("run the agent: %w", err)
 		}

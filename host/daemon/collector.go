@@ -1,16 +1,15 @@
 package daemon
 
 import (
-	"net"
+	"cmp"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/internal/garbage"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 const gcPercent = 50
@@ -20,88 +19,110 @@ const gcPercent = 50
 func tuneCollector() (undo func()) { return garbage.Limit(gcPercent, 16<<20) }
 
 const (
-	// A master with manyAgents or more is busy in each second in which it allocates busyBytes; see workload.
-	manyAgents = 1000
-	busyBytes  = 16 << 20
-	// In a second in which busyAgents or more register, the work for strangers counts, too.
-	busyAgents = 100
-	// extraGarbage is how much more garbage it may have, until it hasn't been busy for calmTime.
-	extraGarbage = 256 << 20
-	calmTime     = 5 * time.Second
-	// It then returns the memory, but at most once in freeAgain, because that takes a collection.
-	freeAgain = 2 * time.Minute
+	// frugalPercent replaces gcPercent for at least frugalTime, because each change stops the world.
+	frugalPercent = 10
+	frugalTime    = time.Minute
+	// With manyStreams event streams or more, streamsPercent replaces frugalPercent. Each collection then has to scan many goroutines, so at
+	// frugalPercent, collections would run back to back and delay calls.
+	manyStreams    = 600
+	streamsPercent = 20
+	// The live heap has grown if it's more than maxGrowth bytes above its lowest size in this growthPeriod and the previous one.
+	maxGrowth    = 32 << 20
+	growthPeriod = 5 * time.Minute
+	// relaxedGarbage is the garbage of a large, busy master, in bytes. It's a fixed amount, so it doesn't multiply what clients make the master keep.
+	relaxedGarbage = 256 << 20
+	// mostPercent matters if the heap grows quickly: the new percentage applies only shortly after a collection.
+	mostPercent = 300
 )
 
-func hasManyAgents(s *master.State) bool {
-	registered, expected := s.AgentCounts()
-	return registered+expected >= manyAgents
+// collector decides how much garbage a daemon may have. It is safe for concurrent use.
+//
+// It's frugal while somebody may be using much of the memory, because garbage would add another 50%. The state machine knows who is near their
+// limit, but not about calls and responses in progress. Those show up as growth of the heap. A large cluster is never frugal, and is
+// relaxed while it's busy, because each collection has to visit all agents and tasks.
+type collector struct {
+	mu      sync.Mutex
+	load    load
+	growth  growth
+	heap    uint64 // what the last collection has kept, with stacks
+	grown   bool
+	relaxed bool
+	stopped bool
+	frugal  time.Time // when that was last needed
+	percent int       // zero until the first change
 }
 
-// addPublic remembers a listener if it has a budget for strangers. Call it before the first epoch.
-func (m *masterDaemon) addPublic(l net.Listener) {
-	if limited, ok := l.(*strangers.Listener); ok {
-		m.public = append(m.public, limited)
-	}
+// load is what a collector needs to know from a state machine.
+type load struct {
+	nearLimit bool // a principal, or the agents of a certificate
+	large     bool // the cluster has manyAgents
+	streams   int  // connected frameworks
 }
 
-// totals are figures of a master that a workload compares from second to second.
-type totals struct {
-	allocated, byStrangers int64 // bytes
-	agents                 int
-}
-
-func (e *epoch) totals(allocated metrics.Sample) totals {
-	t := totals{allocated: int64(allocated.Value.Uint64())} //nolint:gosec // it fits
-	t.agents, _ = e.loop.State().AgentCounts()
-	for _, l := range e.daemon.public {
-		t.byStrangers += l.Garbage()
-	}
-	return t
-}
-
-// workload decides whether a master is busy. What it allocates for strangers doesn't count, or anybody could make it keep extraGarbage.
-type workload struct {
-	last totals
-	// ignored is how many bytes were allocated for strangers. It fades over a few seconds, because a stranger's request can wait before it's handled.
-	ignored int64
-}
-
-// isBusy must be called once a second.
-func (w *workload) isBusy(now totals) bool {
-	w.ignored = max(now.byStrangers-w.last.byStrangers, w.ignored/2)
-	if now.agents-w.last.agents >= busyAgents {
-		w.ignored = 0 // agents look like strangers while they search for the leader
-	}
-	own := now.allocated - w.last.allocated - w.ignored
-	w.last = now
-	return own >= busyBytes
-}
-
-// relaxCollector collects less often while a large cluster is busy, until the epoch ends. Each collection has to visit all
-// agents and tasks. The extra garbage is a fixed amount, so it doesn't multiply what clients make the master keep.
-func (e *epoch) relaxCollector() {
-	if os.Getenv("GOGC") != "" {
-		return
-	}
-	heap := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
-	var busy, freed time.Time
-	var work workload
-	for relaxed := false; e.ctx.Err() == nil || relaxed; _ = backoff.Sleep(e.ctx, time.Second) {
-		metrics.Read(heap)
-		switch isBusy := work.isBusy(e.totals(heap[0])); {
-		case e.ctx.Err() != nil:
-			debug.SetGCPercent(gcPercent)
-			return
-		case hasManyAgents(e.loop.State()) && isBusy:
-			relaxed, busy = true, time.Now()
-			// The heap may grow quickly until the next look, so the percentage has a limit, too.
-			debug.SetGCPercent(gcPercent + int(min(250, 100*extraGarbage/(1+heap[1].Value.Uint64()+heap[2].Value.Uint64())))) //nolint:gosec // small
-		case relaxed && time.Since(busy) > calmTime:
-			relaxed = false
-			if debug.SetGCPercent(gcPercent); time.Since(freed) > freeAgain {
-				freed = time.Now()
-				go debug.FreeOSMemory() // the end of the epoch must not wait for it
-			}
+// watch checks the heap after each collection, until stop is called.
+func (c *collector) watch() {
+	sizes := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
+	metrics.Read(sizes)
+	c.change(func() {
+		c.heap = sizes[0].Value.Uint64() + sizes[1].Value.Uint64()
+		c.grown = c.growth.exceeded(time.Now(), c.heap)
+		if !c.stopped {
+			runtime.AddCleanup(new(*byte), (*collector).watch, c) // the next collection frees the new object
 		}
+	})
+}
+
+// update must be called after each round of the state machine's loop.
+func (c *collector) update(l load) { c.change(func() { c.load = l }) }
+
+// relax sets whether a large cluster is busy.
+func (c *collector) relax(busy bool) { c.change(func() { c.relaxed = busy }) }
+
+// stop restores gcPercent for good.
+func (c *collector) stop() { c.change(func() { c.stopped = true }) }
+
+// change calls edit with the lock, and then adjusts Go's collector.
+func (c *collector) change(edit func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	edit()
+	if c.load.nearLimit || c.grown {
+		c.frugal = time.Now()
 	}
+	if percent := c.wanted(); percent != cmp.Or(c.percent, gcPercent) && os.Getenv("GOGC") == "" {
+		c.percent = percent
+		debug.SetGCPercent(percent)
+	}
+}
+
+func (c *collector) wanted() (percent int) {
+	switch {
+	case c.stopped:
+		return gcPercent
+	case c.relaxed:
+		return max(gcPercent, int(min(mostPercent, 100*relaxedGarbage/(1+c.heap)))) //nolint:gosec // small
+	case c.load.large || time.Since(c.frugal) > frugalTime:
+		return gcPercent
+	case c.load.streams >= manyStreams || c.percent == streamsPercent && c.load.streams >= manyStreams/2:
+		return streamsPercent
+	}
+	return frugalPercent
+}
+
+// growth remembers the lowest sizes of the live heap. The zero value is ready.
+type growth struct {
+	began             time.Time // of the current period
+	current, previous uint64
+}
+
+// exceeded records a size, and reports whether the heap has grown by more than maxGrowth.
+func (g *growth) exceeded(now time.Time, live uint64) bool {
+	switch {
+	case g.began.IsZero():
+		*g = growth{now, live, live}
+	case now.Sub(g.began) > growthPeriod:
+		*g = growth{now, live, g.current}
+	}
+	g.current = min(g.current, live)
+	return live > min(g.current, g.previous)+maxGrowth
 }

@@ -38,7 +38,7 @@ type epoch struct {
 	loop       *masterLoop
 	timers     *timers[master.TimerID]
 	departures departures
-	collector  frugalCollector
+	collector  collector
 	driver     *pluginallocator.Driver // nil without an allocator
 	// registering has a value for each registration that is on its way to the state machine.
 	registering chan struct{}

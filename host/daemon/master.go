@@ -221,7 +221,7 @@ func (m *masterDaemon) startEpoch(from raftstore.Epoch) error {
 	}
 	m.epoch.Store(e)
 	e.start()
-	e.done.Go(e.relaxCollector)
+	e.done.Go(e.watchWorkload)
 	m.Log.Info("this master is the leader", "epoch", e.number, "master", e.id, "agents", len(from.State.Agents))
 	return nil
 }
