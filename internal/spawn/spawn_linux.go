@@ -2,6 +2,7 @@ package spawn
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"runtime"
 	"slices"
@@ -30,19 +31,33 @@ type Command struct {
 // Start starts the command in the v2 cgroup with the given path, or in this process's cgroups if the path is "". It returns once the new
 // process has called exec. The caller must close pidfd, which is -1 if the kernel doesn't support pidfds.
 func (c Command) Start(cgroup string) (pid, pidfd int, err error) {
-	pidfd = -1
-	sys := &syscall.SysProcAttr{Setsid: true, Cloneflags: c.Flags, PidFD: &pidfd}
+	folder := noCgroup
 	if cgroup != "" {
-		folder, err := os.Open(cgroup)
+		opened, err := os.Open(cgroup)
 		if err != nil {
 			return 0, -1, err
 		}
-		defer folder.Close() //nolint:errcheck // nothing is written through it
-		if hasClone {
-			return c.startIn(folder.Fd())
-		}
-		sys.UseCgroupFD, sys.CgroupFD = true, int(folder.Fd())
+		defer opened.Close() //nolint:errcheck // nothing is written through it
+		folder = int(opened.Fd())
 	}
+	if !hasClone {
+		return c.forkExec(folder)
+	}
+	pid, pidfd, err = c.start(folder)
+	// Linux 5.4 lacks CLONE_CLEAR_SIGHAND, and seccomp filters often deny clone3. Only cgroups need it.
+	if folder == noCgroup && (errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM)) {
+		return c.forkExec(folder)
+	}
+	return pid, pidfd, err
+}
+
+// noCgroup stands for this process's cgroups, in place of a cgroup's descriptor.
+const noCgroup = -1
+
+// forkExec is like start, but holds up Go's runtime.
+func (c Command) forkExec(cgroup int) (pid, pidfd int, err error) {
+	pidfd = -1
+	sys := &syscall.SysProcAttr{Setsid: true, Cloneflags: c.Flags, PidFD: &pidfd, UseCgroupFD: cgroup != noCgroup, CgroupFD: cgroup}
 	pid, err = syscall.ForkExec(c.Path, c.Args, &syscall.ProcAttr{Dir: "/", Env: c.Env, Files: c.Files, Sys: sys})
 	return pid, pidfd, err
 }
@@ -64,7 +79,7 @@ func address[T any](c *child, p *T) uintptr {
 	return uintptr(unsafe.Pointer(p))
 }
 
-func (c Command) startIn(cgroup uintptr) (pid, pidfd int, err error) {
+func (c Command) start(cgroup int) (pid, pidfd int, err error) {
 	files := slices.Clone(c.Files)
 	for n, fd := range files {
 		if fd >= uintptr(len(files)) {
@@ -85,8 +100,11 @@ func (c Command) startIn(cgroup uintptr) (pid, pidfd int, err error) {
 	// If the cgroup runs out of memory, CLONE_VFORK keeps the kernel from killing the new process along with us, since we share its memory.
 	// With CLONE_FILES, the process doesn't keep copies of our descriptors open while it waits for a CPU.
 	const shared = unix.CLONE_VM | unix.CLONE_VFORK | unix.CLONE_FILES
-	p.args.flags = uint64(c.Flags) | shared | unix.CLONE_CLEAR_SIGHAND | unix.CLONE_PIDFD | unix.CLONE_INTO_CGROUP
-	p.args.pidfd, p.args.signal, p.args.cgroup = uint64(address(p, &p.pidfd)), uint64(unix.SIGCHLD), uint64(cgroup)
+	p.args.flags = uint64(c.Flags) | shared | unix.CLONE_CLEAR_SIGHAND | unix.CLONE_PIDFD
+	p.args.pidfd, p.args.signal = uint64(address(p, &p.pidfd)), uint64(unix.SIGCHLD)
+	if cgroup != noCgroup {
+		p.args.flags, p.args.cgroup = p.args.flags|unix.CLONE_INTO_CGROUP, uint64(cgroup) //nolint:gosec // a descriptor
+	}
 	switch pid = await(unix.SYS_CLONE3, address(p, &p.args), unsafe.Sizeof(p.args), &p.steps[0], &p.failed); {
 	case pid < 0:
 		return 0, -1, syscall.Errno(-pid)

@@ -40,14 +40,18 @@ func newCgroup(t *testing.T) string {
 
 // output runs a script, and returns what it has written.
 func output(cgroup, script string) (string, error) {
+	return outputOf(script, func(c Command) (int, int, error) { return c.Start(cgroup) })
+}
+
+func outputOf(script string, start func(Command) (pid, pidfd int, err error)) (string, error) {
 	from, to, err := os.Pipe()
 	if err != nil {
 		return "", err
 	}
 	defer from.Close()
-	pid, pidfd, err := Command{
+	pid, pidfd, err := start(Command{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Env: []string{"A=b"}, Files: []uintptr{0, to.Fd(), to.Fd(), 1}, Flags: unix.CLONE_NEWPID,
-	}.Start(cgroup)
+	})
 	if err := errors.Join(err, to.Close()); err != nil {
 		return "", err
 	}
@@ -67,8 +71,11 @@ func TestProcess(t *testing.T) {
 	// The two ways of starting a process reuse different descriptor numbers, so an inherited descriptor might survive only one of them.
 	check(t, unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC))
 	cgroup := newCgroup(t)
-	want, err := output("", script)
+	want, err := outputOf(script, func(c Command) (int, int, error) { return c.forkExec(noCgroup) })
 	check(t, err)
+	if got, err := output("", script); got != want || err != nil {
+		t.Errorf("without a cgroup, got %v and:\n%s\nwant:\n%s", err, got, want)
+	}
 	got, err := output(cgroup, script+"; grep ^0:: /proc/self/cgroup")
 	check(t, err)
 	if !strings.HasPrefix(got, want+"0::") || !strings.HasPrefix(got, "1 b\n/\n") || !strings.HasSuffix(got, filepath.Base(cgroup)+"\n") {
@@ -118,4 +125,35 @@ func TestStarvedProcess(t *testing.T) {
 		t.Error("this program had to wait for the new process")
 	}
 	check(t, errors.Join(startErr, closeErr, readErr, thaw.Close(), rescue.Wait(), <-done))
+}
+
+// Without a cgroup, a start can still wait for a lock in the kernel. Here, that's a lease on the program, which delays its exec.
+func TestBlockedStart(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "program")
+	check(t, os.WriteFile(program, []byte("#!/bin/sh\n"), 0o700))
+	holder, err := os.Open(program)
+	check(t, err)
+	defer holder.Close()
+	_, err = unix.FcntlInt(holder.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
+	check(t, err)
+	done := make(chan error)
+	go func() {
+		pid, pidfd, err := Command{Path: program, Args: []string{program}}.Start("")
+		if err == nil {
+			err = errors.Join(unix.Close(pidfd), reap(pid))
+		}
+		done <- err
+	}()
+	for lease := unix.F_WRLCK; lease == unix.F_WRLCK; time.Sleep(time.Millisecond) { // it changes once somebody waits
+		lease, err = unix.FcntlInt(holder.Fd(), unix.F_GETLEASE, 0)
+		check(t, err)
+	}
+	runtime.GC()
+	select {
+	case <-done: // the kernel breaks a lease after fs.lease-break-time
+		t.Fatal("this program had to wait for the new process")
+	case <-time.After(100 * time.Millisecond):
+	}
+	_, err = unix.FcntlInt(holder.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	check(t, errors.Join(err, <-done))
 }

@@ -84,8 +84,19 @@ func chargeMemory(pid int, joinFiles []string) {
 	}
 }
 
+// forksAtOnce is how many mezzo-inits are started in the agent's own cgroups at a time. While a task holds the kernel's lock for mounts, each one
+// blocks a thread. Starts in a tenant's cgroup don't count, because that tenant could keep everybody's places.
+const forksAtOnce = 64
+
 // forkInit starts a mezzo-init.
 func (l *Launcher) forkInit(i *initProcess) (*osProcess, *os.File, error) {
+	if i.cgroup == "" {
+		done, err := l.forking.Take(l.ctx, "", forksAtOnce)
+		if err != nil {
+			return nil, nil, err
+		}
+		defer done()
+	}
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return nil, nil, err

@@ -65,6 +65,7 @@ type Launcher struct {
 	entering   turns
 	planning   turns
 	noteRoom   turns
+	forking    turn.Lines
 	recalling  turns
 	tailing    turns
 	decorating turns
