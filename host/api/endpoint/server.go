@@ -43,10 +43,23 @@ func NewServer(base context.Context, h http.Handler, limits Limits, log *slog.Lo
 		IdleTimeout:       limits.IdleTimeout,
 		MaxHeaderBytes:    limits.Header,
 		BaseContext:       func(net.Listener) context.Context { return base },
-		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ErrorLog:          slog.NewLogLogger(serverLog{log.Handler()}, slog.LevelError),
 
 		DisableGeneralOptionsHandler: true, // it would keep a stranger's connection open
 	}
+}
+
+// serverLog logs the HTTP server's messages at debug level, because any client can cause them. Only a handler's panic stays an error.
+type serverLog struct{ slog.Handler }
+
+// Handle implements slog.Handler.
+func (l serverLog) Handle(ctx context.Context, r slog.Record) error {
+	if !strings.HasPrefix(r.Message, "http: panic serving") {
+		if r.Level = slog.LevelDebug; !l.Enabled(ctx, r.Level) {
+			return nil
+		}
+	}
+	return l.Handler.Handle(ctx, r)
 }
 
 // Guard returns a handler that protects next, and the listener, from malicious requests. It limits request bodies and
