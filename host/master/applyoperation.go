@@ -39,7 +39,7 @@ func (ev ApplyOperation) handle(m *Master) {
 	}
 	if unused := a.Total.Minus(a.Used().Unallocate()); !unused.Contains(c.From) {
 		if ev.Operation.GetType() == mesos.Offer_Operation_UNRESERVE {
-			unused = unused.Reserved()
+			unused, c.To = unused.Reserved(), c.From // no policy has decided about the reservations that would remain
 		}
 		m.reply(ev.Reply, ReplyConflict, truncate(concerning(c, unused).String()+" does not contain "+c.From.String()))
 		return

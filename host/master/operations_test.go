@@ -412,7 +412,8 @@ func TestOperatorReserves(t *testing.T) {
 	change := reserving("", reservedFor("cpus:6", "op", "b"))
 	change.Reserve.Source = wire.ToMesos(six, refined)
 	try(change, ReplyOK, "")
-	// Neither refusal shows the reservation for b.
+	// No refusal shows the reservation for b.
+	try(unreserving("", reservedFor("cpus:1", "op", "b", "b/made-up")), ReplyConflict, "{} does not contain")
 	try(unreserving("", reservedFor("cpus:1", "other", "b")), ReplyConflict, "{} does not contain")
 	try(unreserving("", six), ReplyConflict, "{} does not contain cpus(reservations: [(DYNAMIC,a,op)]):6")
 	try(unreserving("", reservedFor("cpus:5", "op", "b")), ReplyOK, "")
