@@ -2,6 +2,7 @@ package master
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -69,6 +70,10 @@ func TestReportedStatusesAreKeptLikeOthers(t *testing.T) {
 				want.appendStatus(s)
 			}
 			got.appendReported(data)
+			if s := want.LatestStatus(); s != nil && !math.IsNaN(s.GetTimestamp()) &&
+				want.LatestGist() != (StatusGist{s.GetState(), s.GetTimestamp(), s.GetHealthy(), s.Healthy != nil && !s.GetHealthy()}) {
+				t.Errorf("got the gist %+v for %v", want.LatestGist(), s)
+			}
 			if !damaged && !bytes.Equal(got.statuses, want.statuses) || got.statuses != nil && !proto.Equal(got.LatestStatus(), want.LatestStatus()) {
 				t.Fatalf("of %x, the task keeps %x, want %x", data, got.statuses, want.statuses)
 			}

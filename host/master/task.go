@@ -103,17 +103,39 @@ func (t *Task) EncodedStatuses(yield func([]byte) bool) {
 // FirstTimestamp returns the timestamp of the first of Statuses, and whether there is a status. It decodes nothing, so it's fast even
 // for statuses with many labels.
 func (t *Task) FirstTimestamp() (seconds float64, ok bool) {
-	const timestampField = 6
 	if len(t.statuses) == 0 {
 		return 0, false
 	}
 	first, _ := nextStatus(t.statuses)
-	for f := protofield.Scan(first); f.Next(); {
-		if f.Number == timestampField && f.Type == protowire.Fixed64Type {
-			seconds = math.Float64frombits(binary.LittleEndian.Uint64(f.Value))
+	return gistOf(first).Timestamp, true
+}
+
+// StatusGist is the part of a status that lists show.
+type StatusGist struct {
+	State              mesos.TaskState
+	Timestamp          float64
+	Healthy, Unhealthy bool // neither without a health check
+}
+
+// LatestGist returns the gist of LatestStatus, or the zero value if there is none. It's as fast as FirstTimestamp.
+func (t *Task) LatestGist() StatusGist {
+	_, last := t.lastStatus()
+	return gistOf(last)
+}
+
+func gistOf(status []byte) (g StatusGist) {
+	const stateField, timestampField, healthyField = 2, 6, 8
+	for f := protofield.Scan(status); f.Next(); {
+		switch {
+		case f.Number == stateField && f.Type == protowire.VarintType:
+			g.State = mesos.TaskState(f.Varint()) //nolint:gosec // as protobuf does it
+		case f.Number == timestampField && f.Type == protowire.Fixed64Type:
+			g.Timestamp = math.Float64frombits(binary.LittleEndian.Uint64(f.Value))
+		case f.Number == healthyField && f.Type == protowire.VarintType:
+			g.Healthy, g.Unhealthy = f.Varint() != 0, f.Varint() == 0
 		}
 	}
-	return seconds, true
+	return g
 }
 
 // Caption returns the task's name and its first labels as key-value pairs, up to the given number. The results are slices of Encoded, so

@@ -113,7 +113,7 @@ func timeline(t *census.Task) []step {
 			step{State: "launched", At: t.Launched, Message: "The framework accepted the offer."})
 	}
 	for _, s := range t.Statuses() {
-		next := step{State: s.GetState().String(), At: census.TimeOf(s), Message: text(s.GetMessage())}
+		next := step{State: s.GetState().String(), At: census.TimeOf(s.GetTimestamp()), Message: text(s.GetMessage())}
 		if s.Reason != nil {
 			next.Reason = s.GetReason().String()
 		}

@@ -42,19 +42,63 @@ func newBuilder(now time.Time) *builder {
 	}
 }
 
-// everything returns changes that add all frameworks and tasks of a state.
-func everything(s *master.State) (changes []master.Change) {
-	for _, list := range []iter.Seq[*master.Framework]{s.CompletedFrameworks(), s.Frameworks()} {
-		for f := range list {
-			changes = append(changes, master.FrameworkChange{New: f})
-		}
+// missed returns the changes of frameworks and tasks that lead from the last step to a state.
+func (b *builder) missed(s *master.State) (changes []master.Change) {
+	gone := maps.Clone(b.owners)
+	for f := range concat(s.CompletedFrameworks(), s.Frameworks()) {
+		changes = append(changes, master.FrameworkChange{New: f})
+		delete(gone, f.ID)
 	}
-	for _, list := range []iter.Seq[*master.Task]{s.CompletedTasks(""), s.UnreachableTasks(""), s.Tasks("")} {
-		for t := range list {
-			changes = append(changes, master.TaskChange{New: t})
-		}
+	changes = append(changes, b.missedTasks(concat(s.CompletedTasks(""), s.UnreachableTasks(""), s.Tasks("")))...)
+	for _, f := range gone {
+		changes = append(changes, master.FrameworkChange{Old: f})
 	}
 	return changes
+}
+
+// missedTasks returns the changes that lead from the last step to the given tasks.
+func (b *builder) missedTasks(tasks iter.Seq[*master.Task]) (changes []master.Change) {
+	gone := maps.Clone(b.taskOf)
+	var added []*master.Task
+	for t := range tasks {
+		if gone[t] == nil {
+			added = append(added, t)
+		}
+		delete(gone, t)
+	}
+	type launch struct {
+		framework, id string
+		at            int64
+	}
+	earlier := map[launch]*master.Task{}
+	for t := range gone {
+		key := launch{t.Framework, t.ID, t.Launched}
+		if twin := earlier[key]; twin != nil {
+			changes = append(changes, master.TaskChange{Old: twin})
+		}
+		earlier[key] = t
+	}
+	for _, t := range added {
+		key := launch{t.Framework, t.ID, t.Launched}
+		changes = append(changes, master.TaskChange{Old: earlier[key], New: t})
+		delete(earlier, key)
+	}
+	for _, t := range earlier {
+		changes = append(changes, master.TaskChange{Old: t})
+	}
+	return changes
+}
+
+func concat[T any](lists ...iter.Seq[T]) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for _, list := range lists {
+			for item := range list {
+				if !yield(item) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // step returns the next Census and how it differs from the last one, or nil if nothing has changed.

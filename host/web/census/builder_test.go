@@ -3,6 +3,7 @@ package census
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/master"
 )
@@ -17,6 +18,19 @@ func TestVersionsInBetweenAreSkipped(t *testing.T) {
 	})
 	want := []master.Change{master.AgentChange{}, c{Old: &a[0], New: &a[2]}, c{Old: &b[0]}, c{List: master.Completed, New: &b[1]}}
 	if !slices.Equal(got, want) {
+		t.Errorf("got  %v\nwant %v", got, want)
+	}
+}
+
+func TestMissedTasksKeepTheirIdentity(t *testing.T) {
+	t.Parallel()
+	type c = master.TaskChange
+	same, before, after := &master.Task{ID: "same"}, &master.Task{ID: "changed"}, &master.Task{ID: "changed"}
+	first, second := &master.Task{ID: "reused", Launched: 1}, &master.Task{ID: "reused", Launched: 2}
+	b := newBuilder(time.Now())
+	b.step(time.Now(), emptyState(), []master.Change{c{New: same}, c{New: before}, c{New: first}})
+	got := b.missedTasks(slices.Values([]*master.Task{same, after, second}))
+	if want := []master.Change{c{Old: before, New: after}, c{New: second}, c{Old: first}}; !slices.Equal(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 }

@@ -2,6 +2,7 @@ package census
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,24 +44,37 @@ func (x *Index) Next() <-chan struct{} {
 // Run follows the master until ctx ends.
 func (x *Index) Run(ctx context.Context, from *feed.Feed[master.State, master.Change]) {
 	for {
-		if sub, state, err := from.Subscribe(ctx); err == nil {
-			x.follow(ctx, from, sub, state)
-		}
+		x.followEpoch(ctx, from)
 		if !x.pause(ctx) {
 			return
 		}
 	}
 }
 
-// follow returns when the master is no longer the leader, or if the Index has fallen too far behind.
-func (x *Index) follow(ctx context.Context, from *feed.Feed[master.State, master.Change], sub *feed.Subscription[master.State, master.Change],
-	state *master.State,
-) {
+// followEpoch returns when the master is no longer the leader. One tenant can cause so many changes that the feed drops the Index. It then
+// catches up from the latest state, and viewers keep the last Census in the meantime.
+func (x *Index) followEpoch(ctx context.Context, from *feed.Feed[master.State, master.Change]) {
 	defer x.out.End()
 	defer x.latest.Store(nil)
+	var b *builder
+	for slow := true; slow; {
+		sub, state, err := from.Subscribe(ctx)
+		if err != nil {
+			return
+		}
+		if b == nil {
+			b = newBuilder(time.Now())
+		}
+		slow = errors.Is(x.follow(ctx, from, sub, b, state), feed.ErrSlow)
+	}
+}
+
+// follow brings b up to a state, and then applies the changes of sub. It returns why sub has ended.
+func (x *Index) follow(ctx context.Context, from *feed.Feed[master.State, master.Change], sub *feed.Subscription[master.State, master.Change],
+	b *builder, state *master.State,
+) (err error) {
 	defer sub.Close()
-	b, changes := newBuilder(time.Now()), everything(state)
-	for err := error(nil); err == nil; state, changes, err = sub.Take(feed.All) {
+	for changes := b.missed(state); err == nil; state, changes, err = sub.Take(feed.All) {
 		began := time.Now()
 		if c, made := b.step(began, state, changes); c != nil {
 			x.out.Publish(c, made)
@@ -70,6 +84,7 @@ func (x *Index) follow(ctx context.Context, from *feed.Feed[master.State, master
 		for x.pause(ctx) && !r.over(time.Since(began), expectedAgents(from.State())) && !x.viewed() && !bulky(sub.Behind()) { //nolint:revive // pause waits
 		}
 	}
+	return err
 }
 
 // bulky reports whether changes are much larger than usual. They keep old objects in memory until the Index has seen them.

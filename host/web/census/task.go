@@ -8,7 +8,6 @@ import (
 	"unique"
 
 	"github.com/mezzo-cluster/mezzo/host/master"
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // Task is a task, with what lists show of it. It never changes.
@@ -53,9 +52,10 @@ func newTask(from *master.Task, owner *master.Framework, host string, now int64,
 		t.describe()
 	}
 	if t.Started == 0 {
-		t.Started = TimeOf(cmp.Or(from.Statuses()...))
+		first, _ := from.FirstTimestamp()
+		t.Started = TimeOf(first)
 	}
-	t.setStatus(cmp.Or(from.LatestStatus(), &mesos.TaskStatus{}))
+	t.setStatus(from.LatestGist())
 	return t
 }
 
@@ -74,30 +74,30 @@ func (t *Task) describe() {
 	t.Text = TextOf(fields...)
 }
 
-func (t *Task) setStatus(last *mesos.TaskStatus) {
+func (t *Task) setStatus(last master.StatusGist) {
 	t.Status = unique.Make(strings.ToLower(strings.TrimPrefix(t.State.String(), "TASK_"))).Value()
 	switch {
 	case !t.UnreachableSince.IsZero() && (t.Status == "lost" || t.Status == "unreachable"):
 		t.Status = "unreachable"
-	case master.Terminal(t.State) && last.GetState() == t.State:
-		t.Ended = TimeOf(last)
+	case master.Terminal(t.State) && last.State == t.State:
+		t.Ended = TimeOf(last.Timestamp)
 	case master.Terminal(t.State):
 		t.Ended = t.since
 	case t.Status == "staging" || t.Status == "starting":
 		t.Health = "starting"
-	case last.Healthy == nil || t.Status != "running":
+	case !last.Healthy && !last.Unhealthy || t.Status != "running":
 		t.Health = "running"
-	case last.GetHealthy():
+	case last.Healthy:
 		t.Health = "healthy"
 	default:
 		t.Health, t.Status = "unhealthy", "unhealthy"
 	}
 }
 
-// TimeOf returns the Unix time of a status in milliseconds. Agents can say anything, so it is never in the future.
-func TimeOf(s *mesos.TaskStatus) int64 {
+// TimeOf returns a status's timestamp as Unix time in milliseconds. Agents can say anything, so it is never in the future.
+func TimeOf(timestamp float64) int64 {
 	now := time.Now().UnixMilli()
-	if at := s.GetTimestamp() * 1000; at >= 1 && at < float64(now) {
+	if at := timestamp * 1000; at >= 1 && at < float64(now) {
 		return int64(at)
 	}
 	return now
