@@ -5,6 +5,7 @@ package hostile
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -13,6 +14,7 @@ import (
 )
 
 // With a valid offer, an ACCEPT's operations become objects for policies. They must fit even if the principal has used up its budget.
+// The master then refuses the very largest calls, but has to accept one of half that size.
 func TestLargestAcceptsOnFullBudget(t *testing.T) {
 	for name, ops := range largestOperations() {
 		if name != "groups" && !*exact { // the others are slow
@@ -28,7 +30,13 @@ func TestLargestAcceptsOnFullBudget(t *testing.T) {
 					ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
 				}
 				accept := &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{f.Offer(nil).GetId()}, Operations: ops}
-				if err := f.Send(&scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept}); err != nil {
+				call := &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept}
+				err := f.Send(call)
+				for eighths := 7; eighths >= 4 && err != nil && strings.Contains(err.Error(), "split it"); eighths-- {
+					accept.Operations = ops[:max(1, len(ops)*eighths/8)]
+					err = f.Send(call)
+				}
+				if err != nil {
 					t.Error(err)
 				}
 			})
