@@ -36,23 +36,31 @@ func TestDroppedIndexCatchesUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitTasks := func(want int) {
-		for active := -1; active != want; <-x.Next() {
-			if err := s.Read(t.Context(), func() { active = s.Tasks.Active }); err != nil {
-				t.Fatalf("while waiting for %d tasks: %v", want, err)
-			}
+	tasks := func() (active int) {
+		<-x.Next()
+		if err := s.Read(t.Context(), func() { active = s.Tasks.Active }); err != nil {
+			t.Fatal(err)
 		}
+		return active
 	}
 	f := &master.Framework{ID: "f"}
 	from.Publish(emptyState(), []master.Change{master.FrameworkChange{New: f}, master.TaskChange{New: &master.Task{ID: "t", Framework: f.ID}}})
-	awaitTasks(1)
-
-	x.mu.Lock() // holds up the Index
-	time.Sleep(2 * interval)
-	witness, _, _ := from.Subscribe(t.Context())
-	from.Publish(emptyState(), []master.Change{master.FrameworkChange{Old: &master.Framework{ID: "g", Encoded: make([]byte, feed.MaxBehind)}}})
-	<-witness.Context().Done()
-	time.Sleep(interval)
-	x.mu.Unlock()
-	awaitTasks(0) // no change says so, but the task isn't in the state
+	for tasks() != 1 { //nolint:revive // tasks waits
+	}
+	// No change removes the task, but it isn't in the state. The Index may take the changes before it's held up, so try more than once.
+	huge := master.FrameworkChange{Old: &master.Framework{ID: "g", Encoded: make([]byte, feed.MaxBehind)}}
+	for range 30 {
+		x.mu.Lock() // holds up the Index
+		time.Sleep(2 * interval)
+		witness, _, _ := from.Subscribe(t.Context())
+		from.Publish(emptyState(), []master.Change{huge})
+		<-witness.Context().Done()
+		x.mu.Unlock()
+		for range 3 {
+			if tasks() == 0 {
+				return
+			}
+		}
+	}
+	t.Error("the task is still listed")
 }
