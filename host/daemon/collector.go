@@ -31,7 +31,7 @@ const (
 	growthPeriod = 5 * time.Minute
 	// relaxedGarbage is the garbage of a large, busy master, in bytes. It's a fixed amount, so it doesn't multiply what clients make the master keep.
 	relaxedGarbage = 256 << 20
-	// mostPercent matters if the heap grows quickly: the new percentage applies only shortly after a collection.
+	// mostPercent limits the percentage, because the heap can grow a lot before watch lowers it.
 	mostPercent = 300
 )
 
@@ -48,7 +48,7 @@ type collector struct {
 	grown   bool
 	relaxed bool
 	stopped bool
-	frugal  time.Time // when that was last needed
+	frugal  time.Time // when it last had a reason to be frugal
 	percent int       // zero until the first change
 }
 

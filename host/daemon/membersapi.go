@@ -41,7 +41,7 @@ const (
 	backupPath   = "/registry/backup"
 	// maxMasterName is the maximum length of a master's name or address in a request.
 	maxMasterName = 300
-	// surveyTime is the shortest time for a list of masters, even if the client hangs up. Each list needs a new connection to every master, and
+	// surveyTime is the minimum time that a request for the masters takes, even if the client hangs up. Each one needs a new connection to every master, and
 	// a closed connection keeps its port for a minute.
 	surveyTime = 20 * time.Millisecond
 )

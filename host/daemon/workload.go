@@ -70,7 +70,7 @@ func (w *workload) isBusy(now totals) bool {
 	return own >= busyBytes
 }
 
-// watchWorkload relaxes the collector while a large cluster is busy, until the epoch ends.
+// watchWorkload allows more garbage while a large cluster is busy, until the epoch ends.
 func (e *epoch) watchWorkload() {
 	var busy, freed time.Time
 	var work workload

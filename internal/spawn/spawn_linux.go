@@ -54,7 +54,7 @@ func (c Command) Start(cgroup string) (pid, pidfd int, err error) {
 // noCgroup stands for this process's cgroups, in place of a cgroup's descriptor.
 const noCgroup = -1
 
-// forkExec is like start, but holds up Go's runtime.
+// forkExec is like start, but can stop all goroutines until the new process has called exec.
 func (c Command) forkExec(cgroup int) (pid, pidfd int, err error) {
 	pidfd = -1
 	sys := &syscall.SysProcAttr{Setsid: true, Cloneflags: c.Flags, PidFD: &pidfd, UseCgroupFD: cgroup != noCgroup, CgroupFD: cgroup}

@@ -102,7 +102,7 @@ func (m *Mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// statusHungUp is nginx's status for a request that its client has given up. With 500, any client could set off alerts about server errors.
+// statusHungUp is nginx's status for a request whose client has hung up. With 500, any client could set off alerts about server errors.
 const statusHungUp = 499
 
 // explainCancel replaces context.Canceled with the reason why the request's context has ended. It returns other errors as they are.

@@ -73,7 +73,7 @@ func (h *HTTP) Wrap(next http.Handler) http.Handler {
 // maxAccept limits the Accept header, because promhttp parses long ones slowly. Prometheus sends about 300 bytes.
 const maxAccept = 1 << 10
 
-// Handler returns a handler that serves all metrics of g in Prometheus's format. It ignores a very long Accept header, and responds with text.
+// Handler returns a handler that serves all metrics of g in Prometheus's format. If the Accept header is very long, it uses the text format.
 func Handler(g prometheus.Gatherer) http.Handler {
 	serve := promhttp.HandlerFor(g, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -43,12 +43,12 @@ func (u upload) Read(b []byte) (int, error) {
 }
 
 // detachedBody is a client's body whose reads return once it's closed. Otherwise, a client that withholds its body would keep a stream of
-// the tunnel after its request has ended. The read underneath continues until the connection's read deadline. The buffer is allocated by the
+// the tunnel after its request has ended. The underlying read continues until the connection's read deadline. The buffer is allocated by the
 // first read, because nobody is charged for it while the request waits to be admitted.
 type detachedBody struct {
 	from   io.Reader
 	buffer []byte // an abandoned read must not write to the caller's buffer
-	// reading has a token during a read underneath, and for good after interrupt.
+	// reading has a token during each underlying read. interrupt puts one in that is never removed.
 	reading chan struct{}
 	closed  chan struct{}
 	close   func()
@@ -91,7 +91,7 @@ func (b *detachedBody) Close() error {
 	return nil
 }
 
-// interrupt closes the body, ends the read underneath, and waits for it.
+// interrupt closes the body, ends the underlying read, and waits for it.
 func (b *detachedBody) interrupt(control *http.ResponseController) {
 	b.close()
 	_ = control.SetReadDeadline(time.Now())
