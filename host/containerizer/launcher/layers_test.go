@@ -95,7 +95,12 @@ func launcherWith(t *testing.T, i *image.Image) *Launcher {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.MkdirAll(filepath.Join(image.LayerFolder(folder, i.Layers[0]), image.Content), 0o700); err != nil {
+	layer := image.LayerFolder(folder, i.Layers[0])
+	if err := os.MkdirAll(filepath.Join(layer, image.Content), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	// Otherwise, the store writes this file in the background, possibly while the test's folder is being removed.
+	if err := os.WriteFile(filepath.Join(layer, "synced"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := store.Pull(t.Context(), "first", image.Request{Name: i.Name}, func(string) {}); err != nil {
