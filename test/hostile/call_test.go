@@ -75,6 +75,7 @@ func calls() []call {
 		{name: "KILL again and again", times: 20, rounds: 500, body: ofFramework(`"KILL","kill":{"task_id":{"value":"mallorys-task"},"agent_id":{"value":"$agent"}}`)},
 		{name: "RESERVE of 50,000 resources", body: operate(`{"type":"RESERVE","reserve":{"resources":[` + list(50_000, tinyReservation) + `]}}`)},
 		{name: "10,000 times CREATE", body: operate(list(10_000, `{"type":"CREATE","create":{"volumes":[`+tinyVolume+`]}}`))},
+		{name: "100,000 empty operations", body: operate(list(100_000, `{"type":"UNRESERVE","id":{"value":"o%d"}}`))},
 		{name: "DESTROY_VOLUMES of 20,000 volumes", path: "/api/v1", body: `{"type":"DESTROY_VOLUMES","destroy_volumes":{"agent_id":{"value":"$agent"},"volumes":[` + list(20_000, tinyVolume) + `]}}`},
 		{name: "SHRINK_VOLUME with a long ID", body: operate(`{"type":"SHRINK_VOLUME","shrink_volume":{"subtract":{"value":1},"volume":` + strings.ReplaceAll(tinyVolume, "%d", megabytes(15)) + `}}`)},
 		{name: "a provider with a long name", path: "/agents/$agent/api/v1", body: `{"type":"REMOVE_RESOURCE_PROVIDER_CONFIG","remove_resource_provider_config":{"type":"t","name":"` + megabytes(3) + `"}}`},

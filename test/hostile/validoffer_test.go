@@ -61,7 +61,7 @@ func largestOperations() map[string][]*mesos.Offer_Operation {
 	withExecutor := &mesos.TaskInfo{Name: task.Name, TaskId: task.GetTaskId(), AgentId: task.GetAgentId(), Executor: executor}
 	task.Resources = slices.Repeat([]*mesos.Resource{{Name: new(""), Type: mesos.Value_SCALAR.Enum()}}, 5000)
 	return map[string][]*mesos.Offer_Operation{
-		"short reservations": repeat(cluster.Reserve(reserved[0]), 5),
+		"short reservations": repeat(cluster.Reserve(reserved[:7]...), 24),
 		"long reservations":  repeat(cluster.Reserve(reserved...), 302),
 		"executors": {{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
 			TaskInfos: slices.Repeat([]*mesos.TaskInfo{withExecutor}, 10_000),

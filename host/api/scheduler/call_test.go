@@ -158,3 +158,17 @@ func TestTasksOfCallAreLimited(t *testing.T) {
 		}
 	}
 }
+
+// A call has room for 100,000 empty operations. Refusing them one by one would slow down other frameworks.
+func TestOperationsOfCallAreLimited(t *testing.T) {
+	t.Parallel()
+	for n, valid := range map[int]bool{10_000: true, 10_001: false} {
+		err := validate(&scheduler.Call{
+			Type: scheduler.Call_ACCEPT.Enum(), FrameworkId: &mesos.FrameworkID{Value: new("f")},
+			Accept: &scheduler.Call_Accept{Operations: slices.Repeat([]*mesos.Offer_Operation{{}}, n)},
+		})
+		if (err == nil) != valid {
+			t.Errorf("%d operations: got error %v, want valid = %v", n, err, valid)
+		}
+	}
+}

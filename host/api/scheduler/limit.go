@@ -52,7 +52,13 @@ func checkRequests(call *scheduler.Call) error {
 // more anyway.
 const maxTasks = 10_000
 
+// maxOperations limits the operations in an ACCEPT, because the master works on each one, even if it's empty. It lets each task have its own.
+const maxOperations = maxTasks
+
 func checkAccept(call *scheduler.Call) error {
+	if n := len(call.GetAccept().GetOperations()); n > maxOperations {
+		return endpoint.Invalid(call, "accept has %d operations; the limit is %d, so use several calls", n, maxOperations)
+	}
 	n := 0
 	for _, op := range call.GetAccept().GetOperations() {
 		n += len(op.GetLaunch().GetTaskInfos()) + len(op.GetLaunchGroup().GetTaskGroup().GetTasks())
