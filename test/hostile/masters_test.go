@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -32,5 +33,20 @@ func TestEveryBackupIsAudited(t *testing.T) {
 	}
 	if !strings.Contains(c.Master.Output(), "BACK_UP_REGISTRY") {
 		t.Error("the audit log lacks the backup")
+	}
+}
+
+// Each list needs new connections to all masters, so a tenant that asks nonstop could use up the machine's ports.
+func TestListsOfMastersArePaced(t *testing.T) {
+	c := start(t, cluster.Site{})
+	const lists, each = 25, 20 * time.Millisecond
+	began := time.Now()
+	for range lists {
+		if r := cluster.Ask(t, http.MethodGet, c.Address, "/masters", "", nil, mallory.Header()...); r.Status != http.StatusOK {
+			t.Fatal(r)
+		}
+	}
+	if took := time.Since(began); took < lists*each { // a slow machine can't make this fail
+		t.Errorf("%d lists took only %s", lists, took)
 	}
 }

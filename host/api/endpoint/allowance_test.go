@@ -166,6 +166,30 @@ func TestHeavyCallsTakeTurns(t *testing.T) {
 	})
 }
 
+// Calls that are neither small nor heavy have a limit of their own, so they leave room for small ones, such as a KILL.
+func TestMediumCallsAreLimited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		calls := NewCalls()
+		read := func(name string, length int) error {
+			body := `{"type":"MESSAGE","message":{"agent_id":{"value":"a"},"executor_id":{"value":"e"},"data":"` + strings.Repeat("x", length) + `"}}`
+			_, err := calls.Decode(t.Context(), access.Principal{Name: name}, JSON, []byte(body), &scheduler.Call{})
+			return err
+		}
+		const medium = 64 << 10
+		admitted := 0
+		for read("x", medium) == nil {
+			admitted++
+		}
+		if most := maxMedium / medium; admitted < most/4 || admitted > most {
+			t.Errorf("%d calls were admitted, want %d to %d", admitted, most/4, most)
+		}
+		if err := errors.Join(read("x", 16), read("y", medium)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A form can have hundreds of resources.
 func TestLongFormsAreHeavy(t *testing.T) {
 	t.Parallel()
