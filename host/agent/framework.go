@@ -25,6 +25,7 @@ type framework struct {
 	terminating    bool // it was shut down, and nobody acknowledges its updates anymore
 	unreported     bool // it was left out of a registration because it's terminating
 	recorded       bool // it's in the run store
+	outdated       bool // info is brief or old, because the principal had no room for the current description
 
 	nextResume time.Duration // on the monotonic clock; see resumeUpdates
 
@@ -42,6 +43,38 @@ func (a *Agent) addFramework(fi *mesos.FrameworkInfo, encoded []byte) *framework
 	a.counts.frameworks++
 	a.view.addFramework(f)
 	return f
+}
+
+// addNewFramework adds the framework of a launch. If its description doesn't fit, the agent keeps a brief one: the launch is refused, but the
+// framework stays until it acknowledges that.
+func (a *Agent) addNewFramework(fi *mesos.FrameworkInfo, encoded []byte) *framework {
+	if a.descriptionFits(fi.GetPrincipal(), nil, encoded) {
+		return a.addFramework(fi, encoded)
+	}
+	f := a.addFramework(fi, encode(linkv1.Brief(fi)))
+	f.outdated = true
+	return f
+}
+
+// descriptionFits reports whether a principal has room to replace one description of a framework with another.
+func (a *Agent) descriptionFits(principal string, old, next []byte) bool {
+	return len(next) <= max(len(old), usualDescription) || a.memory[principal]+len(next)-len(old) <= a.cfg.MaxPrincipalBytes
+}
+
+// redescribe replaces a framework's description. If the new one doesn't fit, only its capabilities take effect.
+func (a *Agent) redescribe(f *framework, fi *mesos.FrameworkInfo, encoded []byte) {
+	switch f.outdated = !a.descriptionFits(f.principal, f.info, encoded); {
+	case f.outdated:
+		f.describe(fi, f.info)
+	// The description is often unchanged: a registration shortens large descriptions, so the master sends them all again.
+	case !bytes.Equal(encoded, f.info):
+		a.charge(f, len(encoded)-len(f.info))
+		f.describe(fi, encoded)
+		a.view.touchFramework(f)
+		if f.recorded {
+			a.recordFramework(f)
+		}
+	}
 }
 
 func (f *framework) describe(fi *mesos.FrameworkInfo, encoded []byte) {
@@ -73,15 +106,7 @@ func (a *Agent) updateFramework(m *linkv1.UpdateFramework) {
 	if f == nil || f.principal != fi.GetPrincipal() {
 		return
 	}
-	// The description is often unchanged: a registration shortens large descriptions, so the master sends them all again.
-	if !bytes.Equal(m.FrameworkInfo, f.info) {
-		a.charge(f, len(m.FrameworkInfo)-len(f.info))
-		f.describe(fi, m.FrameworkInfo)
-		a.view.touchFramework(f)
-		if f.recorded {
-			a.recordFramework(f)
-		}
-	}
+	a.redescribe(f, fi, m.FrameworkInfo)
 	if m.GetSubscribed() {
 		a.resumeUpdates(f)
 	}

@@ -73,6 +73,56 @@ func TestOneCopyOfADescription(t *testing.T) { //nolint:paralleltest // it measu
 	check("after a restart")
 }
 
+// A refused launch keeps its framework on the agent until it's acknowledged, and a framework can grow after its launches. Neither may take
+// a principal far beyond its limit.
+func TestDescriptionsStayWithinTheLimit(t *testing.T) {
+	t.Parallel()
+	const frameworks, size, limit = 20, 256 << 10, 1 << 20
+	large := func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) { fi.Name = new(strings.Repeat("x", size)) }
+	for name, add := range map[string]func(r *rig, id string){
+		"launch": func(r *rig, id string) { r.say(runMessage(id, "t", large)) },
+		"update": func(r *rig, id string) {
+			r.say(runMessage(id, "t"))
+			info := runMessage(id, "t", large).GetRunTask().GetFrameworkInfo()
+			r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkInfo: info}}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = limit })
+			r.register()
+			kept := 0
+			for i := range frameworks {
+				add(r, fmt.Sprint(i))
+				kept += len(r.a.frameworks[fmt.Sprint(i)].info)
+			}
+			if kept > limit {
+				t.Errorf("the descriptions take %d KiB, and the limit is %d", kept>>10, limit>>10)
+			}
+		})
+	}
+}
+
+// A task starts only with its framework's current description, even if the task alone would fit.
+func TestLaunchNeedsTheDescription(t *testing.T) {
+	t.Parallel()
+	const limit = 1 << 20
+	large := func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) { fi.Name = new(strings.Repeat("x", limit/2)) }
+	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = limit })
+	r.register()
+	r.say(runMessage("f0", "t", large))
+	r.say(runMessage("f1", "refused", large))
+	if s := r.lastUpdate("refused"); s.GetState() != mesos.TaskState_TASK_FAILED || !strings.Contains(s.GetMessage(), "max_principal_memory") {
+		t.Errorf("status %v", s)
+	}
+	short := runMessage("f0", "t").GetRunTask().GetFrameworkInfo()
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkInfo: short}}})
+	r.run("fits", large)
+	if kept := len(r.a.frameworks["f1"].info); kept < limit/2 {
+		t.Errorf("the task runs with a description of %d bytes", kept)
+	}
+}
+
 // A master that was elected in the meantime doesn't know that the framework was removed, so the agent must remember it.
 func TestRemovalSurvivesRestart(t *testing.T) {
 	t.Parallel()

@@ -136,7 +136,7 @@ func (a *Agent) refusal(x *arrival) *mesos.TaskStatus {
 		return f.dropped(mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminating/terminated")
 	}
 	need, size, err := x.needs()
-	if lacking := a.lacks(f, size); lacking != "" {
+	if lacking := a.lacksToLaunch(f, size); lacking != "" {
 		return noRoom(lacking)
 	}
 	if err = cmp.Or(x.invalid, err, x.checkExecutor(need), x.checkMounts()); err != nil {

@@ -37,7 +37,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 	var err error
 	t.facts, err = readFacts(ti)
 	a.addTask(f.addCommandExecutor(ti, t.facts.role()), t)
-	if lacking := a.lacks(f, 0); lacking != "" {
+	if lacking := a.lacksToLaunch(f, 0); lacking != "" {
 		a.refuseForRoom(t, ti, m.ShrunkProof, lacking)
 		return
 	}
@@ -81,7 +81,10 @@ func (a *Agent) frameworkFor(m *linkv1.RunTask, fi *mesos.FrameworkInfo, tasks .
 		return nil
 	}
 	if f == nil {
-		f = a.addFramework(fi, m.FrameworkInfo)
+		return a.addNewFramework(fi, m.FrameworkInfo)
+	}
+	if f.outdated {
+		a.redescribe(f, fi, m.FrameworkInfo)
 	}
 	return f
 }

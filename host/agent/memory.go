@@ -113,6 +113,19 @@ func (a *Agent) lacks(f *framework, more int) string {
 	case room+excess*removalBytes >= 0:
 		return fmt.Sprintf("%d sandboxes of this principal wait to be deleted; try again later", excess)
 	}
+	return a.overLimit()
+}
+
+// lacksToLaunch is like lacks, but a launch also needs the framework's current description.
+func (a *Agent) lacksToLaunch(f *framework, more int) string {
+	if lacking := a.lacks(f, more); lacking != "" || !f.outdated {
+		return lacking
+	}
+	return a.overLimit()
+}
+
+// overLimit tells a tenant that it has used up its memory, and what to do.
+func (a *Agent) overLimit() string {
 	return fmt.Sprintf("this principal's tasks, containers and open requests would take more than %d MiB of the agent's memory. "+
 		"Ended containers count until they're cleaned up. Use other agents, or pass large data by URI "+
 		"(an operator can raise the agent's max_principal_memory)", a.cfg.MaxPrincipalBytes>>20)
