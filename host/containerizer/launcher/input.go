@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 	"syscall"
@@ -18,12 +19,11 @@ import (
 
 // input is a copy of the descriptor that mezzo-init holds, so the command doesn't notice when a client or the agent goes away.
 type input struct {
-	runtime  *initRuntime
-	c        *container
-	file     *os.File
-	terminal bool
-	stop     func() bool // keeps the container's end from closing the file
-	once     sync.Once
+	runtime *initRuntime
+	c       *container
+	file    io.WriteCloser // a socket or a *terminal
+	stop    func() bool    // keeps the container's end from closing the file
+	once    sync.Once
 }
 
 // Input returns a command's input; see containerizer.Attacher.
@@ -62,13 +62,18 @@ func (in *input) open(conn *conversation) error {
 		return errOlder
 	}
 	const ptmx = 5<<8 | 2
-	if in.terminal = s.Mode&unix.S_IFMT == unix.S_IFCHR && s.Rdev == ptmx; !in.terminal && s.Mode&unix.S_IFMT != unix.S_IFSOCK {
+	fd, isTerminal := conn.received[0], s.Mode&unix.S_IFMT == unix.S_IFCHR && s.Rdev == ptmx
+	if !isTerminal && s.Mode&unix.S_IFMT != unix.S_IFSOCK {
 		return containerizer.ErrNoInput
 	}
-	if err := unix.SetNonblock(conn.received[0], true); err != nil {
+	if err := unix.SetNonblock(fd, true); err != nil {
 		return err
 	}
-	in.file, conn.received = os.NewFile(uintptr(conn.received[0]), "the command's input"), nil
+	if conn.received = nil; isTerminal {
+		in.file = newTerminal(fd)
+	} else {
+		in.file = os.NewFile(uintptr(fd), "the command's input")
+	}
 	return nil
 }
 
@@ -80,7 +85,7 @@ func (in *input) Write(b []byte) (int, error) {
 
 // End ends the input; see containerizer.Input.
 func (in *input) End() error {
-	if in.terminal {
+	if _, ok := in.file.(*terminal); ok {
 		_, err := in.Write([]byte("\x04"))
 		return err
 	}
@@ -95,18 +100,10 @@ func (in *input) End() error {
 
 // Resize changes the terminal's size. The kernel tells the command.
 func (in *input) Resize(size containerizer.Terminal) error {
-	if !in.terminal {
-		return nil
+	if t, ok := in.file.(*terminal); ok {
+		return t.resize(size)
 	}
-	raw, err := in.file.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var resized error
-	err = raw.Control(func(fd uintptr) {
-		resized = unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, &unix.Winsize{Row: size.Rows, Col: size.Columns})
-	})
-	return errors.Join(err, resized)
+	return nil
 }
 
 // Close lets another client have the input.

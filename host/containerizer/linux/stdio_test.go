@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -73,6 +74,43 @@ func TestTerminal(t *testing.T) {
 	if _, stdout, _ := r.runToEnd(unread); strings.Count(stdout, "\r\n") != 100000 {
 		t.Errorf("%d lines", strings.Count(stdout, "\r\n"))
 	}
+}
+
+// The agent must not poll a terminal together with its connections, because a task can make that wait. Long input still arrives in full, and a
+// write to a full terminal ends when the client goes away.
+func TestTerminalIsNotPolled(t *testing.T) { //nolint:paralleltest // another test opens a terminal in this process
+	r := newRig(t)
+	s := r.shell("long", "stty raw -echo; echo ready; head -c 1000000 | wc -c; exec sleep 1000")
+	s.Terminal = &containerizer.Terminal{}
+	r.launch(s)
+	in, out := r.input(s.ID), r.output(s.ID, true).Stdout
+	expect(t, out, "ready\n")
+	if name := polledTerminal(); name != "" {
+		t.Errorf("the agent polls %s", name)
+	}
+	if _, err := in.Write(make([]byte, 1_000_000)); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, out, "1000000\n")
+	time.AfterFunc(100*time.Millisecond, func() { _ = in.Close() })
+	if _, err := in.Write(make([]byte, 1_000_000)); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("a write that nobody reads: %v", err)
+	}
+}
+
+// polledTerminal returns the name of a terminal that is in one of this process's epoll sets, or "".
+func polledTerminal() string {
+	files, _ := filepath.Glob("/proc/self/fdinfo/*")
+	entry := regexp.MustCompile(`tfd: +(\d+)`)
+	for _, file := range files {
+		info, _ := os.ReadFile(file)
+		for _, m := range entry.FindAllStringSubmatch(string(info), -1) {
+			if name, _ := os.Readlink("/proc/self/fd/" + m[1]); strings.HasSuffix(name, "ptmx") {
+				return name
+			}
+		}
+	}
+	return ""
 }
 
 func TestAttach(t *testing.T) {
