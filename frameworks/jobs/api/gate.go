@@ -2,21 +2,26 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// The master checks up to maxStrangers unknown credentials at once, and up to maxPerSource for each machine.
-const maxStrangers, maxPerSource = 8, 2
+const (
+	// The master checks up to maxStrangers unknown credentials at once, and up to maxPerSource for each machine.
+	maxStrangers, maxPerSource = 8, 2
+	// checkTurn is how long a check counts toward maxStrangers. A slower one is waiting for a plugin or an identity provider, which other
+	// credentials may not need.
+	checkTurn = 250 * time.Millisecond
+)
 
 // gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead of other
-// sources.
+// sources. The zero value is ready.
 type gate struct {
-	slots   chan struct{}
+	slots   turn.Lines
 	sources strangers.Lines
 }
-
-func newGate() *gate { return &gate{slots: make(chan struct{}, maxStrangers)} }
 
 // enter waits for a client's turn. Unless it returns an error, call leave after the check.
 func (g *gate) enter(ctx context.Context, remote string) (leave func(), _ error) {
@@ -24,11 +29,10 @@ func (g *gate) enter(ctx context.Context, remote string) (leave func(), _ error)
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case g.slots <- struct{}{}:
-		return func() { <-g.slots; done() }, nil
-	case <-ctx.Done():
+	free, err := g.slots.TakeBriefly(ctx, "", maxStrangers, checkTurn)
+	if err != nil {
 		done()
-		return nil, ctx.Err()
+		return nil, err
 	}
+	return func() { free(); done() }, nil
 }

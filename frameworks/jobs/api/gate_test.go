@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -59,10 +60,25 @@ func TestStrangersDontLockOutUsers(t *testing.T) {
 		end()
 		flooding.Wait()
 		master.Close()
-		if left := len(s.strangers.slots); left > 0 {
-			t.Errorf("%d sources and slots are left", left)
-		}
 	}
+}
+
+// A forged token can make the master wait for a slow identity provider. With a few addresses, such checks could keep all slots.
+func TestSlowChecksGiveUpTheirSlots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g, began := &gate{}, time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for n := range maxStrangers + 1 {
+			if _, err := g.enter(ctx, fmt.Sprintf("192.0.2.%d:1", n)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if waited := time.Since(began); waited != checkTurn {
+			t.Errorf("the last check waited %s, want %s", waited, checkTurn)
+		}
+	})
 }
 
 // connFrom is a connection that only knows its client's address.
@@ -79,7 +95,7 @@ func TestSourcesOfOneMachineTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const flood = 100
-		g, checking, answer := newGate(), make(chan string, flood+1), make(chan struct{})
+		g, checking, answer := &gate{}, make(chan string, flood+1), make(chan struct{})
 		signIn := func(host string) {
 			from := &net.TCPAddr{IP: net.ParseIP(host), Port: 1}
 			leave, err := g.enter(strangers.ConnContext(t.Context(), connFrom{from: from}), from.String())

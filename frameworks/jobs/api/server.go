@@ -95,7 +95,7 @@ type Server struct {
 	identities  *lru.Cache[[sha256.Size]byte, identity]
 	remembering sync.Mutex // held while adding to identities
 	passwords   *password.Guard
-	strangers   *gate
+	strangers   gate
 	rechecking  turn.Lines   // by principal
 	outages     atomic.Int64 // how many rechecks have found that no master answers
 	forwarding  turn.Lines   // by team
@@ -104,7 +104,7 @@ type Server struct {
 // Handler returns the API. Call it once.
 func (s *Server) Handler() http.Handler {
 	s.identities, _ = lru.New[[sha256.Size]byte, identity](maxIdentities) // the size is valid
-	s.passwords, s.strangers = password.NewGuard(maxIdentities), newGate()
+	s.passwords = password.NewGuard(maxIdentities)
 	for _, t := range s.Teams {
 		t.open, t.busy, t.large = make(chan struct{}, maxOpen), make(chan struct{}, maxBusy), make(chan struct{}, 1)
 		t.addRoutes()
