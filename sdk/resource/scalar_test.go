@@ -55,8 +55,9 @@ func TestScalarString(t *testing.T) {
 
 func TestScalarRoundTrip(t *testing.T) {
 	t.Parallel()
+	const largest = scalarUnit << 42 // beyond that, floats are almost a thousandth apart, and rounding can be off by one
 	rapid.Check(t, func(t *rapid.T) {
-		s := Scalar(rapid.Int64Range(-1<<52, 1<<52).Draw(t, "s"))
+		s := Scalar(rapid.Int64Range(-largest, largest).Draw(t, "s"))
 		if back, err := ParseScalar(s.Float()); err != nil || back != s {
 			t.Fatalf("through a float: got %d, %v, want %d", back, err, s)
 		}
