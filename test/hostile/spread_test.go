@@ -46,9 +46,9 @@ func TestManyTasksEndOnManyAgents(t *testing.T) {
 	b.endures(func() { tearDown(b, f) })
 }
 
-// Each SUBSCRIBE makes all agents repeat the updates that aren't acknowledged.
+// Each SUBSCRIBE makes all agents repeat the updates that aren't acknowledged. With -exact, the tasks almost fill the principal's budget.
 func TestRepeatsFromManyAgents(t *testing.T) {
-	b, f := spread(t, map[bool]int{false: 100, true: 600}[*exact], 40, mesos.TaskState_TASK_STARTING, cluster.NotAcknowledging)
+	b, f := spread(t, map[bool]int{false: 100, true: 550}[*exact], 40, mesos.TaskState_TASK_STARTING, cluster.NotAcknowledging)
 	b.endures(func() {
 		for range 3 {
 			if err := f.Subscribe(); err != nil {
