@@ -204,8 +204,12 @@ type Spec struct {
 	URIs    []URI // fetched into the sandbox before the command starts
 	// Probes are those of the task's checks. The launch fails if the container can't have them.
 	Probes []Probe
-	// User runs the command and owns the sandbox; empty for the agent's own user.
+	// User runs the command and owns the sandbox; empty for the agent's own user. With an image, it can also be a number, or USER:GROUP.
 	User string
+	// ImageUser replaces User with the image's USER, or with root if the image has none. It needs an Image, and a Trust other than AsUser.
+	ImageUser bool
+	// Trust is what policy lets the container be on the machine.
+	Trust Trust
 	// Sandbox is an absolute path. It's made, with its parents, if it doesn't exist.
 	Sandbox string
 	// Checkpoint, ShutdownGrace and CommandTask appear in the command's environment.

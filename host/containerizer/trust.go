@@ -1,0 +1,13 @@
+package containerizer
+
+// Trust is what policy lets a container with an image be on the machine. Records and messages between daemons contain the numbers.
+type Trust uint8
+
+const (
+	// AsUser runs the command with the machine's IDs for its user, whatever the image says. Containers without an image always have it.
+	AsUser Trust = iota
+	// AsRoot is for a principal that may be root on the machine. Users resolve in the image, and the container has Docker's privileges.
+	AsRoot
+	// InNamespace resolves users in the image, too, but in a user namespace that has no rights on the machine.
+	InNamespace
+)
