@@ -1,5 +1,11 @@
 # https://golangci-lint.run/docs/configuration/
 version: "2"
+run:
+  build-tags: [deployment, jvm]
+  allow-serial-runners: true
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
 linters:
   default: standard
   enable:
