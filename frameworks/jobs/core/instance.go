@@ -64,11 +64,18 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 
 // Trim removes what Update doesn't read from a status. An executor can put megabytes into each of these fields.
 func Trim(s *mesos.TaskStatus) {
-	ip := addressOf(s)
+	ip, imageCheck := addressOf(s), hasImageCheck(s)
 	s.Data, s.Labels, s.Limitation, s.ContainerStatus, s.Message = nil, nil, nil, nil, new(shorten(s.GetMessage()))
 	if ip != "" {
 		s.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: &ip}}}}}
 	}
+	if imageCheck {
+		s.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(job.ImageHealthLabel), Value: new("true")}}}
+	}
+}
+
+func hasImageCheck(s *mesos.TaskStatus) bool {
+	return slices.ContainsFunc(s.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == job.ImageHealthLabel && l.GetValue() == "true" })
 }
 
 // shorten returns a copy of the beginning of a message, so that the rest doesn't stay in memory.
@@ -129,6 +136,10 @@ func addressOf(s *mesos.TaskStatus) string {
 // observe reads the address and the results of checks. What a status leaves out stays as it was.
 func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 	i.IP = cmp.Or(addressOf(s), i.IP)
+	if !i.ImageCheck && hasImageCheck(s) {
+		i.ImageCheck = true
+		c.meet(i, job.Healthy, s.GetHealthy())
+	}
 	if s.Healthy != nil {
 		c.meet(i, job.Healthy, s.GetHealthy())
 	}

@@ -50,6 +50,9 @@ func (c *Core) Planner() Planner {
 func (c *Core) plan(v *job.Version, sites []*site) job.Plan {
 	s, e := &v.Spec, c.jobs[v.Spec.Name]
 	plan, wanted := job.Plan{Job: s.Name}, c.wanted(s)
+	if t := &s.Task; !v.ImageDefaults && t.Image != "" && t.ImageUser == nil && !t.NamesUser() {
+		plan.Notes = append(plan.Notes, "the job is from an earlier release, so it keeps the team's user; for the image's USER, set image_user = true in the task")
+	}
 	var kept, old []*job.Instance
 	if e != nil {
 		plan.Version, plan.Changes = e.Current().Number, job.Diff(e.Current(), v)

@@ -67,7 +67,11 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 	}
 	for n, spec := range specs {
-		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted"}
+		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true}
+		if e := c.jobs[spec.Name]; e != nil {
+			v.ImageDefaults = job.ImageDefaults(&e.Job)
+		}
+		v.Spec.DropDefaults(v.ImageDefaults)
 		if v.Secrets, err = secretsOf(&spec, secrets); err != nil {
 			return nil, err
 		}
@@ -129,7 +133,8 @@ func (e *entry) has(v *job.Version) bool {
 // revisionOf returns the revision whose instances a version can keep, or 0.
 func (e *entry) revisionOf(v *job.Version) int {
 	for _, o := range slices.Backward(e.Versions) {
-		if reflect.DeepEqual(o.Spec.Task, v.Spec.Task) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) {
+		if reflect.DeepEqual(o.Spec.Task, v.Spec.Task) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
+			o.ImageDefaults == v.ImageDefaults {
 			return o.Revision
 		}
 	}

@@ -111,7 +111,7 @@ func (c *Config) checkRaft() error {
 func (c *Config) normalizeTeams() error {
 	for n := range c.Teams {
 		t := &c.Teams[n]
-		t.Role, t.User = cmp.Or(t.Role, resource.DefaultRole), cmp.Or(t.User, "nobody")
+		t.Role = cmp.Or(t.Role, resource.DefaultRole)
 		err := resource.ValidateRole(t.Role)
 		switch {
 		case !teamName.MatchString(t.Name):

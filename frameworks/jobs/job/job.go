@@ -82,6 +82,9 @@ type Version struct {
 	// Revision is the same for versions that can keep each other's instances. It's the number of the first of them.
 	Revision int  `json:"revision"`
 	Spec     Spec `json:"spec"`
+	// ImageDefaults makes the image's USER and HEALTHCHECK apply unless the Spec says otherwise. A job that was first stored in format 3 or
+	// older never has it, because its files belong to the team's user.
+	ImageDefaults bool `json:"image_defaults,omitempty"`
 	// Secrets has the values that the Spec refers to, so that a rollback also undoes a bad value. Never show them.
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 }
@@ -174,6 +177,8 @@ type Instance struct {
 	Ready time.Time `json:"ready,omitzero"`
 	// Hurried is set while only the scheduler has seen the ready check pass. Failures that the agent reports are older.
 	Hurried bool `json:"hurried,omitempty"`
+	// ImageCheck is set once the agent has said that it runs the image's HEALTHCHECK.
+	ImageCheck bool `json:"image_check,omitempty"`
 	// Trial is set until the instance is promoted. With Standby, it gets no requests until then.
 	Trial   bool `json:"trial,omitempty"`
 	Standby bool `json:"standby,omitempty"`
@@ -247,6 +252,8 @@ type Plan struct {
 	Replace int      `json:"replace"`
 	Keep    int      `json:"keep"`
 	Stop    int      `json:"stop"`
+	// Notes has what the job's settings don't show, such as an instance that must end before its replacement starts.
+	Notes []string `json:"notes,omitempty"`
 	// Problem says what wouldn't fit, and why.
 	Problem string `json:"problem,omitempty"`
 }

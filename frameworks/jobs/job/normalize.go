@@ -128,6 +128,7 @@ func (t *Task) normalize(p *problems) {
 	p.require(t.Command != "" || len(t.Args) > 0 || t.Image != "", "the task needs command, args or image")
 	p.require(t.Command == "" || len(t.Args) == 0, "the task can have command or args, not both")
 	p.require(t.Image != "" || !t.Privileged && len(t.DockerParameters) == 0, "privileged and docker_parameters need an image")
+	p.require(len(t.Health) == 0 || !choose(t.ImageHealthCheck, false), "the task can have image_health_check or health blocks, not both")
 	t.CPUs, t.Mem = cmp.Or(t.CPUs, 0.1), cmp.Or(t.Mem, 128)
 	p.require(t.CPUs >= 0.001 && t.CPUs <= 1e6, "cpus must be between 0.001 and 1000000")
 	p.require(t.Mem >= 1 && t.Disk >= 0 && max(t.Mem, t.Disk) <= 1e10, "mem and disk must be positive numbers of megabytes")

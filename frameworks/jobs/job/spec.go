@@ -27,7 +27,7 @@ func (d Duration) Value() time.Duration {
 	return v
 }
 
-// Spec describes a job. After Normalize, only Cron and Task.Ready can be nil.
+// Spec describes a job. After Normalize, only Cron and the pointers in Task can be nil.
 type Spec struct {
 	// Name is a path, such as "web" or "shop/db".
 	Name  string `json:"name" hcl:"name,label"`
@@ -71,6 +71,9 @@ type Task struct {
 	Image      string `json:"image,omitempty" hcl:"image,optional"`
 	ForcePull  bool   `json:"force_pull,omitempty" hcl:"force_pull,optional"`
 	Privileged bool   `json:"privileged,omitempty" hcl:"privileged,optional"`
+	// ImageUser and ImageHealthCheck say whether the image's USER and HEALTHCHECK apply. For the defaults, see Version.ImageDefaults.
+	ImageUser        *bool `json:"image_user,omitempty" hcl:"image_user,optional"`
+	ImageHealthCheck *bool `json:"image_health_check,omitempty" hcl:"image_health_check,optional"`
 	// DockerParameters are options of `docker run`, each as KEY=VALUE.
 	DockerParameters []string `json:"docker_parameters,omitempty" hcl:"docker_parameters,optional"`
 	Networks         []string `json:"networks,omitempty" hcl:"networks,optional"`

@@ -183,6 +183,7 @@ func (c *call) prepare(ch *change) error {
 		if err != nil {
 			return fmt.Errorf("%w (app %s)", err, id)
 		}
+		spec.DropDefaults(job.ImageDefaults(c.state.Job(spec.Name))) // foresee compares it with what is stored
 		// A job can be several times larger than its definition, so don't make them all before the core refuses them.
 		size += core.SizeOf(spec)
 		if err := cmp.Or(core.CheckChange(len(ids), size), pace()); err != nil {

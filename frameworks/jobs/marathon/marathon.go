@@ -172,7 +172,7 @@ func (c *call) getInfo() (any, error) {
 		"http_config": object{}, "zookeeper_config": object{},
 		"marathon_config": object{
 			"master": c.team.Masters.Last().Host, "mesos_leader_ui_url": c.team.Masters.Last().String() + "/", "mesos_role": c.team.Role,
-			"mesos_user": c.team.User, "local_port_min": firstServicePort, "local_port_max": lastServicePort,
+			"mesos_user": c.team.DefaultUser(), "local_port_min": firstServicePort, "local_port_max": lastServicePort,
 		},
 	}, nil
 }

@@ -106,6 +106,9 @@ func (t *translation) addContainer() {
 	d := t.Container.Docker
 	t.require(slices.Contains([]string{"", "DOCKER", "MESOS"}, t.Container.Type), "container/type", "must be DOCKER or MESOS")
 	t.task.Image, t.task.ForcePull, t.task.Privileged = d.Image, d.ForcePullImage, d.Privileged
+	if d.Image != "" {
+		t.useImage()
+	}
 	for _, p := range d.Parameters {
 		t.task.DockerParameters = append(t.task.DockerParameters, p.Key+"="+p.Value)
 	}
@@ -119,6 +122,14 @@ func (t *translation) addContainer() {
 			t.task.Volumes = append(t.task.Volumes, t.volume(v))
 		}
 	}
+}
+
+// useImage follows Marathon, where only a DOCKER container runs as its image's USER, and HEALTHCHECK has no effect. Labels override that.
+func (t *translation) useImage() {
+	if value, found := t.Labels[job.ImageUserLabel]; found || t.Container.Type == "MESOS" {
+		t.task.ImageUser = new(value == "true")
+	}
+	t.task.ImageHealthCheck = new(t.Labels[job.ImageHealthLabel] == "true" && len(t.HealthChecks) == 0)
 }
 
 func (t *translation) volume(v volume) job.Volume {

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -15,6 +16,12 @@ import (
 
 // failoverTimeout is how long tasks keep running without a scheduler.
 const failoverTimeout = 7 * 24 * time.Hour
+
+// defaultUser runs the tasks that get no user from their job, their team or their image.
+const defaultUser = "nobody"
+
+// DefaultUser returns who runs a task that names no user and has no image.
+func (t *Team) DefaultUser() string { return cmp.Or(t.User, defaultUser) }
 
 // Lead runs the team's framework until ctx ends. Problems of one team don't affect the others.
 func (t *Team) Lead(ctx context.Context, commit store.Commit) {
@@ -53,7 +60,7 @@ func (t *Team) report(problem string) {
 
 func (t *Team) frameworkInfo() *mesos.FrameworkInfo {
 	info := framework.Info("jobs-"+t.Name, t.Role)
-	info.User, info.Principal, info.FailoverTimeout = &t.User, optional(t.Principal), new(failoverTimeout.Seconds())
+	info.User, info.Principal, info.FailoverTimeout = new(t.DefaultUser()), optional(t.Principal), new(failoverTimeout.Seconds())
 	if id := t.State().Framework; id != "" {
 		info.Id = &mesos.FrameworkID{Value: &id}
 	}

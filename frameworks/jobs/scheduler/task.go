@@ -22,8 +22,9 @@ type task struct {
 	version  *job.Version
 }
 
-// describe returns the task for a launch.
-func describe(l core.Launch, used resource.Resources, user string) *mesos.TaskInfo {
+// describe returns the task for a launch. teamUser is the user that the team's configuration names, if any. It comes before the image's
+// user, and fallback comes after.
+func describe(l core.Launch, used resource.Resources, teamUser, fallback string) *mesos.TaskInfo {
 	t, i := task{&l.Version.Spec.Task, &l.Instance, l.Version}, &l.Instance
 	info := &mesos.TaskInfo{
 		Name: new(job.DNSName(i.Job)), TaskId: &mesos.TaskID{Value: &i.ID}, AgentId: &mesos.AgentID{Value: &i.Agent},
@@ -31,14 +32,25 @@ func describe(l core.Launch, used resource.Resources, user string) *mesos.TaskIn
 		Command:   t.command(), Container: t.container(), HealthCheck: t.healthCheck(), Check: t.readyCheck(), Discovery: t.discovery(),
 		KillPolicy: &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(t.KillTimeout.Value()))}},
 	}
-	// The framework's user isn't enough: masters keep the one that it first had.
-	if t.User == "" && !slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.HasPrefix(p, "user=") || strings.HasPrefix(p, "u=") }) {
-		info.Command.User = &user
+	labels := t.Labels
+	switch {
+	case t.NamesUser():
+	case teamUser == "" && l.Version.UsesImageUser():
+		labels = withLabel(labels, job.ImageUserLabel)
+	default: // the framework's user isn't enough: masters keep the one that it first had
+		info.Command.User = new(cmp.Or(teamUser, fallback))
 	}
-	if len(t.Labels) > 0 {
-		info.Labels = &mesos.Labels{Labels: pairs(t.Labels, func(k, v string) *mesos.Label { return &mesos.Label{Key: &k, Value: &v} })}
+	if l.Version.UsesImageHealthCheck() {
+		labels = withLabel(labels, job.ImageHealthLabel)
+	}
+	if len(labels) > 0 {
+		info.Labels = &mesos.Labels{Labels: pairs(labels, func(k, v string) *mesos.Label { return &mesos.Label{Key: &k, Value: &v} })}
 	}
 	return info
+}
+
+func withLabel(labels map[string]string, key string) map[string]string {
+	return job.Merge(labels, map[string]string{key: "true"})
 }
 
 // pairs converts a map's entries, in the order of their keys.

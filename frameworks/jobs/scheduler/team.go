@@ -39,7 +39,7 @@ const MaxBehind = 10 << 20
 
 // Team has the jobs of some people. Set its fields before the first call. It's then safe for concurrent use.
 type Team struct {
-	// User is the default user of tasks.
+	// User runs the tasks that name no user, whatever their images say. It can be empty.
 	Name, Role, User string
 	// Masters signs in as Principal.
 	Principal string

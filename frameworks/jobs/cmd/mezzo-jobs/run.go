@@ -89,6 +89,9 @@ func printPlans(plans []job.Plan) {
 			say("  %s", change)
 		}
 		say("  instances: start %d, replace %d, keep %d, stop %d", p.Start, p.Replace, p.Keep, p.Stop)
+		for _, note := range p.Notes {
+			say("  note: %s", note)
+		}
 		if p.Problem != "" {
 			say("  %s", p.Problem)
 		}

@@ -1,0 +1,58 @@
+package job
+
+import (
+	"slices"
+	"strings"
+)
+
+// The labels that ask the agent to use the USER and the HEALTHCHECK of a task's image. If the image has a HEALTHCHECK, the task's
+// statuses have that label, too.
+const (
+	ImageUserLabel   = "image_user"
+	ImageHealthLabel = "image_health_check"
+)
+
+// ImageDefaults returns the Version.ImageDefaults of a job's next version. j is nil for a new job.
+func ImageDefaults(j *Job) bool { return j == nil || j.Purge || j.Current().ImageDefaults }
+
+// DropDefaults unsets image_user and image_health_check where they change nothing, so that spelling out a default replaces no instances.
+func (s *Spec) DropDefaults(imageDefaults bool) {
+	t := &s.Task
+	if t.ImageUser != nil && *t.ImageUser == imageDefaults {
+		t.ImageUser = nil
+	}
+	if t.ImageHealthCheck != nil && *t.ImageHealthCheck == (imageDefaults && s.lacksCheck()) {
+		t.ImageHealthCheck = nil
+	}
+}
+
+// lacksCheck reports whether nothing says if an instance works. Job files add a ready check that only connects, so that doesn't count.
+// A batch job needs no check: it often borrows the image of a service, whose check it would fail.
+func (s *Spec) lacksCheck() bool {
+	t := &s.Task
+	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || t.Ready.Command+t.Ready.Path == "")
+}
+
+// NamesUser reports whether the task says who runs it.
+func (t *Task) NamesUser() bool {
+	return t.User != "" || slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.HasPrefix(p, "user=") || strings.HasPrefix(p, "u=") })
+}
+
+// UsesImageUser reports whether the image chooses the user, unless the team names one.
+func (v *Version) UsesImageUser() bool {
+	t := &v.Spec.Task
+	return t.Image != "" && !t.NamesUser() && choose(t.ImageUser, v.ImageDefaults)
+}
+
+// UsesImageHealthCheck reports whether the image's HEALTHCHECK, if it has one, is the task's health check.
+func (v *Version) UsesImageHealthCheck() bool {
+	t := &v.Spec.Task
+	return t.Image != "" && choose(t.ImageHealthCheck, v.ImageDefaults && v.Spec.lacksCheck())
+}
+
+func choose(setting *bool, fallback bool) bool {
+	if setting == nil {
+		return fallback
+	}
+	return *setting
+}

@@ -1,0 +1,60 @@
+package scheduler
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// launchOf returns the task of a job that is given in JSON, without its name and braces.
+func launchOf(t *testing.T, fields string, imageDefaults bool, teamUser string) *mesos.TaskInfo {
+	t.Helper()
+	v := &job.Version{ImageDefaults: imageDefaults}
+	if err := json.Unmarshal([]byte(`{"name": "web", `+fields+`}`), &v.Spec); err != nil {
+		t.Fatal(err)
+	}
+	if err := v.Spec.Normalize(); err != nil {
+		t.Fatal(err)
+	}
+	v.Spec.DropDefaults(imageDefaults)
+	l := core.Launch{Version: v, Instance: job.Instance{Ports: make([]job.BoundPort, len(v.Spec.Task.Ports))}}
+	return describe(l, resource.Resources{}, teamUser, defaultUser)
+}
+
+func TestWhatTheImageDecides(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		fields     string
+		old        bool
+		team, want string
+	}{
+		{`"task": {"image": "x"}`, false, "", "[ image_health_check image_user]"},
+		{`"task": {"image": "x"}`, false, "nobody", "[nobody image_health_check]"},
+		{`"task": {"image": "x", "image_user": true}`, false, "web", "[web image_health_check]"},
+		{`"task": {"image": "x", "user": "1000:1000"}`, false, "web", "[1000:1000 image_health_check]"},
+		{`"task": {"image": "x", "docker_parameters": ["user=app"]}`, false, "web", "[ image_health_check]"},
+		{`"task": {"image": "x", "image_user": false, "image_health_check": false}`, false, "", "[nobody]"},
+		{`"task": {"image": "x", "health": [{"command": "true"}]}`, false, "", "[ image_user]"},
+		{`"task": {"image": "x", "ready": {"command": "true"}}`, false, "", "[ image_user]"},
+		{`"task": {"image": "x", "port": [{"name": "a"}], "ready": {}}`, false, "", "[ image_health_check image_user]"},
+		{`"type": "batch", "task": {"image": "x"}`, false, "", "[ image_user]"},
+		{`"task": {"command": "x"}`, false, "", "[nobody]"},
+		{`"task": {"image": "x"}`, true, "", "[nobody]"},
+		{`"task": {"image": "x", "args": ["makes it a DOCKER container"]}`, true, "", "[nobody]"},
+		{`"task": {"image": "x", "image_user": true, "image_health_check": true}`, true, "", "[ image_health_check image_user]"},
+	} {
+		info := launchOf(t, c.fields, !c.old, c.team)
+		got := []string{info.GetCommand().GetUser()}
+		for _, l := range info.GetLabels().GetLabels() {
+			got = append(got, l.GetKey())
+		}
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
