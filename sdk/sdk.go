@@ -43,6 +43,3 @@ func (h Host) Warn(err error, path ...any) {
 		h.Logger.Warn("warning about the configuration", "warning", err.Error())
 	}
 }
-
-// Bytes is a number of bytes in a plugin's configuration. Operators write 64MiB or a plain number.
-type Bytes int64

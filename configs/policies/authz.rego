@@ -217,6 +217,18 @@ deny contains "teams may pass options and secrets to volume drivers only if data
 	not admin
 	some option in input.object.volume_options
 	not option in volume_options
+	not local_size(option)
+}
+
+# Teams may choose the size of their local volumes; the plugin's max_size caps it. The input doesn't say which volume an option is for,
+# so this holds only for tasks without other drivers.
+local_size(option) if {
+	startswith(option, "size=")
+	only_local_volumes
+}
+
+only_local_volumes if {
+	every volume in input.object.volumes { startswith(volume, "local/") }
 }
 
 volume_options contains option if some option in data.teams[input.subject.principal].volume_options

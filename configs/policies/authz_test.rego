@@ -201,6 +201,13 @@ test_teams_pass_only_listed_options if {
 	not allowed(web, "run_task", object.union(task, {"volume_options": ["node_stage_secrets=password", "node_stage_secrets=remote"]}))
 }
 
+test_teams_choose_the_size_of_local_volumes if {
+	task := {"user": "web", "framework": {"principal": "web"}, "volumes": ["local/web-db"], "volume_options": ["size=2GB"]}
+	allowed(web, "run_task", task)
+	not allowed(web, "run_task", object.union(task, {"volume_options": ["size=2GB", "device=/dev/sda"]}))
+	not allowed(web, "run_task", object.union(task, {"volumes": ["local/web-db", "nfs/web-logs"]}))
+}
+
 test_teams_keep_their_local_volumes_apart if {
 	web_task := {"user": "web", "framework": {"principal": "web"}}
 	allowed(web, "run_task", object.union(web_task, {"volumes": ["local/web-data"]}))

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/mezzo-cluster/mezzo/host/suggest"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
@@ -130,22 +130,9 @@ func number(f *big.Float) (json.Number, error) {
 	return json.Number(strconv.FormatFloat(n, 'g', -1, 64)), nil
 }
 
-var byteUnits = map[string]int64{
-	"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
-	"k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
-}
-
 func parseBytes(text string) (string, error) {
-	end := strings.IndexFunc(text, func(r rune) bool { return !unicode.IsDigit(r) })
-	if end < 0 {
-		end = len(text)
-	}
-	n, err := strconv.ParseInt(text[:end], 10, 64)
-	unit, ok := byteUnits[strings.ToLower(strings.TrimSpace(text[end:]))]
-	if err != nil || !ok || n > math.MaxInt64/unit {
-		return "", fmt.Errorf("%q is not a size such as \"64MiB\"", text)
-	}
-	return strconv.FormatInt(n*unit, 10), nil
+	n, err := sdk.ParseBytes(text)
+	return strconv.FormatInt(int64(n), 10), err
 }
 
 func (c *converter) list(t *pluginv1.Type, v cty.Value, expr hcl.Expression, at hcl.Range) any {

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// A volume keeps what is written to it while another task has filled the disk.
+// A volume with reserved space keeps what is written to it while another task has filled the disk.
 func TestVolumeSurvivesFullDisk(t *testing.T) {
 	t.Parallel()
 	must := func(err error) {
@@ -29,7 +29,7 @@ func TestVolumeSurvivesFullDisk(t *testing.T) {
 	disk := t.TempDir()
 	must(unix.Mount("tmpfs", disk, "tmpfs", 0, "size=64m,mode=700"))
 	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
-	v, err := New(t.Context(), sdk.Host{DataDir: disk, Logger: slog.Default()}, Config{Size: leastSize})
+	v, err := New(t.Context(), sdk.Host{DataDir: disk, Logger: slog.Default()}, Config{Size: new(sdk.Bytes(leastSize)), Reserve: true})
 	must(err)
 	use := func(do func(file string) error) {
 		t.Helper()

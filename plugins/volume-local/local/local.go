@@ -1,12 +1,13 @@
 //go:build linux
 
-// Package local keeps volumes on the agent's machine. A volume is made when it's first used, and stays until the operator deletes it.
+// Package local keeps volumes on the agent's machine. A volume is made when it's first used, and stays until somebody deletes it.
 //
-// Each volume is an ext4 image. That limits its size on any machine, and tasks can't get around the limit. If there is a folder
+// Each volume is a sparse ext4 image. That limits its size on any machine, and tasks can't get around the limit. If there is a folder
 // with the volume's name instead, it's used as it is, without a limit.
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,10 +29,12 @@ import (
 
 // Config is the plugin's config block.
 type Config struct {
-	Path           string    `config:"path" doc:"Absolute path of the folder that has the volumes; by default, the agent's work_dir has it."`
-	Size           sdk.Bytes `config:"size" default:"1GiB" doc:"The size of a new volume. With 0, new volumes are folders, and nothing limits them."`
-	MaxTotalSize   sdk.Bytes `config:"max_total_size" doc:"The most that the sizes of all volumes can add up to; by default, half of the file system."`
-	MaxSizePerUser sdk.Bytes `config:"max_size_per_user" doc:"The same for the volumes that one user's tasks have made; by default, half of max_total_size."`
+	Path           string     `config:"path" doc:"Absolute path of the folder that has the volumes; by default, the agent's work_dir has it."`
+	Size           *sdk.Bytes `config:"size" doc:"The size of a new volume whose task asks for none; by default, a tenth of the file system. With 0, such volumes are folders, and nothing limits them."`
+	Reserve        bool       `config:"reserve" default:"false" doc:"Take a volume's whole size from the disk when it's made or grown, so that it still works when the disk is full."`
+	MaxSize        sdk.Bytes  `config:"max_size" doc:"The largest size that a volume can get; by default, that of the file system."`
+	MaxTotalSize   sdk.Bytes  `config:"max_total_size" doc:"The most that the sizes of all volumes can add up to; by default, there is no limit."`
+	MaxSizePerUser sdk.Bytes  `config:"max_size_per_user" doc:"The same for the volumes that one user's tasks have made; by default, half of max_total_size, if that is set."`
 }
 
 // Volumes are the files and folders in a folder that only root should enter.
@@ -41,7 +44,7 @@ type Volumes struct {
 	mounts string // has a folder for each agent, with a mount point for each volume in use
 	logger *slog.Logger
 
-	creating sync.Mutex // so that two new volumes can't take the same room
+	creating sync.Mutex // so that two volumes can't take the same room
 	waiting  turn.Lines // by user, so that only one request per user waits for the creating lock
 }
 
@@ -54,31 +57,44 @@ func New(_ context.Context, h sdk.Host, c Config) (*Volumes, error) {
 	if !filepath.IsAbs(v.folder) || v.folder == "/" {
 		return nil, sdk.ConfigError(fmt.Errorf("%q is not the absolute path of a folder for volumes", c.Path), "path")
 	}
-	if c.Size != 0 && c.Size < leastSize {
-		return nil, sdk.ConfigError(errors.New("a volume needs at least 8MiB"), "size")
+	if c.Size != nil && *c.Size != 0 && *c.Size < leastSize {
+		return nil, sdk.ConfigError(errTooSmall, "size")
+	}
+	if c.MaxSize != 0 && c.MaxSize < leastSize {
+		return nil, sdk.ConfigError(errTooSmall, "max_size")
+	}
+	if c.MaxSize != 0 && c.Size != nil && *c.Size > c.MaxSize {
+		return nil, sdk.ConfigError(errors.New("must not be larger than max_size"), "size")
 	}
 	return v, nil
 }
 
-// Mount returns the volume's folder. If the volume is missing, it makes it for the task's user.
+// Mount returns the volume's folder. If the volume is missing, it makes it for the task's user. If it's smaller than the task
+// asks for, it grows.
 func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Mounted, error) {
-	if len(r.Options) > 0 {
-		return volume.Mounted{}, sdk.Errorf(sdk.InvalidArgument, "volumes of this driver have no driver_options")
+	size, err := askedSize(r.Options)
+	if err != nil {
+		return volume.Mounted{}, sdk.Errorf(sdk.InvalidArgument, "%w", err)
 	}
 	path := filepath.Join(v.folder, r.Volume)
 	if _, err := os.Lstat(path); err != nil {
-		if err := v.create(ctx, path, r); err != nil {
+		if err := v.create(ctx, path, size, r); err != nil {
 			return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "make the volume: %w", err)
 		}
 		if mount.Open(path) {
 			v.logger.Warn("tasks of other users can enter the folder of the volumes; let only root enter it, as with chmod 700", "folder", v.folder)
 		}
 	}
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return volume.Mounted{Path: path}, nil
-	}
 	at := filepath.Join(v.mounts, r.Instance, r.Volume)
-	if err := mountImage(ctx, path, at); err != nil {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return volume.Mounted{Path: path}, os.MkdirAll(at, 0o700) // the empty mount point says that it's in use
+	} else if err == nil && size > 0 && size < info.Size() {
+		v.logger.Warn("volume is larger than its task asks for; volumes don't shrink", "volume", r.Volume, "size", info.Size(), "asked", size)
+	}
+	if err := v.grow(ctx, path, at, size); err != nil {
+		return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "grow the volume: %w", err)
+	}
+	if err := v.mountImage(ctx, path, at); err != nil {
 		return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 	}
 	return volume.Mounted{Path: filepath.Join(at, contents)}, nil
@@ -91,7 +107,7 @@ const unfinished = "@new-"
 const nobody = 65534
 
 // create makes a volume under another name first. A process that is killed halfway leaves no volume that its user can't use.
-func (v *Volumes) create(ctx context.Context, path string, r volume.MountRequest) error {
+func (v *Volumes) create(ctx context.Context, path string, size int64, r volume.MountRequest) error {
 	done, err := v.waiting.Take(ctx, strconv.Itoa(int(r.UID)), 1)
 	if err != nil {
 		return err
@@ -115,16 +131,26 @@ func (v *Volumes) create(ctx context.Context, path string, r volume.MountRequest
 	if err := errors.Join(os.MkdirAll(made, 0o700), os.Chown(made, int(r.UID), int(r.GID)), os.Chmod(made, mode)); err != nil {
 		return err
 	}
-	if v.config.Size > 0 {
-		made = filepath.Join(draft, "image")
-		if err := v.checkRoom(r.UID); err != nil {
-			return err
-		}
-		if err := makeImage(ctx, made, root, int64(v.config.Size), r.UID); err != nil {
+	disk, _, err := space(v.folder)
+	if err != nil {
+		return err
+	}
+	if size = cmp.Or(size, v.config.defaultSize(disk)); size == 0 {
+		return os.Rename(made, path)
+	}
+	image := filepath.Join(draft, "image")
+	if err := v.checkRoom(strconv.Itoa(int(r.UID)), 0, size); err != nil {
+		return err
+	}
+	if err := makeImage(ctx, image, root, size, r.UID); err != nil {
+		return err
+	}
+	if v.config.Reserve { // after mkfs, which frees the unused blocks
+		if err := allocate(image, size); err != nil {
 			return err
 		}
 	}
-	return os.Rename(made, path)
+	return os.Rename(image, path)
 }
 
 // Unmount unmounts a volume, unless it's a folder.
@@ -142,13 +168,13 @@ func (v *Volumes) Unmount(_ context.Context, r volume.UnmountRequest) error {
 // Recover returns the unused volumes that have a mount point, and removes what an earlier process has left unfinished.
 func (v *Volumes) Recover(_ context.Context, r volume.RecoverRequest) (unused []string, err error) {
 	all, _ := os.ReadDir(v.folder) // both are made when they're first needed
-	mounted, _ := os.ReadDir(filepath.Join(v.mounts, r.Instance))
+	points, _ := os.ReadDir(filepath.Join(v.mounts, r.Instance))
 	for _, e := range all {
 		if strings.HasPrefix(e.Name(), unfinished) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(v.folder, e.Name())))
 		}
 	}
-	for _, e := range mounted {
+	for _, e := range points {
 		if !slices.Contains(r.Volumes, e.Name()) {
 			unused = append(unused, e.Name())
 		}

@@ -17,7 +17,7 @@ import (
 func TestUsersTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.Default()}, Config{})
+		v, err := New(t.Context(), sdk.Host{DataDir: t.TempDir(), Logger: slog.Default()}, Config{Size: new(sdk.Bytes(0))})
 		if err != nil {
 			t.Fatal(err)
 		}
