@@ -72,7 +72,6 @@ func (m *Master) setWeights(v cty.Value) error {
 	return nil
 }
 
-// setAgentShares keeps the default for resources that v doesn't name.
 func (m *Master) setAgentShares(v cty.Value) error {
 	var percents map[string]int
 	v, err := convert.Convert(v, cty.Map(cty.Number))

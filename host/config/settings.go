@@ -190,9 +190,9 @@ type Agent struct {
 	// MaxPrincipalMemory limits the memory for the tasks and containers of one principal, in bytes.
 	MaxPrincipalMemory int64
 
-	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them.
+	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them. 0 means no limit.
 	MaxSmallContainers int
-	// MaxVolumes is how many different volumes from drivers each principal can have.
+	// MaxVolumes is how many different volumes from drivers each principal can have. 0 means no limit.
 	MaxVolumes int
 
 	// GCDiskHeadroom is the share of the disk that should stay free. The agent looks every DiskWatchInterval.
@@ -260,7 +260,7 @@ func newMaster() *Master {
 		RegistryMaxAgentCount:           102400,
 		OfferTimeout:                    5 * time.Minute,
 		MaxPrincipalMemory:              64 << 20,
-		MaxAgentShare:                   map[string]int{"ports": 75},
+		MaxAgentShare:                   map[string]int{},
 		MaxCompletedFrameworks:          50,
 		MaxCompletedTasksPerFramework:   1000,
 		MaxUnreachableTasksPerFramework: 1000,
@@ -293,8 +293,6 @@ func newAgent() *Agent {
 		Images:                        newImages(),
 		MaxSandboxes:                  10_000,
 		MaxPrincipalMemory:            48 << 20,
-		MaxSmallContainers:            32,
-		MaxVolumes:                    128,
 		GCDiskHeadroom:                0.1,
 		DiskWatchInterval:             time.Minute,
 		MaxOutputFiles:                5,

@@ -9,7 +9,7 @@ import (
 
 // Every container uses some memory that isn't counted toward any limit, and isolator-cgroups allows it 32 MB even if it requests less.
 // Quotas count only requests, so they don't limit how many tiny containers a principal has. We call a container backed if a request for
-// memory covers it, and allow each principal only a few unbacked ones.
+// memory covers it, and operators can limit the unbacked ones of each principal.
 
 const (
 	// backingMB is how much memory must be requested to back one container. It's Mesos's minimum for an executor.
@@ -89,7 +89,7 @@ func (b *backings) note(c *container, as backing) {
 }
 
 // admit chooses the backing for a container that requests mb megabytes, and saves it in the container's record. If the principal would have
-// more than maxUnbacked unbacked containers, admit changes nothing and returns an error.
+// more than maxUnbacked unbacked containers, admit changes nothing and returns an error. 0 means no limit.
 func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -111,7 +111,7 @@ func (b *backings) admit(c *container, mb int64, maxUnbacked int) error {
 	default:
 		as, more = unbacked, more+1
 	}
-	if more > 0 && small+more > maxUnbacked {
+	if maxUnbacked > 0 && more > 0 && small+more > maxUnbacked {
 		return sdk.Errorf(sdk.ResourceExhausted, "principal %q can have only %d small containers and sessions on this agent: "+
 			"request at least %d MB of mem for each task or executor, and more for those with several sessions "+
 			"(an operator can raise max_small_containers_per_principal)",

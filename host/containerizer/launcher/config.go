@@ -42,7 +42,7 @@ type Config struct {
 	// Privileges are those of commands. They need Namespaces.
 	Privileges Privileges
 	// MaxSmallContainers is how many containers and sessions a principal can have that request less than 32 MB. It only applies with
-	// Namespaces.
+	// Namespaces. 0 means no limit.
 	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance
@@ -69,7 +69,7 @@ type Config struct {
 	// ChownVolumes gives each volume that a task can write to the task's user, but not what's in it.
 	ChownVolumes bool
 	// MaxVolumes is how many different volumes from drivers a principal can have. Every container without an image gets a copy of their mounts,
-	// which slows down its launch and uses the kernel's memory.
+	// which slows down its launch and uses the kernel's memory. 0 means no limit.
 	MaxVolumes int
 	// Images configures the store of images. The launcher sets Boot, Pull, Copy and Log. Without it, or without
 	// Namespaces, containers can't have images.

@@ -111,7 +111,7 @@ func (v *volumes) find(driver, name string) (volumeID, error) {
 const maxUnreleased = 1000
 
 // admit is like hold, but returns an error if the principal would have more than limit volumes, or if its ended containers still have too
-// many.
+// many. 0 means no limit.
 func (v *volumes) admit(container, principal string, ids []volumeID, limit int) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -130,7 +130,7 @@ func (v *volumes) admit(container, principal string, ids []volumeID, limit int) 
 			total++
 		}
 	}
-	if len(added) > 0 && total > limit {
+	if limit > 0 && len(added) > 0 && total > limit {
 		return fmt.Errorf("mount volumes: the principal's tasks would have %d volumes on this agent, and at most %d are allowed "+
 			"(an operator can raise max_volumes_per_principal)", total, limit)
 	}

@@ -255,7 +255,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 func (i *Isolator) settingsOf(r resource.Resources, limits map[string]resource.Limit) settings {
 	s := i.config.settingsOf(r, limits)
 	if s.pids == 0 {
-		s.pids = defaultPids(s.request, i.machine, i.pids)
+		s.pids = i.config.defaultPids(s.request, i.machine, i.pids)
 	}
 	return s
 }

@@ -390,7 +390,7 @@ func TestPidsAreLimitedByDefault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, err := strconv.Atoi(c.file("pids", "pids.max")); err != nil || n < 100 || n > all/16 {
+	if n, err := strconv.Atoi(c.file("pids", "pids.max")); err != nil || n <= 2048 || n > all/4 {
 		t.Errorf("got a limit of %d processes, %v; the machine's is %d", n, err, all)
 	}
 	if n, err := strconv.Atoi(c.file("pids", "../pids.max")); err != nil || n < 100 || n > all*3/4 {

@@ -82,7 +82,8 @@ func count(folder, name string) int64 {
 	return 0
 }
 
-// makeRoom ends the largest containers of tenants that are over their share by more than a quarter of the limit.
+// makeRoom ends the largest containers of tenants that are over their share by more than a quarter of the limit. A tenant that is
+// alone crowds nobody out, so it's spared unless strict_pids is set.
 func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 	type counted struct {
 		*member
@@ -99,6 +100,9 @@ func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 		all[n].share = shareOf(limit, i.requested(c.member), i.machine)
 		all[n].used = count(i.hierarchy.pids(i.hierarchy.place(c.group)), "pids.current")
 		excess[c.tenant] += all[n].used - all[n].share
+	}
+	if len(excess) < 2 && !i.config.StrictPids {
+		return
 	}
 	slices.SortFunc(all, func(a, b counted) int { return cmp.Compare(b.used-b.share, a.used-a.share) })
 	for _, c := range all {

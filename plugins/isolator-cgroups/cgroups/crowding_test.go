@@ -11,11 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// The machine keeps a quarter of its IDs, even if each process of the containers keeps three in use.
+// With strict_pids, the machine keeps a quarter of its IDs, even if each process of the containers keeps three in use.
 func TestReserveOfProcessIDs(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ ids, threads, want int64 }{{32768, 192000, 8190}, {4194304, 192000, 144000}, {0, 0, 0}} {
-		if got := togetherPids(c.ids, c.threads); got != c.want {
+		if got := (Config{StrictPids: true}).togetherPids(c.ids, c.threads); got != c.want {
 			t.Errorf("%d IDs and %d threads: containers can have %d, want %d", c.ids, c.threads, got, c.want)
 		}
 	}
@@ -63,7 +63,7 @@ func TestCrowding(t *testing.T) {
 func TestCrowdingAfterShrinking(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
-		r := newFixture(t)
+		r := newFixture(t, strictPids)
 		c := r.shrunk("mallory")
 		if restart {
 			r.recover(c.Container)
@@ -77,11 +77,23 @@ func TestCrowdingAfterShrinking(t *testing.T) {
 // During a reload, the old process of the plugin can prepare a container that the new one hasn't been told about. It still has its share.
 func TestCrowdingAfterReload(t *testing.T) {
 	t.Parallel()
-	r := newFixture(t)
+	r := newFixture(t, strictPids)
 	c := r.prepareFor("shop", "large", resource.Scalar(r.i.machine>>20*1000))
 	r.restart()
 	if r.crowd(c) {
 		t.Error("the container was ended, although it's within its share")
+	}
+}
+
+func strictPids(c *Config) { c.StrictPids = true }
+
+func TestLonePrincipalKeepsItsProcesses(t *testing.T) {
+	t.Parallel()
+	if got := (Config{}).togetherPids(32768, 192000); got != 24576 {
+		t.Errorf("containers can have %d of 32768 IDs, want three quarters", got)
+	}
+	if r := newFixture(t); r.crowd(r.shrunk("shop")) {
+		t.Error("the container was ended, although nobody else needs processes")
 	}
 }
 

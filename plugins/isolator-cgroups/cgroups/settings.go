@@ -50,16 +50,23 @@ func machinePids() (ids, threads int64) {
 	return int64(*pidMax), int64(*threadsMax) //nolint:gosec // both are 32-bit numbers
 }
 
-// leastPids is the lowest default for a container's processes and threads.
-const leastPids = 128
+// leastPids and leastStrictPids are the lowest defaults for a container's processes and threads.
+const (
+	leastPids       = 4096
+	leastStrictPids = 128
+)
 
 // defaultPids returns how many of the machine's usable processes and threads one container may have: the same share as of its memory.
 // It returns 0 if the kernel doesn't say how many the machine can have.
-func defaultPids(request, machine, usable int64) int64 {
+func (c Config) defaultPids(request, machine, usable int64) int64 {
 	if usable == 0 || machine <= 0 {
 		return 0
 	}
-	return max(shareOf(usable, request, machine), leastPids)
+	least := int64(leastPids)
+	if c.StrictPids {
+		least = leastStrictPids
+	}
+	return max(shareOf(usable, request, machine), least)
 }
 
 // shareOf returns the same fraction of all as request is of the machine's memory.
@@ -72,8 +79,13 @@ func shareOf(all, request, machine int64) int64 {
 func usablePids(ids, threads int64) int64 { return min(ids, threads) / 4 * 3 }
 
 // togetherPids returns how many processes and threads all containers can have together. Cgroups don't count IDs, and a process can keep
-// three in use: its own, and those of its group and its session, whose leaders may have ended.
-func togetherPids(ids, threads int64) int64 { return usablePids(ids/3, threads) }
+// three in use: its own, and those of its group and its session, whose leaders may have ended. Only strict_pids allows for that.
+func (c Config) togetherPids(ids, threads int64) int64 {
+	if c.StrictPids {
+		ids /= 3
+	}
+	return usablePids(ids, threads)
+}
 
 // limitTogether limits the processes and threads of all containers together, in the cgroup above theirs.
 func limitTogether(parent string, most int64) error {

@@ -67,7 +67,7 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// Containers that divide the machine's memory can't use up the processes of others.
+// With strict_pids, containers that divide the machine's memory can't use up the processes of others.
 func TestDefaultPids(t *testing.T) {
 	t.Parallel()
 	const gib = 1 << 30
@@ -75,12 +75,15 @@ func TestDefaultPids(t *testing.T) {
 		{16 * gib, 16 * gib, 96_000, 96_000},
 		{gib, 16 * gib, 96_000, 6000},
 		{32 << 20, 16 * gib, 96_000, 187},
-		{32 << 20, 16 * gib, 24_000, leastPids},
+		{32 << 20, 16 * gib, 24_000, leastStrictPids},
 		{math.MaxInt64, 16 * gib, 96_000, 96_000},
 		{gib, 16 * gib, 0, 0},
 	} {
-		if got := defaultPids(c.request, c.machine, c.together); got != c.want {
+		if got := (Config{StrictPids: true}).defaultPids(c.request, c.machine, c.together); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
+		}
+		if got := (Config{}).defaultPids(c.request, c.machine, c.together); c.want > 0 && got != max(c.want, 4096) {
+			t.Errorf("%+v: got %d without strict_pids", c, got)
 		}
 	}
 }

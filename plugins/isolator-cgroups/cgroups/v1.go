@@ -34,7 +34,7 @@ var optionalV1 = []string{"devices", "blkio", "cpuset", "hugetlb", "net_cls", "n
 
 // newSeparate opens the hierarchies. New containers get cgroups for the controllers in used.
 func newSeparate(c Config, used []string) (*separate, error) {
-	h := &separate{swap: c.LimitSwap, at: map[string]string{}, together: togetherPids(machinePids())}
+	h := &separate{swap: c.LimitSwap, at: map[string]string{}, together: c.togetherPids(machinePids())}
 	// Containers that started with another configuration may have cgroups in the other hierarchies, which must be removed.
 	for _, name := range append(slices.Clone(used), optionalV1...) {
 		if !hasController(c.Hierarchy, name) {

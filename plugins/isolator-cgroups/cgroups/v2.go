@@ -31,7 +31,7 @@ func newUnified(c Config, more []string) (*unified, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &unified{base: c.Hierarchy, swap: c.LimitSwap, wanted: slices.Clone(controllers), events: events, together: togetherPids(machinePids())}
+	h := &unified{base: c.Hierarchy, swap: c.LimitSwap, wanted: slices.Clone(controllers), events: events, together: c.togetherPids(machinePids())}
 	for _, name := range more {
 		if name != "perf_event" { // always on
 			h.wanted = append(h.wanted, onV2(name))

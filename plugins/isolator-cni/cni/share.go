@@ -3,6 +3,7 @@
 package cni
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// blindLimit is how many addresses a principal can have by default in a network of unknown size.
+// blindLimit is how many addresses a principal can have in a network of unknown size, if its share is limited.
 const blindLimit = 250
 
 // holder records a container's principal, and the networks in which it has an address or is about to get one.
@@ -118,9 +119,11 @@ func (c Config) share(size, others int) (most int, why string) {
 	switch {
 	case c.MaxAddresses != nil:
 		return *c.MaxAddresses, ""
+	case c.AddressShare == 0 || c.AddressShare == 100:
+		return 0, ""
 	case size == 0:
 		return blindLimit, ""
 	}
 	left := size - others
-	return max(1, left*3/4), " (three quarters of what other principals have left)"
+	return max(1, left*c.AddressShare/100), fmt.Sprintf(" (max_address_share: %d%% of what other principals have left)", c.AddressShare)
 }

@@ -72,10 +72,12 @@ func TestAddressesPerPrincipal(t *testing.T) {
 	f.prepare(spec("mallory", "blue"))
 }
 
-// By default, each tenant who takes all it can leaves addresses for the next one.
-func TestDefaultShare(t *testing.T) {
+// With max_address_share, each tenant who takes all it can leaves addresses for the next one.
+func TestAddressShare(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
+	f.config.AddressShare = 75
+	f.restart()
 	f.plugin("quick", `cat >/dev/null; echo {}`)
 	f.network("blue", map[string]any{"type": "quick", "ipam": map[string]any{"type": "host-local", "subnet": "10.0.0.0/28"}}) // 13 addresses
 	for n, want := range []int{9, 3, 1} {
@@ -85,7 +87,7 @@ func TestDefaultShare(t *testing.T) {
 			s.Principal = fmt.Sprint("tenant", n)
 			defer f.cleanup(s)
 			if _, err := f.i.Prepare(t.Context(), s); err != nil {
-				if !strings.Contains(err.Error(), "three quarters") {
+				if !strings.Contains(err.Error(), "75%") {
 					t.Error(err)
 				}
 				break
@@ -94,6 +96,21 @@ func TestDefaultShare(t *testing.T) {
 		if got != want {
 			t.Errorf("tenant %d got %d addresses, want %d", n, got, want)
 		}
+	}
+}
+
+func TestOnePrincipalGetsAllAddresses(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.config.AddressShare = 100
+	f.restart()
+	f.plugin("quick", `cat >/dev/null; echo {}`)
+	f.network("blue", map[string]any{"type": "quick", "ipam": map[string]any{"type": "host-local", "subnet": "10.0.0.0/29"}})
+	for n := range 5 {
+		s := f.spec(fmt.Sprint("alone", n), "blue")
+		s.Principal = "shop"
+		defer f.cleanup(s)
+		f.prepare(s)
 	}
 }
 

@@ -1,0 +1,63 @@
+# A master and an agent for tenants that don't trust each other. With the defaults, one team can use all of an agent; these settings keep
+# some of it for the others. Each can refuse ordinary work, so copy the ones you need into master.hcl and agent.hcl.
+# You also need authentication, TLS and quotas: docs/security.md has the whole list.
+
+master {
+  data_dir = "/var/lib/mezzo/master"
+
+  # A principal can take three quarters of the ports that others leave on an agent.
+  max_agent_share = { ports = 75 }
+}
+
+agent {
+  masters  = ["127.0.0.1:5050"]
+  work_dir = "/var/lib/mezzo/agent"
+
+  # Every container may use 32 MB, but quotas count only what it requests. This limits those that request less.
+  max_small_containers_per_principal = 32
+
+  # Each mounted volume makes all launches on the agent a little slower.
+  max_volumes_per_principal = 128
+}
+
+plugin "allocator" "drf" {
+  user = "dynamic"
+}
+
+plugin "authorizer" "opa" {
+  user = "dynamic"
+
+  config {
+    policies = "/etc/mezzo/policies"
+  }
+}
+
+plugin "isolator" "cgroups" {
+  config {
+    # Small tasks get as few as 128 processes and threads, and a principal that is far over its share loses tasks.
+    strict_pids = true
+  }
+}
+
+plugin "isolator" "cni" {
+  config {
+    # A principal can take three quarters of the addresses that others leave in a network.
+    max_address_share = 75
+
+    # Each port mapping makes all launches in networks a little slower.
+    max_port_mappings_per_principal = 1000
+  }
+}
+
+# Fit these sizes to your disk.
+plugin "volume" "local" {
+  config {
+    # A volume takes its whole size at once, so it still works when other tasks fill the disk.
+    reserve = true
+
+    size              = "1GiB"  # if the task asks for none
+    max_size          = "10GiB" # the most that it can ask for
+    max_size_per_user = "25GiB"
+    max_total_size    = "50GiB"
+  }
+}
