@@ -57,6 +57,8 @@ type Team struct {
 	Members    []string `hcl:"members,optional"`
 	Balancers  []string `hcl:"balancers,optional"`
 	DNS        bool     `hcl:"dns,optional"`
+	// LocalUser is that of scheduler.Team. No file can set it.
+	LocalUser string
 }
 
 var teamName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)

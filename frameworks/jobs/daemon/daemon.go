@@ -157,7 +157,7 @@ func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.
 	}
 	masters, err := leader.New(login)
 	team := &api.Team{
-		Team:    &scheduler.Team{Name: t.Name, Role: t.Role, User: t.User, Principal: t.Principal, Masters: masters, Store: s, Log: log},
+		Team:    &scheduler.Team{Name: t.Name, Role: t.Role, User: t.User, LocalUser: t.LocalUser, Principal: t.Principal, Masters: masters, Store: s, Log: log},
 		Members: t.Members, Balancers: t.Balancers, Directory: &discovery.Directory{Store: s, Team: t.Name},
 	}
 	apps := marathon.New(team.Team)

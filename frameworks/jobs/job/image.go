@@ -38,10 +38,10 @@ func (t *Task) NamesUser() bool {
 	return t.User != "" || slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.HasPrefix(p, "user=") || strings.HasPrefix(p, "u=") })
 }
 
-// UsesImageUser reports whether the image chooses the user, unless the team names one.
+// UsesImageUser reports whether users are those of the image, as under Docker. Its USER then applies, unless the task or the team names one.
 func (v *Version) UsesImageUser() bool {
 	t := &v.Spec.Task
-	return t.Image != "" && !t.NamesUser() && choose(t.ImageUser, v.ImageDefaults)
+	return t.Image != "" && choose(t.ImageUser, v.ImageDefaults)
 }
 
 // UsesImageHealthCheck reports whether the image's HEALTHCHECK, if it has one, is the task's health check.

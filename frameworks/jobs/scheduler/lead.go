@@ -21,7 +21,7 @@ const failoverTimeout = 7 * 24 * time.Hour
 const defaultUser = "nobody"
 
 // DefaultUser returns who runs a task that names no user and has no image.
-func (t *Team) DefaultUser() string { return cmp.Or(t.User, defaultUser) }
+func (t *Team) DefaultUser() string { return cmp.Or(t.User, t.LocalUser, defaultUser) }
 
 // Lead runs the team's framework until ctx ends. Problems of one team don't affect the others.
 func (t *Team) Lead(ctx context.Context, commit store.Commit) {

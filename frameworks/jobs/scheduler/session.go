@@ -235,7 +235,7 @@ func (s *session) answer(answers []core.Answer) {
 		var tasks []*mesos.TaskInfo
 		for _, l := range a.Launches {
 			used := pick(left, l)
-			tasks, left = append(tasks, describe(l, used, s.team.User, defaultUser)), left.Minus(used)
+			tasks, left = append(tasks, describe(l, used, s.team.User, s.team.DefaultUser())), left.Minus(used)
 			s.backlog.add(l)
 		}
 		if len(tasks) == 0 {

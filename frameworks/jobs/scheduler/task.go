@@ -32,25 +32,26 @@ func describe(l core.Launch, used resource.Resources, teamUser, fallback string)
 		Command:   t.command(), Container: t.container(), HealthCheck: t.healthCheck(), Check: t.readyCheck(), Discovery: t.discovery(),
 		KillPolicy: &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(t.KillTimeout.Value()))}},
 	}
-	labels := t.Labels
-	switch {
-	case t.NamesUser():
-	case teamUser == "" && l.Version.UsesImageUser():
-		labels = withLabel(labels, job.ImageUserLabel)
-	default: // the framework's user isn't enough: masters keep the one that it first had
+	// The framework's user isn't enough: masters keep the one that it first had.
+	if !t.NamesUser() && (teamUser != "" || !l.Version.UsesImageUser()) {
 		info.Command.User = new(cmp.Or(teamUser, fallback))
 	}
-	if l.Version.UsesImageHealthCheck() {
-		labels = withLabel(labels, job.ImageHealthLabel)
-	}
-	if len(labels) > 0 {
+	if labels := t.labels(); len(labels) > 0 {
 		info.Labels = &mesos.Labels{Labels: pairs(labels, func(k, v string) *mesos.Label { return &mesos.Label{Key: &k, Value: &v} })}
 	}
 	return info
 }
 
-func withLabel(labels map[string]string, key string) map[string]string {
-	return job.Merge(labels, map[string]string{key: "true"})
+// labels adds those that say what the image decides. Even "false" matters: a container of type DOCKER has Docker's users by default.
+func (t task) labels() map[string]string {
+	added := map[string]string{}
+	if t.Image != "" {
+		added[job.ImageUserLabel] = strconv.FormatBool(t.version.UsesImageUser())
+	}
+	if t.version.UsesImageHealthCheck() {
+		added[job.ImageHealthLabel] = "true"
+	}
+	return job.Merge(t.Labels, added)
 }
 
 // pairs converts a map's entries, in the order of their keys.

@@ -33,25 +33,25 @@ func TestWhatTheImageDecides(t *testing.T) {
 		old        bool
 		team, want string
 	}{
-		{`"task": {"image": "x"}`, false, "", "[ image_health_check image_user]"},
-		{`"task": {"image": "x"}`, false, "nobody", "[nobody image_health_check]"},
-		{`"task": {"image": "x", "image_user": true}`, false, "web", "[web image_health_check]"},
-		{`"task": {"image": "x", "user": "1000:1000"}`, false, "web", "[1000:1000 image_health_check]"},
-		{`"task": {"image": "x", "docker_parameters": ["user=app"]}`, false, "web", "[ image_health_check]"},
-		{`"task": {"image": "x", "image_user": false, "image_health_check": false}`, false, "", "[nobody]"},
-		{`"task": {"image": "x", "health": [{"command": "true"}]}`, false, "", "[ image_user]"},
-		{`"task": {"image": "x", "ready": {"command": "true"}}`, false, "", "[ image_user]"},
-		{`"task": {"image": "x", "port": [{"name": "a"}], "ready": {}}`, false, "", "[ image_health_check image_user]"},
-		{`"type": "batch", "task": {"image": "x"}`, false, "", "[ image_user]"},
+		{`"task": {"image": "x"}`, false, "", "[ image_health_check=true image_user=true]"},
+		{`"task": {"image": "x"}`, false, "nobody", "[nobody image_health_check=true image_user=true]"},
+		{`"task": {"image": "x", "image_user": true}`, false, "web", "[web image_health_check=true image_user=true]"},
+		{`"task": {"image": "x", "user": "1000:1000"}`, false, "web", "[1000:1000 image_health_check=true image_user=true]"},
+		{`"task": {"image": "x", "docker_parameters": ["user=app"]}`, false, "web", "[ image_health_check=true image_user=true]"},
+		{`"task": {"image": "x", "image_user": false, "image_health_check": false}`, false, "", "[nobody image_user=false]"},
+		{`"task": {"image": "x", "health": [{"command": "true"}]}`, false, "", "[ image_user=true]"},
+		{`"task": {"image": "x", "ready": {"command": "true"}}`, false, "", "[ image_user=true]"},
+		{`"task": {"image": "x", "port": [{"name": "a"}], "ready": {}}`, false, "", "[ image_health_check=true image_user=true]"},
+		{`"type": "batch", "task": {"image": "x"}`, false, "", "[ image_user=true]"},
 		{`"task": {"command": "x"}`, false, "", "[nobody]"},
-		{`"task": {"image": "x"}`, true, "", "[nobody]"},
-		{`"task": {"image": "x", "args": ["makes it a DOCKER container"]}`, true, "", "[nobody]"},
-		{`"task": {"image": "x", "image_user": true, "image_health_check": true}`, true, "", "[ image_health_check image_user]"},
+		{`"task": {"image": "x"}`, true, "", "[nobody image_user=false]"},
+		{`"task": {"image": "x", "args": ["makes it a DOCKER container"]}`, true, "", "[nobody image_user=false]"},
+		{`"task": {"image": "x", "image_user": true, "image_health_check": true}`, true, "", "[ image_health_check=true image_user=true]"},
 	} {
 		info := launchOf(t, c.fields, !c.old, c.team)
 		got := []string{info.GetCommand().GetUser()}
 		for _, l := range info.GetLabels().GetLabels() {
-			got = append(got, l.GetKey())
+			got = append(got, l.GetKey()+"="+l.GetValue())
 		}
 		if fmt.Sprint(got) != c.want {
 			t.Errorf("%+v: got %v", c, got)

@@ -41,6 +41,8 @@ const MaxBehind = 10 << 20
 type Team struct {
 	// User runs the tasks that name no user, whatever their images say. It can be empty.
 	Name, Role, User string
+	// LocalUser, if set, runs the tasks that get no user from their job, User or their image.
+	LocalUser string
 	// Masters signs in as Principal.
 	Principal string
 	Masters   *leader.Client

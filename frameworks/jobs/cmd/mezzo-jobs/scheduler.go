@@ -59,7 +59,7 @@ func (a *app) configuration(args []string, data string) (*daemon.Config, error) 
 	}
 	team := daemon.Team{Name: "default", DNS: true, Principal: a.login.Principal, SecretFile: a.login.SecretFile}
 	if u, err := user.Current(); err == nil {
-		team.User = u.Username // as with `mezzo run`: an agent that isn't root can't switch users
+		team.LocalUser = u.Username // as with `mezzo run`: an agent that isn't root can't switch users
 	}
 	c := &daemon.Config{DataDir: data, Masters: a.login.Masters, CAFile: a.login.CAFile, Listen: a.schedulers, DNSListen: "127.0.0.1:5057", Teams: []daemon.Team{team}}
 	return c, c.Normalize()
