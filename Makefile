@@ -3,13 +3,16 @@
 GO      ?= go
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo devel)
 LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/host/version.version=$(VERSION)
-TOOL     = $(GO) tool -modfile=tools/go.mod
 SYSTEM  := $(or $(GOOS),$(shell uname -s | tr A-Z a-z))
 BIN      = bin
 COMMANDS = mezzo mezzod mezzo-init mezzo-fetch
 PLUGINS  = allocator-drf authorizer-opa oversubscription-slack
 EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
+# What the demo runs. Only a cluster that keeps running has the job scheduler.
+DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-init mezzo-fetch) ./plugins/allocator-drf ./plugins/authorizer-opa ./examples/framework \
+           $(if $(filter 1,$(KEEP)),./frameworks/jobs/cmd/mezzo-jobs)
 ifeq ($(SYSTEM),linux)
+DEMO     += ./plugins/isolator-cgroups ./plugins/volume-local
 COMMANDS += mezzo-bench
 PLUGINS  += isolator-cgroups isolator-cni isolator-disk isolator-oci volume-local volume-dvdcli volume-csi
 EXAMPLES += isolator-process volume-tmpfs
@@ -25,7 +28,7 @@ UNITS    = $(if $(filter /usr,$(PREFIX)),/usr,/usr/local)/lib/systemd/system
 export CGO_ENABLED ?= 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build install uninstall demo test unit sim policies conformance integration hostile faults nemesis acls groups cgroup2 windows lint fmt generate generate-check bench clean deps
+.PHONY: help build install uninstall demo test test-all unit sim policies conformance integration hostile faults nemesis acls groups cgroup2 windows lint fmt generate generate-check bench clean deps
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -67,9 +70,8 @@ libmesos: ## build bin/libmesos.so, for Spark and other frameworks that use Meso
 		echo "Without a C compiler, libmesos.so is left out."; \
 	fi
 
-jvm: build libmesos deps ## test libmesos.so with Flink, and with Spark in every mode (needs root)
-	@test/driver/install flink
-	$(GO) test -tags jvm ./test/driver -count 1 -timeout 60m
+jvm: ## test libmesos.so with Flink, and with Spark in every mode (needs root)
+	@scripts/test jvm
 
 install: programs libmesos ## install into PREFIX (/usr/local), with configuration in /etc/mezzo and systemd units (DESTDIR for packages)
 	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' UNITS='$(UNITS)' PLUGINS='$(PLUGINS) $(notdir $(wildcard bin/isolator-gpu))' scripts/install
@@ -86,88 +88,92 @@ packages: DIST ?= dist
 packages: build libmesos ## build a deb, an rpm, a container image and a zip for Windows, with an SBOM and checksums, into dist/
 	@VERSION='$(VERSION)' DIST='$(DIST)' PLUGINS='$(PLUGINS) $(notdir $(wildcard bin/isolator-gpu))' scripts/packages
 
-deployments: build ## test the packages, the Ansible role and the cloud-init files on Debian machines (needs root)
+deployments: ## test the packages, the Ansible role and the cloud-init files on Debian machines (needs root)
 	@scripts/deployments
 
-demo: programs ## start a cluster, run five tasks, and stop it (KEEP=1 leaves it running)
+demo: ## start a cluster, run five tasks, and stop it (KEEP=1 leaves it running)
+	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ $(DEMO)
 	@scripts/demo
 
-test: deps ## run all tests
-	@scripts/test all
+test: ## run the tests that find bugs quickly (needs root)
+	@scripts/test quick
 
-unit: ## run the unit tests
+test-all: ## run the other tests, which takes hours (PART=name runs one part, PART=list lists them; needs root)
+	@scripts/test $(or $(PART),all)
+
+unit: ## run the unit tests of `make test`
 	@scripts/test unit
 
 sim: ## simulate clusters with random faults and planted bugs
 	@scripts/test sim
 
-policies: build ## test and check the shipped policies
+policies: ## test and check the shipped policies
 	@scripts/test policies
 
-conformance: build ## run the conformance tests with every shipped plugin
+conformance: ## run the conformance tests with every shipped plugin
 	@scripts/test conformance
 
-integration: build libmesos ## run the end-to-end tests, with real processes (needs root)
+integration: ## run all end-to-end tests, with real processes (needs root)
 	@scripts/test integration
 
 .PHONY: web screenshots
-web: build deps ## test the web UI in Chromium (needs root)
+web: ## test the web UI in Chromium (needs root)
 	@scripts/test web
 
-screenshots: build deps ## take the screenshots in docs/images (ALL=folder takes every page on every screen; needs root)
+screenshots: programs ## take the screenshots in docs/images (ALL=folder takes every page on every screen; needs root)
+	@scripts/deps web
 	@mkdir -p $(or $(ALL),docs/images)
 	$(GO) test ./test/web -count 1 -screenshots $(abspath $(or $(ALL),docs/images)) \
 		$(if $(ALL),-parallel 1,-run TestScreenshots -only 'overview-desktop,topology-dark,task-desktop')
 
-hostile: build ## attack real clusters and measure how other clients are affected (needs root)
+hostile: ## attack real clusters and measure how other clients are affected (needs root)
 	@scripts/test hostile
 
 .PHONY: mutations
-mutations: build ## send 5,000 randomly grown calls to a cluster (SEED=5000 for the next ones; needs root)
+mutations: programs ## send 5,000 randomly grown calls to a cluster (SEED=5000 for the next ones; needs root)
 	$(GO) test ./test/hostile -run 'TestMutatedCalls|TestGarbledBodies' -count 1 -timeout 90m \
 		-mutations 5000 -seed $(or $(SEED),0)
 
 .PHONY: sweep
-sweep: build ## send every call 1,800 times at once while the authorizer is blocked (ONLY=agent/GET_STATE for some; needs root)
+sweep: programs ## send every call 1,800 times at once while the authorizer is blocked (ONLY=agent/GET_STATE for some; needs root)
 	$(GO) test ./test/hostile -run 'TestSweep/$(ONLY)' -count 1 -timeout 90m -v -sweep -calls 1800
 
-faults: build ## kill agents and plugins at 500 steps of launches (SEED=2 for others; needs root)
+faults: programs ## kill agents and plugins at 500 steps of launches (SEED=2 for others; needs root)
 	$(GO) test ./test/network -run 'TestFaults$$' -count 1 -timeout 90m -v -faults 500 -seed $(or $(SEED),1)
 
-nemesis: build ## partition, freeze and kill three to five masters (SECONDS=600, SEED=2 for other faults; needs root)
+nemesis: programs ## partition, freeze and kill three to five masters (SECONDS=600, SEED=2 for other faults; needs root)
 	$(GO) test ./test/nemesis -count 1 -timeout 0 -v -seconds $(or $(SECONDS),600) -seed $(or $(SEED),1)
 
 acls: ## compare the policy for Mesos's ACLs with Mesos's rules on 100,000 random requests
 	$(GO) test ./plugins/authorizer-opa/opa -run TestMesosACLs -count 1 -timeout 30m -acl-cases 100000
 
-groups: build ## launch and kill 10,000 task groups at random, and kill the agent in between (needs root)
+groups: programs ## launch and kill 10,000 task groups at random, and kill the agent in between (needs root)
 	$(GO) test ./test/e2e -run 'TestRandomGroups$$' -count 1 -timeout 90m -v -groups 10000
 
 cgroup2: ## run the tests for cgroups v2, in a small virtual machine
-	@scripts/test cgroup2
+	@scripts/deps vm
+	@scripts/cgroup2
 
 windows: build ## run the tests for Windows, under Wine (needs root)
 	@scripts/windows
 
-lint: ## run gofmt, golangci-lint and buf lint
-	@test -z "$$(git ls-files '*.go' | xargs gofmt -l | tee /dev/stderr)"
-	$(TOOL) buf lint
-	$(TOOL) golangci-lint run ./...
-	cd sdk && $(GO) tool -modfile=../tools/go.mod golangci-lint run --config ../.golangci.yml ./...
+lint: ## run gofmt and buf lint, and golangci-lint, ruff and mypy on new code
+	@scripts/lint
 
 fmt: ## format the Go files
 	git ls-files '*.go' | xargs gofmt -w
 
 generate: ## generate Go from the .proto files
-	$(TOOL) buf generate
+	scripts/tool buf generate
 
 generate-check: generate ## fail if generated files are outdated
 	git diff --exit-code -- '*.pb.go' '*_gen.go'
 
 bench: build ## run the benchmarks in docs/benchmarks.md
+	@scripts/deps benchmarks web
 	@scripts/bench
 
-deps: ## install what the tests need, from Debian
+deps: ## install what the tests need, except Wine, Flink and the machines for deployments
 	@scripts/deps
 
 clean: ## remove bin/ and dist/

@@ -18,6 +18,8 @@ import (
 // once runs each seed once. It is for builds with a planted bug, which need no second run.
 var once = flag.Bool("once", false, "run each seed once")
 
+var firstSeeds = flag.Uint64("seeds", seeds, "how many seeds TestSeeds runs; fewer than usual needn't cover everything")
+
 const (
 	// steps is how many steps each seed runs before its faults stop.
 	steps = 800
@@ -47,7 +49,7 @@ func eachSeed(seeds uint64, do func(sim.Result) bool) {
 func TestSeeds(t *testing.T) {
 	var mu sync.Mutex
 	covered, hashes, ran := sim.Coverage{}, map[string]uint64{}, 0
-	eachSeed(seeds, func(r sim.Result) bool {
+	eachSeed(*firstSeeds, func(r sim.Result) bool {
 		again := r
 		if !*once {
 			again = sim.Run(sim.Options{Seed: r.Seed, Steps: steps})
@@ -70,7 +72,7 @@ func TestSeeds(t *testing.T) {
 		return !t.Failed()
 	})
 	t.Logf("ran %d seeds twice, with %d steps", len(hashes), ran)
-	if t.Failed() || !complete {
+	if t.Failed() || !complete || *firstSeeds < seeds {
 		return
 	}
 	for _, want := range expected(t) {
