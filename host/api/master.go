@@ -139,7 +139,7 @@ func NewMaster(c MasterConfig) *Master {
 	mux.Handle(endpoint.Route{
 		Path: scheduler.Path, Methods: []string{http.MethodPost}, Realm: realmScheduler,
 		Handler: endpoint.LeaderOnly(c.Leadership, calls.Handle),
-	})
+	}, endpoint.Route{Path: scheduler.ChoicesPath, Exact: true, Methods: []string{http.MethodPost}, Realm: realmScheduler, Handler: calls.Choices})
 	if c.Proxy != nil {
 		mux.Handle(endpoint.Route{
 			Path: proxy.Path, Methods: []string{http.MethodGet, http.MethodHead, http.MethodPost}, Realm: masterapi.RealmWrite,

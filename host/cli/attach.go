@@ -35,10 +35,11 @@ func newAttach(o *Options) *cobra.Command {
 			}
 			defer c.Close()
 			ctx := cmd.Context()
-			task, err := c.FindTask(ctx, a[0], framework)
+			task, among, err := c.FindNewestTask(ctx, a[0], framework)
 			if err != nil {
 				return err
 			}
+			sayWhich(cmd, task, among)
 			con.tty = task.GetContainer().GetTtyInfo() != nil
 			con.interactive = !watch && (con.tty || stdin.Wanted(task.GetLabels()))
 			if err := con.open(); err != nil {

@@ -36,7 +36,7 @@ func newCp(o *Options) *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			box, err := c.FindContainer(cmd.Context(), cmp.Or(source, target), framework)
+			box, err := findContainer(cmd, c, cmp.Or(source, target), framework)
 			if err != nil {
 				return err
 			}

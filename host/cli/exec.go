@@ -15,7 +15,8 @@ import (
 )
 
 const execHelp = `Runs a command inside a running task, with the task's files, network, environment, user and limits. The command ends
-when mezzo exec ends, and when the agent restarts.
+when mezzo exec ends, and when the agent restarts. If several tasks have the name TASK, as those of a job do, the
+newest running one is used.
 
 With -it, it has a terminal like a local one. Otherwise, the first Ctrl-C is passed on to the command, and the second
 one kills it.
@@ -48,7 +49,7 @@ func newExec(o *Options) *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			box, err := c.FindContainer(cmd.Context(), a[0], f.framework)
+			box, err := findContainer(cmd, c, a[0], f.framework)
 			if err != nil {
 				return f.exit(0, err)
 			}

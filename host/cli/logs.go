@@ -19,7 +19,8 @@ func newLogs(o *Options) *cobra.Command {
 		Long: `Prints a task's standard output, or another file in its sandbox. The agent keeps the sandbox for a while after the task has
 ended. With -f it prints new output until the task ends, even if the agent or the master restarts in between.
 
-TASK is a name, an ID, or the beginning of an ID. On a terminal, control sequences other than colors are shown as text.`,
+TASK is a name, an ID, or the beginning of an ID. If several tasks have the name, as those of a job do, it means the newest
+running one, or else the newest that has ended. On a terminal, control sequences other than colors are shown as text.`,
 		Example: "  mezzo logs web\n  mezzo logs -f web\n  mezzo logs --stderr web\n  mezzo logs --file data/report.txt web",
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			c, err := o.Client()
@@ -28,7 +29,7 @@ TASK is a name, an ID, or the beginning of an ID. On a terminal, control sequenc
 			}
 			defer c.Close()
 			ctx := cmd.Context()
-			task, err := c.FindTask(ctx, a[0], framework)
+			task, among, err := c.FindNewestTask(ctx, a[0], framework)
 			if err != nil {
 				return err
 			}
@@ -40,9 +41,11 @@ TASK is a name, an ID, or the beginning of an ID. On a terminal, control sequenc
 			defer func() { err = errors.Join(err, flush()) }()
 			if !follow {
 				_, err = sandbox.Copy(ctx, out, file, 0)
+				sayWhich(cmd, task, among) // last, or it would scroll away
 				return err
 			}
 			endProgress(cmd)
+			sayWhich(cmd, task, among)
 			err = sandbox.Follow(ctx, out, file, ended(ctx, c, task), func(err error) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "mezzo: output interrupted; waiting for the agent:", escapeLines(err.Error()))
 			})

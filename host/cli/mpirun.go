@@ -29,7 +29,7 @@ const mpirunExample = `  mezzo mpirun -n 16 -- ./solver --steps 1000
   mezzo mpirun -n 4 --mpiexec mpiexec.mpich --stdin -- ./solver <input.txt`
 
 func newMpirun(o *Options) *cobra.Command {
-	var f runFlags
+	f := runFlags{ignoreImageUser: true} // most images would run as root, which Open MPI refuses
 	var job mpi.Job
 	var stdin bool
 	cmd := &cobra.Command{
@@ -49,7 +49,7 @@ func newMpirun(o *Options) *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			return (&taskRun{client: c, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr(), quiet: f.quiet}).runMPI(cmd.Context(), job)
+			return (&taskRun{client: c, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr(), quiet: f.quiet}).runMPI(cmd.Context(), &f, job)
 		},
 	}
 	fl, ofRun := cmd.Flags(), &pflag.FlagSet{}
@@ -57,6 +57,7 @@ func newMpirun(o *Options) *cobra.Command {
 	for name := range strings.FieldsSeq("disk gpus name user role env secret stored-secret label uri image pull volume network constraint timeout grace quiet") {
 		fl.AddFlag(ofRun.Lookup(name))
 	}
+	fl.Lookup("user").Usage = "`USER` to run as (default: your username or your team's user)"
 	fl.IntVarP(&job.Ranks, "ranks", "n", 0, "number of processes")
 	fl.IntVar(&job.PerAgent, "per-agent", 0, "most ranks on one agent (default: as many as fit)")
 	fl.Float64Var(&f.cpus, "cpus", 1, "CPUs of each rank")
@@ -89,7 +90,11 @@ func completeMPI(job *mpi.Job) error {
 	return nil
 }
 
-func (r *taskRun) runMPI(ctx context.Context, job mpi.Job) error {
+func (r *taskRun) runMPI(ctx context.Context, f *runFlags, job mpi.Job) error {
+	job.Rank.Framework.Name = new("mezzo mpirun") // policies may go by it
+	if err := r.chooseIdentity(ctx, f, job.Rank); err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	stdout, flushOut := escaped(r.out)

@@ -48,11 +48,10 @@ func NewPod(o *Options, decode func(path string, text []byte, into any) error) *
 			}
 			defer c.Close()
 			r := &taskRun{client: c, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr(), quiet: f.quiet, wait: f.wait, done: make(chan struct{})}
-			return r.run(cmd.Context(), job)
+			return r.run(cmd.Context(), &f, job)
 		},
 	}
-	run.Flags().StringVar(&f.user, "user", "", "`USER` to run as (default: your username)")
-	run.Flags().StringVar(&f.role, "role", "*", "use this `ROLE`'s share of the cluster")
+	f.addIdentityFlags(run.Flags())
 	run.Flags().BoolVar(&f.wait, "wait", false, "wait even if no agent in the cluster can run the tasks")
 	run.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "print only the tasks' output, and errors")
 	pod := &cobra.Command{Use: "pod", Short: "Run task groups", GroupID: "work", Example: run.Example}

@@ -47,7 +47,7 @@ func readPod(path string, decode func(string, []byte, any) error, f *runFlags, p
 	if err := decode(path, text, &pod); err != nil {
 		return client.Job{}, err
 	}
-	group, err := pod.group()
+	group, err := pod.group(f.user)
 	if err != nil {
 		return client.Job{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -61,7 +61,7 @@ func readPod(path string, decode func(string, []byte, any) error, f *runFlags, p
 	return job, nil
 }
 
-func (p *podFile) group() (*mesos.Offer_Operation_LaunchGroup, error) {
+func (p *podFile) group(user string) (*mesos.Offer_Operation_LaunchGroup, error) {
 	if len(p.Tasks) == 0 {
 		return nil, errors.New(`there is no task; add a block like task "NAME" { command = "..." }`)
 	}
@@ -79,7 +79,7 @@ func (p *podFile) group() (*mesos.Offer_Operation_LaunchGroup, error) {
 			return nil, fmt.Errorf("task %q: each task needs a name of its own", t.Name)
 		}
 		names[t.Name] = true
-		info, err := t.info(p.Shared)
+		info, err := t.info(p.Shared, user)
 		if err != nil {
 			return nil, fmt.Errorf("task %q: %w", t.Name, err)
 		}
@@ -89,7 +89,7 @@ func (p *podFile) group() (*mesos.Offer_Operation_LaunchGroup, error) {
 	return group, nil
 }
 
-func (t *podTask) info(shared []string) (*mesos.TaskInfo, error) {
+func (t *podTask) info(shared []string, user string) (*mesos.TaskInfo, error) {
 	command := t.Args
 	switch {
 	case t.Command != "" && len(t.Args) > 0:
@@ -100,7 +100,7 @@ func (t *podTask) info(shared []string) (*mesos.TaskInfo, error) {
 		return nil, errors.New("set command, args or image")
 	}
 	f := runFlags{
-		name: t.Name, image: t.Image, cpus: cmp.Or(t.CPUs, 0.1), mem: cmp.Or(t.Mem, 32), disk: t.Disk, gpus: t.GPUs,
+		name: t.Name, user: user, image: t.Image, cpus: cmp.Or(t.CPUs, 0.1), mem: cmp.Or(t.Mem, 32), disk: t.Disk, gpus: t.GPUs,
 		env: assignments(t.Env), labels: assignments(t.Labels), uris: t.URIs, volumes: t.Volumes,
 	}
 	info, err := f.task(command)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -23,7 +24,14 @@ const runHelp = `Runs a command as a task, prints its output, and exits with its
 keeps running while the master or the agent restarts.
 
 If COMMAND is the only argument, a shell runs it. Otherwise it's a program that gets the other arguments. With --image,
-you can leave COMMAND out to run the image's own.
+COMMAND replaces the image's entrypoint. Leave it out to run the image's own command, or add --args to pass the arguments
+to the entrypoint, as 'docker run' does.
+
+With --image, the task runs as the image's user. Otherwise it runs under your username. If policies deny that user or
+the role *, your team's user and role are used.
+
+--port PORT reserves that port of the agent, or any free one if it's 0. With --network, PORT is the container's, and
+AGENTPORT or a free port of the agent is forwarded to it. The agent's ports are in $PORT, $PORTS, $PORT0, $PORT1 and so on.
 
 With -it, the task has a terminal. Ctrl-P Ctrl-Q leaves it running for up to a week, and 'mezzo attach' returns to it.
 Without -i or -t, control sequences other than colors are shown as text on your terminal.
@@ -41,6 +49,9 @@ const runExample = `  mezzo run -- 'echo hello from $(hostname)'
   mezzo run --cpus 2 --mem 512 --env N=3 -- 'for i in $(seq $N); do date; sleep 1; done'
   mezzo run --uri https://example.org/job.tar.gz -- ./job --fast
   mezzo run --image debian:stable -- cat /etc/os-release
+  mezzo run --image redis --args -- --appendonly yes           # arguments for the entrypoint
+  mezzo run --image nginx --network bridge --port 80           # prints where to reach it
+  mezzo run --port 0 -- 'python3 -m http.server $PORT'         # any free port of the agent
   mezzo run -it --image alpine -- sh                           # a shell in a terminal
   mezzo run --volume /srv/data:data:ro -- ls data              # a folder of the agent's machine
   mezzo run --volume data:data -- 'date >>data/runs'           # a volume that stays on the agent
@@ -66,10 +77,11 @@ type runFlags struct {
 	name, user, role, os           string
 	env, uris, labels, constraints []string
 	volumes, imageVolumes          []string
-	networks                       []string
+	networks, ports                []string
 	secrets, storedSecrets         []string
 	image                          string
-	pull                           bool
+	pull, args                     bool
+	ignoreImageUser                bool // run as the framework's user, even with an image
 	timeout, grace                 time.Duration
 	health                         healthFlags
 	console                        console
@@ -103,7 +115,7 @@ func newRun(o *Options) *cobra.Command {
 				}
 				r.console = &f.console
 			}
-			return r.run(cmd.Context(), job)
+			return r.run(cmd.Context(), &f, job)
 		},
 	}
 	f.add(cmd.Flags())
@@ -117,18 +129,19 @@ func (f *runFlags) add(fl *pflag.FlagSet) {
 	fl.IntVar(&f.gpus, "gpus", 0, "number of GPUs to dedicate to the task")
 	fl.BoolVar(&f.revocable, "revocable", false, "borrow CPUs and memory that other tasks leave unused; the task can be preempted at any time")
 	fl.StringVar(&f.name, "name", "", "`NAME` of the task (default: the command's first word)")
-	fl.StringVar(&f.user, "user", "", "`USER` to run as (default: your username)")
-	fl.StringVar(&f.role, "role", "*", "use this `ROLE`'s share of the cluster")
+	f.addIdentityFlags(fl)
 	fl.StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, `NAME=VALUE` (repeatable)")
 	fl.StringArrayVar(&f.secrets, "secret", nil, "set a secret environment variable from a file, `NAME=FILE` (repeatable)")
 	fl.StringArrayVar(&f.storedSecrets, "stored-secret", nil, "set a secret environment variable from the agent's secret plugin, `NAME=SECRET[#KEY]` (repeatable)")
 	fl.StringArrayVarP(&f.labels, "label", "l", nil, "add a label, `KEY=VALUE` (repeatable)")
 	fl.StringArrayVar(&f.uris, "uri", nil, "download a `URI` into the sandbox first, and unpack it if it is an archive (repeatable)")
 	fl.StringVar(&f.image, "image", "", "run in this container `IMAGE`, such as debian:stable or ghcr.io/team/app:2")
+	fl.BoolVar(&f.args, "args", false, "pass the arguments to the image's entrypoint instead of replacing it")
 	fl.BoolVar(&f.pull, "pull", false, "ask the registry for a newer image, even if the agent has one")
 	fl.StringArrayVar(&f.volumes, "volume", nil, "mount a volume as `[DRIVER/]NAME:PATH[:ro]`, or a path on the agent's machine as /FROM:PATH[:ro] or C:\\FROM:PATH (repeatable)")
 	fl.StringArrayVar(&f.imageVolumes, "image-volume", nil, "mount the files of an image, read-only, `PATH=IMAGE` (repeatable)")
 	fl.StringArrayVar(&f.networks, "network", nil, "join the network `NAME` instead of using the agent's (repeatable)")
+	fl.StringArrayVarP(&f.ports, "port", "p", nil, "give the task a port, `[AGENTPORT:]PORT[/udp]` (repeatable)")
 	fl.StringVar(&f.os, "os", "", "run only on agents with this operating `SYSTEM`: linux, windows or darwin (default: any but windows)")
 	fl.StringArrayVar(&f.constraints, "constraint", nil, "run only on agents with the attribute `NAME=VALUE`; hostname=VALUE selects by host name (repeatable)")
 	fl.DurationVar(&f.timeout, "timeout", 0, "kill the task if it runs longer than this (default: no limit)")
@@ -146,6 +159,9 @@ func (f *runFlags) job(command []string, principal string) (client.Job, error) {
 		return client.Job{}, err
 	}
 	job := client.Job{Framework: f.framework(principal), Task: task}
+	if job.Ports, err = f.parsePorts(); err != nil {
+		return client.Job{}, err
+	}
 	if f.os != "" {
 		job.Constraints = []client.Constraint{{Name: "os", Value: strings.ToLower(f.os)}}
 	}
@@ -162,7 +178,7 @@ func (f *runFlags) job(command []string, principal string) (client.Job, error) {
 func (f *runFlags) framework(principal string) *mesos.FrameworkInfo {
 	info := &mesos.FrameworkInfo{
 		Name: proto.String("mezzo run"), User: proto.String(f.effectiveUser()), Checkpoint: proto.Bool(true),
-		Roles: []string{f.role}, Capabilities: []*mesos.FrameworkInfo_Capability{
+		Roles: []string{cmp.Or(f.role, resource.DefaultRole)}, Capabilities: []*mesos.FrameworkInfo_Capability{
 			{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()},
 			{Type: mesos.FrameworkInfo_Capability_PARTITION_AWARE.Enum()},
 		},
@@ -190,13 +206,17 @@ func (f *runFlags) effectiveUser() string {
 }
 
 func (f *runFlags) task(command []string) (*mesos.TaskInfo, error) {
+	var passed []string
+	if f.args {
+		command, passed = nil, command
+	}
 	name := f.name
 	if name == "" {
 		name = firstWord(append(command, f.image)[0])
 	}
 	t := &mesos.TaskInfo{
 		Name: &name, TaskId: &mesos.TaskID{Value: proto.String("run-" + uuid.NewString()[:13])},
-		Command: &mesos.CommandInfo{Shell: proto.Bool(len(command) == 1)},
+		Command: &mesos.CommandInfo{Shell: proto.Bool(len(command) == 1), Arguments: passed},
 	}
 	if len(command) > 0 {
 		t.Command.Value = &command[0]
@@ -207,7 +227,7 @@ func (f *runFlags) task(command []string) (*mesos.TaskInfo, error) {
 	for _, u := range f.uris {
 		t.Command.Uris = append(t.Command.Uris, &mesos.CommandInfo_URI{Value: &u})
 	}
-	for _, add := range []func(*mesos.TaskInfo) error{f.addResources, f.addRevocable, f.addImage, f.addConsole, f.addPairs, f.addSecrets, f.addStoredSecrets, f.addVolumes, f.addImageVolumes, f.addNetworks, f.addTimes, f.health.addCheck} {
+	for _, add := range []func(*mesos.TaskInfo) error{f.addResources, f.addRevocable, f.addImage, f.addConsole, f.addPairs, f.addUser, f.addSecrets, f.addStoredSecrets, f.addVolumes, f.addImageVolumes, f.addNetworks, f.addTimes, f.health.addCheck} {
 		if err := add(t); err != nil {
 			return nil, err
 		}
@@ -310,14 +330,33 @@ func (f *runFlags) addStoredSecrets(t *mesos.TaskInfo) error {
 // addImage adds the image of --image to the task.
 func (f *runFlags) addImage(t *mesos.TaskInfo) error {
 	if f.image == "" {
+		if f.args {
+			return errors.New("--args needs --image")
+		}
 		if f.pull && len(f.imageVolumes) == 0 {
 			return errors.New("--pull needs --image or --image-volume")
 		}
 		return nil
 	}
+	if f.args {
+		return f.addDockerImage(t)
+	}
 	t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Mesos: &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{
 		Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: &f.image}, Cached: proto.Bool(!f.pull),
 	}}}
+	return nil
+}
+
+// addDockerImage makes the container one of type DOCKER. Only there do arguments replace all of the image's CMD.
+func (f *runFlags) addDockerImage(t *mesos.TaskInfo) error {
+	d := &mesos.ContainerInfo_DockerInfo{Image: &f.image, ForcePullImage: &f.pull}
+	if len(f.networks) > 1 {
+		return errors.New("--args works with one --network at most")
+	}
+	if len(f.networks) == 1 {
+		d.Network = mesos.ContainerInfo_DockerInfo_USER.Enum()
+	}
+	t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: d}
 	return nil
 }
 

@@ -107,10 +107,11 @@ func (t *tail) find(ctx context.Context, refs []string) (found []*mesos.Task, er
 		pattern := wildcards(ref)
 		some := slices.DeleteFunc(slices.Clone(tasks.Active), func(task *mesos.Task) bool { return !t.matches(pattern, task) })
 		if len(some) == 0 && !(t.follow && strings.Contains(ref, "*")) {
-			task, err := t.client.FindTask(ctx, ref, t.framework)
+			task, among, err := t.client.FindNewestTask(ctx, ref, t.framework)
 			if err != nil {
 				return nil, err
 			}
+			sayWhich(t.cmd, task, among)
 			some = append(some, task)
 		}
 		found = append(found, some...)

@@ -35,6 +35,7 @@ type taskRun struct {
 	stop      context.CancelCauseFunc
 	broken    error // why the console lost the task
 	framework *mesos.FrameworkID
+	ports     []client.Port
 	copying   sync.WaitGroup
 	started   map[string]bool // by task
 	killed    []string        // the names of the tasks that were killed
@@ -43,7 +44,10 @@ type taskRun struct {
 	nextNote  time.Duration // how long to wait for resources before the next message
 }
 
-func (r *taskRun) run(ctx context.Context, job client.Job) error {
+func (r *taskRun) run(ctx context.Context, f *runFlags, job client.Job) error {
+	if err := r.chooseIdentity(ctx, f, job); err != nil {
+		return err
+	}
 	if err := r.checkRoom(ctx, job); err != nil {
 		return err
 	}
@@ -55,6 +59,7 @@ func (r *taskRun) run(ctx context.Context, job client.Job) error {
 	rest, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	job.Subscribed = func(id *mesos.FrameworkID) { r.framework = id }
+	job.Bound = func(ports []client.Port) { r.ports = ports }
 	job.Update = func(s *mesos.TaskStatus) { r.update(rest, s) }
 	job.Waiting = func(since time.Duration) { r.waiting(ctx, job, since) }
 	job.Reconnecting = func(limit time.Duration) { r.say("%v; trying again for %s", errNoMaster, limit.Round(time.Second)) }
@@ -154,7 +159,9 @@ func (r *taskRun) update(ctx context.Context, s *mesos.TaskStatus) {
 
 func (r *taskRun) announce(ctx context.Context, s *mesos.TaskStatus) {
 	r.started[s.GetTaskId().GetValue()] = true
-	r.say("task %s runs on %s", s.GetTaskId().GetValue(), r.hostname(ctx, s.GetAgentId().GetValue()))
+	host := r.hostname(ctx, s.GetAgentId().GetValue())
+	r.say("task %s runs on %s", s.GetTaskId().GetValue(), host)
+	r.announcePorts(host)
 }
 
 // taskOf returns what a status says about its task.

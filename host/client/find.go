@@ -56,10 +56,19 @@ func (c *Client) FindContainer(ctx context.Context, ref, owner string) (*Contain
 }
 
 func (c *Client) chooseTask(ctx context.Context, all []*mesos.Task, ref, owner string) (*mesos.Task, error) {
+	found, principals, err := c.matchTasks(ctx, all, ref, owner)
+	if err != nil {
+		return nil, err
+	}
+	return onlyTask(ref, found, principals)
+}
+
+// matchTasks returns the tasks that ref can mean, and the result of principalsOf for them.
+func (c *Client) matchTasks(ctx context.Context, all []*mesos.Task, ref, owner string) ([]*mesos.Task, map[string]string, error) {
 	if owner != "" {
 		f, err := c.FindFramework(ctx, owner)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		id := f.GetFrameworkInfo().GetId().GetValue()
 		all = slices.DeleteFunc(all, func(t *mesos.Task) bool { return t.GetFrameworkId().GetValue() != id })
@@ -68,9 +77,10 @@ func (c *Client) chooseTask(ctx context.Context, all []*mesos.Task, ref, owner s
 		return t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue()
 	})
 	principals, err := c.principalsOf(ctx, found)
-	if err != nil {
-		return nil, err
-	}
+	return found, principals, err
+}
+
+func onlyTask(ref string, found []*mesos.Task, principals map[string]string) (*mesos.Task, error) {
 	found = current(found, func(t *mesos.Task) (principal string, ended bool) {
 		return principals[t.GetFrameworkId().GetValue()], framework.IsTerminal(t.GetState())
 	})

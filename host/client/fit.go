@@ -123,7 +123,7 @@ func room(job Job, all []machine) (active int, err error) {
 	want, possible := job.resources(), false
 	for _, m := range suitable {
 		// If an agent has no resources, the user may not be allowed to see them.
-		if len(m.total) == 0 || m.offer(job.role()).Fits(want...) {
+		if len(m.total) == 0 || m.offer(job.role()).Fits(want...) && job.portsFit(m.offer(job.role())) {
 			possible = true
 			if m.active {
 				active++
@@ -132,6 +132,9 @@ func room(job Job, all []machine) (active int, err error) {
 	}
 	if possible {
 		return active, nil
+	}
+	if i := slices.IndexFunc(suitable, func(m machine) bool { return m.offer(job.role()).Fits(want...) }); i >= 0 {
+		return 0, &NoRoomError{missingPorts(suitable[i], job.role())}
 	}
 	return 0, &NoRoomError{missing(want, suitable, job.role())}
 }

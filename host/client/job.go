@@ -43,13 +43,25 @@ func (j Job) resources() (sum []*mesos.Resource) {
 
 // Fits reports whether an offer meets the job's constraints and has enough resources.
 func (j Job) Fits(o *framework.Offer) bool {
-	return meets(j.Constraints, o.GetHostname(), o.GetAttributes()) && o.Fits(j.resources()...)
+	return meets(j.Constraints, o.GetHostname(), o.GetAttributes()) && o.Fits(j.resources()...) && j.portsFit(o)
+}
+
+func (j Job) portsFit(o *framework.Offer) bool {
+	_, _, ok := bindPorts(o, j.Ports)
+	return ok
 }
 
 // launch launches the job with an offer that it fits.
 func (j Job) launch(o *framework.Offer) {
 	if j.Group == nil {
-		o.Launch(j.Task)
+		ports, used, _ := bindPorts(o, j.Ports)
+		task := withPorts(j.Task, ports)
+		scalars, _ := o.Take(task.GetResources()...)
+		task.AgentId, task.Resources = o.GetAgentId(), append(scalars, used...)
+		o.Apply(framework.Launch(task))
+		if j.Bound != nil {
+			j.Bound(ports)
+		}
 		return
 	}
 	group := proto.CloneOf(j.Group)

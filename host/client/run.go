@@ -53,6 +53,10 @@ type Job struct {
 	Waiting func(since time.Duration)
 	// Reconnecting is called when the master is lost, with the time for which Run keeps trying.
 	Reconnecting func(limit time.Duration)
+	// Ports are the ports of Task. It finds their numbers on the agent in PORT, PORTS, PORT0, PORT1 and so on.
+	Ports []Port
+	// Bound is called with the numbers of Ports when the task is launched.
+	Bound func([]Port)
 }
 
 // role returns the role that the task runs in.

@@ -86,6 +86,9 @@ type FilterAnswer struct {
 	Why        string
 	Revision   string
 	ValidUntil time.Time
+	// Constants is optional with NeedsBatch, for RegisterFramework and RunTask. It has the strings that the policy compares
+	// fields with, as FIELD=VALUE, such as "user=web". The host tries them to find the subject's roles and users.
+	Constants []string
 }
 
 // RevisionsRequest asks for the policy's revisions. Later versions may add fields.

@@ -42,6 +42,9 @@ func (a *Authorizer) Filter(ctx context.Context, r authorizer.FilterRequest) (au
 		if rest := p.residualFor(ctx, r.Subject, info); rest != nil {
 			answer.Fields = rest.fields
 		}
+		if left != nil && (r.Action == authorizer.RegisterFramework || r.Action == authorizer.RunTask) {
+			answer.Constants = constants(left)
+		}
 	}
 	a.decisions.Filtered(r, answer)
 	return answer, nil

@@ -26,7 +26,7 @@ func FilterToProto(f authorizer.FilterAnswer) (*authorizerv1.FilterResponse, err
 	out := &authorizerv1.FilterResponse{Revision: f.Revision, ValidUntil: convert.TimeToProto(f.ValidUntil)}
 	if f.NeedsBatch {
 		out.Answer = &authorizerv1.FilterResponse_NeedsBatch{NeedsBatch: f.Why}
-		out.Fields = f.Fields
+		out.Fields, out.Constants = f.Fields, f.Constants
 		return out, nil
 	}
 	if err := f.Predicate.Validate(); err != nil {
@@ -45,7 +45,7 @@ func FilterFromProto(p *authorizerv1.FilterResponse) (authorizer.FilterAnswer, e
 	out := authorizer.FilterAnswer{Revision: p.GetRevision(), ValidUntil: convert.TimeFromProto(p.GetValidUntil())}
 	switch a := p.GetAnswer().(type) {
 	case *authorizerv1.FilterResponse_NeedsBatch:
-		out.NeedsBatch, out.Why, out.Fields = true, a.NeedsBatch, p.GetFields()
+		out.NeedsBatch, out.Why, out.Fields, out.Constants = true, a.NeedsBatch, p.GetFields(), p.GetConstants()
 		return out, nil
 	case *authorizerv1.FilterResponse_Predicate:
 		predicate, err := predicateFromProto(a.Predicate, 0)

@@ -526,7 +526,10 @@ type FilterResponse struct {
 	ValidUntil *timestamppb.Timestamp  `protobuf:"bytes,4,opt,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
 	// Optional with needs_batch: all fields that decisions depend on in this revision, such as
 	// "framework.principal". The host may then leave out the others, which is much faster.
-	Fields        []string `protobuf:"bytes,5,rep,name=fields,proto3" json:"fields,omitempty"`
+	Fields []string `protobuf:"bytes,5,rep,name=fields,proto3" json:"fields,omitempty"`
+	// Optional with needs_batch, for register_framework and run_task: the strings that the policy compares fields
+	// with, as FIELD=VALUE, such as "user=web". The host tries them to find the subject's roles and users.
+	Constants     []string `protobuf:"bytes,6,rep,name=constants,proto3" json:"constants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -603,6 +606,13 @@ func (x *FilterResponse) GetValidUntil() *timestamppb.Timestamp {
 func (x *FilterResponse) GetFields() []string {
 	if x != nil {
 		return x.Fields
+	}
+	return nil
+}
+
+func (x *FilterResponse) GetConstants() []string {
+	if x != nil {
+		return x.Constants
 	}
 	return nil
 }
@@ -965,7 +975,7 @@ const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
 	"validUntil\"_\n" +
 	"\rFilterRequest\x126\n" +
 	"\asubject\x18\x01 \x01(\v2\x1c.mezzo.authorizer.v1.SubjectR\asubject\x12\x16\n" +
-	"\x06action\x18\x02 \x01(\tR\x06action\"\xee\x01\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\"\x8c\x02\n" +
 	"\x0eFilterResponse\x12>\n" +
 	"\tpredicate\x18\x01 \x01(\v2\x1e.mezzo.authorizer.v1.PredicateH\x00R\tpredicate\x12!\n" +
 	"\vneeds_batch\x18\x02 \x01(\tH\x00R\n" +
@@ -973,7 +983,8 @@ const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
 	"\brevision\x18\x03 \x01(\tR\brevision\x12;\n" +
 	"\vvalid_until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"validUntil\x12\x16\n" +
-	"\x06fields\x18\x05 \x03(\tR\x06fieldsB\b\n" +
+	"\x06fields\x18\x05 \x03(\tR\x06fields\x12\x1c\n" +
+	"\tconstants\x18\x06 \x03(\tR\tconstantsB\b\n" +
 	"\x06answer\"\xc4\x01\n" +
 	"\tPredicate\x12'\n" +
 	"\x02op\x18\x01 \x01(\x0e2\x17.mezzo.authorizer.v1.OpR\x02op\x12.\n" +
