@@ -103,6 +103,8 @@ func (a *Agent) containerFields() []field {
 		path("seccomp_config_dir", &a.SeccompConfigDir),
 		text("seccomp_profile_name", &a.SeccompProfileName),
 		boolean("no_new_privs", &a.NoNewPrivs),
+		boolean("unprivileged_low_ports", &a.UnprivilegedLowPorts),
+		boolean("hide_syslog", &a.HideSyslog),
 		boolean("user_namespaces", &a.UserNamespaces),
 		count("user_namespace_first_id", &a.UserNamespaceFirstID, 1<<16),
 		count("max_small_containers_per_principal", &a.MaxSmallContainers, 0),

@@ -213,6 +213,10 @@ type Agent struct {
 	SandboxDirectory string
 	// NoNewPrivs keeps set-user-ID programs from giving tasks more rights.
 	NoNewPrivs bool
+	// UnprivilegedLowPorts lets every user in a container's own network use ports below 1024.
+	UnprivilegedLowPorts bool
+	// HideSyslog hides journald's sockets from tasks without an image.
+	HideSyslog bool
 	// UserNamespaces gives a user namespace to every container with an image. UserNamespaceFirstID is the machine's ID for root there.
 	UserNamespaces       bool
 	UserNamespaceFirstID int
@@ -300,6 +304,7 @@ func newAgent() *Agent {
 
 		DisallowSharingAgentIPCNamespace: true,
 		DisallowSharingAgentPIDNamespace: true,
+		UnprivilegedLowPorts:             true,
 		UserNamespaceFirstID:             0x70000000, // above the ranges that useradd and systemd hand out
 	}
 }

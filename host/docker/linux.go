@@ -153,7 +153,8 @@ func (t *translation) addCapabilities() {
 			has = append(has, c)
 		}
 	}
-	if slices.Equal(has, containerizer.DefaultCapabilities) {
+	more := []string{"CAP_AUDIT_WRITE", "CAP_MKNOD", "CAP_NET_RAW"} // the agent may add these
+	if slices.Equal(has, containerizer.DefaultCapabilities) && !slices.ContainsFunc(t.drop, func(c string) bool { return slices.Contains(more, c) }) {
 		return
 	}
 	info := &mesos.CapabilityInfo{}

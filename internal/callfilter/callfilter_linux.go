@@ -46,13 +46,16 @@ func Available() bool {
 
 // Forbid forbids calls to this thread and to the processes that it starts. It does nothing on a kernel without filters.
 func Forbid(calls Calls) error {
-	program := Program(calls)
-	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} //nolint:gosec // it's short
-	_, _, err := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW, uintptr(unsafe.Pointer(&filter)))
-	if err != 0 && Available() {
+	if err := install(Program(calls)); err != 0 && Available() {
 		return errors.New("forbid system calls: " + err.Error())
 	}
 	return nil
+}
+
+func install(program []unix.SockFilter) unix.Errno {
+	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} //nolint:gosec // it's short
+	_, _, err := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW, uintptr(unsafe.Pointer(&filter)))
+	return err
 }
 
 // numbers are the numbers of system calls on one architecture. Newer calls have the same on all of them.

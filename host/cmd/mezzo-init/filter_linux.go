@@ -13,6 +13,11 @@ import (
 
 // forbidCalls forbids some system calls to the processes that this thread starts.
 func forbidCalls(plan *initproto.Plan) error {
+	if plan.Users != nil && plan.Users.NoSetID {
+		if err := callfilter.ForbidSetID(); err != nil {
+			return err
+		}
+	}
 	if calls := forbiddenCalls(plan); calls != 0 {
 		return callfilter.Forbid(calls)
 	}
@@ -24,10 +29,14 @@ func forbiddenCalls(plan *initproto.Plan) callfilter.Calls {
 	// Root in a user namespace normally can't change a file's quota project. On an overlay it can, because the kernel uses the rights of
 	// whoever mounted the overlay.
 	const onFiles = callfilter.Projects | callfilter.Subvolumes | callfilter.Delays
-	if plan.Users != nil && !plan.SwitchUser {
+	root := !plan.SwitchUser || plan.Root != nil && plan.UID == 0
+	if plan.Users != nil && plan.Users.Confined { // other teams' containers have the same IDs
+		root = false
+	}
+	if plan.Users != nil && root {
 		return onFiles
 	}
-	if !plan.Namespaces || !plan.SwitchUser {
+	if !plan.Namespaces || root {
 		return 0
 	}
 	calls := callfilter.SameUser | onFiles

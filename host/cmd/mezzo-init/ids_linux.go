@@ -71,11 +71,6 @@ func useMappedRoot(plan *initproto.Plan) error {
 	if err := errors.Join(reopen(1, plan.Dir+"/stdout"), reopen(2, plan.Dir+"/stderr")); err != nil {
 		return errors.New("open the command's output: " + err.Error())
 	}
-	if plan.Users.LowPorts { // NET_BIND_SERVICE has no effect on a network namespace that belongs to the machine
-		if err := writeTo("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0"); err != nil {
-			return errors.New("allow ports below 1024: " + err.Error())
-		}
-	}
 	if err := createAs(plan.MachineID(0)); err != nil {
 		return err
 	}

@@ -94,17 +94,8 @@ func visit(plan *initproto.Plan) (err error) {
 	if realProc, err = openRoot("/proc"); err != nil {
 		return err
 	}
-	machine, err := readAccounts(realProc, machineList)
-	if err != nil {
-		return err
-	}
 	if err := errors.Join(resetTimers(), leaveKeyring(), join(plan)); err != nil {
 		return err
-	}
-	if plan.Root != nil && plan.Root.User != "" {
-		if err := lookUpUser(plan, machine); err != nil {
-			return err
-		}
 	}
 	top, err := openRoot("/")
 	if err != nil {

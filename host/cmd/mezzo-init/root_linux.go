@@ -30,19 +30,10 @@ func useOwnRoot(plan *initproto.Plan) error {
 		return err
 	}
 	defer closeTrees(volumes)
-	proc, err := openRoot("/proc")
-	if err != nil {
+	if err := enterRoot(plan, mounts, volumes); err != nil {
 		return err
 	}
-	defer proc.close()
-	machine, err := readAccounts(proc, machineList)
-	if err != nil {
-		return err
-	}
-	if err := enterRoot(plan, mounts); err != nil {
-		return err
-	}
-	if err := enterOwnSandbox(plan, mounts, machine); err != nil {
+	if err := enterOwnSandbox(plan, mounts); err != nil {
 		return err
 	}
 	if err := giveSecrets(plan, volumes); err != nil {
@@ -60,9 +51,9 @@ func useOwnRoot(plan *initproto.Plan) error {
 	return protectRoot()
 }
 
-// enterOwnSandbox makes the sandbox the working directory, and gives it to the command's user. It uses the mount's descriptor, because
-// the image's links control where the path leads.
-func enterOwnSandbox(plan *initproto.Plan, mounts []tree, machine accounts) error {
+// enterOwnSandbox makes the sandbox the working directory. It uses the mount's descriptor, because the image's links
+// control where the path leads.
+func enterOwnSandbox(plan *initproto.Plan, mounts []tree) error {
 	i := slices.IndexFunc(plan.Mounts, func(m initproto.Mount) bool { return m.Target == plan.Root.Sandbox })
 	if i < 0 {
 		return errors.New("enter the sandbox: it isn't mounted at " + plan.Root.Sandbox)
@@ -79,9 +70,6 @@ func enterOwnSandbox(plan *initproto.Plan, mounts []tree, machine accounts) erro
 	}
 	if err := unix.Fchdir(realSandbox); err != nil {
 		return errors.New("enter the sandbox: " + err.Error())
-	}
-	if err := resolveUser(plan, machine); err != nil {
-		return err
 	}
 	if err := top.checkEntered(plan, realSandbox, plan.Root.Sandbox); err != nil { // links can put it in a folder that the user can't enter
 		return errors.New("enter the sandbox: " + err.Error())
@@ -149,7 +137,7 @@ func protectRoot() error {
 }
 
 // enterRoot puts the container's root filesystem together, except for volumes, and makes it this process's root.
-func enterRoot(plan *initproto.Plan, trees []tree) error {
+func enterRoot(plan *initproto.Plan, trees, volumes []tree) error {
 	// New mounts on the machine appear here until we leave it, but ours don't appear there.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return errors.New("make the mounts our own: " + err.Error())
@@ -159,6 +147,9 @@ func enterRoot(plan *initproto.Plan, trees []tree) error {
 		return errors.New("mount the root filesystem: " + err.Error())
 	}
 	defer r.close()
+	if err := r.prepareFolders(plan, volumes); err != nil {
+		return err
+	}
 	if err := r.mountSystem(plan); err != nil {
 		return err
 	}

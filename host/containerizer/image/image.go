@@ -1,6 +1,6 @@
 // Package image keeps the images of containers on disk, and makes root filesystems from them. Layers are stored unpacked, by
 // the digest of their content, and shared between images and containers. Package pull fetches them, in a process of its own.
-// This package may import the SDK's plain types, x/sys, host/fetcher/memory, host/timing, host/trash and internal/jsonhead.
+// This package may import the SDK's plain types, x/sys, filepath-securejoin, host/fetcher/memory, host/timing, host/trash and internal/jsonhead.
 package image
 
 import (
@@ -36,6 +36,7 @@ type Image struct {
 	Cmd        []string          `json:"cmd,omitempty"`
 	WorkingDir string            `json:"working_dir,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"`
+	Volumes    []string          `json:"volumes,omitempty"`
 }
 
 // Brief returns the image without its configuration, which can be large.
@@ -47,8 +48,8 @@ func (i *Image) CheckSize() error {
 	if len(i.Name) > longestName {
 		return fmt.Errorf("its name has more than %d bytes", longestName)
 	}
-	if len(i.Env)+len(i.Entrypoint)+len(i.Cmd)+len(i.Labels) > mostEntries {
-		return fmt.Errorf("its configuration has more than %d variables, arguments and labels", mostEntries)
+	if len(i.Env)+len(i.Entrypoint)+len(i.Cmd)+len(i.Labels)+len(i.Volumes) > mostEntries {
+		return fmt.Errorf("its configuration has more than %d variables, arguments, volumes and labels", mostEntries)
 	}
 	if text, err := json.Marshal(i); err != nil || len(text) > largest {
 		return fmt.Errorf("its configuration has more than %d bytes", largest)

@@ -22,7 +22,7 @@ import (
 // the container. Increase it if an older agent couldn't understand the new records. Every agent must read all versions up
 // to its own.
 const (
-	PlanVersion   = 15
+	PlanVersion   = 16
 	StatusVersion = 1
 )
 
@@ -144,6 +144,10 @@ type Hook struct {
 type Mount struct {
 	Source, Target, Type, Data string
 	Flags                      uint64
+	// Unmapped keeps the machine's IDs for the files of a volume, even if the container has a user namespace.
+	Unmapped bool
+	// Fill copies what the image has at Target to a volume, if that is empty.
+	Fill bool
 }
 
 // Rlimit is a limit of setrlimit(2). Resource is its number.

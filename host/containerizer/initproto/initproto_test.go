@@ -33,7 +33,7 @@ func drawPlan(t *rapid.T) *Plan {
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "n") {
 		p.Groups = append(p.Groups, rapid.Uint32().Draw(t, "group"))
-		p.Mounts = append(p.Mounts, Mount{text("source"), text("target"), text("type"), text("data"), number("flags")})
+		p.Mounts = append(p.Mounts, Mount{text("source"), text("target"), text("type"), text("data"), number("flags"), rapid.Bool().Draw(t, "unmapped"), rapid.Bool().Draw(t, "fill")})
 		p.Rlimits = append(p.Rlimits, Rlimit{rapid.Uint32().Draw(t, "limit"), number("soft"), number("hard")})
 		p.JoinNamespaces = append(p.JoinNamespaces, Namespace{text("ns"), number("flag")})
 		p.Prestart = append(p.Prestart, Hook{text("program"), list("arguments"), list("environment"), text("state")})
@@ -42,8 +42,8 @@ func drawPlan(t *rapid.T) *Plan {
 		p.Capabilities = &Capabilities{number("b"), number("e"), number("i"), number("p"), number("a"), rapid.Bool().Draw(t, "no root")}
 	}
 	if rapid.Bool().Draw(t, "root") {
-		p.Root = &Root{Mounts: p.Mounts, At: text("at"), Sandbox: text("sandbox"), Dir: text("work"), User: text("user"), Reserved: rapid.Uint32().Draw(t, "reserved"), Start: p.Prestart, Privileged: rapid.Bool().Draw(t, "privileged"), ReadOnly: rapid.Bool().Draw(t, "read-only")}
-		p.Users = &Users{rapid.Uint32().Draw(t, "first"), text("mapping"), text("images"), rapid.Bool().Draw(t, "network")}
+		p.Root = &Root{Mounts: p.Mounts, At: text("at"), Sandbox: text("sandbox"), Dir: text("work"), Volumes: list("volumes"), Trusted: rapid.Bool().Draw(t, "trusted"), Start: p.Prestart, Privileged: rapid.Bool().Draw(t, "privileged"), ReadOnly: rapid.Bool().Draw(t, "read-only")}
+		p.Users = &Users{rapid.Uint32().Draw(t, "first"), text("mapping"), text("images"), rapid.Bool().Draw(t, "confined"), rapid.Bool().Draw(t, "no set-ID")}
 		p.Probes = p.Prestart
 		p.Root.Devices = []Device{{text("device"), rapid.Uint32().Draw(t, "mode"), number("device number"), 3, 4}}
 	}

@@ -119,13 +119,15 @@ func (w *writer) mounts(mounts []Mount) {
 		w.str(m.Type)
 		w.str(m.Data)
 		w.uint(m.Flags)
+		w.bool(m.Unmapped)
+		w.bool(m.Fill)
 	}
 }
 
 func (r *reader) mounts() []Mount {
 	var mounts []Mount
 	for range r.count() {
-		mounts = append(mounts, Mount{Source: r.str(), Target: r.str(), Type: r.str(), Data: r.str(), Flags: r.uint()})
+		mounts = append(mounts, Mount{Source: r.str(), Target: r.str(), Type: r.str(), Data: r.str(), Flags: r.uint(), Unmapped: r.bool(), Fill: r.bool()})
 	}
 	return mounts
 }

@@ -9,13 +9,10 @@ type Root struct {
 	At string
 	// Sandbox is where the container sees the plan's Dir, and Dir is the command's working directory.
 	Sandbox, Dir string
-	// User is a user whom the machine doesn't know. The ids in the container's own list of users replace those of the plan, also as the
-	// owner of the sandbox. It's empty if the plan has the user's ids.
-	User string
-	// Groups are added to those of the user that was looked up.
-	Groups []uint32
-	// Reserved is the first of the machine's IDs for user namespaces, which User can't have. It's 0 if there are none.
-	Reserved uint32
+	// Volumes are the folders that the image declares with VOLUME. They exist, and stay writable if the rest is ReadOnly.
+	Volumes []string
+	// Trusted lets the image choose the owners of what is copied to volumes. Otherwise, it's the command's user.
+	Trusted bool
 	// Start hooks run right before the command, with its rights. If one doesn't exit with 0, the command doesn't run.
 	Start []Hook
 	// Devices are made besides the usual ones.
@@ -43,8 +40,8 @@ func (w *writer) root(r *Root) {
 	w.str(r.At)
 	w.str(r.Sandbox)
 	w.str(r.Dir)
-	w.str(r.User)
-	w.numbers(r.Groups)
+	w.strs(r.Volumes)
+	w.bool(r.Trusted)
 	w.hooks(r.Start)
 	w.uint(uint64(len(r.Devices)))
 	for _, d := range r.Devices {
@@ -56,7 +53,6 @@ func (w *writer) root(r *Root) {
 	}
 	w.bool(r.Privileged)
 	w.bool(r.ReadOnly)
-	w.uint(uint64(r.Reserved))
 }
 
 func (r *reader) root() *Root {
@@ -64,14 +60,13 @@ func (r *reader) root() *Root {
 		return nil
 	}
 	root := &Root{
-		Mounts: r.mounts(), At: r.str(), Sandbox: r.str(), Dir: r.str(), User: r.str(),
-		Groups: r.numbers(), Start: r.hooks(),
+		Mounts: r.mounts(), At: r.str(), Sandbox: r.str(), Dir: r.str(), Volumes: r.strs(),
+		Trusted: r.bool(), Start: r.hooks(),
 	}
 	for range r.count() {
 		root.Devices = append(root.Devices, Device{Path: r.str(), Mode: r.uint32(), Number: r.uint(), UID: r.uint32(), GID: r.uint32()})
 	}
 	root.Privileged = r.bool()
 	root.ReadOnly = r.bool()
-	root.Reserved = r.uint32()
 	return root
 }

@@ -11,8 +11,10 @@ type Users struct {
 	Mapping string
 	// Images is the folder that contains the files of the container's images.
 	Images string
-	// LowPorts opens the ports below 1024 to the container, which must have its own network.
-	LowPorts bool
+	// Confined says that root in the namespace must have no rights on the machine.
+	Confined bool
+	// NoSetID keeps commands from making setuid and setgid files, because one of their volumes would let others run them.
+	NoSetID bool
 }
 
 // MachineID returns the machine's ID for a user or group of the container.
@@ -31,12 +33,13 @@ func (w *writer) users(u *Users) {
 	w.uint(uint64(u.First))
 	w.str(u.Mapping)
 	w.str(u.Images)
-	w.bool(u.LowPorts)
+	w.bool(u.Confined)
+	w.bool(u.NoSetID)
 }
 
 func (r *reader) users() *Users {
 	if !r.bool() {
 		return nil
 	}
-	return &Users{First: r.uint32(), Mapping: r.str(), Images: r.str(), LowPorts: r.bool()}
+	return &Users{First: r.uint32(), Mapping: r.str(), Images: r.str(), Confined: r.bool(), NoSetID: r.bool()}
 }

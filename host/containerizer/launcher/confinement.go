@@ -2,7 +2,6 @@ package launcher
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,9 +30,6 @@ func (m *merged) forLauncher(s containerizer.Spec) isolator.Plan {
 
 // confinement returns what mezzo-init would do besides the plan if it started the container.
 func (l *Launcher) confinement(s containerizer.Spec, m *merged) (isolator.Confinement, error) {
-	if m.ownerUnknown {
-		return isolator.Confinement{}, fmt.Errorf("user %q is not on this machine: isolator %q starts this container, so it can't have users of the image", s.User, m.launcher)
-	}
 	if _, err := m.ownUsers(l.config.Privileges, s); err != nil {
 		return isolator.Confinement{}, err
 	}
@@ -51,7 +47,7 @@ func (l *Launcher) confinement(s containerizer.Spec, m *merged) (isolator.Confin
 	if len(m.RootFS) > 0 {
 		out.Cwd = m.workingDir()
 	} else if l.config.Sandboxes != "" {
-		out.Hidden = append([]string{l.config.Sandboxes, l.controlFolder()}, m.hiddenFolders(s.Sandbox)...)
+		out.Hidden = append([]string{l.config.Sandboxes, l.controlFolder()}, m.hiddenFolders(l.config.Privileges, s.Sandbox)...)
 	}
 	if p.Seccomp == "" {
 		return out, nil

@@ -41,10 +41,12 @@ func (m *merged) addFiles(p *initproto.Plan, s containerizer.Spec) error {
 	if err != nil {
 		return err
 	}
-	r := &initproto.Root{Mounts: mounts, Sandbox: m.sandboxInRoot, Dir: m.workingDir(), Groups: m.AdditionalGIDs, Devices: devices, Privileged: s.Linux.Privileged}
+	r := &initproto.Root{Mounts: mounts, Sandbox: m.sandboxInRoot, Dir: m.workingDir(), Devices: devices, Privileged: s.Linux.Privileged}
 	r.ReadOnly = s.Image != nil && s.Image.ReadOnly
-	if m.ownerUnknown {
-		r.User = s.User
+	r.Volumes, r.Trusted = m.imageFolders, m.trust != containerizer.AsUser || m.owner == nil
+	for i, v := range p.Volumes {
+		p.Volumes[i].Unmapped = m.unmapped[v.Source]
+		p.Volumes[i].Fill = m.named[v.Source] && v.Flags&unix.MS_RDONLY == 0 && m.image != nil && !s.Idle
 	}
 	own, err := initMounts(m.ownFiles(s.Sandbox))
 	if err != nil {
@@ -149,4 +151,18 @@ func checkShared(path string) error {
 		return fmt.Errorf("the mount propagation BIDIRECTIONAL needs a shared mount: run mount --make-shared %s", found.MountPoint)
 	}
 	return nil
+}
+
+// runsSetID reports whether the machine would run a setuid program that is at a path or below it.
+func runsSetID(path string) bool {
+	var fs unix.Statfs_t
+	if unix.Statfs(path, &fs) != nil || fs.Flags&unix.ST_NOSUID == 0 {
+		return true
+	}
+	mounts, err := procfs.GetMounts()
+	path = strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`).Replace(path) // as the kernel lists it
+	return err != nil || slices.ContainsFunc(mounts, func(m *procfs.MountInfo) bool {
+		_, off := m.Options["nosuid"]
+		return !off && m.MountPoint != path && within(m.MountPoint, path)
+	})
 }

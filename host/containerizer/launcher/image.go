@@ -65,6 +65,9 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 		Name: want.Name, Digest: found.Digest, User: found.User, Env: found.Env, Entrypoint: found.Entrypoint, Cmd: found.Cmd,
 		WorkingDir: found.WorkingDir, Labels: found.Labels,
 	}
+	for _, folder := range found.Volumes {
+		plan.imageFolders = append(plan.imageFolders, filepath.Join("/", folder))
+	}
 	if registry := l.config.Images.Sources.Registry; !filepath.IsAbs(registry) {
 		plan.image.DefaultRegistry = registry
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // launch runs the stages, starts the container's first process and releases its command. After an error, cleanUp
@@ -119,6 +120,11 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	}
 	if err := l.isolate(ctx, c, plan); err != nil {
 		return err
+	}
+	if l.config.Namespaces && plan.hasNamespace(isolator.NetworkNamespace) {
+		if err := openNetwork(new(c.recorded()), plan.lowPorts(l.config.Privileges, &c.spec)); err != nil { // most tasks can do without
+			l.complain(c, "ping and low ports not enabled in the container's network", slog.Any("error", err))
+		}
 	}
 	inherited := c.record.Guest && c.parent == c.root() // it already has the oom_score_adj of its host
 	if c.parent != nil && (c.record.Debug || c.spec.ShareCgroups) && !inherited {

@@ -49,7 +49,10 @@ func (l *Launcher) findVolumes(c *container, plan *merged) error {
 		leave, _ := l.searching.takeBriefly(l.ctx, c, 1, searchTurn) // also if the launch is given up, which a task can do at will
 		defer leave()
 		look := func(path string) { at.Store("the file system of " + path) }
-		return errors.Join(plan.addLocalVolumes(c.ctx, &l.config, &spec, look), plan.placeVolumes(spec.Sandbox))
+		if err := errors.Join(plan.addLocalVolumes(c.ctx, &l.config, &spec, look), plan.placeVolumes(spec.Sandbox)); err != nil {
+			return err
+		}
+		return plan.confineVolumes(&l.config, &spec)
 	})
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("find the task's volumes: wait for %s: %w", at.Load(), context.Cause(ctx))
@@ -72,6 +75,9 @@ func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerize
 		if err != nil {
 			return fmt.Errorf("find the volume for %s: %w", m.volumes[i].Destination, err)
 		}
+		if m.named[m.volumes[i].Source] {
+			m.named[source] = true
+		}
 		m.volumes[i].Source = source
 	}
 	for _, v := range s.LocalVolumes {
@@ -87,7 +93,7 @@ func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerize
 			m.volumes = append(m.volumes, isolator.Mount{Type: "tmpfs", Source: "tmpfs", Destination: v.Path, Options: options})
 			continue
 		}
-		if v.Propagation == "shared" && m.owner != nil { // the container's other volumes below it appear on the machine, too
+		if v.Propagation == "shared" && !m.isMachineRoot() { // the container's other volumes below it appear on the machine, too
 			return fmt.Errorf("mount %s of the agent's machine with the mount propagation BIDIRECTIONAL, which only root may use", v.HostPath)
 		}
 		if v.InParent && s.Parent == "" {

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -28,6 +29,11 @@ type merged struct {
 	sandboxInRoot string           // see Config.SandboxInRoot
 	active        []*isolatorState // those whose plans aren't passive
 
+	imageFolders []string        // those that the image declares with VOLUME
+	named        map[string]bool // the sources of the volumes that drivers provide
+	unmapped     map[string]bool // the sources of the volumes that keep the machine's IDs; see confineVolumes
+	noSetID      bool            // see initproto.Users
+
 	persistent, inherited []attachment // the container's persistent volumes, and its parent's
 	inVolumes             []sharedPath // the paths in persistent volumes that it mounts
 
@@ -42,13 +48,16 @@ type merged struct {
 
 	// owner runs the command and owns the sandbox; nil for the agent's own user. The command writes to stdout and stderr.
 	owner          *fetcher.Owner
-	ownerUnknown   bool // this machine doesn't know the user, so the image has to
+	rootIDs        *fetcher.Owner // the groups that the image gives to root, for whom owner is nil
+	volumeOwner    *fetcher.Owner // whom drivers make volumes for; nobody if only the image knows the user
+	home           string         // the user's; empty for the sandbox
+	trust          containerizer.Trust
 	stdout, stderr *os.File
 }
 
 type request struct{ isolator, value string }
 
-func newMerged() *merged { return &merged{requests: map[string]request{}} }
+func newMerged() *merged { return &merged{requests: map[string]request{}, named: map[string]bool{}} }
 
 // request notes that an isolator asks for a value, and reports whether nobody has asked for it before. If another
 // isolator has asked for a different value, request returns an error that names both.
@@ -259,7 +268,16 @@ func (m *merged) environment(agent containerizer.AgentInfo, s containerizer.Spec
 	if m.image != nil {
 		image = m.image.Env
 	}
-	return containerizer.Environment(agent, s, image, append([]string{"MESOS_SANDBOX=" + m.sandbox(s.Sandbox)}, m.Env...))
+	env := containerizer.Environment(agent, s, image, append([]string{"MESOS_SANDBOX=" + m.sandbox(s.Sandbox)}, m.Env...))
+	return withHome(env, m.defaultHome(s.Sandbox))
+}
+
+// defaultHome returns the HOME of a command that sets none.
+func (m *merged) defaultHome(sandbox string) string {
+	if m.home == "" || m.image == nil && len(m.RootFS) > 0 { // an isolator's root filesystem lacks the machine's homes
+		return m.sandbox(sandbox)
+	}
+	return m.home
 }
 
 // initPlan returns the instructions for mezzo-init.
@@ -316,8 +334,8 @@ func (m *merged) addSecrets(volumes []initproto.Mount) {
 
 // addUser adds the command's user and groups, with those that isolators ask for.
 func (m *merged) addUser(p *initproto.Plan) error {
-	if m.owner != nil {
-		p.SwitchUser, p.UID, p.GID, p.Groups = true, m.owner.UID, m.owner.GID, m.owner.Groups
+	if ids := cmp.Or(m.owner, m.rootIDs); ids != nil {
+		p.SwitchUser, p.UID, p.GID, p.Groups = true, ids.UID, ids.GID, ids.Groups
 	}
 	if len(m.AdditionalGIDs) == 0 {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -17,6 +18,8 @@ type heritage struct {
 	// Inside is where the container itself sees its sandbox. Mapped says that it has a user namespace.
 	Inside string `json:"inside,omitempty"`
 	Mapped bool   `json:"mapped,omitempty"`
+	// Confined says that root in that namespace must have no rights on the machine.
+	Confined bool `json:"confined,omitempty"`
 	// Volumes are the bind mounts in the sandbox, by their path there.
 	Volumes map[string]sharedPath `json:"volumes,omitempty"`
 	// NetworkFiles are the isolators' mounts of /etc/hosts and the like.
@@ -109,6 +112,7 @@ func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err e
 
 func (m *merged) heritage(p *initproto.Plan) heritage {
 	h := heritage{Sandbox: p.Dir, Inside: m.sandbox(p.Dir), Mapped: p.Users != nil, Idle: p.Idle, Traces: m.traces(p), Volumes: map[string]sharedPath{}}
+	h.Confined = m.trust == containerizer.InNamespace
 	for _, mount := range m.Mounts {
 		if slices.Contains(networkPaths, mount.Destination) {
 			h.NetworkFiles = append(h.NetworkFiles, mount)

@@ -1,9 +1,11 @@
 package launcher
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
@@ -21,7 +23,9 @@ type note struct {
 	Dir          string
 	Probes       []notedProbe // of a guest
 	User         string
-	ImageUser    bool // only the image knows User
+	ImageUser    bool // User has yet to be looked up in the image, as in the notes of older releases
+	Trust        containerizer.Trust
+	Home         string // the default for HOME
 	SwitchUser   bool
 	UID, GID     uint32
 	Groups       []uint32
@@ -80,7 +84,7 @@ func (t texts) strings() (list []string) {
 
 func newNote(p *initproto.Plan, m *merged, s *containerizer.Spec, guest bool) (string, error) {
 	n := note{
-		Version: noteVersion, Dir: p.Dir, User: s.User, ImageUser: m.ownerUnknown,
+		Version: noteVersion, Dir: p.Dir, User: s.User, Trust: m.trust, Home: m.defaultHome(s.Sandbox),
 		SwitchUser: p.SwitchUser, UID: p.UID, GID: p.GID, Groups: p.Groups, ExtraGroups: m.AdditionalGIDs,
 		Rlimits: p.Rlimits, Capabilities: p.Capabilities, NoNewPrivs: p.NoNewPrivs, Seccomp: []byte(p.Seccomp), Users: p.Users,
 		TasksFiles: m.tasksFiles, Unified: m.unified, NoUserNamespaces: p.NoUserNamespaces, Unconfined: s.Linux.Unconfined,
@@ -88,7 +92,7 @@ func newNote(p *initproto.Plan, m *merged, s *containerizer.Spec, guest bool) (s
 	if p.Root != nil {
 		n.OwnRoot, n.Dir = true, p.Root.Dir
 	}
-	room := maxNoted - len(n.Dir) - len(n.User) - 64*len(n.Rlimits)
+	room := maxNoted - len(n.Dir) - len(n.User) - len(n.Home) - 64*len(n.Rlimits)
 	n.Env = newTexts(p.Env, &room)
 	checked := guest && len(p.Probes) > 0
 	for i := 0; checked && i < len(p.Probes); i++ {
@@ -105,6 +109,14 @@ func newNote(p *initproto.Plan, m *merged, s *containerizer.Spec, guest bool) (s
 	}
 	b, err := json.Marshal(n)
 	return string(b), err
+}
+
+// setUser replaces the user. h is the container's.
+func (n *note) setUser(a account, h heritage) {
+	n.SwitchUser, n.UID, n.GID, n.Groups, n.Home = false, 0, 0, nil, cmp.Or(a.home, h.Inside)
+	if a.ids != nil {
+		n.SwitchUser, n.UID, n.GID, n.Groups = true, a.ids.UID, a.ids.GID, slices.Concat(a.ids.Groups, n.ExtraGroups)
+	}
 }
 
 // check returns an error if this agent can't use the note.

@@ -348,6 +348,11 @@ func (l *Launcher) attach(c *container, a attachment) error {
 	if !c.getsVolumes() {
 		return nil
 	}
+	if c.recorded().Heritage.Confined {
+		if err := a.checkClosed(); err != nil {
+			return err
+		}
+	}
 	if err := l.handOver(c.recorded().Heritage.Sandbox, []attachment{a}); err != nil || !l.config.mounts() {
 		return err
 	}

@@ -3,6 +3,7 @@
 package launcher
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -78,6 +79,14 @@ func (l *Launcher) newUserNamespace() (*os.File, error) { return nil, errors.Err
 func (m *merged) openNamespaces(*container, ...isolator.NamespaceType) ([]initproto.Namespace, error) {
 	return nil, errors.ErrUnsupported
 }
+
+func (*Launcher) currentUserLists(context.Context, *container) userLists {
+	return userLists{err: errors.ErrUnsupported}
+}
+
+func runsSetID(string) bool { return true }
+
+func openNetwork(*record, bool) error { return nil }
 
 // spares need Linux.
 type spares struct{}

@@ -13,11 +13,11 @@ import (
 
 // Privileges is what the site lets commands do.
 type Privileges struct {
-	// Effective are the capabilities of commands whose task asks for none. Without it, root has containerizer.DefaultCapabilities in a root
+	// Effective are the capabilities of commands whose task asks for none. Without it, root has Docker's in a root
 	// filesystem of its own and all of them otherwise, and other users have none.
 	Effective []string
 	// Bounding are the capabilities that tasks may ask for. If it's set, no program in a container ever gets others. Without it, root may ask
-	// for containerizer.DefaultCapabilities, and other users for none.
+	// for Docker's, and other users for none.
 	Bounding []string
 	// SeccompDir has the profiles that tasks may choose by name, and SeccompProfile is the name of the one for tasks that choose none.
 	// Without a name, containers with their own root filesystem get a built-in profile.
@@ -30,6 +30,11 @@ type Privileges struct {
 	ShareIPC bool
 	// SharePID lets tasks use the PID namespace of the machine.
 	SharePID bool
+	// ReserveLowPorts keeps the ports below 1024 for root, also in a container's own network. NAT gives its connections the machine's
+	// address, and servers such as NFS assume that only root can use such a port.
+	ReserveLowPorts bool
+	// HideSyslog hides journald's sockets from containers that see the machine's files.
+	HideSyslog bool
 	// UserNamespaces gives a user namespace to every container with an image, not only to those that ask for one. FirstID is the
 	// machine's ID for root in these namespaces.
 	UserNamespaces bool
@@ -64,7 +69,7 @@ func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containeriz
 		return err
 	}
 	// Root in a user namespace can leave a setuid-root program in a host path. A task that ran it would become root on the machine.
-	p.NoNewPrivs = site.NoNewPrivs || m.owner != nil && (site.UserNamespaces || m.misleadsPrograms(s))
+	p.NoNewPrivs = site.NoNewPrivs || m.owner != nil && m.trust == containerizer.AsUser && (site.UserNamespaces || m.misleadsPrograms(s))
 	site.ShareIPC = site.ShareIPC || s.Parent != ""
 	if p.SharedIPC, p.ShmSize, err = sharedMemory(site, s.Linux); err != nil {
 		return err
@@ -75,7 +80,7 @@ func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containeriz
 	p.SharedPID = s.Linux.SharePID
 	m.sharedIPC, m.sharedPID = p.SharedIPC, p.SharedPID
 	p.Seccomp, err = m.seccomp(site, s.Linux, p.Capabilities)
-	p.NoUserNamespaces = m.owner != nil && p.Seccomp == "" && !s.Linux.Unconfined // otherwise the profile decides
+	p.NoUserNamespaces = m.owner != nil && p.Seccomp == "" && !s.Linux.Unconfined && !s.Linux.Privileged // otherwise the profile decides
 	return err
 }
 
@@ -140,7 +145,7 @@ func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*initproto
 // checkPrivileged returns an error if a container can't have all rights of root. Without an image, tasks of root have them anyway.
 func (m *merged) checkPrivileged(site Privileges) error {
 	switch {
-	case m.owner != nil:
+	case m.owner != nil && m.trust != containerizer.AsRoot:
 		return errors.New("the container is to be privileged, which only root may do")
 	case site.Bounding != nil:
 		return errors.New("the container is to be privileged, but this agent has bounding_capabilities")
@@ -160,9 +165,23 @@ func (m *merged) bounding(site Privileges, asked containerizer.Linux) []string {
 	case site.Bounding != nil:
 		return site.Bounding
 	case len(m.RootFS) > 0:
-		return slices.Concat(containerizer.DefaultCapabilities, site.Effective)
+		return slices.Concat(m.usualCapabilities(), site.Effective)
 	}
 	return nil
+}
+
+// usualCapabilities returns Docker's default set. Raw sockets and device files reach beyond the container, so they're only for principals
+// that may be root on the machine.
+func (m *merged) usualCapabilities() []string {
+	usual := append(slices.Clone(containerizer.DefaultCapabilities), "CAP_AUDIT_WRITE")
+	switch {
+	case m.trust == containerizer.AsRoot || m.isMachineRoot():
+		return append(usual, "CAP_NET_RAW", "CAP_MKNOD")
+	case m.trust == containerizer.InNamespace && m.owner != nil:
+		// Linux refuses to run a ping whose file asks for more than the bounding set. In the namespace, the capability has no effect.
+		return append(usual, "CAP_NET_RAW")
+	}
+	return usual
 }
 
 // checkAsked returns an error if the task asks for a capability that it can't have.
@@ -173,7 +192,7 @@ func (m *merged) checkAsked(site Privileges, asked containerizer.Linux) error {
 		if m.owner != nil && len(asked.Effective) > 0 {
 			return fmt.Errorf("the task asks for %s, but only root may do that unless this agent has bounding_capabilities", strings.Join(asked.Effective, ", "))
 		}
-		limit = containerizer.DefaultCapabilities
+		limit = m.usualCapabilities()
 	}
 	for _, name := range slices.Concat(asked.Effective, asked.Bounding) {
 		if !slices.Contains(limit, name) {

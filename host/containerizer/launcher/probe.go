@@ -160,7 +160,8 @@ const ptrace = 1 << 19
 
 // traces reports whether the container could take over processes that have more rights than it has.
 func (m *merged) traces(p *initproto.Plan) bool {
-	ownsPrograms := m.owner == nil && len(m.RootFS) > 0 // and so it can give them capabilities
+	// Root can give its programs capabilities, and other users can if the image's setuid programs work.
+	ownsPrograms := (m.owner == nil || m.trust != containerizer.AsUser) && len(m.RootFS) > 0
 	c := p.Capabilities
 	return c != nil && (c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0)
 }

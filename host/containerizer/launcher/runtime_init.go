@@ -38,7 +38,7 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 		return nil, err
 	}
 	hideControl(start, l.controlFolder())
-	hideFolders(start, plan.hiddenFolders(c.spec.Sandbox))
+	hideFolders(start, plan.hiddenFolders(l.config.Privileges, c.spec.Sandbox))
 	hideSockets(start, plan.hiddenSockets(c.spec.Sandbox))
 	protectCgroups(start, uncounted.Hierarchy)
 	if err := l.addHooks(start, c, plan); err != nil {

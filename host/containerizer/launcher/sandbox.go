@@ -18,13 +18,10 @@ const nobody = 65534
 
 // prepareSandbox looks up the container's user, makes the sandbox for them, and opens stdout and stderr there.
 func (l *Launcher) prepareSandbox(_ context.Context, c *container, plan *merged) (err error) {
-	plan.owner, err = l.resolve(c.spec.User)
-	var unknown user.UnknownUserError
-	if (c.spec.Image != nil || c.spec.Idle) && errors.As(err, &unknown) {
-		// The image, or that of a nested container, may know the user. Until mezzo-init has looked, the sandbox is nobody's.
-		plan.owner, plan.ownerUnknown, err = &fetcher.Owner{UID: nobody, GID: nobody}, true, nil
+	if c.spec.Image != nil {
+		plan.trust = c.spec.Trust
 	}
-	if err != nil {
+	if plan.owner, err = l.firstOwner(&c.spec); err != nil {
 		return err
 	}
 	path := c.spec.Sandbox

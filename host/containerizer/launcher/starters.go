@@ -25,8 +25,12 @@ var starters = []string{
 const systemd = "/run/systemd"
 
 // hiddenFolders returns the folders of the machine's services that a container must not see.
-func (m *merged) hiddenFolders(sandbox string) (hidden []string) {
-	for _, folder := range slices.Concat(starters, []string{systemd + "/journal", systemd + "/userdb"}) {
+func (m *merged) hiddenFolders(site Privileges, sandbox string) (hidden []string) {
+	services := []string{systemd + "/userdb"}
+	if site.HideSyslog {
+		services = append(services, systemd+"/journal") // where /dev/log leads
+	}
+	for _, folder := range slices.Concat(starters, services) {
 		if m.hides(folder, sandbox, fs.ModeDir) {
 			hidden = append(hidden, folder)
 		}

@@ -3,17 +3,20 @@ package launcher
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // usersLabel is the label with which a task asks for a user namespace. Mesos has no field for that.
 const usersLabel = "user_namespace"
+
+// onlyInNamespace begins the errors about a container that can't have the user namespace that it needs.
+const onlyInNamespace = "policy lets the task have its user only in a user namespace"
 
 // ownUsers reports whether a container gets a user namespace. It returns an error if it should get one but can't.
 func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
@@ -24,6 +27,8 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
 		return false, nil
 	case asked && value != "true" && value != "false":
 		return false, fmt.Errorf("the task's label %s must be true or false", usersLabel)
+	case s.Trust == containerizer.InNamespace:
+		who = onlyInNamespace
 	case value == "true":
 	case site.UserNamespaces && m.image != nil:
 		who = "this agent runs all images in user namespaces"
@@ -37,16 +42,14 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
 		return false, errors.New(who + ", so the container can't be privileged")
 	case m.launcher != "":
 		return false, fmt.Errorf("%s, so isolator %q can't start the container", who, m.launcher)
+	case s.Trust == containerizer.InNamespace && (s.Linux.SharePID || s.Linux.ShareIPC && s.Parent == ""): // other teams have the same IDs
+		return false, errors.New(who + ", so the container can't share the agent's PID or IPC namespace")
 	}
 	return true, nil
 }
 
-// addUsers adds a user namespace to mezzo-init's plan, if the container gets one. It also keeps an image's
-// user out of the range of IDs for user namespaces.
+// addUsers adds a user namespace to mezzo-init's plan, if the container gets one.
 func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) error {
-	if p.Root != nil {
-		p.Root.Reserved = l.config.Privileges.FirstID
-	}
 	own, err := m.ownUsers(l.config.Privileges, s)
 	if !own {
 		return err
@@ -59,20 +62,67 @@ func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) 
 	if err != nil {
 		return err
 	}
-	p.Users = &initproto.Users{First: l.config.Privileges.FirstID, Mapping: mapping, Images: images, LowPorts: m.lowPorts(p.Capabilities)}
+	confined := s.Trust == containerizer.InNamespace
+	if confined && !onlyRootReaches(s.Sandbox) {
+		return errors.New(onlyInNamespace + ", which needs a sandbox in a folder that only root can enter")
+	}
+	p.Users = &initproto.Users{First: l.config.Privileges.FirstID, Mapping: mapping, Images: images, Confined: confined, NoSetID: m.noSetID}
 	return nil
 }
 
-// lowPorts reports whether a container in a user namespace may use ports below 1024. That needs the same capability as outside of
-// one: NAT gives its connections the machine's address, and servers such as NFS assume that only root can use a low port.
-func (m *merged) lowPorts(c *initproto.Capabilities) bool {
-	if !slices.ContainsFunc(m.Namespaces, func(n isolator.Namespace) bool { return n.Type == isolator.NetworkNamespace }) {
+// isMachineRoot reports whether policy has let the command be root on the machine.
+func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != containerizer.InNamespace }
+
+// confineVolumes keeps a container with InNamespace from gaining rights through its volumes.
+//
+// On an ID-mapped mount, its root acts as the machine's, and can leave setuid programs. So a volume is only mapped if it's the task's own, and
+// lies below a folder that only root can enter. Containers mount such volumes with nosuid. All others keep the machine's IDs, which
+// mean nobody there. But other teams' containers have the same, so no program may run with them either.
+func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
+	if m.trust != containerizer.InNamespace {
+		return nil
+	}
+	own := []string{s.Sandbox, m.parent.Sandbox, c.Images.Folder + separator + "containers"}
+	for _, a := range m.persistent {
+		if err := a.checkClosed(); err != nil {
+			return err
+		}
+	}
+	for _, a := range slices.Concat(m.persistent, m.inherited) {
+		own = append(own, a.Source)
+	}
+	own = slices.DeleteFunc(slices.AppendSeq(own, maps.Keys(m.named)), func(top string) bool { return top == "" || !onlyRootReaches(top) })
+	m.unmapped = map[string]bool{}
+	for _, v := range m.volumes {
+		hostPath := slices.ContainsFunc(s.LocalVolumes, func(l containerizer.LocalVolume) bool { return l.HostPath == v.Source })
+		if v.Type != "bind" || !hostPath && slices.ContainsFunc(own, func(top string) bool { return within(v.Source, top) }) {
+			continue
+		}
+		m.unmapped[v.Source] = true
+		m.noSetID = m.noSetID || !slices.Contains(v.Options, "ro") && runsSetID(v.Source)
+	}
+	return nil
+}
+
+// checkClosed returns an error if a container with InNamespace can't have a persistent volume; see confineVolumes.
+func (a attachment) checkClosed() error {
+	if onlyRootReaches(a.Source) {
+		return nil
+	}
+	return fmt.Errorf("mount persistent volume %q: %s, so a folder above %s must belong to root and have the mode 0700", a.ID, onlyInNamespace, a.Source)
+}
+
+// lowPorts reports whether every user may use ports below 1024 in the container's own network. If the site reserves them, that
+// takes NET_BIND_SERVICE, which by itself has no effect in a user namespace.
+func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
+	if !site.ReserveLowPorts {
+		return true
+	}
+	if own, _ := m.ownUsers(site, *s); !own || m.trust == containerizer.InNamespace {
 		return false
 	}
-	if c == nil {
-		return m.owner == nil
-	}
-	return slices.Contains(capabilitiesOf(c.Effective), "CAP_NET_BIND_SERVICE")
+	c, err := m.capabilities(site, *s)
+	return err == nil && c != nil && slices.Contains(capabilitiesOf(c.Effective), "CAP_NET_BIND_SERVICE")
 }
 
 // userMapping returns the path of a user namespace with the IDs of containers. The first call makes it.

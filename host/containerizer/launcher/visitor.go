@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/user"
 	"path/filepath"
 	goruntime "runtime"
 	"slices"
@@ -94,10 +93,14 @@ func (h heldVisitor) encodePlan(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer done()
-	if err := l.changeUser(n, c.spec.User); err != nil {
+	env, home := n.Env.strings(), n.Home
+	if err := l.changeUser(ctx, c.parent, n, c.spec.User); err != nil {
 		return nil, err
 	}
-	command := initproto.Hook{Env: containerizer.WithVariables(n.Env.strings(), c.spec.Command.Environment)}
+	if i := slices.Index(env, "HOME="+home); i >= 0 { // the task hasn't set its own
+		env[i] = "HOME=" + n.Home
+	}
+	command := initproto.Hook{Env: containerizer.WithVariables(env, c.spec.Command.Environment)}
 	command.Path, command.Args = commandLine(c.spec.Command)
 	start, err := l.visitPlan(c.parent, n, command, h.plan)
 	if err != nil {
@@ -107,33 +110,39 @@ func (h heldVisitor) encodePlan(ctx context.Context) ([]byte, error) {
 	return initproto.AppendPlan(nil, start), nil
 }
 
-// changeUser replaces a note's user. The new one gets no capability that the container couldn't have.
-func (l *Launcher) changeUser(n *note, name string) error {
-	if name == "" || name == n.User || !l.config.SwitchUser {
-		return nil
+// findVisitor resolves the user of another command in a container.
+func (l *Launcher) findVisitor(ctx context.Context, c *container, n *note, name string) (account, error) {
+	if n.OwnRoot {
+		return l.findAccount(name, n.Trust, l.currentUserLists(ctx, c))
 	}
 	owner, err := l.resolve(name)
-	var unknown user.UnknownUserError
-	wasRoot := n.UID == 0
-	n.User, n.ImageUser, n.SwitchUser = name, n.OwnRoot && errors.As(err, &unknown), true
-	switch {
-	case n.ImageUser:
-		n.UID, n.GID, n.Groups = nobody, nobody, nil // until mezzo-init has looked
-	case err != nil:
-		return err
-	case owner == nil && !wasRoot && !n.OwnRoot:
-		return errors.New("a command can't run as root in another user's container without an image, whose environment and volumes " +
-			"would decide what root runs on the machine: leave out the user")
-	case owner == nil:
-		n.SwitchUser, n.UID, n.GID, n.Groups = false, 0, 0, nil
-	default:
-		n.UID, n.GID, n.Groups = owner.UID, owner.GID, slices.Concat(owner.Groups, n.ExtraGroups)
+	if err != nil {
+		return account{}, err
 	}
-	if wasRoot && n.UID == 0 {
+	if owner == nil && n.UID != 0 {
+		return account{}, errors.New("a command can't run as root in another user's container without an image, whose environment and volumes " +
+			"would decide what root runs on the machine: leave out the user")
+	}
+	return account{owner, l.machineHome(ctx, c, owner)}, nil
+}
+
+// changeUser gives a note the user of a session. The new one gets no capability that the container couldn't have.
+func (l *Launcher) changeUser(ctx context.Context, c *container, n *note, name string) error {
+	name = cmp.Or(name, n.User)
+	same, wasRoot := name == n.User, n.UID == 0
+	if same && !n.ImageUser || !l.config.SwitchUser {
 		return nil
 	}
-	n.NoNewPrivs = true // see misleadsPrograms
-	n.NoUserNamespaces = n.NoUserNamespaces || n.SwitchUser && l.config.Namespaces && len(n.Seccomp) == 0 && !n.Unconfined
+	found, err := l.findVisitor(ctx, c, n, name)
+	if err != nil {
+		return err
+	}
+	n.setUser(found, c.recorded().Heritage)
+	if same || wasRoot && n.UID == 0 {
+		return nil
+	}
+	n.NoNewPrivs = n.NoNewPrivs || n.Trust == containerizer.AsUser // see misleadsPrograms
+	n.NoUserNamespaces = n.NoUserNamespaces || n.UID != 0 && l.config.Namespaces && len(n.Seccomp) == 0 && !n.Unconfined
 	if n.Capabilities != nil {
 		limit := n.Capabilities.Bounding &^ ptrace
 		n.Capabilities = &initproto.Capabilities{Bounding: limit}
@@ -158,10 +167,7 @@ func (l *Launcher) visitPlan(c *container, n *note, command initproto.Hook, m *m
 		Namespaces: l.config.Namespaces, JoinFiles: n.TasksFiles, Nesting: initproto.Nesting{Visit: true, Cgroup: n.Unified},
 	}
 	if n.OwnRoot {
-		p.Root = &initproto.Root{Groups: n.ExtraGroups, Reserved: l.config.Privileges.FirstID}
-		if n.ImageUser {
-			p.Root.User = n.User
-		}
+		p.Root = &initproto.Root{}
 	}
 	if !p.Namespaces {
 		return p, nil
@@ -200,6 +206,13 @@ func (l *initRuntime) encodeProbe(ctx context.Context, c *container, index int, 
 		return nil, fmt.Errorf("%w: %w", errNoProbe, err)
 	}
 	defer done()
+	if n.ImageUser {
+		found, err := l.findVisitor(ctx, c, n, n.User)
+		if err != nil {
+			return nil, err
+		}
+		n.setUser(found, c.recorded().Heritage)
+	}
 	command, err := n.probe(index)
 	if err != nil {
 		return nil, err

@@ -176,7 +176,7 @@ func (l *Launcher) prepareVolumes(ctx context.Context, c *container, plan *merge
 	}
 	ctx, stop := l.withTimeout(ctx)
 	defer stop()
-	mounts, err := l.mountVolumes(ctx, c, plan.owner)
+	mounts, err := l.mountVolumes(ctx, c, plan)
 	plan.volumes = append(plan.volumes, mounts...)
 	return err
 }
@@ -208,26 +208,34 @@ func (l *Launcher) claimVolumes(c *container) error {
 
 // mountVolumes mounts a container's volumes on this machine, and returns the mounts that the container needs, where the task asked for
 // them.
-func (l *Launcher) mountVolumes(ctx context.Context, c *container, owner *fetcher.Owner) ([]isolator.Mount, error) {
+func (l *Launcher) mountVolumes(ctx context.Context, c *container, plan *merged) ([]isolator.Mount, error) {
 	var mounts []isolator.Mount
 	for i, v := range c.spec.Volumes {
 		id := c.record.Volumes[i]
 		c.wait(id.String())
-		path, err := l.volumes.mount(ctx, id, v, owner)
+		path, err := l.volumes.mount(ctx, id, v, plan.volumeOwner)
 		if err != nil {
 			return nil, fmt.Errorf("mount %s: %w", id, err)
 		}
 		m := isolator.Mount{Type: "bind", Source: path, Destination: v.Path, Options: []string{"nosuid", "nodev"}}
 		if v.ReadOnly {
 			m.Options = append(m.Options, "ro")
-		} else if l.config.ChownVolumes && owner != nil {
-			if err := l.look(ctx, c, func() error { return os.Lchown(path, int(owner.UID), int(owner.GID)) }); err != nil {
+		} else if l.config.ChownVolumes && plan.owner != nil {
+			if err := l.look(ctx, c, func() error { return plan.giveVolume(path, l.config.Privileges.FirstID) }); err != nil {
 				return nil, fmt.Errorf("give %s to the task's user: %w", id, err)
 			}
 		}
-		mounts = append(mounts, m)
+		mounts, plan.named[path] = append(mounts, m), true
 	}
 	return mounts, nil
+}
+
+// giveVolume gives a volume's folder to the command's user. first is the machine's ID for root in a user namespace.
+func (m *merged) giveVolume(path string, first uint32) error {
+	if m.trust != containerizer.InNamespace || onlyRootReaches(path) { // see confineVolumes
+		first = 0
+	}
+	return os.Lchown(path, int(first+m.owner.UID), int(first+m.owner.GID))
 }
 
 func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Volume, owner *fetcher.Owner) (path string, err error) {

@@ -168,6 +168,9 @@ func TestDebugIsLikeItsParent(t *testing.T) {
 		if strings.Contains(id, "nobody") {
 			s.User, s.Rlimits = "nobody", []containerizer.Rlimit{{Type: "RLIMIT_NOFILE", Soft: 99, Hard: 99}}
 		}
+		if strings.HasPrefix(id, "image") { // by default, root's is larger
+			s.Linux.Bounding = containerizer.DefaultCapabilities
+		}
 		if strings.Contains(id, "nested") {
 			s.Parent = "network"
 			s.Probes = []containerizer.Probe{{Kind: containerizer.ProbeCommand, Command: containerizer.Command{Shell: true, Value: look + "; exit 3"}}}

@@ -17,7 +17,7 @@ const showCapabilities = `grep -E 'Cap(Prm|Eff|Bnd|Amb)' /proc/self/status | cut
 
 func TestCapabilities(t *testing.T) {
 	t.Parallel()
-	kill, raw := []string{"CAP_KILL"}, []string{"CAP_KILL", "CAP_NET_RAW"}
+	kill, raw, admin := []string{"CAP_KILL"}, []string{"CAP_KILL", "CAP_NET_RAW"}, []string{"CAP_NET_ADMIN"}
 	for name, c := range map[string]struct {
 		site  launcher.Privileges
 		asks  containerizer.Linux
@@ -25,8 +25,8 @@ func TestCapabilities(t *testing.T) {
 		image bool
 		want  string // permitted, effective, bounding, ambient; or a part of the error
 	}{
-		"root with an image":            {user: "root", image: true, want: "800405fb 800405fb 800405fb 0"},
-		"user with an image":            {user: "nobody", image: true, want: "0 0 800405fb 0"},
+		"root with an image":            {user: "root", image: true, want: "a80425fb a80425fb a80425fb 0"},
+		"user with an image":            {user: "nobody", image: true, want: "0 0 a00405fb 0"},
 		"user without an image":         {user: "nobody", want: "0 0 ALL 0"},
 		"root asks for one":             {user: "root", image: true, asks: containerizer.Linux{Effective: kill}, want: "20 20 20 20"},
 		"user asks for one":             {user: "nobody", image: true, asks: containerizer.Linux{Effective: kill}, want: "the task asks for CAP_KILL, but only root may"},
@@ -36,8 +36,8 @@ func TestCapabilities(t *testing.T) {
 		"asks for none":                 {user: "root", image: true, asks: containerizer.Linux{Effective: []string{}}, want: "0 0 0 0"},
 		"asks for a limit":              {user: "root", image: true, asks: containerizer.Linux{Bounding: kill}, want: "20 20 20 0"},
 		"has less than its limit":       {user: "root", image: true, asks: containerizer.Linux{Effective: []string{}, Bounding: kill}, want: "0 0 20 0"},
-		"asks for too much":             {user: "root", image: true, asks: containerizer.Linux{Effective: raw}, want: "the task asks for CAP_NET_RAW, but bounding_capabilities of this agent only allow CAP_CHOWN"},
-		"limit is too high":             {user: "root", asks: containerizer.Linux{Bounding: raw}, want: "the task asks for CAP_NET_RAW"},
+		"asks for too much":             {user: "root", image: true, asks: containerizer.Linux{Effective: admin}, want: "the task asks for CAP_NET_ADMIN, but bounding_capabilities of this agent only allow CAP_CHOWN"},
+		"limit is too high":             {user: "root", asks: containerizer.Linux{Bounding: admin}, want: "the task asks for CAP_NET_ADMIN"},
 		"contradicts itself":            {user: "root", asks: containerizer.Linux{Effective: kill, Bounding: []string{"CAP_CHOWN"}}, want: "its bounding_capabilities don't"},
 		"site allows more":              {user: "root", image: true, site: launcher.Privileges{Bounding: raw}, asks: containerizer.Linux{Effective: raw}, want: "2020 2020 2020 2020"},
 		"site gives to all":             {user: "nobody", site: launcher.Privileges{Effective: kill}, want: "20 20 ALL 20"},

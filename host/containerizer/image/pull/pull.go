@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -170,6 +171,7 @@ func describe(name string, found *source) (*image.Image, error) {
 		Name: name, Digest: found.digest, User: c.Config.User, Env: c.Config.Env, Entrypoint: c.Config.Entrypoint,
 		Cmd: c.Config.Cmd, WorkingDir: c.Config.WorkingDir, Labels: c.Config.Labels, OSVersion: c.OSVersion,
 	}
+	out.Volumes = slices.Sorted(maps.Keys(c.Config.Volumes))
 	if err := out.CheckSize(); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,48 @@
+package callfilter
+
+import (
+	"errors"
+	"runtime"
+
+	"golang.org/x/sys/unix"
+)
+
+// ForbidSetID keeps this thread, and the processes that it starts, from giving any file the setuid or the setgid bit.
+// 32-bit programs can't run then.
+func ForbidSetID() error {
+	// The calls that take a mode, with the index of that argument. Those that open a file have their flags before it.
+	modes := map[uint32]uint32{unix.SYS_FCHMOD: 1, unix.SYS_FCHMODAT: 2, unix.SYS_FCHMODAT2: 2, unix.SYS_MKNODAT: 2}
+	opens := map[uint32]uint32{unix.SYS_OPENAT: 3}
+	var arch uint32
+	switch runtime.GOARCH {
+	case "amd64":
+		const open, creat, chmod, mknod = 2, 85, 90, 133
+		arch, opens[open], modes[creat], modes[chmod], modes[mknod] = unix.AUDIT_ARCH_X86_64, 2, 1, 1, 1
+	case "arm64":
+		arch = unix.AUDIT_ARCH_AARCH64
+	default:
+		return errors.New("forbid setuid files: that needs amd64 or arm64")
+	}
+	const number, architecture, arguments, x32 = 0, 4, 16, 0x40000000
+	program := []unix.SockFilter{
+		load(architecture), {Code: equal, K: arch, Jt: 1}, fail(unix.ENOSYS),
+		load(number), {Code: anyBit, K: x32, Jf: 1}, fail(unix.ENOSYS),
+		// A filter can't read the modes of these.
+		{Code: equal, K: unix.SYS_OPENAT2, Jt: 1}, {Code: equal, K: unix.SYS_IO_URING_SETUP, Jf: 1}, fail(unix.ENOSYS),
+	}
+	check := func(mode uint32) []unix.SockFilter {
+		return []unix.SockFilter{load(arguments + 8*mode), {Code: anyBit, K: unix.S_ISUID | unix.S_ISGID, Jf: 1}, fail(unix.EPERM), allow()}
+	}
+	for call, mode := range modes {
+		program = append(append(program, unix.SockFilter{Code: equal, K: call, Jf: 4}), check(mode)...)
+	}
+	for call, mode := range opens {
+		const creates = unix.O_CREAT | unix.O_TMPFILE&^unix.O_DIRECTORY // otherwise, the mode may be garbage
+		program = append(program, unix.SockFilter{Code: equal, K: call, Jf: 6}, load(arguments+8*(mode-1)), unix.SockFilter{Code: anyBit, K: creates, Jf: 3})
+		program = append(program, check(mode)...)
+	}
+	if err := install(append(program, allow())); err != 0 {
+		return errors.New("forbid setuid files: " + err.Error())
+	}
+	return nil
+}
