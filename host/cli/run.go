@@ -79,7 +79,7 @@ type runFlags struct {
 	volumes, imageVolumes          []string
 	networks, ports                []string
 	secrets, storedSecrets         []string
-	image                          string
+	image, seccomp                 string
 	pull, args                     bool
 	ignoreImageUser                bool // run as the framework's user, even with an image
 	timeout, grace                 time.Duration
@@ -142,6 +142,7 @@ func (f *runFlags) add(fl *pflag.FlagSet) {
 	fl.StringArrayVar(&f.imageVolumes, "image-volume", nil, "mount the files of an image, read-only, `PATH=IMAGE` (repeatable)")
 	fl.StringArrayVar(&f.networks, "network", nil, "join the network `NAME` instead of using the agent's (repeatable)")
 	fl.StringArrayVarP(&f.ports, "port", "p", nil, "give the task a port, `[AGENTPORT:]PORT[/udp]` (repeatable)")
+	fl.StringVar(&f.seccomp, "seccomp", "", "use the agent's seccomp `PROFILE`; unconfined lets programs such as Chromium and Bazel make their own sandboxes")
 	fl.StringVar(&f.os, "os", "", "run only on agents with this operating `SYSTEM`: linux, windows or darwin (default: any but windows)")
 	fl.StringArrayVar(&f.constraints, "constraint", nil, "run only on agents with the attribute `NAME=VALUE`; hostname=VALUE selects by host name (repeatable)")
 	fl.DurationVar(&f.timeout, "timeout", 0, "kill the task if it runs longer than this (default: no limit)")
@@ -227,12 +228,21 @@ func (f *runFlags) task(command []string) (*mesos.TaskInfo, error) {
 	for _, u := range f.uris {
 		t.Command.Uris = append(t.Command.Uris, &mesos.CommandInfo_URI{Value: &u})
 	}
-	for _, add := range []func(*mesos.TaskInfo) error{f.addResources, f.addRevocable, f.addImage, f.addConsole, f.addPairs, f.addUser, f.addSecrets, f.addStoredSecrets, f.addVolumes, f.addImageVolumes, f.addNetworks, f.addTimes, f.health.addCheck} {
+	for _, add := range []func(*mesos.TaskInfo) error{f.addResources, f.addRevocable, f.addImage, f.addConsole, f.addPairs, f.addUser, f.addSecrets, f.addStoredSecrets, f.addVolumes, f.addImageVolumes, f.addNetworks, f.addSeccomp, f.addTimes, f.health.addCheck} {
 		if err := add(t); err != nil {
 			return nil, err
 		}
 	}
 	return t, nil
+}
+
+func (f *runFlags) addSeccomp(t *mesos.TaskInfo) error {
+	if f.seccomp == "unconfined" {
+		container(t).LinuxInfo = &mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: new(true)}}
+	} else if f.seccomp != "" {
+		container(t).LinuxInfo = &mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{ProfileName: &f.seccomp}}
+	}
+	return nil
 }
 
 func (f *runFlags) addRevocable(t *mesos.TaskInfo) error {

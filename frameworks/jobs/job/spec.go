@@ -74,6 +74,8 @@ type Task struct {
 	// ImageUser and ImageHealthCheck say whether the image's USER and HEALTHCHECK apply. For the defaults, see Version.ImageDefaults.
 	ImageUser        *bool `json:"image_user,omitempty" hcl:"image_user,optional"`
 	ImageHealthCheck *bool `json:"image_health_check,omitempty" hcl:"image_health_check,optional"`
+	// Seccomp is the name of one of the agent's seccomp profiles, or "unconfined".
+	Seccomp string `json:"seccomp,omitempty" hcl:"seccomp,optional"`
 	// DockerParameters are options of `docker run`, each as KEY=VALUE.
 	DockerParameters []string `json:"docker_parameters,omitempty" hcl:"docker_parameters,optional"`
 	Networks         []string `json:"networks,omitempty" hcl:"networks,optional"`

@@ -11,6 +11,11 @@ import (
 
 func (t task) container() *mesos.ContainerInfo {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: t.volumes(), NetworkInfos: t.networks()}
+	if t.Seccomp == "unconfined" {
+		c.LinuxInfo = &mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: new(true)}}
+	} else if t.Seccomp != "" {
+		c.LinuxInfo = &mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{ProfileName: &t.Seccomp}}
+	}
 	// Only in a container of type DOCKER do arguments replace all of CMD, but it can't have a secret for its image.
 	private := slices.ContainsFunc(t.Secrets, func(s job.Secret) bool { return s.Pull })
 	switch {
@@ -24,7 +29,7 @@ func (t task) container() *mesos.ContainerInfo {
 			}
 		}
 		c.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: image, Cached: new(!t.ForcePull)}}
-	case len(c.Volumes)+len(c.NetworkInfos) == 0:
+	case len(c.Volumes)+len(c.NetworkInfos) == 0 && c.LinuxInfo == nil:
 		return nil
 	}
 	return c
