@@ -3,6 +3,7 @@ package access
 import (
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/network"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -13,6 +14,8 @@ type Container struct {
 	Name string
 	// User runs its command. Owner is the principal that has launched it, or that of its framework.
 	User, Owner string
+	// Trust says whether User is a user of the machine.
+	Trust containerizer.Trust
 	// Executor is nil in a standalone container.
 	Executor *Executor
 }
@@ -31,6 +34,8 @@ func (c *Container) Field(name string) authorizer.Value {
 		return text(ids[0])
 	case name == "user":
 		return text(c.User)
+	case name == "user_scope":
+		return userScope(c.Trust)
 	case name == "owner":
 		return text(c.Owner)
 	case c.Executor == nil:
@@ -46,7 +51,7 @@ func (c *Container) Field(name string) authorizer.Value {
 
 // Each implements authorizer.FieldSource.
 func (c *Container) Each(yield func(string, authorizer.Value) bool) {
-	each(c, []string{"id", "parent_id", "root_id", "user", "owner", "executor_user", "executor", "framework"}, yield)
+	each(c, []string{"id", "parent_id", "root_id", "user", "user_scope", "owner", "executor_user", "executor", "framework"}, yield)
 }
 
 // NestedTask is a nested container of the type MESOS that policies see as a task.

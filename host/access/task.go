@@ -1,8 +1,10 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/network"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -15,6 +17,8 @@ type Task struct {
 	ID, Role, State, Agent string
 	// AgentUser is the user that all tasks on the agent run as. It is empty if tasks run as their own users.
 	AgentUser string
+	// Trust is the way to run the task that a launch asks about.
+	Trust containerizer.Trust
 	// AgentAttributes are set only when a launch is authorized.
 	AgentAttributes []resource.Attribute
 	// Info returns the task's description. It is called at most once, and only if a policy needs it.
@@ -44,8 +48,8 @@ func (t *Task) Field(name string) authorizer.Value {
 		return authorizer.FieldsValue(t.Framework)
 	case "name":
 		return text(t.info().GetName())
-	case "user":
-		return text(runas.Task(t.info(), t.Framework.whole().User, t.AgentUser))
+	case "user", "user_scope":
+		return t.user(name)
 	case "executor_id":
 		return text(t.info().GetExecutor().GetExecutorId().GetValue())
 	case "labels":
@@ -76,6 +80,28 @@ func (t *Task) Field(name string) authorizer.Value {
 		return authorizer.StringsValue(valid(network.Names(t.info())))
 	}
 	return authorizer.Value{}
+}
+
+// user returns the field user or user_scope.
+func (t *Task) user(field string) authorizer.Value {
+	switch {
+	case field == "user" && t.Trust == containerizer.AsRoot:
+		return text(runas.Root)
+	case field == "user" && t.Trust == containerizer.InNamespace:
+		return text(cmp.Or(t.AgentUser, runas.Named(t.info()), runas.Root))
+	case field == "user":
+		return text(runas.Task(t.info(), t.Framework.whole().User, t.AgentUser))
+	case t.State != "": // masters don't know which way an agent has chosen
+		return authorizer.Value{}
+	}
+	return userScope(t.Trust)
+}
+
+func userScope(t containerizer.Trust) authorizer.Value {
+	if t == containerizer.InNamespace {
+		return text("container")
+	}
+	return text("machine")
 }
 
 // images returns the names of all images that a task mentions, wherever an agent might look for one.
@@ -194,7 +220,7 @@ func limits(info *mesos.TaskInfo) authorizer.Value {
 // Each implements authorizer.FieldSource.
 func (t *Task) Each(yield func(string, authorizer.Value) bool) {
 	each(t, []string{
-		"id", "name", "user", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "volume_roles",
+		"id", "name", "user", "user_scope", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "volume_roles",
 		"host_paths", "networks", "resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
 	}, yield)
 }

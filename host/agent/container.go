@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -82,6 +83,14 @@ func (c *container) user() string {
 		return c.executor.user
 	}
 	return c.task.user
+}
+
+// choice returns how the container's command runs.
+func (c *container) choice() runas.Choice {
+	if c.task == nil {
+		return c.executor.choice
+	}
+	return c.task.choice
 }
 
 // nested reports whether the container is that of a task of the default executor.

@@ -26,6 +26,8 @@ type described struct {
 	info         []byte // without the values of secrets
 	custom       bool
 	source, user string
+	trusts       runas.Trusts // as for a task
+	choice       runas.Choice
 	resources    resource.Resources // its own
 	held         bool               // they are in Agent.used
 	grace        time.Duration      // for a shutdown; negative if not set
@@ -251,10 +253,12 @@ func (a *Agent) settleLaunching(e *executor) {
 func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 	f, t, ti := x.framework, x.tasks[0], x.infos[0]
 	e := a.addExecutor(f, a.newExecutorKey(ti.GetExecutor().GetExecutorId().GetValue()), ti.GetExecutor(), stageAlive)
-	e.proof = first.ExecutorProof
+	if e.proof, e.trusts = first.ExecutorProof, runas.OnlyAsUser; e.custom {
+		e.trusts = t.trusts
+	}
 	c := a.addContainer(e, nil)
 	if e.allowed = !a.cfg.AuthorizeTasks; !e.allowed {
-		a.authorize(c.id, f, first, encode(runas.Judged(ti)))
+		a.authorize(c.id, f, first, encode(runas.Judged(ti)), e.trusts)
 	}
 	_ = secret.Give(ti, t.secrets) // it worked when the task arrived
 	e.first, t.first = runas.Executor(ti), true
@@ -272,7 +276,7 @@ func (a *Agent) executorAuthorized(e *executor, answer Authorized) {
 		a.finishExecutor(e, s)
 		return
 	}
-	e.allowed = true
+	e.allowed, e.trusts = true, e.trusts&^answer.Refused
 	a.unsettle(e)
 }
 
@@ -282,7 +286,7 @@ func (a *Agent) launchExecutor(e *executor) {
 		ti.Container = a.defaultContainer(c)
 	}
 	c.phase, e.first, e.sized = phaseLaunching, nil, e.needs()
-	e.gpus = e.sized.resources.Amount("gpus")
+	e.gpus, e.choice = e.sized.resources.Amount("gpus"), runas.Choose(e.trusts.Best(ti), ti)
 	a.recordExecutor(e)
 	s := a.spec(c, ti)
 	s.Resources, s.Limits, s.Idle = e.sized.resources, e.sized.limits, !e.custom

@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/persistent"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 )
 
 // Effect is something that the caller of Step has to do. Effects are carried out in order, after the state that goes
@@ -75,6 +76,8 @@ type Authorize struct {
 	Task []byte
 	// Caller is as in the RunTask.
 	Caller []byte
+	// Trusts are the ways to run the task that the master allows.
+	Trusts runas.Trusts
 }
 
 // Launch starts a container. ContainerEvents report what happens to it.

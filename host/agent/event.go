@@ -6,6 +6,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -59,6 +60,8 @@ type Authorized struct {
 	Container string
 	// Denied is the reason why the task may not run, or empty if it may.
 	Denied string
+	// Refused are those of the question's Trusts that are denied. If that's all of them, Denied is set.
+	Refused runas.Trusts
 	// Unavailable is set if there was no decision within the launch timeout. It says why, and names the plugin.
 	Unavailable string
 }

@@ -66,7 +66,7 @@ func (a *Agent) recordExecutor(e *executor) {
 		written = record.Executor{
 			Info: e.info, Agent: a.agentID, User: e.user, Role: e.role, TokenKey: e.tokenKey, Stop: uint64(e.stop), Stage: uint64(e.stage),
 			GPUs: uint64(e.gpus), Status: uint64(e.status + 1), //nolint:gosec // neither is negative
-			Used: uint64(flag(e.used)), Evicted: e.evicted, Proof: e.proof,
+			Used: uint64(flag(e.used)), Evicted: e.evicted, Proof: e.proof, Trust: uint64(e.choice.Trust),
 		}
 	}
 	if c := e.container; c != nil && c.phase != phaseAuthorizing {
@@ -106,7 +106,7 @@ func (e *executor) snapshot() *Executor {
 	out := &Executor{
 		ID: e.id, Framework: e.framework.id, Name: e.name, Source: e.id, Container: c.id, Directory: c.directory,
 		Role: e.role, Resources: commandExecutorResources(e.role), CommandTask: true, Labels: e.labels, State: e.state(),
-		Pid: c.pid, Completed: slices.Clip(e.completed), Principal: e.framework.principal, User: c.user(),
+		Pid: c.pid, Completed: slices.Clip(e.completed), Principal: e.framework.principal, User: c.user(), Choice: c.choice(),
 	}
 	if e.described != nil {
 		out.Info, out.Source, out.ownSize, out.Resources, out.CommandTask, out.tokenKey = e.info, e.source, e.size, e.resources, false, e.tokenKey

@@ -99,7 +99,7 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 			t.question = a.randomID()
 			a.undecided[t.question] = g
 			g.undecided++
-			a.authorize(t.question, f, runs[0], t.info)
+			a.authorize(t.question, f, runs[0], t.info, t.trusts)
 		}
 	})
 	a.unsettle(g.executor)
@@ -108,7 +108,7 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 func (x *arrival) add(m *linkv1.RunTask, ti *mesos.TaskInfo, agentUser string) {
 	t := &task{
 		id: ti.GetTaskId().GetValue(), group: x.group, info: m.TaskInfo, secrets: m.Secrets, proof: m.Proof, state: mesos.TaskState_TASK_STAGING,
-		user: runas.Task(ti, x.user, agentUser),
+		user: runas.Task(ti, x.user, agentUser), trusts: trustsOf(m),
 	}
 	if x.framework.tasks[t.id] != nil {
 		x.repeated = true
@@ -242,6 +242,11 @@ func (a *Agent) groupAuthorized(g *group, answer Authorized) {
 		return
 	}
 	g.undecided--
+	for _, t := range g.tasks {
+		if t.question == answer.Container {
+			t.trusts &^= answer.Refused
+		}
+	}
 	if status := answer.refusal(g.atomic); status != nil {
 		a.refuseGroup(g, status)
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"log/slog"
 	"strings"
 	"unicode/utf8"
@@ -33,7 +34,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 		return
 	}
 	t := &task{id: id, info: m.TaskInfo, secrets: m.Secrets, proof: m.Proof, state: mesos.TaskState_TASK_STAGING}
-	t.user = runas.Task(ti, fi.GetUser(), a.cfg.TaskUser)
+	t.user, t.trusts = runas.Task(ti, fi.GetUser(), a.cfg.TaskUser), trustsOf(m)
 	var err error
 	t.facts, err = readFacts(ti)
 	a.addTask(f.addCommandExecutor(ti, t.facts.role()), t)
@@ -61,10 +62,15 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 	c := a.addContainer(t.executor, t)
 	if a.cfg.AuthorizeTasks {
 		t.question = c.id
-		a.authorize(t.question, f, m, t.info)
+		a.authorize(t.question, f, m, t.info, t.trusts)
 		return
 	}
 	a.launch(c, ti)
+}
+
+// trustsOf returns the ways in which the master lets a task run.
+func trustsOf(m *linkv1.RunTask) runas.Trusts {
+	return cmp.Or(runas.Trusts(m.GetTrusts()), runas.OnlyAsUser)
 }
 
 // frameworkFor returns the framework of new tasks, and adds it if necessary. It returns nil if the agent can't keep them. m is
@@ -147,6 +153,7 @@ func (a *Agent) authorized(e Authorized) {
 	case e.refusal(false) != nil:
 		a.refuse(t, e.refusal(false))
 	default:
+		t.trusts &^= e.Refused
 		a.launch(c, t.decoded())
 	}
 }
@@ -163,7 +170,7 @@ func (a *Agent) launch(c *container, ti *mesos.TaskInfo) {
 	if ti.Container == nil {
 		ti.Container = a.defaultContainer(c)
 	}
-	c.phase = phaseLaunching
+	c.phase, c.task.choice = phaseLaunching, runas.Choose(c.task.trusts.Best(ti), ti)
 	a.recordTask(c.task)
 	a.touch(c.task.executor)
 	a.emit(Launch{Spec: a.spec(c, ti)})

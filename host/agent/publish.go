@@ -207,7 +207,7 @@ func (f *framework) snapshot() *Framework {
 
 func (t *task) snapshot() *Task {
 	out := &Task{
-		ID: t.id, Framework: t.framework().id, Name: t.facts.name, Info: t.info, size: t.size, User: t.user,
+		ID: t.id, Framework: t.framework().id, Name: t.facts.name, Info: t.info, size: t.size, User: t.user, Choice: t.choice,
 		State: t.state, Statuses: t.stream.statuses, Resources: t.facts.resources,
 		StatusUpdateState: t.stream.sentState, StatusUpdateUUID: t.stream.sentUUID,
 	}

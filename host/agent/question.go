@@ -1,6 +1,9 @@
 package agent
 
-import "github.com/mezzo-cluster/mezzo/host/link/linkv1"
+import (
+	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/runas"
+)
 
 // question is an Authorize effect without an answer. It keeps a task and its framework's description in memory, even if the task ends or
 // the description changes. A tenant can make its questions wait until the launch timeout, so the tenant is charged for both.
@@ -18,13 +21,13 @@ type sharedBytes struct {
 }
 
 // authorize asks whether a task or an executor of a launch may run. The answer has the same id.
-func (a *Agent) authorize(id string, f *framework, run *linkv1.RunTask, task []byte) {
+func (a *Agent) authorize(id string, f *framework, run *linkv1.RunTask, task []byte, trusts runas.Trusts) {
 	description := sharedBytes{&run.FrameworkInfo[0], len(run.FrameworkInfo)} // not empty: it has the framework's ID
 	a.questions[id] = &question{principal: f.principal, description: description, size: questionBytes + len(task) + len(run.Caller)}
 	if a.askedWith[description]++; a.askedWith[description] == 1 {
 		a.charge(f, description.size)
 	}
-	a.emit(Authorize{Container: id, Principal: f.principal, Framework: run.FrameworkInfo, Task: task, Caller: run.Caller})
+	a.emit(Authorize{Container: id, Principal: f.principal, Framework: run.FrameworkInfo, Task: task, Caller: run.Caller, Trusts: trusts})
 }
 
 // abandonQuestion charges for a question whose task or executor has ended, unless it has been answered.

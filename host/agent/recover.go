@@ -231,7 +231,8 @@ func (a *Agent) recoverTask(r *recordedTask, frameworkInfo []byte) *task {
 	f := a.recoverFramework(r.framework, frameworkInfo)
 	t := &task{id: r.ID, info: r.Info, proof: r.Proof, state: mesos.TaskState_TASK_STAGING, stream: r.stream}
 	t.user = cmp.Or(r.User, runas.Task(r.info, r.framework.GetUser(), a.cfg.TaskUser))
-	t.facts, _ = readFacts(r.info) // an error is fine: tasks that were refused because of it are recorded, too
+	t.choice = runas.Choose(containerizer.Trust(r.Trust), r.info) //nolint:gosec // it was a Trust
+	t.facts, _ = readFacts(r.info)                                // an error is fine: tasks that were refused because of it are recorded, too
 	if r.last != nil {
 		t.state = r.last.GetState()
 	}

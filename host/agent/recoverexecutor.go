@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/work"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -62,6 +63,7 @@ func (a *Agent) recoverExecutor(id record.ExecutorID, r recordedExecutor, rec Re
 	}
 	e := a.addExecutor(a.recoverFramework(r.framework, rec.Contents.Frameworks[id.Framework].Info), id.ID, r.info, stage(r.Stage))
 	e.user, e.role, e.tokenKey, e.stop, e.used = r.User, r.Role, r.TokenKey, stop(r.Stop), r.Used != 0
+	e.choice = runas.Choose(containerizer.Trust(r.Trust), &mesos.TaskInfo{Executor: r.info}) //nolint:gosec // it was a Trust
 	e.evicted, e.proof, e.recovered = r.Evicted, r.Proof, true
 	e.gpus, e.status = resource.Scalar(r.GPUs), int(r.Status)-1 //nolint:gosec // both are small
 	if r.Container != "" {

@@ -27,7 +27,7 @@ func (a *Agent) spec(c *container, ti *mesos.TaskInfo) containerizer.Spec {
 		s.Parent, s.ShareCgroups = e.container.id, !t.facts.ownCgroups
 	}
 	if a.cfg.TaskUser == "" {
-		s.User = c.user()
+		s.User, s.ImageUser, s.Trust = c.choice().User(c.user()), c.choice().ImageUser, c.choice().Trust
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/secret"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -17,12 +18,14 @@ type task struct {
 	own      *container // see container
 	group    *group     // nil for a command task
 	id       string
-	info     []byte   // without the values of secrets
-	user     string   // that it was authorized to run as; its framework's may change after a failover
-	size     int      // the memory that its principal is charged for
-	secrets  [][]byte // until the task is launched
-	proof    []byte   // of the master that launched it
-	question string   // the id of its Authorize effect, if any
+	info     []byte       // without the values of secrets
+	user     string       // that it was authorized to run as; its framework's may change after a failover
+	trusts   runas.Trusts // the ways to run it that are allowed so far
+	choice   runas.Choice // set when it's launched
+	size     int          // the memory that its principal is charged for
+	secrets  [][]byte     // until the task is launched
+	proof    []byte       // of the master that launched it
+	question string       // the id of its Authorize effect, if any
 	facts    facts
 	state    mesos.TaskState
 	first    bool  // its executor was launched for it
@@ -187,7 +190,7 @@ func (a *Agent) forget(t *task) {
 // recordTask writes a task to the run store together with its container, and a command task's executor.
 func (a *Agent) recordTask(t *task) {
 	e, f := t.executor, t.framework()
-	written := record.Task{Executor: e.key, Info: t.info, Proof: t.proof, User: t.user}
+	written := record.Task{Executor: e.key, Info: t.info, Proof: t.proof, User: t.user, Trust: uint64(t.choice.Trust)}
 	if t.group == nil {
 		a.recordExecutor(e)
 	} else if written.Group = t.group.id; t.own != nil {

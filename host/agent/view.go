@@ -7,6 +7,7 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -70,8 +71,9 @@ type Executor struct {
 	Principal string
 	// Info is an encoded mesos.v1.ExecutorInfo. It's empty for a command task.
 	Info []byte
-	// User is the OS user that it runs as.
-	User string
+	// User is the OS user that it runs as, unless Choice leaves that to the image.
+	User   string
+	Choice runas.Choice
 	// Name is "Command Executor (Task: ...) (Command: ...)" for a command task.
 	Name   string
 	Source string
@@ -128,8 +130,9 @@ type Task struct {
 	// Container is the id of its nested container, PARENT.CHILD, and Directory that container's sandbox. Only tasks that the
 	// default executor has launched have them.
 	Container, Directory string
-	// User is the OS user that it runs as.
-	User string
+	// User is the OS user that it runs as, unless Choice leaves that to the image.
+	User   string
+	Choice runas.Choice
 	// Info is an encoded mesos.v1.TaskInfo.
 	Info []byte
 	// State is the latest state. The master may not know it yet.

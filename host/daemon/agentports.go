@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/agent/durable"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/tracing"
 	"github.com/mezzo-cluster/mezzo/host/trash"
 	"github.com/mezzo-cluster/mezzo/host/version"
@@ -27,9 +29,11 @@ type agentLink struct{ daemon *agentDaemon }
 
 func (l agentLink) Hello() *linkv1.Hello {
 	s := l.daemon.loop.State()
-	return &linkv1.Hello{
-		Version: version.Mezzo(), AgentId: s.AgentID, Instance: s.Instance, Epoch: s.Epoch, Capabilities: []string{linkv1.Executors},
+	capabilities := []string{linkv1.Executors}
+	if runtime.GOOS == "linux" && l.daemon.conf.Launcher != "posix" && s.TaskUser == "" {
+		capabilities = append(capabilities, linkv1.ImageUsers)
 	}
+	return &linkv1.Hello{Version: version.Mezzo(), AgentId: s.AgentID, Instance: s.Instance, Epoch: s.Epoch, Capabilities: capabilities}
 }
 
 func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome) {
@@ -202,10 +206,11 @@ func (p authorizerPort) Authorize(q agent.Authorize) {
 		answer := agent.Authorized{Container: q.Container}
 		ctx, cancel := context.WithTimeout(p.ctx, p.daemon.conf.LaunchTimeout)
 		defer cancel()
-		err := p.ask(ctx, q)
+		allowed, err := p.ask(ctx, q)
 		var denied *access.DeniedError
 		switch {
 		case err == nil:
+			answer.Refused = q.Trusts &^ allowed
 		case errors.As(err, &denied):
 			answer.Denied = denied.Error()
 		default:
@@ -215,28 +220,28 @@ func (p authorizerPort) Authorize(q agent.Authorize) {
 	}()
 }
 
-// ask asks the authorizer, and waits for it if it is down.
-func (p authorizerPort) ask(ctx context.Context, q agent.Authorize) error {
+// ask returns the ways in which the authorizer lets a task run, and waits for the authorizer if it is down.
+func (p authorizerPort) ask(ctx context.Context, q agent.Authorize) (runas.Trusts, error) {
 	var down *access.UnavailableError
 	for {
 		done, err := p.decoded.Take(ctx, access.Principal{Name: q.Principal}, 1)
 		switch {
 		case err != nil && down != nil:
-			return down
+			return 0, down
 		case err != nil:
-			return fmt.Errorf("wait until the authorizer has decided about the principal's other tasks: %w", err)
+			return 0, fmt.Errorf("wait until the authorizer has decided about the principal's other tasks: %w", err)
 		}
-		err = p.askOnce(ctx, q)
+		allowed, err := p.askOnce(ctx, q)
 		if done(); !errors.As(err, &down) || backoff.Sleep(ctx, authorizerPoll) != nil {
-			return err
+			return allowed, err
 		}
 	}
 }
 
-func (p authorizerPort) askOnce(ctx context.Context, q agent.Authorize) error {
+func (p authorizerPort) askOnce(ctx context.Context, q agent.Authorize) (runas.Trusts, error) {
 	framework, task := &mesos.FrameworkInfo{}, &mesos.TaskInfo{}
 	if err := errors.Join(proto.Unmarshal(q.Framework, framework), proto.Unmarshal(q.Task, task)); err != nil {
-		return fmt.Errorf("decode task: %w", err)
+		return 0, fmt.Errorf("decode task: %w", err)
 	}
 	ctx = p.daemon.tracer.Resume(ctx, tracing.Key{Framework: framework.GetId().GetValue(), Task: task.GetTaskId().GetValue()})
 	object := taskObject(framework, task, p.daemon.loop.State().TaskUser)
@@ -245,12 +250,23 @@ func (p authorizerPort) askOnce(ctx context.Context, q agent.Authorize) error {
 	who := access.Anonymous
 	if p.daemon.conf.Authentication != nil {
 		if err := json.Unmarshal(q.Caller, &who); err != nil && len(q.Caller) > 0 {
-			return fmt.Errorf("decode groups and claims: %w", err)
+			return 0, fmt.Errorf("decode groups and claims: %w", err)
 		}
 		who.Name = framework.GetPrincipal()
 	}
-	_, err := p.daemon.control.Check(ctx, who, authorizer.RunTask, object)
-	return err
+	var objects []access.Object
+	for trust := range q.Trusts.All {
+		objects = append(objects, object.With(trust))
+	}
+	v, err := p.daemon.control.Decide(ctx, who, authorizer.RunTask, objects...)
+	if err != nil {
+		return 0, err
+	}
+	allowed, reason := access.Allowed(q.Trusts, task, v.Decisions)
+	if allowed == 0 {
+		return 0, &access.DeniedError{Principal: who, Action: authorizer.RunTask, Reason: reason}
+	}
+	return allowed, nil
 }
 
 // taskObject returns the task for policies.

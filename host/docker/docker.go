@@ -241,8 +241,8 @@ func (t *translation) label(value string) error {
 }
 
 func (t *translation) user(value string) error {
-	if value == "" || strings.ContainsAny(value, ":") {
-		return errors.New("want the name of a user, without a group")
+	if user, _, _ := strings.Cut(value, ":"); user == "" {
+		return errors.New("want USER or USER:GROUP, by name or number")
 	}
 	if t.Command == nil {
 		return errors.New("the task has no command")

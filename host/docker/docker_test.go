@@ -33,6 +33,7 @@ func TestTranslate(t *testing.T) {
 		"env=A=b=c e=D=":                  `command{environment{variables{name:"A" value:"b=c"} variables{name:"D" value:""}}}`,
 		"label=team=web":                  `labels{labels{key:"team" value:"web"}}`,
 		"user=web":                        `command{user:"web"}`,
+		"user=1000:50":                    `command{user:"1000:50"}`,
 		"volume=/srv:/data:ro":            `container{volumes{mode:RO container_path:"/data" source{type:HOST_PATH host_path{path:"/srv"}}}}`,
 		"v=/srv:/data:rslave":             `container{volumes{mode:RW container_path:"/data" source{type:HOST_PATH host_path{path:"/srv" mount_propagation{mode:HOST_TO_CONTAINER}}}}}`,
 		"volume=db:/data":                 `container{volumes{mode:RW container_path:"/data" source{type:DOCKER_VOLUME docker_volume{driver:"local" name:"db"}}}}`,
@@ -71,7 +72,7 @@ func TestRefusals(t *testing.T) {
 	t.Parallel()
 	for parameter, want := range map[string]string{
 		"memory-swap=1g": "use the task's resources", "m=1g": "the Docker parameter memory is not supported", "frobnicate=1": `"frobnicate" is not supported`,
-		"device=/dev/sda:/dev/disk": "path of a device", "device=/dev/../etc": "path of a device", "read-only=perhaps": "true or false", "env=HOME": "want NAME=VALUE", "user=0:0": "without a group",
+		"device=/dev/sda:/dev/disk": "path of a device", "device=/dev/../etc": "path of a device", "read-only=perhaps": "true or false", "env=HOME": "want NAME=VALUE", "user=:0": "USER or USER:GROUP",
 		"ulimit=files=1": `unknown limit "files"`, "ulimit=nofile=x": "SOFT:HARD", "cap-add=EVERYTHING": "unknown capability", "shm-size=0": "such as 64m",
 		"shm-size=\u212a": "such as 64m", "volume=/data": "want NAME:PATH", "volume=a:/b:exec": "unknown option", "security-opt=apparmor=x": "only seccomp",
 		"ipc=container:1": "want host or private", "pid=container:1": "want host", "workdir=relative": "want an absolute path", "init=perhaps": "true or false",

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -25,11 +26,12 @@ const (
 // stays correct. If the agent is lost in the meantime, so is this offer, and the remaining tasks fail because
 // it is no longer valid.
 type acceptance struct {
-	m      *Master
-	f      *Framework
-	call   *scheduler.Call_Accept
-	caller []byte
-	denied []Denial // not applied yet
+	m       *Master
+	f       *Framework
+	call    *scheduler.Call_Accept
+	caller  []byte
+	denied  []Denial // not applied yet
+	trusted map[*mesos.TaskInfo]runas.Trusts
 	// op and part are the indexes of the next operation and of its next part. begun is that operation once it has begun.
 	op, part int
 	begun    operation
@@ -51,25 +53,26 @@ type acceptance struct {
 
 // acceptOffers handles ACCEPT. All offers must be from one agent and for one role. The operations use their
 // resources in order, and what is left becomes free.
-func (m *Master) acceptOffers(f *Framework, call *scheduler.Call_Accept, denied []Denial, caller []byte) {
-	cost := offerCost * min(len(call.GetOfferIds()), maxOffers)
+func (m *Master) acceptOffers(f *Framework, x acceptance) {
+	cost := offerCost * min(len(x.call.GetOfferIds()), maxOffers)
 	if m.budget.Fits(cost) {
-		m.beginAccept(f, call, denied, caller)
+		m.beginAccept(f, x)
 		return
 	}
 	m.budget.Until(func() bool { return m.budget.Fits(cost) })
+	later := x // allocates memory only if the ACCEPT has to wait
 	m.budget.Then(func() {
 		if f := m.frameworks.get(f.ID); f != nil {
-			m.beginAccept(f, call, denied, caller)
+			m.beginAccept(f, later)
 		}
 	})
 }
 
-func (m *Master) beginAccept(f *Framework, call *scheduler.Call_Accept, denied []Denial, caller []byte) {
-	if len(call.GetOperations()) == 0 {
+func (m *Master) beginAccept(f *Framework, x acceptance) {
+	if len(x.call.GetOperations()) == 0 {
 		m.count(countDeclineOffers)
 	}
-	x := acceptance{m: m, f: f, call: call, denied: denied, caller: caller}
+	x.m, x.f = m, f
 	x.takeOffers()
 	if !x.operate() {
 		rest := x // allocates memory only if the ACCEPT takes several steps

@@ -78,6 +78,7 @@ type AgentDescription struct {
 	size          int          // its descriptionSize
 	offerParts    *mesos.Offer // the fields that all of the agent's offers share
 	runsExecutors bool         // see linkv1.Executors
+	imageUsers    bool         // see linkv1.ImageUsers
 }
 
 // Use is one framework's share of an agent.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/work"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -37,6 +38,8 @@ type Call struct {
 	// Denied lists the parts of the call that the authorizer refuses, in the order of the call. The master
 	// carries out the rest.
 	Denied []Denial
+	// Trusted has the ways in which the authorizer lets the tasks of an ACCEPT run. Those that it lacks keep Mesos's rule for users.
+	Trusted map[*mesos.TaskInfo]runas.Trusts
 	// Reply identifies the caller, who gets exactly one Reply.
 	Reply ReplyID
 }
@@ -91,7 +94,7 @@ func (m *Master) callOf(f *Framework, ev Call) {
 		m.count(countUnregisterFramework)
 		m.removeFramework(m.editFramework(f.ID))
 	case scheduler.Call_ACCEPT:
-		m.acceptOffers(f, c.GetAccept(), ev.Denied, ev.Caller)
+		m.acceptOffers(f, acceptance{call: c.GetAccept(), denied: ev.Denied, trusted: ev.Trusted, caller: ev.Caller})
 	case scheduler.Call_DECLINE:
 		m.decline(f, c.GetDecline())
 	case scheduler.Call_REVIVE:

@@ -80,7 +80,7 @@ func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resou
 	l.tasks = append(l.tasks, t)
 	l.runs = append(l.runs, &linkv1.RunTask{
 		TaskInfo: t.Encoded, Secrets: secrets, Proof: x.m.proofOf(x.f.Principal, x.f.ID, t.Encoded),
-		ShrunkProof: x.m.proofOf(x.f.Principal, x.f.ID, encode(linkv1.Shrunk(info))),
+		ShrunkProof: x.m.proofOf(x.f.Principal, x.f.ID, encode(linkv1.Shrunk(info))), Trusts: uint32(x.trusts(info)),
 	})
 }
 

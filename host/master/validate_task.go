@@ -3,12 +3,14 @@ package master
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/conversion"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -76,13 +78,31 @@ const maxUser = 256
 
 func (x *acceptance) checkUser(info *mesos.TaskInfo) error {
 	user := runas.Task(info, x.f.User, x.agent.TaskUser)
-	if x.m.cfg.NoRootSubmissions && user == runas.Root {
+	switch {
+	case len(user) > maxUser:
+		return mesosErrorf("The name of the user that runs a task or an executor has more than %d bytes", maxUser)
+	case x.trusts(info) != 0:
+		return runas.CheckLabel(info)
+	case x.m.cfg.NoRootSubmissions && user == runas.Root:
 		return mesosErrorf("User 'root' is not allowed to run tasks without '--root_submissions' set")
 	}
-	if len(user) > maxUser {
-		return mesosErrorf("The name of the user that runs a task or an executor has more than %d bytes", maxUser)
+	return fmt.Errorf("the task may not run as %q on the machine, and agent %s can't give it a user namespace: name another user, or use "+
+		`an up-to-date agent with launcher = "linux"`, user, x.agent.ID)
+}
+
+// trusts returns the ways to run a task that the authorizer, the master's settings and the agent all allow.
+func (x *acceptance) trusts(info *mesos.TaskInfo) runas.Trusts {
+	s := cmp.Or(x.trusted[info], runas.OnlyAsUser)
+	if !x.agent.imageUsers {
+		s &= runas.OnlyAsUser
 	}
-	return nil
+	if x.m.cfg.NoRootSubmissions {
+		s = s.Without(containerizer.AsRoot, info)
+		if runas.Task(info, x.f.User, x.agent.TaskUser) == runas.Root {
+			s = s.Without(containerizer.AsUser, info)
+		}
+	}
+	return s
 }
 
 // needOf returns a task's resources. It must have some.

@@ -1,8 +1,9 @@
 // Package runas decides which OS user runs a task. Masters use it to authorize tasks and agents to run them, so
-// that both always mean the same user. It imports only the wire types.
+// that both always mean the same user. It imports only the wire types and the containerizer's interface.
 package runas
 
 import (
+	"cmp"
 	"slices"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -22,16 +23,12 @@ func Framework(user string) string {
 // Task returns the user that runs a task: the user of its command, executor or framework, in that order. If
 // agent isn't empty, it is the user that runs all tasks on that agent, and overrides them all.
 func Task(info *mesos.TaskInfo, framework, agent string) string {
-	for _, user := range []string{agent, info.GetCommand().GetUser(), info.GetExecutor().GetCommand().GetUser()} {
-		if user != "" {
-			return user
-		}
-	}
-	return Framework(framework)
+	return cmp.Or(agent, Named(info), Framework(framework))
 }
 
 // Executor describes the container of a task's executor as a task, so that it's authorized and launched like one. It has the
-// labels of both. The default executor has no command, so it runs as the task's user.
+// labels of both. The default executor has no command, so it runs as the task's user. If that is a user of the task's image, it runs
+// as the framework's.
 func Executor(task *mesos.TaskInfo) *mesos.TaskInfo {
 	e := task.GetExecutor()
 	out := &mesos.TaskInfo{
@@ -41,7 +38,10 @@ func Executor(task *mesos.TaskInfo) *mesos.TaskInfo {
 		Executor: &mesos.ExecutorInfo{ExecutorId: e.GetExecutorId()},
 	}
 	if e.GetType() == mesos.ExecutorInfo_DEFAULT {
-		out.Command = &mesos.CommandInfo{User: new(task.GetCommand().GetUser())}
+		out.Command = &mesos.CommandInfo{}
+		if Possible(task, "") == OnlyAsUser {
+			out.Command.User = new(task.GetCommand().GetUser())
+		}
 	}
 	return out
 }

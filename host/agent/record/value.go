@@ -44,18 +44,21 @@ type Executor struct {
 	Evicted string
 	// Proof shows that a master launched the executor. The agent sends it back when it registers.
 	Proof []byte
+	// Trust is the containerizer.Trust of its container.
+	Trust uint64
 }
 
 // Encode returns the value.
 func (e Executor) Encode() []byte {
 	return newWriter().text(1, e.Container).bytes(2, e.Info).text(3, e.Agent).text(4, e.User).text(5, e.Role).bytes(6, e.TokenKey).
-		number(7, e.GPUs).number(8, e.Stop).number(9, e.Stage).number(10, e.Status).number(11, e.Used).text(12, e.Evicted).bytes(13, e.Proof)
+		number(7, e.GPUs).number(8, e.Stop).number(9, e.Stage).number(10, e.Status).number(11, e.Used).text(12, e.Evicted).bytes(13, e.Proof).
+		number(14, e.Trust)
 }
 
 func (e *Executor) fields() map[protowire.Number]any {
 	return map[protowire.Number]any{
 		1: &e.Container, 2: &e.Info, 3: &e.Agent, 4: &e.User, 5: &e.Role, 6: &e.TokenKey, 7: &e.GPUs, 8: &e.Stop, 9: &e.Stage, 10: &e.Status,
-		11: &e.Used, 12: &e.Evicted, 13: &e.Proof,
+		11: &e.Used, 12: &e.Evicted, 13: &e.Proof, 14: &e.Trust,
 	}
 }
 
@@ -72,15 +75,17 @@ type Task struct {
 	Group, Container string
 	// User is the OS user that it runs as. Earlier releases didn't record it.
 	User string
+	// Trust is the containerizer.Trust of its container.
+	Trust uint64
 }
 
 // Encode returns the value. Info is last.
 func (t Task) Encode() []byte {
-	return newWriter().text(4, t.Executor).bytes(5, t.Proof).text(6, t.Group).text(7, t.Container).text(8, t.User).bytes(3, t.Info)
+	return newWriter().text(4, t.Executor).bytes(5, t.Proof).text(6, t.Group).text(7, t.Container).text(8, t.User).number(9, t.Trust).bytes(3, t.Info)
 }
 
 func (t *Task) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{3: &t.Info, 4: &t.Executor, 5: &t.Proof, 6: &t.Group, 7: &t.Container, 8: &t.User}
+	return map[protowire.Number]any{3: &t.Info, 4: &t.Executor, 5: &t.Proof, 6: &t.Group, 7: &t.Container, 8: &t.User, 9: &t.Trust}
 }
 
 // Update is a status update. It's recorded before it's sent.

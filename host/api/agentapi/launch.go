@@ -119,6 +119,9 @@ func (e *Endpoints) permitLaunch(r *http.Request, who access.Principal, call *v1
 	if err := e.permit(r, who, call, l.question(s, parent)); err != nil {
 		return "", err
 	}
+	if parent != nil && parent.Trust == containerizer.InNamespace && !l.Spec.Debug {
+		return "", endpoint.BadRequest("Container %s has a user namespace, so only sessions can be launched in it", parent.Name)
+	}
 	if t := e.lookUp(s, l.Name); t != nil && t.launched == nil {
 		return "", adhoc.ErrExists
 	}
@@ -176,6 +179,9 @@ func (e *Endpoints) place(s *agent.State, l *launching, who access.Principal) (p
 		if root == nil || parent == nil || parent.ended {
 			return nil, endpoint.BadRequest("Parent container %s does not exist", l.Name[:dot])
 		}
+		if l.Spec.Debug {
+			l.Spec.Trust = parent.Trust
+		}
 		l.User, l.Spec.Parent, l.Available = parent.User, parent.id, root.available().Unallocate()
 		if x := root.executor; x != nil {
 			l.Spec.Framework, l.Spec.Executor, l.Spec.Role, l.Spec.Principal = x.Framework, x.ID, x.Role, root.Owner
@@ -184,7 +190,9 @@ func (e *Endpoints) place(s *agent.State, l *launching, who access.Principal) (p
 		l.Spec.Apart = l.Private && who.Name != "" && who.Name != root.Owner
 	}
 	l.User = cmp.Or(s.TaskUser, l.info.GetCommand().GetUser(), l.User)
-	if s.TaskUser == "" && (!l.Spec.Debug || l.User != parent.User) {
+	// Policies see root where an image has chosen the user, so a session that names root isn't always one as its parent's user.
+	named := l.Spec.Trust != containerizer.AsUser && runas.Named(l.info) != ""
+	if s.TaskUser == "" && (!l.Spec.Debug || l.User != parent.User || named) {
 		l.Spec.User = l.User
 	}
 	return parent, nil
@@ -192,13 +200,17 @@ func (e *Endpoints) place(s *agent.State, l *launching, who access.Principal) (p
 
 // question returns what has to be allowed for the launch. Its owner is the parent's: that's whose container the caller enters.
 func (l *launching) question(s *agent.State, parent *target) question {
+	trust := containerizer.AsUser
+	if parent != nil && parent.Trust == containerizer.InNamespace && l.Spec.Debug {
+		trust = parent.Trust
+	}
 	q := question{
 		nested: authorizer.LaunchNestedContainer, standalone: authorizer.LaunchStandaloneContainer,
-		becomesRoot: l.User == runas.Root && (parent == nil || parent.User != runas.Root),
-		container:   &access.Container{Name: l.Name, User: l.User, Owner: l.Owner},
+		becomesRoot: l.User == runas.Root && trust != containerizer.InNamespace && (parent == nil || parent.User != runas.Root),
+		container:   &access.Container{Name: l.Name, User: l.User, Trust: trust, Owner: l.Owner},
 	}
 	task := &access.Task{
-		ID: l.Name, Role: l.Spec.Role, Agent: s.AgentID, AgentUser: l.User, Info: func() *mesos.TaskInfo { return l.info },
+		ID: l.Name, Role: l.Spec.Role, Agent: s.AgentID, AgentUser: l.User, Trust: trust, Info: func() *mesos.TaskInfo { return l.info },
 		Framework: &access.Framework{Principal: l.Owner, User: l.User},
 	}
 	task.AgentAttributes, _ = wire.AttributesFromMesos(s.Info.GetAttributes()) // the agent has started with them

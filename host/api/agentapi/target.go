@@ -80,12 +80,25 @@ func (e *Endpoints) lookUp(s *agent.State, name string) *target {
 	if root == nil || name == rootName {
 		return root
 	}
-	if c := e.Agent.Launched().Get(name); c != nil {
-		return root.withLaunched(c)
+	c := e.Agent.Launched().Get(name)
+	if c == nil {
+		return root.task(name)
 	}
-	for _, t := range root.tasks() {
-		if t.Container == name {
-			return root.withTask(t)
+	t, parent := root.withLaunched(c), root
+	if parentName := name[:strings.LastIndexByte(name, '.')]; parentName != rootName {
+		parent = root.task(parentName)
+	}
+	if parent != nil && parent.Trust == containerizer.InNamespace { // such a parent has only sessions, which are in its namespace
+		t.Trust = parent.Trust
+	}
+	return t
+}
+
+// task returns the container with a name if it belongs to one of the root's tasks, or else nil.
+func (t *target) task(name string) *target {
+	for _, task := range t.tasks() {
+		if task.Container == name {
+			return t.withTask(task)
 		}
 	}
 	return nil
@@ -108,8 +121,9 @@ func (e *Endpoints) root(s *agent.State, name string) *target {
 }
 
 func executorTarget(x *agent.Executor, object *access.Executor) *target {
+	object.User = x.Choice.User(object.User) // whoever enters the container gets the image's user, not the framework's
 	t := &target{
-		Container: access.Container{Name: x.Container, User: object.User, Owner: object.Framework.Principal, Executor: object},
+		Container: access.Container{Name: x.Container, User: object.User, Trust: x.Choice.Trust, Owner: object.Framework.Principal, Executor: object},
 		id:        x.Container, sandbox: x.Directory, executor: x, ended: x.State == agent.ExecutorTerminated,
 	}
 	t.resources = resource.Sum(slices.Concat(x.Queued, x.Tasks), func(task **agent.Task) resource.Resources { return (*task).Resources })
@@ -140,7 +154,7 @@ func (t *target) tasks() []*agent.Task {
 // withTask returns the container of one of the root's tasks.
 func (t *target) withTask(task *agent.Task) *target {
 	return &target{
-		Container: access.Container{Name: task.Container, User: task.User, Owner: t.Owner, Executor: t.Executor},
+		Container: access.Container{Name: task.Container, User: task.Choice.User(task.User), Trust: task.Choice.Trust, Owner: t.Owner, Executor: t.Executor},
 		id:        task.Container, sandbox: task.Directory, resources: task.Resources, executor: t.executor,
 		ended: !slices.Contains(t.executor.Tasks, task) && !slices.Contains(t.executor.Queued, task),
 	}

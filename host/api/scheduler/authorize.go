@@ -85,61 +85,74 @@ func (e *Endpoint) mayRegister(ctx context.Context, who access.Principal, info *
 }
 
 // mayUpdate checks whether a framework may use the roles of an UPDATE_FRAMEWORK.
-func (e *Endpoint) mayUpdate(ctx context.Context, c caller, call *scheduler.Call) (denied []master.Denial, revision string, err error) {
-	info := call.GetUpdateFramework().GetFrameworkInfo()
+func (e *Endpoint) mayUpdate(ctx context.Context, c caller, event *master.Call) (revision string, err error) {
+	info := event.Call.GetUpdateFramework().GetFrameworkInfo()
 	if info.GetPrincipal() == "" && c.principal != "" {
 		info.Principal = proto.String(c.principal)
 	}
 	text, revision, err := e.mayRegister(ctx, c.who, info)
 	if text != "" {
-		denied = []master.Denial{{Operation: master.WholeCall, Task: master.WholeCall, Reason: text}}
+		event.Denied = []master.Denial{{Operation: master.WholeCall, Task: master.WholeCall, Reason: text}}
 	}
-	return denied, revision, err
+	return revision, err
 }
 
 // mayAccept checks the tasks of an ACCEPT for the offers that the framework holds now. If it holds none of them,
 // mayAccept denies everything: an offer that is made later, and whose ID can be guessed, may be for another role and
 // agent.
-func (e *Endpoint) mayAccept(ctx context.Context, c caller, call *scheduler.Call) (denied []master.Denial, revision string, err error) {
+func (e *Endpoint) mayAccept(ctx context.Context, c caller, event *master.Call) (revision string, err error) {
+	accept := event.Call.GetAccept()
 	if !e.Control.Enabled() && e.Decorate == nil {
-		return nil, "", nil
+		event.Trusted = trustAll(accept)
+		return "", nil
 	}
 	state, err := e.Changes.State()
 	if err != nil {
-		return nil, "", err
+		return "", err
 	}
-	accept := call.GetAccept()
 	f, offer := state.Framework(c.framework), heldOffer(state, c, accept)
 	if offer == nil || f == nil || f.Principal != c.principal {
 		for op := range accept.GetOperations() {
-			denied = append(denied, master.Denial{Operation: op, Task: master.WholeCall, Reason: "The offers are not valid"})
+			event.Denied = append(event.Denied, master.Denial{Operation: op, Task: master.WholeCall, Reason: "The offers are not valid"})
 		}
-		return denied, "", nil
+		return "", nil
 	}
 	// Plugins can make this call wait. Keep only the description, or each waiting call could hold its own old state and suppressed roles.
 	f = &master.Framework{ID: f.ID, Encoded: f.Encoded, Name: f.Name, User: f.User, Principal: f.Principal, Roles: f.Roles}
 	launch := view.LaunchObjects(state, f, offer)
-	if denied, err = e.decorate(ctx, c, offer, call); err != nil || !e.Control.Enabled() {
-		return denied, "", err
+	if event.Denied, err = e.decorate(ctx, c, offer, event.Call); err != nil {
+		return "", err
+	}
+	if !e.Control.Enabled() {
+		event.Trusted = trustAll(accept)
+		return "", nil
 	}
 	if c.who.Name != "" {
 		done, err := e.accepting.Take(ctx, c.who.Name, authorizedAtOnce)
 		if err != nil {
-			return nil, "", err
+			return "", err
 		}
 		defer done()
 	}
-	for _, q := range questions(f, offer, launch, accept) {
+	if tasks := launches(launch, accept); len(tasks) > 0 {
+		v, err := e.Control.Decide(ctx, c.who, authorizer.RunTask, tasks.objects()...)
+		if err != nil {
+			return "", err
+		}
+		revision = v.Revision
+		tasks.judge(v.Decisions, event)
+	}
+	for _, q := range questions(f, offer, accept) {
 		v, err := e.Control.Decide(ctx, c.who, q.Action, q.Objects...)
 		if err != nil {
-			return nil, "", err
+			return "", err
 		}
-		denied, revision = append(denied, q.denials(v, accept)...), v.Revision
+		event.Denied, revision = append(event.Denied, q.denials(v)...), v.Revision
 	}
-	slices.SortStableFunc(denied, func(a, b master.Denial) int {
+	slices.SortStableFunc(event.Denied, func(a, b master.Denial) int {
 		return cmp.Or(cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Task, b.Task))
 	})
-	return denied, revision, nil
+	return revision, nil
 }
 
 // question asks whether an ACCEPT may do something with some objects. places has a Denial to use for each object that is
@@ -150,16 +163,14 @@ type question struct {
 	places []master.Denial
 }
 
-// denials returns a Denial for each object that is denied. Operations other than LAUNCH fail as a whole, so only their first Denial has
-// the policy's reason. Otherwise, a reason that quotes a group's executor would stay in memory once for each task.
-func (q question) denials(v access.Verdict, accept *scheduler.Call_Accept) (denied []master.Denial) {
+// denials returns a Denial for each object that is denied. An operation fails as a whole, so only its first Denial has the policy's reason.
+func (q question) denials(v access.Verdict) (denied []master.Denial) {
 	for i, d := range v.Decisions {
 		if d.Allowed {
 			continue
 		}
 		place := q.places[i]
-		first := len(denied) == 0 || denied[len(denied)-1].Operation != place.Operation
-		if first || accept.GetOperations()[place.Operation].GetType() == mesos.Offer_Operation_LAUNCH {
+		if len(denied) == 0 || denied[len(denied)-1].Operation != place.Operation {
 			place.Reason = withReason(place.Reason, d.Reason)
 		}
 		denied = append(denied, place)
@@ -167,10 +178,8 @@ func (q question) denials(v access.Verdict, accept *scheduler.Call_Accept) (deni
 	return denied
 }
 
-// questions returns what the authorizer has to decide about an ACCEPT.
-func questions(f *master.Framework, offer *master.Offer, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) []question {
-	tasks, places := launches(f, launch, accept)
-	all := []question{{view.Permission{Action: authorizer.RunTask, Objects: tasks}, places}}
+// questions returns what the authorizer has to decide about an ACCEPT, besides its launches.
+func questions(f *master.Framework, offer *master.Offer, accept *scheduler.Call_Accept) (all []question) {
 	framework := view.FrameworkObject(f)
 	for i, op := range accept.GetOperations() {
 		if op.GetType() == mesos.Offer_Operation_RESERVE && len(op.GetReserve().GetSource()) > 0 {

@@ -37,10 +37,11 @@ func TestNothingIsLaunchedOnLaterOffers(t *testing.T) {
 		TaskInfos: []*mesos.TaskInfo{{TaskId: &mesos.TaskID{Value: proto.String("t")}}},
 	}}
 	framework := caller{who: access.Principal{Name: "web"}, framework: "f"}
-	denied, _, err := e.mayAccept(t.Context(), framework, &scheduler.Call{Accept: &scheduler.Call_Accept{
+	event := &master.Call{Call: &scheduler.Call{Accept: &scheduler.Call_Accept{
 		OfferIds: []*mesos.OfferID{{Value: proto.String("m-O0")}}, Operations: []*mesos.Offer_Operation{launch, launch},
-	}})
-	if err != nil || len(denied) != 2 || denied[1].Operation != 1 || denied[1].Task != master.WholeCall {
+	}}}
+	_, err := e.mayAccept(t.Context(), framework, event)
+	if denied := event.Denied; err != nil || len(denied) != 2 || denied[1].Operation != 1 || denied[1].Task != master.WholeCall {
 		t.Errorf("got denials %v, %v; want both operations denied", denied, err)
 	}
 }

@@ -24,9 +24,9 @@ type callType struct {
 	object func(*scheduler.Call) string
 	// offers is set if the call always changes what the allocator knows about the framework.
 	offers bool
-	// authorize returns the parts of the call that are denied. Without it, frameworks may always make the call: it is
+	// authorize adds to the event which parts of its call are denied. Without it, frameworks may always make the call: it is
 	// about what they already have.
-	authorize func(*Endpoint, context.Context, caller, *scheduler.Call) (denied []master.Denial, revision string, err error)
+	authorize func(*Endpoint, context.Context, caller, *master.Call) (revision string, err error)
 }
 
 // caller is a framework that makes a call. It must not refer to a master.State or to the framework's description: thousands of calls

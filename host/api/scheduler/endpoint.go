@@ -279,7 +279,7 @@ func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call 
 		Who: c.who, Address: r.RemoteAddr, Name: call.GetType().String(), Offers: kind.offers, Wait: queued.wait,
 		Authorize: func(ctx context.Context) (d change.Decision, err error) {
 			if kind.authorize != nil {
-				event.Denied, d.Revision, err = kind.authorize(e, ctx, c, call)
+				d.Revision, err = kind.authorize(e, ctx, c, &event)
 			}
 			for _, part := range event.Denied {
 				d.Denied = append(d.Denied, part.Reason)

@@ -2,10 +2,12 @@ package scheduler
 
 import (
 	"fmt"
+	"math/bits"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/master"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -13,59 +15,135 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// launches returns an object for each task and executor that an ACCEPT launches, and a Denial to use if it is denied. The objects share a
-// cache, so they aren't safe for concurrent use.
-func launches(f *master.Framework, launch func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) (objects []access.Object, places []master.Denial) {
-	cache := &launchCache{describe: launch}
-	for op, operation := range accept.GetOperations() {
-		tasks := operation.GetLaunch().GetTaskInfos()
-		executor := (*mesos.ExecutorInfo)(nil)
-		if operation.GetType() == mesos.Offer_Operation_LAUNCH_GROUP {
-			tasks = operation.GetLaunchGroup().GetTaskGroup().GetTasks()
-			executor = operation.GetLaunchGroup().GetExecutor()
-		}
-		for i, info := range tasks {
-			ask := func(what string, isExecutor bool) {
-				object := &launchObject{cache: cache, info: info, group: executor, isExecutor: isExecutor}
-				task := object.task()
-				objects = append(objects, object)
-				places = append(places, master.Denial{Operation: op, Task: i, Reason: fmt.Sprintf(
-					"Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(task.Info(), f.User, task.AgentUser))})
-			}
-			ask("task", false)
-			if executor == nil && info.GetExecutor() != nil || executor != nil && i == 0 {
-				ask("the executor of task", true)
-			}
-		}
-	}
-	return objects, places
-}
-
-// launchObject is a task, or its executor, as policies see it. Its description is built on demand, because keeping all
-// descriptions could double the call's memory.
-type launchObject struct {
+// launchPart is a task of an ACCEPT, or its executor.
+type launchPart struct {
 	cache      *launchCache
 	info       *mesos.TaskInfo
 	group      *mesos.ExecutorInfo // nil unless the task is in a group
+	op, index  int                 // where the task is in the call
+	possible   runas.Trusts
 	isExecutor bool
 }
 
-// launchCache has the description of the launchObject that was read last.
+// launchParts are in the order of the call. An executor follows its task.
+type launchParts []*launchPart
+
+// eachLaunch calls do for each task that an ACCEPT launches. group is the executor of its group, or nil.
+func eachLaunch(accept *scheduler.Call_Accept, do func(op, index int, info *mesos.TaskInfo, group *mesos.ExecutorInfo)) {
+	for op, operation := range accept.GetOperations() {
+		tasks := operation.GetLaunch().GetTaskInfos()
+		group := (*mesos.ExecutorInfo)(nil)
+		if operation.GetType() == mesos.Offer_Operation_LAUNCH_GROUP {
+			tasks, group = operation.GetLaunchGroup().GetTaskGroup().GetTasks(), operation.GetLaunchGroup().GetExecutor()
+		}
+		for i, info := range tasks {
+			do(op, i, info, group)
+		}
+	}
+}
+
+// trustAll returns master.Call.Trusted for a master without an authorizer.
+func trustAll(accept *scheduler.Call_Accept) map[*mesos.TaskInfo]runas.Trusts {
+	trusted := map[*mesos.TaskInfo]runas.Trusts{}
+	eachLaunch(accept, func(_, _ int, info *mesos.TaskInfo, group *mesos.ExecutorInfo) {
+		if possible := runas.Possible(inGroup(info, group), ""); possible != runas.OnlyAsUser {
+			trusted[info] = possible
+		}
+	})
+	return trusted
+}
+
+// launches returns the tasks and executors that an ACCEPT launches. They share a cache, so they aren't safe for concurrent use.
+func launches(describe func(*mesos.TaskInfo) *access.Task, accept *scheduler.Call_Accept) (parts launchParts) {
+	cache := &launchCache{describe: describe}
+	eachLaunch(accept, func(op, index int, info *mesos.TaskInfo, group *mesos.ExecutorInfo) {
+		task := &launchPart{cache: cache, info: info, group: group, op: op, index: index}
+		described := task.task()
+		task.possible = runas.Possible(described.Info(), described.AgentUser)
+		parts = append(parts, task)
+		if group == nil && info.GetExecutor() != nil || group != nil && index == 0 {
+			executor := *task
+			if executor.isExecutor = true; group != nil {
+				executor.possible = runas.OnlyAsUser
+			}
+			parts = append(parts, &executor)
+		}
+	})
+	return parts
+}
+
+// objects returns an object for each way in which each part could run.
+func (parts launchParts) objects() (objects []access.Object) {
+	for _, p := range parts {
+		for trust := range p.possible.All {
+			objects = append(objects, &launchObject{p, trust})
+		}
+	}
+	return objects
+}
+
+// judge adds the decisions about objects to the event.
+func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Call) {
+	event.Trusted = map[*mesos.TaskInfo]runas.Trusts{}
+	explained := -1 // the last group whose Denial has a reason
+	for _, p := range parts {
+		n := bits.OnesCount32(uint32(p.possible))
+		allowed, reason := access.Allowed(p.possible, p.info, decisions[:n])
+		decisions = decisions[n:]
+		if p.possible != runas.OnlyAsUser {
+			if p.isExecutor { // the task runs in it, so they need a way in common
+				allowed &= event.Trusted[p.info]
+			}
+			event.Trusted[p.info] = allowed
+		}
+		if allowed != 0 {
+			continue
+		}
+		if p.op == explained { // a group fails as a whole, and a reason that quotes its executor would stay in memory once for each task
+			reason = ""
+		} else if p.group != nil {
+			explained = p.op
+		}
+		event.Denied = append(event.Denied, master.Denial{Operation: p.op, Task: p.index, Reason: withReason(p.refusal(), reason)})
+	}
+}
+
+func (p *launchPart) refusal() string {
+	what, task := "task", p.task()
+	if p.isExecutor {
+		what = "the executor of task"
+	}
+	return fmt.Sprintf("Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(task.Info(), task.Framework.User, task.AgentUser))
+}
+
+// launchCache has the description of the launchPart that was read last. Keeping all descriptions could double the call's memory.
 type launchCache struct {
 	describe func(*mesos.TaskInfo) *access.Task
-	last     *launchObject
+	last     *launchPart
 	task     *access.Task
 }
 
-func (o *launchObject) task() *access.Task {
-	if o.cache.last != o {
-		info := inGroup(o.info, o.group)
-		if o.isExecutor {
+func (p *launchPart) task() *access.Task {
+	if p.cache.last != p {
+		info := inGroup(p.info, p.group)
+		if p.isExecutor {
 			info = runas.Judged(info)
 		}
-		o.cache.last, o.cache.task = o, o.cache.describe(info)
+		p.cache.last, p.cache.task = p, p.cache.describe(info)
 	}
-	return o.cache.task
+	return p.cache.task
+}
+
+// launchObject is one way to run a launchPart, as policies see it.
+type launchObject struct {
+	part  *launchPart
+	trust containerizer.Trust
+}
+
+func (o *launchObject) task() *access.Task {
+	task := o.part.task()
+	task.Trust = o.trust
+	return task
 }
 
 // Kind returns TaskKind.

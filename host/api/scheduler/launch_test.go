@@ -27,9 +27,10 @@ func TestLaunchesKeepNoCopiesOfTasks(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	objects, places := launches(&master.Framework{}, func(info *mesos.TaskInfo) *access.Task {
+	all := launches(func(info *mesos.TaskInfo) *access.Task {
 		return &access.Task{Info: func() *mesos.TaskInfo { return info }}
 	}, accept)
+	objects := all.objects()
 	for _, o := range objects {
 		if id, n := o.Field("executor_id").Text(), o.Field("resources").Items().Len(); id != "e" || n != 2 {
 			t.Fatalf("policies see the executor %q and %d resources", id, n)
@@ -43,5 +44,5 @@ func TestLaunchesKeepNoCopiesOfTasks(t *testing.T) {
 	if task.GetExecutor() != nil {
 		t.Error("the call's task has changed")
 	}
-	runtime.KeepAlive([]any{accept, objects, places})
+	runtime.KeepAlive([]any{accept, objects, all})
 }

@@ -3,6 +3,9 @@ package linkv1
 // Executors is the capability in Hello of agents that can run custom executors and task groups.
 const Executors = "executors"
 
+// ImageUsers is the capability in Hello of agents that follow RunTask.Trusts. Others run each task as its user on the machine.
+const ImageUsers = "image-users"
+
 // OmittedDescriptions is the capability in Hello of agents that accept a launch without FrameworkInfo. They reuse the description from
 // the previous launch on the same connection.
 const OmittedDescriptions = "omitted-descriptions"

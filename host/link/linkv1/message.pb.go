@@ -1882,7 +1882,9 @@ type RunTask struct {
 	// The proof for the task's executor, if launch_executor is set.
 	ExecutorProof []byte `protobuf:"bytes,8,opt,name=executor_proof,json=executorProof,proto3" json:"executor_proof,omitempty"`
 	// Replaces proof if the agent refuses the task and keeps only its IDs; see Shrunk.
-	ShrunkProof   []byte `protobuf:"bytes,9,opt,name=shrunk_proof,json=shrunkProof,proto3" json:"shrunk_proof,omitempty"`
+	ShrunkProof []byte `protobuf:"bytes,9,opt,name=shrunk_proof,json=shrunkProof,proto3" json:"shrunk_proof,omitempty"`
+	// The ways in which the master lets the task and its custom executor run, as a runas.Trusts. 0 means only as their user on the machine.
+	Trusts        uint32 `protobuf:"varint,10,opt,name=trusts,proto3" json:"trusts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1978,6 +1980,13 @@ func (x *RunTask) GetShrunkProof() []byte {
 		return x.ShrunkProof
 	}
 	return nil
+}
+
+func (x *RunTask) GetTrusts() uint32 {
+	if x != nil {
+		return x.Trusts
+	}
+	return 0
 }
 
 // RunGroup launches a task group: all of its tasks, or none.
@@ -2852,7 +2861,7 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"nextLaunch\x12\x1c\n" +
 	"\tprincipal\x18\a \x01(\fR\tprincipal\x12\x16\n" +
 	"\x06repeat\x18\b \x01(\bR\x06repeat\x12+\n" +
-	"\x11framework_removed\x18\t \x01(\bR\x10frameworkRemoved\"\xa0\x02\n" +
+	"\x11framework_removed\x18\t \x01(\bR\x10frameworkRemoved\"\xb8\x02\n" +
 	"\aRunTask\x12%\n" +
 	"\x0eframework_info\x18\x01 \x01(\fR\rframeworkInfo\x12\x1b\n" +
 	"\ttask_info\x18\x02 \x01(\fR\btaskInfo\x12\x14\n" +
@@ -2862,7 +2871,9 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x06caller\x18\x06 \x01(\fR\x06caller\x12\x16\n" +
 	"\x06number\x18\a \x01(\x04R\x06number\x12%\n" +
 	"\x0eexecutor_proof\x18\b \x01(\fR\rexecutorProof\x12!\n" +
-	"\fshrunk_proof\x18\t \x01(\fR\vshrunkProof\"8\n" +
+	"\fshrunk_proof\x18\t \x01(\fR\vshrunkProof\x12\x16\n" +
+	"\x06trusts\x18\n" +
+	" \x01(\rR\x06trusts\"8\n" +
 	"\bRunGroup\x12,\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x16.mezzo.link.v1.RunTaskR\x05tasks\"\x9c\x01\n" +
 	"\bKillTask\x12!\n" +

@@ -1,0 +1,34 @@
+package access
+
+import (
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// With returns a copy of the task that asks about another way to run it.
+func (t *Task) With(trust containerizer.Trust) *Task {
+	other := *t
+	other.Trust = trust
+	return &other
+}
+
+// Allowed returns the ways in which a task may run, given a decision for each of asked. If there are none, reason says why.
+func Allowed(asked runas.Trusts, info *mesos.TaskInfo, decisions []authorizer.Decision) (allowed runas.Trusts, reason string) {
+	allowed = asked
+	for trust := range asked.All {
+		d := decisions[0]
+		if decisions = decisions[1:]; d.Allowed {
+			continue
+		}
+		allowed = allowed.Without(trust, info)
+		switch {
+		case reason == "":
+			reason = d.Reason
+		case trust == containerizer.InNamespace && d.Reason != "" && d.Reason != reason:
+			reason += ". In a user namespace: " + d.Reason
+		}
+	}
+	return allowed, reason
+}
