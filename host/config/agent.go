@@ -103,6 +103,7 @@ func (a *Agent) containerFields() []field {
 		path("seccomp_config_dir", &a.SeccompConfigDir),
 		text("seccomp_profile_name", &a.SeccompProfileName),
 		boolean("no_new_privs", &a.NoNewPrivs),
+		boolean("docker_capabilities", &a.DockerCapabilities),
 		boolean("unprivileged_low_ports", &a.UnprivilegedLowPorts),
 		boolean("hide_syslog", &a.HideSyslog),
 		boolean("user_namespaces", &a.UserNamespaces),

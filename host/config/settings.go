@@ -213,6 +213,8 @@ type Agent struct {
 	SandboxDirectory string
 	// NoNewPrivs keeps set-user-ID programs from giving tasks more rights.
 	NoNewPrivs bool
+	// DockerCapabilities adds AUDIT_WRITE, MKNOD and NET_RAW to the default capabilities of containers with an image.
+	DockerCapabilities bool
 	// UnprivilegedLowPorts lets every user in a container's own network use ports below 1024.
 	UnprivilegedLowPorts bool
 	// HideSyslog hides journald's sockets from tasks without an image.
@@ -304,6 +306,7 @@ func newAgent() *Agent {
 
 		DisallowSharingAgentIPCNamespace: true,
 		DisallowSharingAgentPIDNamespace: true,
+		DockerCapabilities:               true,
 		UnprivilegedLowPorts:             true,
 		UserNamespaceFirstID:             0x70000000, // above the ranges that useradd and systemd hand out
 	}

@@ -145,7 +145,8 @@ func (a *agentDaemon) privileges() launcher.Privileges {
 		Effective: a.conf.EffectiveCapabilities, Bounding: a.conf.BoundingCapabilities,
 		SeccompDir: a.conf.SeccompConfigDir, SeccompProfile: a.conf.SeccompProfileName, NoNewPrivs: a.conf.NoNewPrivs,
 		ShmSize: uint64(a.conf.DefaultContainerShmSize), ShareIPC: !a.conf.DisallowSharingAgentIPCNamespace, //nolint:gosec // never negative
-		SharePID: !a.conf.DisallowSharingAgentPIDNamespace, ReserveLowPorts: !a.conf.UnprivilegedLowPorts, HideSyslog: a.conf.HideSyslog,
+		SharePID:        !a.conf.DisallowSharingAgentPIDNamespace,
+		FewCapabilities: !a.conf.DockerCapabilities, ReserveLowPorts: !a.conf.UnprivilegedLowPorts, HideSyslog: a.conf.HideSyslog,
 		UserNamespaces: a.conf.UserNamespaces, FirstID: uint32(a.conf.UserNamespaceFirstID), //nolint:gosec // it has 31 bits
 	}
 }

@@ -36,6 +36,8 @@ const (
 	//   - F_SETDELEG takes a delegation. The agent would wait 45 seconds to delete or move each file that has one.
 	//   - F_NOTIFY asks for a signal whenever a folder's files are used. Each read of such a file could trigger millions of signals.
 	Delays
+	// Keyrings are the calls of SameUser that use keyrings. The others can't reach out of a user namespace.
+	Keyrings
 )
 
 // Available reports whether the kernel has filters.
@@ -112,6 +114,8 @@ func refuse(n numbers, calls Calls) []unix.SockFilter {
 	var requests []uint32 // of ioctl
 	if calls&SameUser != 0 {
 		always(unix.EPERM, unix.SYS_PIDFD_GETFD, n.setns)
+	}
+	if calls&(SameUser|Keyrings) != 0 {
 		always(unix.ENOSYS, n.addKey, n.requestKey, n.keyctl)
 	}
 	if calls&Counters != 0 {

@@ -54,7 +54,7 @@ var escapes = map[string]string{
 
 const tryEscapes = `cd /try; for f in *; do if out=$(busybox timeout 10 sh "$f" 2>&1); then echo "$f: got through:" $out; else echo "$f: failed"; fi; done`
 
-// Root in a container of an agent with default settings can't leave it, whatever it tries.
+// Root in a container can't leave it, whatever it tries. If it may be root on the machine, it has raw sockets unless the agent is hardened.
 func TestEscapes(t *testing.T) {
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
@@ -77,7 +77,7 @@ func TestEscapes(t *testing.T) {
 		files = append(files, file{name: "try/" + name, content: strings.ReplaceAll(script, "SECRET", secret), mode: 0o644})
 	}
 	push(t, name, busybox(t, v1.Config{Env: []string{"PATH=/bin"}}, files...))
-	c := cluster.Start(t, cluster.Site{})
+	c := cluster.Start(t, cluster.Site{Agent: "docker_capabilities = false"})
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
 	f.Run(cluster.Shell("scripts", tryEscapes, inImage(name)))
 	f.Run(cluster.Shell("calls", "/escape", inImage(name)))
@@ -93,6 +93,17 @@ func TestEscapes(t *testing.T) {
 	}
 	noEscape(t, f.SandboxFile(a, "scripts", "stdout"), f.SandboxFile(a, "calls", "stdout"), false)
 	escapeFromNested(t, c, f, name, secret)
+	t.Run("user namespace", func(t *testing.T) { escapeFromNamespace(t, name) })
+}
+
+// escapeFromNamespace tries the same with default settings, as a team that may not be root on the machine.
+func escapeFromNamespace(t *testing.T, image string) {
+	c := cluster.Start(t, cluster.Site{Master: "root_submissions = false", NoAuthorizer: true})
+	f := cluster.Subscribe(t, c, cluster.With(func(f *mesos.FrameworkInfo) { f.User = new("nobody") }))
+	changes := []cluster.Change{asDocker(image, false), cluster.User("root")}
+	noEscape(t, f.Output(c.Agents[0], "scripts", tryEscapes, changes...), f.Output(c.Agents[0], "calls", "/escape", changes...), false)
+	f.Run(cluster.Shell("host", "exec sleep 1000", changes...))
+	noEscape(t, c.Mezzo("exec", "host", "--", "sh", "-c", tryEscapes).Stdout, c.Mezzo("exec", "host", "--", "/escape").Stdout, false)
 }
 
 // escapeFromNested tries the same in a task of a group and in debug containers. Their parent tries to catch them on their way in.

@@ -90,13 +90,13 @@ func inUserNamespace(t *mesos.TaskInfo) {
 	t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("user_namespace"), Value: proto.String("true")}}}
 }
 
-// With ipMasq, a connection from a port below 1024 seems to come from root on the agent. NFS servers trust those.
+// With ipMasq, a connection from a port below 1024 seems to come from root on the agent. NFS servers trust those, so a site can reserve them.
 func TestLowPortsAreForRoot(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.bridge("bridge", 211)
 	saveImage(t, s.dir)
-	c := cluster.Start(t, cluster.Site{Isolators: s.isolator, Agent: fmt.Sprintf("  images {\n    registry = %q\n  }", s.dir)})
+	c := cluster.Start(t, cluster.Site{Isolators: s.isolator, Agent: fmt.Sprintf("unprivileged_low_ports = false\n  images {\n    registry = %q\n  }", s.dir)})
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
 	const look = "busybox cat /proc/sys/net/ipv4/ip_unprivileged_port_start"
 	for user, want := range map[string]string{"root": "0\n", "nobody": "1024\n"} {

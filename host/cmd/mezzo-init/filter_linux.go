@@ -30,13 +30,12 @@ func forbiddenCalls(plan *initproto.Plan) callfilter.Calls {
 	// whoever mounted the overlay.
 	const onFiles = callfilter.Projects | callfilter.Subvolumes | callfilter.Delays
 	root := !plan.SwitchUser || plan.Root != nil && plan.UID == 0
-	if plan.Users != nil && plan.Users.Confined { // other teams' containers have the same IDs
-		root = false
-	}
-	if plan.Users != nil && root {
+	switch {
+	case plan.Users != nil && root && !plan.Users.Confined:
 		return onFiles
-	}
-	if !plan.Namespaces || root {
+	case plan.Users != nil: // other containers have the same IDs. Checks and sessions need setns.
+		return callfilter.Keyrings | onFiles
+	case !plan.Namespaces || root:
 		return 0
 	}
 	calls := callfilter.SameUser | onFiles

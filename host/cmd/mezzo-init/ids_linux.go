@@ -15,20 +15,38 @@ import (
 // realProc is /proc, opened before the container's command could put something else there.
 var realProc root = -1
 
-// mapUsers gives IDs to the user namespace of a new process, if the plan has one.
+// ownUsers is the container's user namespace, once its first command has made it. Checks and sessions join it, so that root can
+// signal all of the container's processes. Agents find this descriptor in /proc.
+var ownUsers = -1
+
+// makesUsers reports whether the next command starts in a new user namespace.
+func makesUsers(plan *initproto.Plan) bool { return plan.Users != nil && ownUsers < 0 }
+
+// mapUsers gives IDs to the user namespace of a new process, if it has made one.
 func mapUsers(plan *initproto.Plan, pid int) error {
-	if plan.Users == nil {
+	if !makesUsers(plan) {
 		return nil
 	}
 	process, ids := strconv.Itoa(pid), "0 "+strconv.Itoa(plan.MachineID(0))+" "+strconv.Itoa(initproto.UserIDs)
-	return errors.Join(writeIn(int(realProc), process+"/uid_map", ids), writeIn(int(realProc), process+"/gid_map", ids))
+	if err := errors.Join(writeIn(int(realProc), process+"/uid_map", ids), writeIn(int(realProc), process+"/gid_map", ids)); err != nil {
+		return err
+	}
+	return openUsers(int(realProc), process+"/ns/user")
+}
+
+// openUsers sets ownUsers.
+func openUsers(folder int, path string) (err error) {
+	if ownUsers, err = unix.Openat(folder, path, unix.O_RDONLY|unix.O_CLOEXEC, 0); err != nil {
+		return errors.New("open the user namespace: " + err.Error())
+	}
+	return nil
 }
 
 // asOwnerOfUsers calls start as the user who will own the plan's user namespace, if it has one. The kernel counts a namespace's
 // pending signals, inotify watches and so on for its owner, too. So it's a random one of the containers' IDs. Otherwise, a task
 // could use up the limits of the agent or of other tasks, and their mezzo-init would hang.
 func asOwnerOfUsers(plan *initproto.Plan, start func() error) error {
-	if plan.Users == nil {
+	if !makesUsers(plan) {
 		return start()
 	}
 	var random [2]byte

@@ -94,6 +94,11 @@ func visit(plan *initproto.Plan) (err error) {
 	if realProc, err = openRoot("/proc"); err != nil {
 		return err
 	}
+	if plan.Users != nil && plan.Users.Existing != "" {
+		if err := openUsers(unix.AT_FDCWD, plan.Users.Existing); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(resetTimers(), leaveKeyring(), join(plan)); err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func spawnStage(plan *initproto.Plan, files []uintptr) (pid int, err error) {
 	defer closeAll(ours)
 	s := newScript()
 	s.resetSignals()
-	if plan.Users != nil {
+	if makesUsers(plan) {
 		s.try(unix.SYS_CLOSE, uintptr(ours))
 		s.try(unix.SYS_READ, uintptr(theirs), address(s, new(byte)), 1) // until it has IDs
 	}
@@ -77,7 +77,7 @@ func become(plan *initproto.Plan) error {
 }
 
 func cloneFlags(plan *initproto.Plan) (flags uint64) {
-	if plan.Users != nil {
+	if makesUsers(plan) {
 		flags |= unix.CLONE_NEWUSER
 	}
 	if plan.Cgroup != "" {
@@ -113,6 +113,9 @@ func (s *script) detach(plan *initproto.Plan, files []uintptr, socket int) {
 		s.must("take the terminal", unix.SYS_IOCTL, 0, unix.TIOCSCTTY, 1)
 	}
 	s.try(unix.SYS_CLOSE, uintptr(socket))
+	if ownUsers >= 0 { // only now, or the container's root could stop it while we wait
+		s.must("join the user namespace", unix.SYS_SETNS, uintptr(ownUsers), unix.CLONE_NEWUSER)
+	}
 	// Exec would close them too late: the program's path could lead through /proc/self/fd to the machine's files.
 	if plan.Root == nil {
 		s.try(unix.SYS_CLOSE, uintptr(realProc))      //nolint:gosec // -1 fails

@@ -22,7 +22,7 @@ import (
 // the container. Increase it if an older agent couldn't understand the new records. Every agent must read all versions up
 // to its own.
 const (
-	PlanVersion   = 16
+	PlanVersion   = 17
 	StatusVersion = 1
 )
 

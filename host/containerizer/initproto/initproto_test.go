@@ -43,7 +43,7 @@ func drawPlan(t *rapid.T) *Plan {
 	}
 	if rapid.Bool().Draw(t, "root") {
 		p.Root = &Root{Mounts: p.Mounts, At: text("at"), Sandbox: text("sandbox"), Dir: text("work"), Volumes: list("volumes"), Trusted: rapid.Bool().Draw(t, "trusted"), Start: p.Prestart, Privileged: rapid.Bool().Draw(t, "privileged"), ReadOnly: rapid.Bool().Draw(t, "read-only")}
-		p.Users = &Users{rapid.Uint32().Draw(t, "first"), text("mapping"), text("images"), rapid.Bool().Draw(t, "confined"), rapid.Bool().Draw(t, "no set-ID")}
+		p.Users = &Users{rapid.Uint32().Draw(t, "first"), text("mapping"), text("existing"), text("images"), rapid.Bool().Draw(t, "confined"), rapid.Bool().Draw(t, "no set-ID")}
 		p.Probes = p.Prestart
 		p.Root.Devices = []Device{{text("device"), rapid.Uint32().Draw(t, "mode"), number("device number"), 3, 4}}
 	}

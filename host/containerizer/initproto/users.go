@@ -9,6 +9,8 @@ type Users struct {
 	First uint32
 	// Mapping is the path of any user namespace with these IDs. The kernel takes the mapping for mounts from one.
 	Mapping string
+	// Existing is the path of the namespace that the container's own command is in, for a Visit. If it's empty, a new one is made.
+	Existing string
 	// Images is the folder that contains the files of the container's images.
 	Images string
 	// Confined says that root in the namespace must have no rights on the machine.
@@ -32,6 +34,7 @@ func (w *writer) users(u *Users) {
 	}
 	w.uint(uint64(u.First))
 	w.str(u.Mapping)
+	w.str(u.Existing)
 	w.str(u.Images)
 	w.bool(u.Confined)
 	w.bool(u.NoSetID)
@@ -41,5 +44,5 @@ func (r *reader) users() *Users {
 	if !r.bool() {
 		return nil
 	}
-	return &Users{First: r.uint32(), Mapping: r.str(), Images: r.str(), Confined: r.bool(), NoSetID: r.bool()}
+	return &Users{First: r.uint32(), Mapping: r.str(), Existing: r.str(), Images: r.str(), Confined: r.bool(), NoSetID: r.bool()}
 }

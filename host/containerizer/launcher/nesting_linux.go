@@ -57,6 +57,23 @@ func (m *merged) openNamespaces(c *container, kinds ...isolator.NamespaceType) (
 	return all, nil
 }
 
+// openUsers returns the path of a running container's user namespace, which its mezzo-init holds. That of an older release doesn't, and
+// the path is empty then. Call openNamespaces afterward, which checks that the process was still the container's.
+func (m *merged) openUsers(c *container) string {
+	folder := fmt.Sprintf("/proc/%d/fd/", c.recorded().Pid)
+	all, _ := os.ReadDir(folder)
+	for _, fd := range all {
+		if to, _ := os.Readlink(folder + fd.Name()); !strings.HasPrefix(to, "user:[") {
+			continue
+		}
+		if f, err := openUnpolled(folder+fd.Name(), os.O_RDONLY, 0); err == nil {
+			m.namespaces = append(m.namespaces, f)
+			return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd())
+		}
+	}
+	return ""
+}
+
 // checkOwner returns an error for a namespace that a task has made in a user namespace of its own. Its mounts could mislead setuid
 // programs.
 func checkOwner(namespace *os.File) error {

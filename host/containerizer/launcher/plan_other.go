@@ -84,6 +84,8 @@ func (*Launcher) currentUserLists(context.Context, *container) userLists {
 	return userLists{err: errors.ErrUnsupported}
 }
 
+func (*merged) openUsers(*container) string { return "" }
+
 func runsSetID(string) bool { return true }
 
 func openNetwork(*record, bool) error { return nil }

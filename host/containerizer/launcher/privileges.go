@@ -30,6 +30,8 @@ type Privileges struct {
 	ShareIPC bool
 	// SharePID lets tasks use the PID namespace of the machine.
 	SharePID bool
+	// FewCapabilities limits the default capabilities to containerizer.DefaultCapabilities.
+	FewCapabilities bool
 	// ReserveLowPorts keeps the ports below 1024 for root, also in a container's own network. NAT gives its connections the machine's
 	// address, and servers such as NFS assume that only root can use such a port.
 	ReserveLowPorts bool
@@ -165,16 +167,18 @@ func (m *merged) bounding(site Privileges, asked containerizer.Linux) []string {
 	case site.Bounding != nil:
 		return site.Bounding
 	case len(m.RootFS) > 0:
-		return slices.Concat(m.usualCapabilities(), site.Effective)
+		return slices.Concat(m.usualCapabilities(site), site.Effective)
 	}
 	return nil
 }
 
 // usualCapabilities returns Docker's default set. Raw sockets and device files reach beyond the container, so they're only for principals
 // that may be root on the machine.
-func (m *merged) usualCapabilities() []string {
+func (m *merged) usualCapabilities(site Privileges) []string {
 	usual := append(slices.Clone(containerizer.DefaultCapabilities), "CAP_AUDIT_WRITE")
 	switch {
+	case site.FewCapabilities:
+		return containerizer.DefaultCapabilities
 	case m.trust == containerizer.AsRoot || m.isMachineRoot():
 		return append(usual, "CAP_NET_RAW", "CAP_MKNOD")
 	case m.trust == containerizer.InNamespace && m.owner != nil:
@@ -192,7 +196,7 @@ func (m *merged) checkAsked(site Privileges, asked containerizer.Linux) error {
 		if m.owner != nil && len(asked.Effective) > 0 {
 			return fmt.Errorf("the task asks for %s, but only root may do that unless this agent has bounding_capabilities", strings.Join(asked.Effective, ", "))
 		}
-		limit = m.usualCapabilities()
+		limit = m.usualCapabilities(site)
 	}
 	for _, name := range slices.Concat(asked.Effective, asked.Bounding) {
 		if !slices.Contains(limit, name) {

@@ -100,22 +100,24 @@ func TestOddListOfUsers(t *testing.T) {
 		r := newRig(t, func(c *launcher.Config) {
 			c.Isolators = []containerizer.IsolatorInstance{{Name: "image", Isolator: &rooted{newRecorder("image", &journal{}), files, t.TempDir()}}}
 		})
-		s := r.shell(name, "true")
-		s.User, s.Idle = "mezzo-stranger", true // without a command, a container may have a user that only its files know
+		r.launch(r.shell("task", "exec sleep 1000"))
+		s := debug("task", name, "true")
+		s.User = "mezzo-stranger"
 		mustRefuse(t, r, s, "/etc/passwd is not a file")
 	}
 }
 
-// The mezzo-init of a session reads the lists, and no cgroup counts its memory.
+// The agent reads the lists for a session, and no cgroup counts its memory.
 func TestLongListOfGroups(t *testing.T) {
 	t.Parallel()
-	files := image(t, map[string]string{"etc/passwd": "mezzo-stranger:x:54321:54321::/:/bin/sh\n", "etc/group": strings.Repeat(":", 1<<20)})
+	files := image(t, map[string]string{"etc/passwd": "mezzo-stranger:x:54321:54321::/:/bin/sh\n", "etc/group": strings.Repeat(":", 1<<20+1)})
 	r := newRig(t, func(c *launcher.Config) {
 		c.Isolators = []containerizer.IsolatorInstance{{Name: "image", Isolator: &rooted{newRecorder("image", &journal{}), files, t.TempDir()}}}
 	})
-	s := r.shell("long", "true")
-	s.User, s.Idle = "mezzo-stranger", true
-	mustRefuse(t, r, s, "/etc/group is not a file of at most 256 KiB")
+	r.launch(r.shell("task", "exec sleep 1000"))
+	s := debug("task", "long", "true")
+	s.User = "mezzo-stranger"
+	mustRefuse(t, r, s, "/etc/group is not a file of at most 1024 KiB")
 }
 
 // A delegation would make the agent wait 45 seconds for each file that it deletes.

@@ -109,6 +109,9 @@ func TestRightsInAnImage(t *testing.T) {
 	strict := withRegistry(t, func(c *launcher.Config) { c.Privileges.NoNewPrivs, c.Privileges.Bounding = true, []string{"CAP_KILL"} })
 	strict.addImage(t, "plain", v1.Config{})
 	strict.expect(strict.inImage("strict", "plain", "app", asRoot, show), "0 20 1 refused")
+	few := withRegistry(t, func(c *launcher.Config) { c.Privileges.FewCapabilities = true })
+	few.addImage(t, "plain", v1.Config{})
+	few.expect(few.inImage("few", "plain", "root", asRoot, show), "800405fb 800405fb 0 0")
 }
 
 func TestOwnNetworkIsOpenToAllUsers(t *testing.T) {
@@ -166,8 +169,8 @@ func TestSessionsAndChecksHaveTheImagesUser(t *testing.T) {
 	r.launch(r.group("group"))
 	for id, trust := range map[string]containerizer.Trust{"root": asRoot, "confined": inNamespace, "nested-root": asRoot, "nested-confined": inNamespace} {
 		const show = showUser + "; awk '{print $2}' /proc/self/uid_map"
-		s := r.inImage(id, "app", "", trust, "/bin/su root -c 'echo late:x:77:78::/late:/bin/sh >>/etc/passwd'; echo ready; exec sleep 1000")
-		s.Probes = []containerizer.Probe{{Kind: containerizer.ProbeCommand, Command: containerizer.Command{Shell: true, Value: `test $(id -u)$HOME = 4321/home/app`}}}
+		s := r.inImage(id, "app", "", trust, "/bin/su root -c 'echo late:x:77:78::/late:/bin/sh >>/etc/passwd'; readlink /proc/self/ns/user >users; chmod 755 .; echo ready; exec sleep 1000")
+		s.Probes = []containerizer.Probe{{Kind: containerizer.ProbeCommand, Command: containerizer.Command{Shell: true, Value: `test $(id -u)$HOME = 4321/home/app && readlink /proc/self/ns/user | cmp - users`}}}
 		if strings.HasPrefix(id, "nested") {
 			s.Parent = "group"
 		}

@@ -228,7 +228,7 @@ func TestStartersAreHidden(t *testing.T) { //nolint:paralleltest // it changes t
 	}
 }
 
-// A task can't reach the sockets of systemd and journald, which it could block. It can still look up host names.
+// With hide_syslog, a task can't reach the sockets of systemd and journald, which it could block. It can still look up host names.
 func TestSystemdIsHidden(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
 	if err := errors.Join(os.MkdirAll("/run/systemd", 0o755), syscall.Mount("none", "/run/systemd", "tmpfs", 0, "mode=755")); err != nil {
 		t.Fatal(err)
@@ -241,7 +241,7 @@ func TestSystemdIsHidden(t *testing.T) { //nolint:paralleltest // it changes the
 			t.Fatal(err)
 		}
 	}
-	r := newRig(t, func(c *launcher.Config) { c.Volumes = folderPlugin("/run/systemd") })
+	r := newRig(t, func(c *launcher.Config) { c.Volumes, c.Privileges.HideSyslog = folderPlugin("/run/systemd"), true })
 	look := "cd /run/systemd; for f in " + strings.Join(sockets, " ") + "; do if test -S $f; then echo $f; fi; done"
 	for id, c := range map[string]struct {
 		user    string
