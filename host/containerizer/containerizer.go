@@ -37,6 +37,10 @@ type Containerizer interface {
 	Launch(ctx context.Context, spec Spec) error
 	// Kill sends a signal to the command's process group. It returns ErrUnknownContainer if the command isn't running.
 	Kill(ctx context.Context, id string, signal syscall.Signal) error
+	// Stop starts a container's grace period: its processes get the image's stop signal or SIGTERM, and Exited comes only when all of them
+	// have ended. The caller ends the period with SIGKILL or Destroy. told says that the command already knows that it has to end, so only
+	// what it leaves behind gets the signal. Stop returns ErrUnknownContainer if the container isn't running.
+	Stop(ctx context.Context, id string, told bool) error
 	// Destroy kills all processes of a container and returns at once. Exited follows (or Failed, if the container was still
 	// being launched), then Cleaned. If the container has already ended or failed, Destroy confirms instead that the agent
 	// has recorded that: it deletes the checkpoint, so the next Recover doesn't report the end again.
@@ -170,6 +174,7 @@ type Recovered struct {
 	Known      bool
 	Networks   []isolator.NetworkAddresses // as in Started
 	NetClass   uint32                      // as in Started
+	ImageCheck *ImageCheck                 // as in Started
 }
 
 // Spec describes a container to launch.
@@ -204,6 +209,8 @@ type Spec struct {
 	URIs    []URI // fetched into the sandbox before the command starts
 	// Probes are those of the task's checks. The launch fails if the container can't have them.
 	Probes []Probe
+	// ImageCheck adds a probe for the image's HEALTHCHECK, if there is one and the container can have it.
+	ImageCheck bool
 	// User runs the command and owns the sandbox; empty for the agent's own user. With an image, it can also be a number, or USER:GROUP.
 	User string
 	// ImageUser replaces User with the image's USER, or with root if the image has none. It needs an Image, and a Trust other than AsUser.
@@ -277,6 +284,8 @@ type Image struct {
 	// Entrypoint and WorkingDir replace those of the image, unless they're nil or empty.
 	Entrypoint *string
 	WorkingDir string
+	// StopSignal replaces that of the image, unless it's 0.
+	StopSignal syscall.Signal
 	// ReadOnly keeps the container from changing its root filesystem. The sandbox and volumes aren't part of that.
 	ReadOnly bool
 }
@@ -389,6 +398,8 @@ type Started struct {
 	Networks []isolator.NetworkAddresses
 	// NetClass is the traffic class of its packets. 0 for none.
 	NetClass uint32
+	// ImageCheck describes the probe that was added for Spec.ImageCheck; nil if none was.
+	ImageCheck *ImageCheck
 }
 
 // Reason is the part of a launch that failed.

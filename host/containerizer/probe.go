@@ -28,6 +28,15 @@ type Probe struct {
 	TLS     bool   // any certificate is accepted
 	IPv6    bool
 	Timeout time.Duration // 0 for none
+	Quiet   bool          // the command's output is discarded
+}
+
+// ImageCheck says when to run the probe for an image's HEALTHCHECK, which comes after those of Spec.Probes. It's stored in checkpoints.
+type ImageCheck struct {
+	Interval    time.Duration `json:"interval"`
+	Timeout     time.Duration `json:"timeout"`
+	StartPeriod time.Duration `json:"start_period,omitempty"`
+	Retries     uint32        `json:"retries"`
 }
 
 // ProbeOutcome is how a probe ended.

@@ -16,6 +16,7 @@ import (
 type server struct {
 	plan    *initproto.Plan
 	signal  func(syscall.Signal) error
+	command *group // nil if there is none
 	streams *streams
 	probes  *prober // nil if the plan has none
 	guests  *guests
@@ -60,8 +61,10 @@ func (s *server) answer(conn *connection) {
 	switch request.Kind {
 	case initproto.Signal:
 		conn.reply(s.signal(syscall.Signal(request.Number())))
-	case initproto.Probe:
-		if err := s.probes.request(conn.file, request.Number()); err != nil {
+	case initproto.Stop:
+		conn.reply(s.stop(request.Body))
+	case initproto.Probe, initproto.QuietProbe:
+		if err := s.probes.request(conn.file, request.Number(), request.Kind == initproto.QuietProbe); err != nil {
 			conn.reply(err)
 		}
 	case initproto.Host:
@@ -74,6 +77,7 @@ func (s *server) answer(conn *connection) {
 		conn.reply(err)
 		_, _ = conn.file.WriteString(note)
 	case initproto.Sweep:
+		s.guests.cut(string(request.Body))
 		s.guests.sweep(string(request.Body))
 		conn.reply(nil)
 	case initproto.OpenInput:

@@ -18,10 +18,10 @@ import (
 // guests are the nested containers whose commands are children of this process; see initproto.Host.
 type guests struct {
 	arrived chan struct{} // has an element if there may be a new child to wait for
-	busy    sync.Once
 
-	mu  sync.Mutex
-	all map[int]*guest // by process id
+	mu     sync.Mutex
+	all    map[int]*guest    // by process id
+	ending map[string]*guest // by id; their commands have ended, but their grace periods may go on
 }
 
 type guest struct {
@@ -30,10 +30,13 @@ type guest struct {
 	sandbox  int
 	mounts   int // its mount namespace if it has no pid namespace, or -1
 	streams  streams
+	grace    grace
 	script   *script // its process may still be running it
 }
 
-func newGuests() *guests { return &guests{arrived: make(chan struct{}, 1), all: map[int]*guest{}} }
+func newGuests() *guests {
+	return &guests{arrived: make(chan struct{}, 1), all: map[int]*guest{}, ending: map[string]*guest{}}
+}
 
 // host starts a guest.
 func (all *guests) host(conn *connection, body []byte) error {
@@ -56,15 +59,12 @@ func (all *guests) host(conn *connection, body []byte) error {
 		return errors.New("descriptors are missing")
 	}
 	g := &guest{id: request.ID, note: string(note), sandbox: files[initproto.GuestSandbox], mounts: -1}
-	if request.Rotation.Size > 0 {
-		all.busy.Do(func() { resetAllTimers(); beResponsive() })
-		err = g.streams.rotate(request.Rotation, g.sandbox, files[initproto.GuestStdout], files[initproto.GuestStderr])
-	}
+	err = g.streams.divert(request.Rotation, g.sandbox, [2]int{files[initproto.GuestStdout], files[initproto.GuestStderr]}, anonymousPipe)
 	if err == nil {
 		err = all.start(g, request, plan, files)
 	}
 	if err != nil {
-		g.streams.finish()
+		g.streams.release()
 		return err
 	}
 	files[initproto.GuestStatus], files[initproto.GuestSandbox] = -1, -1 // the guest keeps them
@@ -148,13 +148,22 @@ func (all *guests) ended(pid int, status syscall.WaitStatus) {
 		return
 	}
 	delete(all.all, pid)
-	_ = syscall.Kill(-pid, syscall.SIGKILL)
+	wait := g.grace.commandEnded(all.remaining(g))
+	if wait == nil || g.mounts < 0 || status.Signal() == syscall.SIGKILL { // that's how the agent ends a grace period
+		wait = func() {}
+		_ = syscall.Kill(-pid, syscall.SIGKILL)
+	}
+	all.ending[g.id] = g
 	go func() {
+		wait()
+		all.mu.Lock()
+		delete(all.ending, g.id)
+		all.mu.Unlock()
 		for pause := time.Millisecond; g.killLeftovers() && pause < 5*time.Second; pause += pause / 2 {
 			time.Sleep(pause)
 		}
 		closeAll(g.mounts)
-		g.streams.finish()
+		g.streams.release()
 		closeAll(g.sandbox)
 		record(g.status, initproto.Exited, uint32(status))
 		_ = g.status.Close()
@@ -173,7 +182,10 @@ func (g *guest) killLeftovers() (found bool) {
 func mountsOf(process string) string { return "/proc/" + process + "/ns/mnt" }
 
 // killMembers kills the processes in a mount namespace, and reports whether there were any.
-func killMembers(mounts int) (found bool) {
+func killMembers(mounts int) (found bool) { return signalMembers(mounts, syscall.SIGKILL) }
+
+// signalMembers sends a signal to the processes in a mount namespace, and reports whether there were any.
+func signalMembers(mounts int, signal syscall.Signal) (found bool) {
 	var wanted unix.Stat_t
 	if unix.Fstat(mounts, &wanted) != nil {
 		return false
@@ -181,7 +193,9 @@ func killMembers(mounts int) (found bool) {
 	processes, _ := os.ReadDir("/proc")
 	for _, p := range processes {
 		if name := p.Name(); name[0] <= '9' && mountsInode(name) == wanted.Ino {
-			killAll([]byte(name + " "))
+			if pid, _ := strconv.Atoi(name); pid > 0 {
+				_ = syscall.Kill(pid, signal)
+			}
 			found = true
 		}
 	}

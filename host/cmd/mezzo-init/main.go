@@ -62,6 +62,9 @@ func main() {
 	}
 	record(status, initproto.Released, 0)
 	ended := s.run(socket, status)
+	if s.plan.OwnProcesses() && os.Getpid() == 1 {
+		_ = syscall.Kill(-1, syscall.SIGKILL) // all others in the pid namespace, so that they add nothing to the output
+	}
 	s.streams.finish()
 	record(status, initproto.Exited, uint32(ended)) //nolint:gosec // a wait status has 16 bits
 	// If the command was killed, its container may be ending, too. The container's end must not be reported while this process is still
@@ -114,7 +117,7 @@ func prepare(socket *os.File) (s *server, err error) {
 
 // isBusy reports whether mezzo-init copies data with calls that may block.
 func isBusy(plan *initproto.Plan) bool {
-	return plan.Stdin || plan.Terminal || plan.Rotation.Size > 0
+	return plan.Stdin || plan.Terminal
 }
 
 // beResponsive is for a busy mezzo-init. It costs memory, but a goroutine that waits in a system call otherwise stops the others
@@ -161,6 +164,7 @@ func released(socket *os.File, failure error) bool {
 func record(status *os.File, kind initproto.Kind, value uint32) {
 	if _, err := status.Write(initproto.AppendRecord(nil, kind, value)); err != nil {
 		complain("write the status: " + err.Error())
+		logs.flush()
 	}
 }
 

@@ -25,6 +25,12 @@ func (*guests) reap() {}
 
 func (*guests) sweep(string) {}
 
+func (*guests) others() []int { return nil }
+
+func (*guests) stop(initproto.Stopping) {}
+
+func (*guests) cut(string) {}
+
 func (*guests) ended(int, syscall.WaitStatus) {}
 
 func beGuest(_, _ *os.File) {}

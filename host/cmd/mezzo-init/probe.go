@@ -29,15 +29,15 @@ func newProber(plan *initproto.Plan) *prober {
 	return &prober{plan: plan, work: make(chan func()), waiting: map[int]*os.File{}}
 }
 
-// serve runs probes until the container's command has ended, and returns its wait status. It reports all other children
-// to a function.
-func (p *prober) serve(command int, other func(pid int, status syscall.WaitStatus)) syscall.WaitStatus {
+// serve runs probes until await has returned the container's wait status. await reports all other children to a function, and serve passes
+// them on to other.
+func (p *prober) serve(await func(reporter) syscall.WaitStatus, other reporter) syscall.WaitStatus {
 	ended := make(chan syscall.WaitStatus)
 	go func() {
-		ended <- reapAll(command, func(pid int, status syscall.WaitStatus) {
+		ended <- await(func(pid int, status syscall.WaitStatus) {
 			other(pid, status)
 			p.work <- func() { p.finish(pid, status) }
-		}, false)
+		})
 	}()
 	// The collector is off, and a container may run for years.
 	const collectEvery = 8
@@ -55,7 +55,7 @@ func (p *prober) serve(command int, other func(pid int, status syscall.WaitStatu
 }
 
 // request starts a probe. Unless that fails, the reply is sent later, on a copy of the connection. p may be nil.
-func (p *prober) request(conn *os.File, index uint32) error {
+func (p *prober) request(conn *os.File, index uint32, quiet bool) error {
 	if p == nil || uint64(index) >= uint64(len(p.plan.Probes)) {
 		return errors.New("the container has no such check")
 	}
@@ -66,14 +66,14 @@ func (p *prober) request(conn *os.File, index uint32) error {
 	_ = syscall.SetNonblock(fd, true) // so that waiting needs no thread
 	kept := os.NewFile(uintptr(fd), "control connection")
 	started := make(chan error)
-	p.work <- func() { started <- p.start(p.plan.Probes[index], kept) }
+	p.work <- func() { started <- p.start(p.plan.Probes[index], kept, quiet) }
 	if err = <-started; err != nil {
 		_ = kept.Close()
 	}
 	return err
 }
 
-func (p *prober) start(command initproto.Hook, conn *os.File) error {
+func (p *prober) start(command initproto.Hook, conn *os.File, quiet bool) error {
 	plan := *p.plan
 	plan.Path, plan.Args, plan.Env = command.Path, command.Args, command.Env
 	plan.Terminal = false
@@ -85,7 +85,11 @@ func (p *prober) start(command initproto.Hook, conn *os.File) error {
 	if plan.Namespaces { // only the stage closes our descriptors before exec, and the ones we hold for guests lead to hidden sandboxes
 		start = spawnStage
 	}
-	pid, err := start(&plan, []uintptr{0, 2, 2}) // everything that probes print goes to stderr, as in Mesos
+	files := []uintptr{0, 2, 2} // everything that probes print goes to stderr, as in Mesos
+	if quiet {
+		files = []uintptr{0, 0, 0} // the null device
+	}
+	pid, err := start(&plan, files)
 	if err != nil {
 		return err
 	}

@@ -6,51 +6,28 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
-
-// rotate replaces the descriptors of the sandbox's stdout and stderr by pipes that lead to these files. The sandbox must stay open
-// until finish has returned.
-func (s *streams) rotate(limit initproto.Rotation, sandbox, stdout, stderr int) error {
-	if err := s.divert(stdout, &rotator{rotation: rotation{limit: limit, name: "stdout"}, sandbox: sandbox}); err != nil {
-		return err
-	}
-	return s.divert(stderr, &rotator{rotation: rotation{limit: limit, name: "stderr"}, sandbox: sandbox})
-}
-
-func (s *streams) divert(fd int, to *rotator) error {
-	r, w, err := newPipe()
-	if err != nil {
-		return err
-	}
-	defer closeAll(w)
-	if to.file, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0); err != nil {
-		closeAll(r)
-		return err
-	}
-	p, ready := s.addPump(r), make(chan struct{})
-	go func() {
-		runtime.LockOSThread()     // it isn't unlocked, so the thread ends with this goroutine
-		_ = actAsOwner(to.sandbox) // before mezzo-init drops the right to do that
-		close(ready)
-		p.run(to)
-		_ = p.from.Close()
-		closeAll(to.file)
-	}()
-	<-ready
-	defer unix.CloseOnExec(fd)
-	return unix.Dup2(w, fd)
-}
 
 // rotator writes to a file in the sandbox, and starts a new one when it's full.
 type rotator struct {
 	rotation
-	sandbox, file int
+	sandbox, file int // sandbox may be -1 if there's no limit
+	rotations     int
+}
+
+// owned returns a descriptor of something that belongs to the sandbox's owner.
+func (r *rotator) owned() int {
+	if r.sandbox < 0 {
+		return r.file
+	}
+	return r.sandbox
 }
 
 // Write keeps lines together where it can.
 func (r *rotator) Write(b []byte) (written int, err error) {
+	if r.limit.Size == 0 {
+		return descriptor(r.file).Write(b)
+	}
 	for written < len(b) {
 		var s unix.Stat_t // others write to the file, too
 		if err := unix.Fstat(r.file, &s); err != nil {
@@ -74,6 +51,10 @@ func (r *rotator) Write(b []byte) (written int, err error) {
 
 // next starts a new file. If the task prevents that, it empties the old one.
 func (r *rotator) next() error {
+	const collectEvery = 32 // the collector is off
+	if r.rotations++; r.rotations%collectEvery == 0 {
+		runtime.GC()
+	}
 	_ = actAsOwner(r.sandbox) // a guest may have given it to a user of its image
 	for n := r.limit.Files; n > 0; n-- {
 		_ = unix.Renameat(r.sandbox, r.numbered(n-1), r.sandbox, r.numbered(n)) // it may not exist yet

@@ -35,7 +35,7 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		_, _ = socket.Write([]byte{initproto.ReplySpawned})
 		return failedStatus << 8
 	}
-	command := &group{leader: pid}
+	command := &group{pid: pid, leader: pid}
 	defer command.cleanUp(plan, status)
 	record(status, initproto.Spawned, uint32(pid))      //nolint:gosec // process ids are small
 	_, _ = socket.Write([]byte{initproto.ReplySpawned}) // fails if the agent died, which doesn't matter
@@ -43,7 +43,7 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		beResponsive()
 	}
 	s.streams.started()
-	s.signal = command.signal
+	s.command, s.signal = command, command.signal
 	if plan.Visit {
 		s.agent = pollable(initproto.SocketFD)
 		go func() {
@@ -53,7 +53,7 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 	}
 	if s.probes != nil {
 		go s.serve()
-		return s.probes.serve(pid, s.guests.ended)
+		return s.probes.serve(func(other reporter) syscall.WaitStatus { return s.await(status, other) }, s.guests.ended)
 	}
 	if err := dropRights(plan, signs); err != nil {
 		complain("drop capabilities: " + err.Error())
@@ -66,31 +66,52 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		command.end()
 		record(status, initproto.Spawned, 0)
 	}
-	return reapAll(pid, s.guests.ended, plan.Visit)
+	return s.await(status, s.guests.ended)
 }
 
 // group is the process group of a command.
 type group struct {
+	pid      int // the command's
+	grace    grace
+	released sync.Once
+
 	mu     sync.Mutex
 	leader int // 0 after end
 }
 
-// signal sends a signal to the group. It isn't an error if the group has ended.
+// signal sends a signal to the group. It isn't an error if the group has ended. SIGKILL also ends the grace period.
 func (g *group) signal(signal syscall.Signal) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.leader == 0 {
-		return nil
+	if signal == syscall.SIGKILL {
+		g.grace.cut()
 	}
-	if err := syscall.Kill(-g.leader, signal); !errors.Is(err, syscall.ESRCH) {
+	if err := g.send(signal); !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
 	return nil
 }
 
+// send sends a signal to the group. It returns ESRCH if that has ended.
+func (g *group) send(signal syscall.Signal) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.leader == 0 {
+		return syscall.ESRCH
+	}
+	return syscall.Kill(-g.leader, signal)
+}
+
+// release ends the group, and tells the agent that its ID may be reused.
+func (g *group) release(plan *initproto.Plan, status *os.File) {
+	g.released.Do(func() {
+		if g.end(); !plan.OwnProcesses() {
+			record(status, initproto.Reaped, 0)
+		}
+	})
+}
+
 // end kills the group. Later signals are dropped.
 func (g *group) end() {
-	_ = g.signal(syscall.SIGKILL)
+	_ = g.send(syscall.SIGKILL)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.leader = 0
@@ -101,8 +122,7 @@ func (g *group) cleanUp(plan *initproto.Plan, status *os.File) {
 	if plan.OwnProcesses() || plan.Outside() { // a visitor has killed the group already, and orphans belong to the container
 		return
 	}
-	g.end()
-	record(status, initproto.Reaped, 0)
+	g.release(plan, status)
 	killOrphans()
 }
 

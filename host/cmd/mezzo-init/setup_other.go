@@ -8,6 +8,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
@@ -64,3 +66,11 @@ func enlarge(_, _ int) {}
 
 // forward passes a pipe's output to a socket, until either one is closed.
 func (p pump) forward(socket int) { p.runWhileRead(descriptor(socket)) }
+
+func awaitAny(polled []unix.PollFd) { _, _ = unix.Poll(polled, -1) }
+
+func obeyQuotas() {}
+
+func (s *streams) divertOwn(plan *initproto.Plan, sandbox int) error {
+	return s.divert(plan.Rotation, sandbox, [2]int{1, 2}, anonymousPipe)
+}

@@ -16,8 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 )
 
-// streams are a command's standard input and output. Usually the command writes straight to the sandbox's files, and mezzo-init has
-// nothing to do.
+// streams are a command's standard input and output. Usually the command writes to pipes that lead to the sandbox's files; see logs.
 //
 // The agent never gets a pipe that the command has. splice keeps a pipe locked while it waits, and no signal interrupts a thread that
 // waits for that lock. But a command can't open a socket as /dev/stdout. So it gets pipes, the agent gets sockets, and mezzo-init copies.
@@ -29,6 +28,7 @@ type streams struct {
 	feed    relay     // from the other end of input to that pipe
 	outputs []relay   // from pipes to the agent's sockets
 	pumps   []pump
+	logs    []*logFile
 	// closeInput closes the command's input pipe, if there is one, and waits until it's closed.
 	closeInput func()
 }
@@ -43,14 +43,8 @@ var realSandbox = unix.AT_FDCWD
 // openStreams opens what the plan asks for, in a container that is set up.
 func openStreams(plan *initproto.Plan) (*streams, error) {
 	s := &streams{files: []uintptr{0, 1, 2}, input: -1, closeInput: func() {}}
-	if plan.Rotation.Size > 0 {
-		sandbox, err := unix.Openat(realSandbox, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-		if err == nil {
-			err = s.rotate(plan.Rotation, sandbox, 1, 2)
-		}
-		if err != nil {
-			return nil, errors.New("rotate the output: " + err.Error())
-		}
+	if err := s.openLogs(plan); err != nil {
+		return nil, errors.New("prepare the output: " + err.Error())
 	}
 	if plan.Terminal {
 		master, slave, err := openTerminal(plan)
@@ -61,7 +55,7 @@ func openStreams(plan *initproto.Plan) (*streams, error) {
 		go s.addPump(master).run(descriptor(1))
 		return s, nil
 	}
-	if plan.Visit && isSocket(1) {
+	if plan.Visit && hasType(1, unix.S_IFSOCK) {
 		if err := errors.Join(s.pipeOutput(1), s.pipeOutput(2)); err != nil {
 			return nil, err
 		}
@@ -73,9 +67,23 @@ func openStreams(plan *initproto.Plan) (*streams, error) {
 	return s, nil
 }
 
-func isSocket(fd int) bool {
+// openLogs diverts the output, if there's a command and it would write to files.
+func (s *streams) openLogs(plan *initproto.Plan) (err error) {
+	if plan.Idle || !hasType(1, unix.S_IFREG) {
+		return nil
+	}
+	sandbox := -1
+	if plan.Rotation.Size > 0 {
+		if sandbox, err = unix.Openat(realSandbox, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
+			return err
+		}
+	}
+	return s.divertOwn(plan, sandbox)
+}
+
+func hasType(fd int, kind uint32) bool {
 	var s unix.Stat_t
-	return unix.Fstat(fd, &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFSOCK
+	return unix.Fstat(fd, &s) == nil && uint32(s.Mode)&unix.S_IFMT == kind //nolint:unconvert // the type differs between systems
 }
 
 // pipeOutput gives the command a pipe that leads to one of mezzo-init's own descriptors.
@@ -128,12 +136,13 @@ func (s *streams) endInput() {
 	}
 }
 
-// finish returns when all that the command has written has been passed on. Later pumps feed earlier ones.
+// finish returns when all that the command and the guests have written has been passed on. Later pumps feed earlier ones.
 func (s *streams) finish() {
 	for _, p := range slices.Backward(s.pumps) {
 		p.from.Finish()
 		<-p.done
 	}
+	logs.flush()
 }
 
 // newPipe returns a pipe that the command can open again, as /dev/stdout for example. No process may be started meanwhile.

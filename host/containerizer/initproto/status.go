@@ -23,7 +23,8 @@ const (
 	// Killed says that the agent is about to kill the container. Its value isn't used.
 	Killed Kind = 4
 	// Reaped says that the command has ended and its process group was killed, so its id may be reused. mezzo-init writes it
-	// if the container has no pid namespace, because Exited can come much later. Its value isn't used.
+	// if the container has no pid namespace, because Exited can come much later. A host writes it for a guest whose
+	// other processes are using their grace period. Its value isn't used.
 	Reaped Kind = 5
 )
 

@@ -16,8 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/spawn"
 )
 
-// controlled is a mezzo-init with a control socket. All signals but SIGKILL go through the socket: the kernel alone ends a
-// container.
+// controlled is a mezzo-init with a control socket. Signals go through the socket, except SIGKILL for mezzo-init itself.
 type controlled struct {
 	*osProcess
 	launcher *initRuntime
@@ -35,6 +34,36 @@ func (p *controlled) signal(s syscall.Signal) error {
 		return p.osProcess.signal(s)
 	}
 	return p.signals.add(p.launcher.Launcher, p.c, s, p.send)
+}
+
+// stop starts the grace period in the background, after the signals before it.
+func (p *controlled) stop(s initproto.Stopping) error {
+	return p.signals.add(p.launcher.Launcher, p.c, syscall.Signal(s.Signal), func(signal syscall.Signal) error {
+		if p.launcher.requestStop(p.c, s) || s.Told {
+			return nil
+		}
+		return p.send(signal)
+	})
+}
+
+// requestStop reports whether a container's mezzo-init has started a grace period. An older one can only send signals.
+func (l *Launcher) requestStop(c *container, s initproto.Stopping) bool {
+	ctx, stop := context.WithTimeout(l.ctx, controlPatience)
+	defer stop()
+	return l.converseInTurn(ctx, c, func(conn *conversation) error {
+		_, err := conn.ask(initproto.StopRequest(s))
+		return err
+	}) == nil
+}
+
+// requestKill has mezzo-init kill the other processes, write the rest of their output, and exit. If it can't be asked, requestKill calls
+// otherwise. It returns at once.
+func (p *controlled) requestKill(otherwise func()) {
+	p.launcher.spawn(func() {
+		if p.launcher.request(p.c, initproto.SignalRequest(uint32(syscall.SIGKILL))) != nil {
+			otherwise()
+		}
+	})
 }
 
 // send asks mezzo-init to forward a signal.
@@ -129,7 +158,11 @@ func (l *Launcher) probeCommand(ctx context.Context, c *container, p containeriz
 	if c.recorded().Guest {
 		return l.own.probeGuest(ctx, c, p.Index)
 	}
-	reply, err := l.own.exchange(ctx, c, initproto.ProbeRequest(uint32(p.Index)))        //nolint:gosec // it's small
+	request := initproto.ProbeRequest
+	if p.Quiet {
+		request = initproto.QuietProbeRequest
+	}
+	reply, err := l.own.exchange(ctx, c, request(uint32(p.Index)))                       //nolint:gosec // it's small
 	if err != nil && reply.Kind != initproto.Failed && !errors.Is(err, syscall.EAGAIN) { // EAGAIN: the container hangs
 		return 0, fmt.Errorf("%w: %w", errNoProbe, err)
 	}

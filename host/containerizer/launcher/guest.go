@@ -38,7 +38,19 @@ func (p *guestProcess) signal(s syscall.Signal) error {
 	return p.signals.add(p.launcher, p.c, s, p.send)
 }
 
-// send sends a signal, and gives the command a moment to end. Most do, and their exits would otherwise all compete with other tasks at once.
+// stop has the host start the grace period, after the signals before it.
+func (p *guestProcess) stop(s initproto.Stopping) error {
+	s.Guest = p.c.id
+	return p.signals.add(p.launcher, p.c, syscall.Signal(s.Signal), func(signal syscall.Signal) error {
+		if p.launcher.requestStop(p.c.root(), s) || s.Told {
+			p.pause()
+			return nil
+		}
+		return p.send(signal)
+	})
+}
+
+// send sends a signal.
 func (p *guestProcess) send(s syscall.Signal) error {
 	if p.ended() {
 		return nil
@@ -46,10 +58,15 @@ func (p *guestProcess) send(s syscall.Signal) error {
 	if err := syscall.Kill(-p.command.pid, s); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
+	p.pause()
+	return nil
+}
+
+// pause gives the command a moment to end after a signal. Most do, and their exits would otherwise all compete with other tasks at once.
+func (p *guestProcess) pause() {
 	for begun := time.Now(); !p.ended() && time.Since(begun) < signalTurn/4; {
 		time.Sleep(signalTurn / 20)
 	}
-	return nil
 }
 
 // createGuest has the root container's mezzo-init start a process, which sets everything up and waits.
@@ -184,14 +201,36 @@ func (p *guestProcess) wait(ctx context.Context) error {
 			return err
 		}
 	}
-	defer p.launcher.takeEndTurn(p.c)() // polling for thousands of guests at once would keep the agent busy
+	done := p.launcher.takeEndTurn(p.c) // polling for thousands of guests at once would keep the agent busy
+	defer done()
 	pause := backoff.Backoff{First: 200 * time.Microsecond, Last: lastBackoff}
-	for begun := time.Now(); p.unrecorded() && time.Since(begun) < killPatience; {
+	for begun, inGrace := time.Now(), false; p.unrecorded() && time.Since(begun) < killPatience; {
+		if s, _ := readStatus(p.c.file); s.Reaped && !inGrace {
+			done()
+			p.awaitGrace()
+			begun, inGrace = time.Now(), true
+		}
 		if err := pause.Wait(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaitGrace waits while the processes that the command has left use their grace period. If the guest is killed, it has the host end that.
+func (p *guestProcess) awaitGrace() {
+	for pause := (backoff.Backoff{First: time.Millisecond, Last: lastBackoff / 4}); p.unrecorded(); {
+		if pause.Wait(p.c.ctx) == nil {
+			continue
+		}
+		if p.c.wasDestroyed() {
+			_ = p.launcher.converseInTurn(p.launcher.ctx, p.c.root(), func(conn *conversation) error { // fails if the host has ended
+				_, err := conn.Write(initproto.AppendMessage(nil, initproto.SweepRequest(p.c.id)))
+				return err
+			})
+		}
+		return
+	}
 }
 
 // unrecorded reports whether the host has yet to kill what the command leaves behind, and to record its end.

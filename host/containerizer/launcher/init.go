@@ -190,28 +190,40 @@ func (h *heldInit) close() {
 	}
 }
 
-// killAll kills the processes of a container. In a pid namespace, killing mezzo-init ends them all. Without one (plain),
-// processes that left the command's process group would survive that, so killAll kills only the command, and mezzo-init
-// then kills the rest.
+// killAll kills the processes of a container. In a pid namespace, killing mezzo-init ends them all, but loses the output that it hasn't
+// copied yet, so mezzo-init is asked first. Without one (plain), processes that left the command's process group would survive that, so
+// killAll kills only the command, and mezzo-init then kills the rest.
 func killAll(p process, statusFile string, plain bool) error {
 	if v, ok := p.(*visitor); ok {
 		v.dismiss()
 		return nil
 	}
-	if plain {
-		if s, _ := readStatus(statusFile); s.Pid > 0 && !s.Exited {
-			if !s.Reaped { // otherwise, the ID may be another process's
-				killGroup(s.Pid)
-			}
-			time.AfterFunc(initPatience, func() { _ = p.signal(syscall.SIGKILL) })
-			return nil
+	s, _ := readStatus(statusFile)
+	own, controls := p.(*controlled)
+	force := func() { _ = p.signal(syscall.SIGKILL) }
+	if plain && s.Pid > 0 && !s.Exited {
+		if !s.Reaped { // otherwise, the ID may be another process's
+			killGroup(s.Pid)
 		}
+		if controls {
+			own.requestKill(func() {}) // it may be waiting for the end of a grace period
+		}
+		time.AfterFunc(initPatience, force)
+		return nil
 	}
 	if first, ok := p.(interface{ ensureEnd() }); ok {
 		first.ensureEnd()
 	}
+	if controls && s.Released && !s.Exited {
+		own.requestKill(force)
+		time.AfterFunc(flushPatience, force)
+		return nil
+	}
 	return p.signal(syscall.SIGKILL)
 }
+
+// flushPatience is how long mezzo-init may take to kill a container with a pid namespace, and to write the rest of its output.
+const flushPatience = time.Second
 
 // initPatience is how long mezzo-init may take to end after it or its command was killed.
 const initPatience = 3 * time.Second

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
@@ -46,6 +47,10 @@ type record struct {
 	Persistent []attachment `json:"persistent,omitempty"`
 	// Image is the image that the container uses, without its configuration.
 	Image *image.Image `json:"image,omitempty"`
+	// StopSignal starts the container's grace period; 0 for SIGTERM.
+	StopSignal syscall.Signal `json:"stop_signal,omitempty"`
+	// ImageCheck is the image's health check, if the container has a probe for it.
+	ImageCheck *containerizer.ImageCheck `json:"image_check,omitempty"`
 	// VolumeImages are those that it mounts as volumes.
 	VolumeImages []*image.Image `json:"volume_images,omitempty"`
 	// Networks are the addresses that isolators gave to the container.

@@ -115,7 +115,7 @@ func (l *Launcher) resume(ctx context.Context, c *container) containerizer.Recov
 		c.kill()
 		released = c.runtime.settled(ctx, c)
 	}
-	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass}
+	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass, ImageCheck: c.record.ImageCheck}
 	switch {
 	case released && c.process != nil:
 		c.begin()

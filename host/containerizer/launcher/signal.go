@@ -22,7 +22,12 @@ const (
 // signalQueue sends a container's signals in the background and in order. A principal's containers take turns.
 type signalQueue struct {
 	mu      sync.Mutex
-	waiting []syscall.Signal // not yet sent; the first one is being sent
+	waiting []queuedSignal // not yet sent; the first one is being sent
+}
+
+type queuedSignal struct {
+	signal syscall.Signal
+	send   func(syscall.Signal) error
 }
 
 // add queues a signal. When the container's turn comes, the queue calls send to deliver it.
@@ -32,15 +37,15 @@ func (q *signalQueue) add(l *Launcher, c *container, s syscall.Signal, send func
 	if len(q.waiting) == maxWaiting {
 		return fmt.Errorf("%d signals are already waiting", maxWaiting)
 	}
-	if q.waiting = append(q.waiting, s); len(q.waiting) > 1 {
+	if q.waiting = append(q.waiting, queuedSignal{s, send}); len(q.waiting) > 1 {
 		return nil
 	}
 	l.spawn(func() {
-		for more := true; more; s, more = q.next() {
+		for next, more := (queuedSignal{s, send}), true; more; next, more = q.next() {
 			done, _ := l.signaling.takeBriefly(l.ctx, c, signalsAtOnce, signalTurn) // if the launcher is closed, send goes ahead
-			err := send(s)
+			err := next.send(next.signal)
 			if done(); err != nil {
-				l.complain(c, "signal not delivered", slog.String("signal", s.String()), slog.Any("error", err))
+				l.complain(c, "signal not delivered", slog.String("signal", next.signal.String()), slog.Any("error", err))
 			}
 		}
 	})
@@ -48,11 +53,11 @@ func (q *signalQueue) add(l *Launcher, c *container, s syscall.Signal, send func
 }
 
 // next removes the signal that was sent, and returns the next one, if there is one.
-func (q *signalQueue) next() (s syscall.Signal, ok bool) {
+func (q *signalQueue) next() (_ queuedSignal, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiting = q.waiting[1:]; len(q.waiting) == 0 {
-		return 0, false
+		return queuedSignal{}, false
 	}
 	return q.waiting[0], true
 }

@@ -1,0 +1,163 @@
+//go:build unix
+
+package main
+
+import (
+	"errors"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/drain"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+)
+
+// A command never gets the sandbox's stdout and stderr themselves. Opening /dev/stdout would open the file again, which erases it or
+// writes over it. So commands write to pipes, and one thread copies those of the container and all its guests.
+var logs copier
+
+// copier copies pipes to files.
+type copier struct {
+	once    sync.Once
+	started atomic.Bool
+	wake    int         // a pipe that gets a byte for each function in work
+	work    chan func() // for the thread
+
+	// Only the thread uses these.
+	all    []*logFile
+	buffer []byte
+}
+
+// logFile is a file in a sandbox, and the pipe that leads to it.
+type logFile struct {
+	rotator
+	pipe   int
+	closed bool // nobody can write to the pipe any more
+}
+
+// pipeMaker returns a pipe for the descriptor 1 or 2.
+type pipeMaker func(stream int) (r, w int, err error)
+
+func anonymousPipe(int) (r, w int, err error) { return newPipe() }
+
+// divert replaces the descriptors of a sandbox's stdout and stderr by pipes that lead to these files. If there's a limit, the sandbox must
+// stay open until release has returned.
+func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pipe pipeMaker) error {
+	for i, name := range [...]string{"stdout", "stderr"} {
+		r, w, err := pipe(i + 1)
+		if err != nil {
+			return err
+		}
+		l := &logFile{rotator: rotator{rotation: rotation{limit: limit, name: name}, sandbox: sandbox}, pipe: r}
+		if l.file, err = unix.FcntlInt(uintptr(files[i]), unix.F_DUPFD_CLOEXEC, 0); err == nil {
+			err = errors.Join(unix.SetNonblock(r, true), unix.Dup2(w, files[i]))
+		}
+		unix.CloseOnExec(files[i])
+		if closeAll(w); err != nil {
+			closeAll(r, l.file)
+			return err
+		}
+		s.logs = append(s.logs, l)
+	}
+	return logs.add(s.logs)
+}
+
+// release writes the rest of a guest's output to its files, and closes them.
+func (s *streams) release() {
+	logs.do(func() {
+		for _, l := range s.logs {
+			logs.copyRest(l)
+		}
+		logs.all = slices.DeleteFunc(logs.all, func(l *logFile) bool { return slices.Contains(s.logs, l) })
+	})
+	for _, l := range s.logs {
+		closeAll(l.pipe, l.file)
+	}
+}
+
+// add starts to copy to files.
+func (c *copier) add(files []*logFile) (err error) {
+	c.once.Do(func() {
+		var woken int
+		if woken, c.wake, err = newPipe(); err == nil {
+			c.work, c.buffer = make(chan func()), make([]byte, 64<<10)
+			c.started.Store(true)
+			go c.run(woken, files[0].owned())
+		}
+	})
+	if !c.started.Load() {
+		return errors.Join(errors.New("copy the output"), err)
+	}
+	c.do(func() { c.all = append(c.all, files...) })
+	return nil
+}
+
+// flush returns when all that has been written to the pipes so far is in the files.
+func (c *copier) flush() {
+	c.do(func() {
+		for _, l := range c.all {
+			c.copyRest(l)
+		}
+	})
+}
+
+// do calls f on the copier's thread, if there is one, and waits for it.
+func (c *copier) do(f func()) {
+	if !c.started.Load() {
+		return
+	}
+	done := make(chan struct{})
+	_, _ = descriptor(c.wake).Write([]byte{0}) // the other end stays open
+	c.work <- func() { f(); close(done) }
+	<-done
+}
+
+// run copies until mezzo-init ends, with the rights of a file's owner. Between changes it allocates nothing, because the collector is off.
+func (c *copier) run(woken, owned int) {
+	runtime.LockOSThread()
+	chargeContainer()
+	_ = actAsOwner(owned) // before mezzo-init drops the right to do that
+	obeyQuotas()
+	var polled []unix.PollFd
+	for {
+		polled = polled[:0]
+		for _, l := range c.all {
+			polled = append(polled, unix.PollFd{Fd: int32(l.pipe), Events: unix.POLLIN}) //nolint:gosec // a descriptor
+			if l.closed {
+				polled[len(polled)-1].Fd = -1
+			}
+		}
+		polled = append(polled, unix.PollFd{Fd: int32(woken), Events: unix.POLLIN}) //nolint:gosec // a descriptor
+		awaitAny(polled)
+		for i, l := range c.all {
+			if polled[i].Revents != 0 {
+				c.copySome(l)
+			}
+		}
+		if polled[len(c.all)].Revents != 0 {
+			if n, _ := unix.Read(woken, c.buffer[:1]); n == 1 {
+				(<-c.work)()
+			}
+		}
+	}
+}
+
+// copySome copies a buffer's worth at most, and returns its length. It drops what can't be written, so that a full disk doesn't stop the command.
+func (c *copier) copySome(l *logFile) int {
+	n, err := unix.Read(l.pipe, c.buffer)
+	if l.closed = n == 0; err != nil || l.closed {
+		return 0
+	}
+	_, _ = l.Write(c.buffer[:n])
+	return n
+}
+
+// copyRest empties a pipe. It doesn't wait for the end of the file, because other containers may have been given the pipe.
+func (c *copier) copyRest(l *logFile) {
+	for copied, n := 0, 1; n > 0 && copied < drain.Capacity; copied += n {
+		n = c.copySome(l)
+	}
+}

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"errors"
+	"strconv"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+)
+
+// awaitAny waits until one of the descriptors is ready, or a signal comes.
+func awaitAny(polled []unix.PollFd) {
+	_, _ = block(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&polled[0])), uintptr(len(polled)), 0, 0)
+}
+
+// obeyQuotas keeps this thread from exceeding disk quotas, and from using the blocks that are reserved for root.
+func obeyQuotas() {
+	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	if unix.Capget(&header, &sets[0]) == nil {
+		sets[0].Effective &^= 1 << unix.CAP_SYS_RESOURCE
+		_ = unix.Capset(&header, &sets[0]) // giving one up is always allowed
+	}
+}
+
+// divertOwn diverts the output of mezzo-init's own container.
+//
+// Images write to /proc/1/fd/1 to reach the log from anywhere, but a container mustn't see mezzo-init's descriptors. So that folder is covered
+// with one that has only two named pipes.
+func (s *streams) divertOwn(plan *initproto.Plan, sandbox int) error {
+	folder, err := coverDescriptors(plan)
+	if err != nil { // the command can do without
+		return s.divert(plan.Rotation, sandbox, [2]int{1, 2}, anonymousPipe)
+	}
+	defer folder.close()
+	err = s.divert(plan.Rotation, sandbox, [2]int{1, 2}, func(stream int) (r, w int, err error) {
+		r, w, err = namedPipe(int(folder), strconv.Itoa(stream))
+		_ = unix.Fchown(w, plan.MachineID(plan.UID), plan.MachineID(plan.GID)) // for entrypoints that give it to another user
+		return r, w, err
+	})
+	if err != nil {
+		return err
+	}
+	fixed, err := copyFrom(int(folder), "", initproto.Mount{Flags: unix.MS_RDONLY}) // or the container would control descriptorPath
+	if err != nil {
+		return err
+	}
+	defer fixed.close()
+	return fixed.attach(int(folder))
+}
+
+// coverDescriptors mounts an empty folder at /proc/1/fd, and returns it.
+func coverDescriptors(plan *initproto.Plan) (tree, error) {
+	if !plan.OwnProcesses() || plan.Root == nil && !isProcCovered() {
+		return -1, errors.ErrUnsupported
+	}
+	target, err := openSystem("/proc/1/fd", unix.PROC_SUPER_MAGIC)
+	if err != nil {
+		return -1, err
+	}
+	defer closeAll(target)
+	folder, err := newTree("tmpfs", unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOEXEC, "mode=755")
+	if err != nil {
+		return -1, err
+	}
+	if err := folder.attach(target); err != nil {
+		folder.close()
+		return -1, err
+	}
+	return folder, nil
+}
+
+// isProcCovered reports whether a part of /proc is covered already. If none is, the container may need to mount another /proc in a user
+// namespace, which any cover prevents.
+func isProcCovered() bool {
+	var s unix.Stat_t
+	return unix.Stat("/proc/locks", &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFCHR
+}
+
+// namedPipe makes a pipe in a folder that every user can open.
+func namedPipe(folder int, name string) (r, w int, err error) {
+	if err := errors.Join(unix.Mknodat(folder, name, unix.S_IFIFO, 0), unix.Fchmodat(folder, name, 0o666, 0)); err != nil {
+		return -1, -1, err
+	}
+	if r, err = unix.Openat(folder, name, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0); err != nil {
+		return -1, -1, err
+	}
+	w, err = unix.Openat(folder, name, unix.O_WRONLY|unix.O_CLOEXEC, 0)
+	return r, w, err
+}

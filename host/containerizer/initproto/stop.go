@@ -1,0 +1,40 @@
+package initproto
+
+// Requests that have been there since version 5.
+const (
+	// Stop starts the grace period of the container or of a guest. The body is a Stopping. From then on, the command's end is recorded only
+	// when all other processes have ended, too. SIGKILL ends that wait, or Sweep for a guest. A second Stop does nothing.
+	Stop = 8
+	// QuietProbe is Probe, but the command's output is discarded.
+	QuietProbe = 9
+)
+
+// Stopping says what to stop, and how. Its encoding never changes.
+type Stopping struct {
+	Guest  string // empty for the container itself
+	Signal uint32
+	// Told says that the command knows that it has to end. Only the processes that it leaves behind get the signal.
+	Told bool
+}
+
+// StopRequest returns the request to start a grace period.
+func StopRequest(s Stopping) Message {
+	var w writer
+	w.str(s.Guest)
+	w.uint(uint64(s.Signal))
+	w.bool(s.Told)
+	return Message{Version: 5, Kind: Stop, Body: w.b}
+}
+
+// ParseStopping reads the body of Stop.
+func ParseStopping(b []byte) (Stopping, error) {
+	r := reader{b: b}
+	s := Stopping{Guest: r.str(), Signal: r.uint32(), Told: r.bool()}
+	if r.bad {
+		return Stopping{}, errMalformed
+	}
+	return s, nil
+}
+
+// QuietProbeRequest returns the request to run a probe without output.
+func QuietProbeRequest(index uint32) Message { return withNumber(5, QuietProbe, index) }

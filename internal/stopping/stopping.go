@@ -1,0 +1,146 @@
+//go:build unix
+
+// Package stopping gives every process of a container the signal that starts its grace period, once, and waits for them. The container's
+// first process uses it, so it imports only the standard library, and little of that.
+//
+// A server ends its workers in its own order, so a process normally gets the signal when its parent is gone. Shells pass nothing on, so
+// their children get it with them. Without /proc, only the command's process group is reached.
+package stopping
+
+import (
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Stop is the end of one container. It's not safe for concurrent use.
+type Stop struct {
+	signal  syscall.Signal
+	group   int          // the process group that got the signal as a whole, or 0
+	reached map[int]bool // other processes that got it
+}
+
+// New returns a stop that has signaled nobody yet.
+func New(signal syscall.Signal) *Stop { return &Stop{signal: signal, reached: map[int]bool{}} }
+
+// Signal sends the signal to the command, and to the others that can't expect it from their parents. orphans are the container's processes
+// that have lost theirs. With an image, a command that handles the signal is in charge of the rest, as under Docker. Otherwise, its whole
+// process group gets the signal, as under Mesos.
+func (s *Stop) Signal(command int, image bool, orphans []int) {
+	switch {
+	case image && hasSignal(command, handled, s.signal):
+		orphans = nil
+	case !image || !isShell(command):
+		s.group = command
+	}
+	s.pass(append([]int{command}, orphans...), true)
+}
+
+// SignalGroup sends the signal to the command's process group, and to nobody else.
+func (s *Stop) SignalGroup(command int) {
+	s.group = command
+	s.pass(nil, true)
+}
+
+// Await is for when the command has ended. It gives orphans the signal as they appear, until the container is empty or killed is closed.
+// look returns the orphans, and whether any process is left.
+func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struct{}) {
+	const longest, collectEvery = 100 * time.Millisecond, 16
+	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, longest) {
+		orphans, left := look()
+		if !left {
+			return
+		}
+		s.pass(orphans, false)
+		select {
+		case <-killed:
+			return
+		case <-time.After(pause): // nothing tells a process that it has adopted an orphan
+		}
+		if n%collectEvery == 0 {
+			runtime.GC() // mezzo-init runs with the collector off
+		}
+	}
+}
+
+// pass signals processes, and perhaps the group. It first finds all who are due, so that it spares what a shell's trap starts.
+func (s *Stop) pass(processes []int, withGroup bool) {
+	due := s.collect(nil, processes)
+	if withGroup && s.group != 0 {
+		due = slices.Insert(due, 0, -s.group)
+	}
+	for _, pid := range due {
+		_ = syscall.Kill(pid, s.signal) // it may have ended
+	}
+}
+
+// collect appends the processes that haven't had the signal, and the children that shells among them are waiting for.
+func (s *Stop) collect(due, processes []int) []int {
+	for _, pid := range processes {
+		if s.reached[pid] {
+			continue
+		}
+		s.reached[pid] = true
+		if group, err := syscall.Getpgid(pid); err == nil && (s.group == 0 || group != s.group) {
+			due = append(due, pid)
+		}
+		if isShell(pid) {
+			children := Children(pid)
+			if hasSignal(pid, handled, s.signal) { // its trap ends them, but runs only when the command in the foreground has ended
+				children = slices.DeleteFunc(children, inBackground)
+			}
+			due = s.collect(due, children)
+		}
+	}
+	return due
+}
+
+// Children returns the children of all threads of a process.
+func Children(pid int) (children []int) {
+	folder := "/proc/" + strconv.Itoa(pid) + "/task/"
+	threads, _ := os.ReadDir(folder) // it may have ended
+	for _, t := range threads {
+		for number := range strings.FieldsSeq(read(folder + t.Name() + "/children")) {
+			if child, err := strconv.Atoi(number); err == nil && child > 1 {
+				children = append(children, child)
+			}
+		}
+	}
+	return children
+}
+
+// isShell reports whether a process is a shell. That of a script has its interpreter as the first argument.
+func isShell(pid int) bool {
+	program, _, _ := strings.Cut(read("/proc/"+strconv.Itoa(pid)+"/cmdline"), "\x00")
+	switch strings.TrimPrefix(program[strings.LastIndexByte(program, '/')+1:], "-") {
+	case "sh", "ash", "bash", "dash", "ksh", "mksh", "zsh":
+		return true
+	}
+	return false
+}
+
+// inBackground reports whether a shell has started a process with &, which makes it ignore SIGINT. It misses one that has set a handler since.
+func inBackground(pid int) bool { return hasSignal(pid, ignored, syscall.SIGINT) }
+
+// The sets of signals in /proc/PID/status.
+const (
+	handled = "\nSigCgt:\t"
+	ignored = "\nSigIgn:\t"
+)
+
+func hasSignal(pid int, set string, signal syscall.Signal) bool {
+	_, rest, _ := strings.Cut(read("/proc/"+strconv.Itoa(pid)+"/status"), set)
+	digits, _, _ := strings.Cut(rest, "\n")
+	bits, err := strconv.ParseUint(digits, 16, 64)
+	return err == nil && signal > 0 && bits>>(signal-1)&1 == 1
+}
+
+// read returns a file of /proc, or nothing if its process has ended.
+func read(path string) string {
+	text, _ := os.ReadFile(path)
+	return string(text)
+}
