@@ -2,6 +2,9 @@
 agent {
   masters  = ["127.0.0.1:5050"]
   work_dir = "/var/lib/mezzo/agent"
+
+  # Rotates each task's stdout and stderr. Five full files of each are kept.
+  max_output_size = "50MiB"
 }
 
 # Limits the CPUs, memory and processes of each task.

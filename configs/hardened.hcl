@@ -13,6 +13,9 @@ agent {
   masters  = ["127.0.0.1:5050"]
   work_dir = "/var/lib/mezzo/agent"
 
+  # Rotates each task's stdout and stderr. Five full files of each are kept.
+  max_output_size = "50MiB"
+
   # Every container may use 32 MB, but quotas count only what it requests. This limits those that request less.
   max_small_containers_per_principal = 32
 

@@ -11,6 +11,9 @@ agent {
   plugin_dir = abspath("../bin")
   launcher   = "posix"
   attributes = { rack = "r1" }
+
+  # Rotates each task's stdout and stderr. Five full files of each are kept.
+  max_output_size = "50MiB"
 }
 
 # Divides the agents' resources among the frameworks.

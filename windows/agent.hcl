@@ -5,6 +5,9 @@ agent {
   masters  = ["10.0.0.1:5050"]
   work_dir = abspath("agent")
 
+  # Rotates each task's stdout and stderr. Five full files of each are kept.
+  max_output_size = "50MiB"
+
   tls {
     cert_file = abspath("tls/cert.pem")
     key_file  = abspath("tls/key.pem")

@@ -25,6 +25,8 @@ write_files:
         work_dir   = "/var/lib/mezzo/agent"
         attributes = { zone = "{{ v1.availability_zone }}", instance_type = "{{ ds.meta_data.instance_type }}" }
 
+        max_output_size = "50MiB"
+
         tls {
           cert_file = "/etc/mezzo/tls/cert.pem"
           key_file  = "/etc/mezzo/tls/key.pem"

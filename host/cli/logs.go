@@ -40,7 +40,7 @@ running one, or else the newest that has ended. On a terminal, control sequences
 			out, flush := escaped(cmd.OutOrStdout())
 			defer func() { err = errors.Join(err, flush()) }()
 			if !follow {
-				_, err = sandbox.Copy(ctx, out, file, 0)
+				err = sandbox.CopyAll(ctx, out, file)
 				sayWhich(cmd, task, among) // last, or it would scroll away
 				return err
 			}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -67,49 +66,40 @@ func (s *Sandbox) Read(ctx context.Context, name string, offset int64) (data []b
 	return r.GetReadFile().GetData(), int64(r.GetReadFile().GetSize()), err
 }
 
-// rotated is added to the name of a file when a new one takes its place.
-const rotated = ".1"
-
 // Copy copies a file to w, starting at an offset, up to its current end. It returns the offset of the end. If the file
-// has become shorter than the offset, Copy finishes the rotated one, and starts again.
+// has been rotated, Copy finishes the old one, and goes on with the newer ones.
 func (s *Sandbox) Copy(ctx context.Context, w io.Writer, name string, offset int64) (int64, error) {
-	for {
-		data, size, err := s.Read(ctx, name, offset)
-		if err == nil && size < offset && !strings.HasSuffix(name, rotated) {
-			if offset, err = s.Copy(ctx, w, name+rotated, offset); err != nil && !leader.IsStatus(err, http.StatusNotFound) {
-				return offset, err
-			}
-			offset = 0
-			continue
-		}
-		if err != nil || len(data) == 0 {
-			return offset, err
-		}
-		n, err := w.Write(data)
-		offset += int64(n)
-		if err != nil {
-			return offset, fmt.Errorf("write %s: %w", name, err)
-		}
-	}
+	c := &cursor{sandbox: s, name: name, offset: offset}
+	_, err := c.copy(ctx, w)
+	return c.offset, err
 }
 
-// Follow copies a file to w, including everything that is appended to it later, until done is closed. It waits for the
+// CopyAll copies a file to w from its beginning. For stdout and stderr, that includes what rotation has kept.
+func (s *Sandbox) CopyAll(ctx context.Context, w io.Writer, name string) error {
+	_, err := s.start(name).copy(ctx, w)
+	return err
+}
+
+// Follow is like CopyAll, but includes everything that is appended to it later, until done is closed. It waits for the
 // file to exist. If the agent or the master is down, it calls away once, unless that is nil, waits, and then continues.
 func (s *Sandbox) Follow(ctx context.Context, w io.Writer, name string, done <-chan struct{}, away func(error)) error {
-	return s.FollowFrom(ctx, w, name, 0, done, away)
+	return s.start(name).follow(ctx, w, done, away)
 }
 
 // FollowFrom is like Follow, but begins at an offset.
 func (s *Sandbox) FollowFrom(ctx context.Context, w io.Writer, name string, offset int64, done <-chan struct{}, away func(error)) error {
+	return (&cursor{sandbox: s, name: name, offset: offset}).follow(ctx, w, done, away)
+}
+
+func (c *cursor) follow(ctx context.Context, w io.Writer, done <-chan struct{}, away func(error)) error {
 	var limit time.Time // until when to wait for the agent, once the task has ended
 	patience, ended, told := strangerLimit, false, false
 	for {
-		at, err := s.Copy(ctx, w, name, offset)
-		if err == nil || at > offset {
+		moved, err := c.copy(ctx, w)
+		if err == nil || moved {
 			patience, told = awayLimit, false
 			limit = time.Now().Add(patience)
 		}
-		offset = at
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

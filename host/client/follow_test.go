@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -35,8 +36,12 @@ func (f *flaky) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var call agent.Call
 	var answer proto.Message
 	if proto.Unmarshal(body, &call) == nil && call.GetReadFile() != nil {
+		if !strings.HasSuffix(call.GetReadFile().GetPath(), "/stdout") {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
 		rest := f.file[min(int(call.GetReadFile().GetOffset()), len(f.file)):]
-		answer = &agent.Response{ReadFile: &agent.Response_ReadFile{Data: append([]byte{}, rest[:min(len(rest), 70)]...), Size: proto.Uint64(uint64(len(f.file)))}}
+		answer = &agent.Response{ReadFile: &agent.Response_ReadFile{Data: append([]byte{}, rest[:min(len(rest), 300)]...), Size: proto.Uint64(uint64(len(f.file)))}}
 	}
 	whole, err := proto.Marshal(answer)
 	if err != nil {

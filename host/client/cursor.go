@@ -1,0 +1,147 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// oldestRotated is the highest number that rotation gives to a file, as in stdout.100.
+const oldestRotated = 100
+
+// cursor is a place in a file that may be rotated. Agents don't say which file a name stands for, so the cursor recognizes its file by the
+// last bytes that it has read.
+type cursor struct {
+	sandbox *Sandbox
+	name    string
+	age     int // the number that rotation has given to the file, or 0
+	offset  int64
+	last    []byte // what comes just before offset
+	rewind  bool   // begin with the oldest rotated file
+}
+
+// start returns a cursor at the beginning of a file. For stdout and stderr, that's in the oldest one that rotation has kept.
+func (s *Sandbox) start(name string) *cursor {
+	return &cursor{sandbox: s, name: name, rewind: name == "stdout" || name == "stderr"}
+}
+
+// copy copies everything up to the current end, and reports whether there was anything.
+func (c *cursor) copy(ctx context.Context, w io.Writer) (moved bool, _ error) {
+	const remembered = 256
+	for ; ; moved = true {
+		data, err := c.next(ctx)
+		if err != nil || len(data) == 0 {
+			return moved, err
+		}
+		n, err := w.Write(data)
+		c.offset += int64(n)
+		c.last = slices.Concat(c.last, data[max(0, n-remembered):n])
+		c.last = c.last[max(0, len(c.last)-remembered):]
+		if err != nil {
+			return true, fmt.Errorf("write %s: %w", c.name, err)
+		}
+	}
+}
+
+// next returns the bytes that follow the cursor. It moves the cursor to the file that has them.
+func (c *cursor) next(ctx context.Context) ([]byte, error) {
+	for {
+		data, here, err := c.read(ctx, c.age)
+		switch {
+		case err != nil:
+		case !here:
+			err = c.search(ctx)
+		case len(data) > 0 && c.rewind:
+			if err = c.findOldest(ctx); !c.rewind {
+				return data, nil
+			}
+		case len(data) > 0 || c.age == 0:
+			return data, nil
+		default: // at the end of a rotated file
+			if data, here, err = c.advance(ctx); here {
+				return data, err
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// read returns what follows the cursor in the file with this number, and whether that is the cursor's file.
+func (c *cursor) read(ctx context.Context, age int) (data []byte, here bool, err error) {
+	data, size, err := c.sandbox.Read(ctx, c.numbered(age), c.offset-int64(len(c.last)))
+	if age > 0 && leader.IsStatus(err, http.StatusNotFound) {
+		return nil, false, nil
+	}
+	data, here = bytes.CutPrefix(data, c.last)
+	return data, here && size >= c.offset, err
+}
+
+// search finds the cursor's file among the older ones. If it's gone, or was emptied, the cursor starts again with the newest.
+func (c *cursor) search(ctx context.Context) error {
+	oldest, err := c.oldest(ctx)
+	for age := c.age + 1; age <= oldest && err == nil; age++ {
+		var here bool
+		if _, here, err = c.read(ctx, age); here && err == nil {
+			c.age = age
+			return nil
+		}
+		if age == oldest && err == nil { // there may have been another rotation
+			oldest, err = c.oldest(ctx)
+		}
+	}
+	if err == nil {
+		c.age, c.offset, c.last = 0, 0, nil
+	}
+	return err
+}
+
+// advance moves from the end of a rotated file to the next newer one, if that has data. here is false if the files were renamed meanwhile.
+func (c *cursor) advance(ctx context.Context) (data []byte, here bool, err error) {
+	data, _, err = c.sandbox.Read(ctx, c.numbered(c.age-1), 0)
+	if err != nil && !leader.IsStatus(err, http.StatusNotFound) {
+		return nil, false, err
+	}
+	if _, here, err = c.read(ctx, c.age); err != nil || !here {
+		return nil, false, err
+	}
+	if len(data) > 0 {
+		c.age, c.offset, c.last = c.age-1, 0, nil
+	}
+	return data, true, nil
+}
+
+// findOldest moves the cursor to the oldest file. Rewinding is over if it's already there.
+func (c *cursor) findOldest(ctx context.Context) error {
+	oldest, err := c.oldest(ctx)
+	if err == nil {
+		c.age, c.rewind = oldest, c.age != oldest
+	}
+	return err
+}
+
+// oldest returns the highest number of a rotated file, or 0. During a rotation, one name in the middle is missing.
+func (c *cursor) oldest(ctx context.Context) (oldest int, _ error) {
+	const beyondEnd = 1 << 40
+	for age := 1; age <= min(oldest+2, oldestRotated); age++ {
+		if _, _, err := c.sandbox.Read(ctx, c.numbered(age), beyondEnd); err == nil {
+			oldest = age
+		} else if !leader.IsStatus(err, http.StatusNotFound) {
+			return 0, err
+		}
+	}
+	return oldest, nil
+}
+
+func (c *cursor) numbered(age int) string {
+	if age == 0 {
+		return c.name
+	}
+	return fmt.Sprint(c.name, ".", age)
+}
