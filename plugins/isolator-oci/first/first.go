@@ -9,6 +9,7 @@
 package first
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/rlimit"
+	"github.com/mezzo-cluster/mezzo/internal/stopping"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
@@ -62,11 +64,14 @@ func Main() {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals)
 	status := syscall.WaitStatus(failedStatus << 8)
-	pid, err := c.start()
+	var out output
+	if err := out.open(); err != nil {
+		fail(fmt.Errorf("prepare the output: %w", err))
+	}
+	pid, err := c.start(out.files())
 	_, _ = fmt.Fprintln(holder, Started) // fails if the holder was killed, and then nobody asks for the status
 	if err == nil {
-		go forward(signals, pid)
-		status = reap(pid)
+		status = run(signals, pid)
 	} else {
 		var number syscall.Errno
 		if !errors.As(err, &number) { // it's in no folder of PATH
@@ -74,6 +79,10 @@ func Main() {
 		}
 		fmt.Fprintf(os.Stderr, "Failed to execute '%s': %v\n", c.Path, number)
 	}
+	if os.Getpid() == 1 {
+		_ = syscall.Kill(-1, syscall.SIGKILL) // all others in the pid namespace
+	}
+	out.finish()
 	_, _ = fmt.Fprintln(holder, uint32(status))
 	if status.Signaled() {
 		os.Exit(128 + int(status.Signal()))
@@ -102,7 +111,7 @@ func takeInput() (*os.File, error) {
 }
 
 // start starts the command in a session of its own.
-func (c *Command) start() (pid int, err error) {
+func (c *Command) start(files []uintptr) (pid int, err error) {
 	if err := c.checkGroups(); err != nil {
 		fmt.Fprintln(os.Stderr, "isolator-oci:", err)
 		return 0, syscall.EPERM
@@ -135,7 +144,7 @@ func (c *Command) start() (pid int, err error) {
 			return 0, err
 		}
 	}
-	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true}})
+	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: files, Sys: &syscall.SysProcAttr{Setsid: true}})
 }
 
 // checkGroups returns an error if the runtime has added a group. Some versions of runc look up each group's number as a name in the
@@ -160,11 +169,36 @@ func checkWorkingDir() error {
 	return workdir.CheckEntered(root, unix.AT_FDCWD, path)
 }
 
-// forward passes signals on to the command's process group.
-func forward(signals <-chan os.Signal, pid int) {
-	for s := range signals {
-		if s != syscall.SIGCHLD && s != syscall.SIGURG && s != syscall.SIGPIPE { // these are meant for this process
-			_ = syscall.Kill(-pid, s.(syscall.Signal)) //nolint:forcetypeassert // always, on Unix
+// run passes signals on to the command's process group, and returns the command's wait status.
+//
+// Plugins aren't told which signal starts a grace period. SIGTERM is taken to, and so is any other that kills the command. The remaining
+// processes then get it too, and run waits for them until the agent kills the container.
+func run(signals <-chan os.Signal, pid int) syscall.WaitStatus {
+	ended := make(chan syscall.WaitStatus)
+	go func() { ended <- reap(pid) }()
+	sent := map[syscall.Signal]*stopping.Stop{}
+	for {
+		select {
+		case received := <-signals:
+			s, _ := received.(syscall.Signal)
+			if s != syscall.SIGCHLD && s != syscall.SIGURG && s != syscall.SIGPIPE { // these are meant for this process
+				sent[s] = stopping.New(s)
+				sent[s].SignalGroup(pid)
+			}
+		case status := <-ended:
+			if stop := cmp.Or(sent[status.Signal()], sent[syscall.SIGTERM]); stop != nil {
+				stop.Await(remaining, nil)
+			}
+			return status
+		}
+	}
+}
+
+// remaining reaps the children that have ended. It returns the others, and whether there are any.
+func remaining() (orphans []int, left bool) {
+	for {
+		if pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); pid <= 0 {
+			return stopping.Children(os.Getpid()), !errors.Is(err, syscall.ECHILD)
 		}
 	}
 }
