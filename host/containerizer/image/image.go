@@ -37,6 +37,18 @@ type Image struct {
 	WorkingDir string            `json:"working_dir,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"`
 	Volumes    []string          `json:"volumes,omitempty"`
+
+	StopSignal  string       `json:"stop_signal,omitempty"` // as the image spells it
+	HealthCheck *HealthCheck `json:"health_check,omitempty"`
+}
+
+// HealthCheck is an image's HEALTHCHECK, with the defaults filled in.
+type HealthCheck struct {
+	Command     []string      `json:"command"` // never empty
+	Interval    time.Duration `json:"interval"`
+	Timeout     time.Duration `json:"timeout"`
+	StartPeriod time.Duration `json:"start_period,omitempty"`
+	Retries     uint32        `json:"retries"`
 }
 
 // Brief returns the image without its configuration, which can be large.

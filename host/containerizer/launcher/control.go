@@ -156,7 +156,7 @@ func (l *Launcher) removeControl(id string) error {
 // probeCommand has mezzo-init run a command, and returns its wait status.
 func (l *Launcher) probeCommand(ctx context.Context, c *container, p containerizer.Probe) (int, error) {
 	if c.recorded().Guest {
-		return l.own.probeGuest(ctx, c, p.Index)
+		return l.own.probeGuest(ctx, c, p)
 	}
 	request := initproto.ProbeRequest
 	if p.Quiet {

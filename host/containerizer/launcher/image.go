@@ -55,8 +55,12 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if err := l.claimLayers(c, found, nil); err != nil {
 		return fmt.Errorf("use image %q: %w", want.Name, err)
 	}
+	if c.spec.ImageCheck {
+		plan.healthCheck = found.HealthCheck
+	}
+	signal := stopSignal(want, found, plan.stderr)
 	c.mu.Lock()
-	c.record.Image = found.Brief()
+	c.record.Image, c.record.StopSignal = found.Brief(), signal
 	c.mu.Unlock()
 	if err := l.save(c); err != nil {
 		return err

@@ -99,6 +99,7 @@ func (l *Launcher) withTimeout(ctx context.Context) (context.Context, context.Ca
 func (l *Launcher) hold(ctx context.Context, c *container, plan *merged) (held, error) {
 	r, err := l.runtimeOf(plan.launcher)
 	if err == nil && plan.launcher != "" { // a container that a plugin launches is never a guest
+		plan.skipImageCheck("isolator " + plan.launcher + " starts the container")
 		err = l.back(c)
 	}
 	if err != nil {
@@ -150,7 +151,7 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 		return err
 	}
 	c.begin()
-	l.emit(containerizer.Started{ID: c.id, Pid: c.process.number(), Networks: plan.Networks, NetClass: plan.NetClsClassID})
+	l.emit(containerizer.Started{ID: c.id, Pid: c.process.number(), Networks: plan.Networks, NetClass: plan.NetClsClassID, ImageCheck: c.record.ImageCheck})
 	close(c.launched) // only now, or a nested container's Started could come first
 	return nil
 }

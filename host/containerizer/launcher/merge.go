@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 	"github.com/mezzo-cluster/mezzo/internal/rlimit"
@@ -29,10 +30,11 @@ type merged struct {
 	sandboxInRoot string           // see Config.SandboxInRoot
 	active        []*isolatorState // those whose plans aren't passive
 
-	imageFolders []string        // those that the image declares with VOLUME
-	named        map[string]bool // the sources of the volumes that drivers provide
-	unmapped     map[string]bool // the sources of the volumes that keep the machine's IDs; see confineVolumes
-	noSetID      bool            // see initproto.Users
+	healthCheck  *image.HealthCheck // the image's, if the task wants it
+	imageFolders []string           // those that the image declares with VOLUME
+	named        map[string]bool    // the sources of the volumes that drivers provide
+	unmapped     map[string]bool    // the sources of the volumes that keep the machine's IDs; see confineVolumes
+	noSetID      bool               // see initproto.Users
 
 	persistent, inherited []attachment // the container's persistent volumes, and its parent's
 	inVolumes             []sharedPath // the paths in persistent volumes that it mounts

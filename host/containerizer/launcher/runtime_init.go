@@ -34,7 +34,7 @@ func (l *initRuntime) create(ctx context.Context, c *container, plan *merged) (h
 	if err != nil {
 		return nil, err
 	}
-	if err := l.addUsers(start, c.spec, plan); err != nil {
+	if err := errors.Join(l.addUsers(start, c.spec, plan), l.addImageCheck(start, c, plan)); err != nil {
 		return nil, err
 	}
 	hideControl(start, l.controlFolder())

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/docker"
 )
 
 // stoppable is a process that can give all processes of its container a grace period; see initproto.Stop.
@@ -43,4 +46,19 @@ func (c *container) stop(signal syscall.Signal, told bool) error {
 		return nil
 	}
 	return c.process.signal(signal)
+}
+
+// stopSignal returns the signal that the task or else its image asks for, or 0. An image with an invalid one still runs, as under Docker.
+func stopSignal(want *containerizer.Image, found *image.Image, log io.Writer) syscall.Signal {
+	if onWindows {
+		return 0
+	}
+	if want.StopSignal != 0 || found.StopSignal == "" {
+		return want.StopSignal
+	}
+	signal, err := docker.ParseSignal(found.StopSignal)
+	if err != nil {
+		_, _ = fmt.Fprintf(log, "The image's STOPSIGNAL %.40q is invalid, so the task will get SIGTERM: %v\n", found.StopSignal, err)
+	}
+	return signal
 }

@@ -181,17 +181,19 @@ func (l *Launcher) visitPlan(c *container, n *note, command initproto.Hook, m *m
 }
 
 // probeGuest runs the command of a guest's probe, and returns its wait status. The host is in other namespaces, so a visitor does it.
-func (l *initRuntime) probeGuest(ctx context.Context, c *container, index int) (int, error) {
+func (l *initRuntime) probeGuest(ctx context.Context, c *container, p containerizer.Probe) (int, error) {
 	plan := newMerged()
 	defer plan.closeNamespaces()
-	message, err := l.encodeProbe(ctx, c, index, plan)
+	message, err := l.encodeProbe(ctx, c, p.Index, plan)
 	if err != nil {
 		return 0, err
 	}
 	output := l.null // unless the task has left the file alone
 	if f, err := openRegular(filepath.Join(c.recorded().Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND); err == nil {
 		defer f.Close() //nolint:errcheck // nothing is written through it here
-		output = f
+		if !p.Quiet {
+			output = f
+		}
 	}
 	return l.runVisitor(ctx, c, &initProcess{
 		name: l.config.Instance + "/" + c.id, message: message,
