@@ -89,7 +89,11 @@ func (a *Agent) probed(t *task, e containerizer.Probed) {
 		return
 	}
 	c := &t.facts.checks[e.Index]
-	a.setTimer(t.timer(c.timer), c.interval)
+	known := state.latest.health
+	if failure(c.probe.Kind, e) == "" {
+		known = healthGood
+	}
+	a.setTimer(t.timer(c.timer), c.pause(known, a.now.Mono-state.started))
 	skipped := e.Outcome == containerizer.ProbeSkipped
 	switch {
 	case skipped && !state.skipping:
@@ -113,6 +117,9 @@ func (a *Agent) judge(t *task, c *check, why string) {
 	}
 	if state.latest.health == healthUnknown && a.now.Mono-state.started < c.grace {
 		return
+	}
+	if c.ofImage && state.latest.health == healthUnknown { // its grace period includes the retries
+		state.failures = c.maxFailures - 1
 	}
 	state.latest.health, state.why = healthBad, why
 	if state.failures++; state.failures < c.maxFailures {

@@ -26,6 +26,7 @@ type check struct {
 	// Only health checks have these.
 	grace       time.Duration
 	maxFailures uint32
+	ofImage     bool // see addImageCheck
 }
 
 // readChecks returns a task's check and its health check, as far as it has them.

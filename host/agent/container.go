@@ -130,6 +130,9 @@ func (a *Agent) containerEvent(ev containerizer.Event) {
 	switch e := ev.(type) {
 	case containerizer.Started:
 		c.networks, c.netClass = e.Networks, e.NetClass
+		if c.phase == phaseLaunching {
+			c.task.addImageCheck(e.ImageCheck)
+		}
 		a.containerStarted(c, e.Pid)
 	case containerizer.Failed:
 		if c.phase == phaseLaunching {

@@ -150,6 +150,10 @@ func (x *tenant) react(effect Effect) {
 		x.later(starts, ContainerEvent{Event: containerizer.Started{ID: e.Spec.ID, Pid: 42}})
 	case Resize:
 		x.later(resizes, Resized{Container: e.Container})
+	case Stop:
+		if !e.Told {
+			x.exit(e.Container)
+		}
 	case Kill:
 		x.exit(e.Container)
 	case Destroy:

@@ -89,6 +89,13 @@ type Kill struct {
 	Signal    syscall.Signal
 }
 
+// Stop starts a container's grace period, which Kill with SIGKILL or Destroy ends. It's no error if the container has already ended.
+type Stop struct {
+	Container string
+	// Told says that the command is an executor that has got SHUTDOWN. Only the processes that it leaves behind get a signal.
+	Told bool
+}
+
 // Destroy kills a container, whatever its state. If the container hasn't ended yet, Exited or Failed follows, and then
 // Cleaned. In the end every container is destroyed, after the end of its task was recorded. From then on, the
 // containerizer doesn't need to remember how the container ended.
@@ -193,6 +200,7 @@ func (Sync) effect()          {}
 func (Authorize) effect()     {}
 func (Launch) effect()        {}
 func (Kill) effect()          {}
+func (Stop) effect()          {}
 func (Destroy) effect()       {}
 func (Probe) effect()         {}
 func (SetTimer) effect()      {}

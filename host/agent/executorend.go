@@ -61,6 +61,9 @@ func (a *Agent) shutDown(e *executor) {
 	}
 	if due, set := a.timers[e.timer(TimerExecutor)]; e.custom && (!set || due > a.now.Mono+grace) {
 		a.setTimer(e.timer(TimerExecutor), grace)
+		if !set && e.container.phase == phaseRunning {
+			a.emit(Stop{Container: e.container.id, Told: true})
+		}
 	}
 	a.eachLiveTask(e.tasks, func(t *task) { a.endTask(t, kill{cause: causeShutdown}, grace) })
 }

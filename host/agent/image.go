@@ -62,6 +62,7 @@ func image(c *mesos.ContainerInfo) *containerizer.Image {
 		o, _ := docker.OptionsOf(d) // checkDocker has checked them
 		return &containerizer.Image{
 			Name: d.GetImage(), Refresh: d.GetForcePullImage(), LikeDocker: true, Entrypoint: o.Entrypoint, WorkingDir: o.WorkingDir, ReadOnly: o.ReadOnly,
+			StopSignal: o.StopSignal,
 		}
 	}
 	i := c.GetMesos().GetImage()

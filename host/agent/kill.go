@@ -155,7 +155,7 @@ func (a *Agent) beginKill(t *task, k kill, grace time.Duration) {
 		a.forceKill(t)
 		return
 	}
-	a.emit(Kill{Container: t.container().id, Signal: syscall.SIGTERM})
+	a.emit(Stop{Container: t.container().id})
 	a.setTimer(t.timer(TimerKill), grace)
 }
 

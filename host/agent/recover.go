@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/agent/record"
@@ -332,6 +331,7 @@ func (a *Agent) resume(t *task, all map[string]containerizer.Recovered) {
 	}
 	found, there := all[c.id]
 	c.networks, c.netClass = found.Networks, found.NetClass
+	t.addImageCheck(found.ImageCheck)
 	switch {
 	case c.phase == phaseOver:
 		if there {
@@ -372,7 +372,7 @@ func (a *Agent) resumeRunning(c *container, pid int) {
 		a.forceKill(t)
 	default:
 		// The earlier agent may not have sent this signal.
-		a.emit(Kill{Container: c.id, Signal: syscall.SIGTERM})
+		a.emit(Stop{Container: c.id})
 		a.setTimer(t.timer(TimerKill), t.kill.deadline-a.now.Mono)
 	}
 }

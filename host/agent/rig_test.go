@@ -342,6 +342,11 @@ func describe(effect Effect) string {
 		return "launch " + e.Spec.Task
 	case Kill:
 		return "kill " + e.Signal.String()
+	case Stop:
+		if e.Told {
+			return "stop leftovers"
+		}
+		return "kill terminated"
 	case Probe:
 		return "probe"
 	case Destroy:

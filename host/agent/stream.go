@@ -100,6 +100,7 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 		status.Healthy = proto.Bool(false)
 	}
 	a.explainDrain(t, status)
+	t.labelImageCheck(status)
 	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.memory[t.framework().principal] > a.cfg.MaxPrincipalBytes {
 		status.Message = proto.String(excerpt.Of(status.GetMessage(), shortMessage))
 	}

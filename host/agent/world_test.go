@@ -168,6 +168,10 @@ func (w *world) do(effect Effect) {
 		w.launch(e.Spec)
 	case Resize:
 		w.pending = append(w.pending, Resized{Container: e.Container})
+	case Stop:
+		if !e.Told {
+			w.signal(w.containers[e.Container], syscall.SIGTERM)
+		}
 	case Kill:
 		w.signal(w.containers[e.Container], e.Signal)
 	case Destroy:

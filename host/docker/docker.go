@@ -1,6 +1,6 @@
 // Package docker translates the parameters of containers of type DOCKER, which Mesos passes to `docker run`. Most have an
 // ordinary field, and masters use that one instead, before anybody looks at the task. So whatever decides about the field also
-// decides about the parameter. The package imports only the wire types and the containerizer's plain types.
+// decides about the parameter. The package imports only the wire types, the containerizer's plain types and Docker's names of signals.
 package docker
 
 import (
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"google.golang.org/protobuf/proto"
 
@@ -24,6 +25,8 @@ type Options struct {
 	WorkingDir string
 	// ReadOnly is about the root filesystem.
 	ReadOnly bool
+	// StopSignal replaces the image's, unless it's 0.
+	StopSignal syscall.Signal
 	// Devices are paths of devices, which the agent has to allow.
 	Devices []string
 	// Memory are empty folders in memory.

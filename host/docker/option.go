@@ -10,11 +10,12 @@ import (
 
 // options are the parameters that have no ordinary field, by their long names.
 var options = map[string]func(o *Options, value string) error{
-	"device":     (*Options).device,
-	"entrypoint": func(o *Options, v string) error { o.Entrypoint = &v; return nil },
-	"read-only":  func(o *Options, v string) (err error) { o.ReadOnly, err = truth(v); return err },
-	"tmpfs":      (*Options).tmpfs,
-	"workdir":    (*Options).workdir,
+	"device":      (*Options).device,
+	"entrypoint":  func(o *Options, v string) error { o.Entrypoint = &v; return nil },
+	"read-only":   func(o *Options, v string) (err error) { o.ReadOnly, err = truth(v); return err },
+	"stop-signal": func(o *Options, v string) (err error) { o.StopSignal, err = ParseSignal(v); return err },
+	"tmpfs":       (*Options).tmpfs,
+	"workdir":     (*Options).workdir,
 }
 
 func (o *Options) workdir(value string) error {

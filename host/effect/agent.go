@@ -63,6 +63,7 @@ type DurableStore interface {
 type Containers interface {
 	Launch(ctx context.Context, spec containerizer.Spec) error
 	Kill(ctx context.Context, id string, signal syscall.Signal) error
+	Stop(ctx context.Context, id string, told bool) error
 	Destroy(ctx context.Context, id string)
 	Probe(ctx context.Context, id string, p containerizer.Probe)
 }
@@ -156,6 +157,10 @@ func (x *AgentExecutor) do(ctx context.Context, effect agent.Effect) error {
 		if err := p.Containers.Kill(ctx, e.Container, e.Signal); err != nil {
 			// The container has ended; an event reports it.
 			p.Log.Debug("signal not delivered", "container", e.Container, "signal", e.Signal.String(), "error", err)
+		}
+	case agent.Stop:
+		if err := p.Containers.Stop(ctx, e.Container, e.Told); err != nil {
+			p.Log.Debug("container not stopped", "container", e.Container, "error", err)
 		}
 	case agent.Destroy:
 		p.Containers.Destroy(ctx, e.Container)

@@ -55,6 +55,11 @@ func (w *agentWorld) Kill(_ context.Context, id string, s syscall.Signal) error 
 	return containerizer.ErrUnknownContainer
 }
 
+func (w *agentWorld) Stop(_ context.Context, id string, told bool) error {
+	w.note("stop %s %t", id, told)
+	return containerizer.ErrUnknownContainer
+}
+
 func (w *agentWorld) Append(ops ...record.Op) error {
 	if w.full {
 		return syscall.ENOSPC
@@ -84,6 +89,7 @@ func TestAgentEffects(t *testing.T) {
 		{agent.Authorize{Container: "x"}, "authorize x"},
 		{agent.Launch{Spec: containerizer.Spec{ID: "x"}}, "launch x"},
 		{agent.Kill{Container: "x", Signal: syscall.SIGTERM}, "kill x 15"},
+		{agent.Stop{Container: "x", Told: true}, "stop x true"},
 		{agent.Destroy{Container: "x"}, "destroy x"},
 		{agent.Probe{Container: "x"}, "probe x"},
 		{agent.SetTimer{ID: timer, After: time.Second}, fmt.Sprintf("set %d f/t 1s", agent.TimerKill)},

@@ -145,6 +145,14 @@ func (c *containerPort) Kill(_ context.Context, id string, signal syscall.Signal
 	return nil
 }
 
+// Stop starts a container's grace period. A simulated command leaves no processes behind.
+func (c *containerPort) Stop(ctx context.Context, id string, told bool) error {
+	if told {
+		return nil
+	}
+	return c.Kill(ctx, id, syscall.SIGTERM)
+}
+
 // Destroy kills a container.
 func (c *containerPort) Destroy(_ context.Context, id string) {
 	if p := (*process)(c); p.alive() {

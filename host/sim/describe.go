@@ -199,6 +199,8 @@ func (w *world) traceAgentEffect(who string, effect agent.Effect) {
 		t("Authorize").str("container", e.Container).end()
 	case agent.Launch:
 		t("Launch").str("container", e.Spec.ID).str("task", e.Spec.Task).end()
+	case agent.Stop:
+		t("Stop").str("container", e.Container).end()
 	case agent.Kill:
 		t("Kill").str("container", e.Container).num("signal", uint64(e.Signal)).end()
 	case agent.SendProvider:
