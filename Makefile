@@ -3,6 +3,7 @@
 GO      ?= go
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo devel)
 LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/host/version.version=$(VERSION)
+GOTEST   = $(GO) test -trimpath -vet=off
 SYSTEM  := $(or $(GOOS),$(shell uname -s | tr A-Z a-z))
 BIN      = bin
 COMMANDS = mezzo mezzod mezzo-init mezzo-fetch
@@ -123,7 +124,7 @@ web: ## test the web UI in Chromium (needs root)
 screenshots: programs ## take the screenshots in docs/images (ALL=folder takes every page on every screen; needs root)
 	@scripts/deps web
 	@mkdir -p $(or $(ALL),docs/images)
-	$(GO) test ./test/web -count 1 -screenshots $(abspath $(or $(ALL),docs/images)) \
+	$(GOTEST) ./test/web -count 1 -screenshots $(abspath $(or $(ALL),docs/images)) \
 		$(if $(ALL),-parallel 1,-run TestScreenshots -only 'overview-desktop,topology-dark,task-desktop')
 
 hostile: ## attack real clusters and measure how other clients are affected (needs root)
@@ -131,24 +132,24 @@ hostile: ## attack real clusters and measure how other clients are affected (nee
 
 .PHONY: mutations
 mutations: programs ## send 5,000 randomly grown calls to a cluster (SEED=5000 for the next ones; needs root)
-	$(GO) test ./test/hostile -run 'TestMutatedCalls|TestGarbledBodies' -count 1 -timeout 90m \
+	$(GOTEST) ./test/hostile -run 'TestMutatedCalls|TestGarbledBodies' -count 1 -timeout 90m \
 		-mutations 5000 -seed $(or $(SEED),0)
 
 .PHONY: sweep
 sweep: programs ## send every call 1,800 times at once while the authorizer is blocked (ONLY=agent/GET_STATE for some; needs root)
-	$(GO) test ./test/hostile -run 'TestSweep/$(ONLY)' -count 1 -timeout 90m -v -sweep -calls 1800
+	$(GOTEST) ./test/hostile -run 'TestSweep/$(ONLY)' -count 1 -timeout 90m -v -sweep -calls 1800
 
 faults: programs ## kill agents and plugins at 500 steps of launches (SEED=2 for others; needs root)
-	$(GO) test ./test/network -run 'TestFaults$$' -count 1 -timeout 90m -v -faults 500 -seed $(or $(SEED),1)
+	$(GOTEST) ./test/network -run 'TestFaults$$' -count 1 -timeout 90m -v -faults 500 -seed $(or $(SEED),1)
 
 nemesis: programs ## partition, freeze and kill three to five masters (SECONDS=600, SEED=2 for other faults; needs root)
-	$(GO) test ./test/nemesis -count 1 -timeout 0 -v -seconds $(or $(SECONDS),600) -seed $(or $(SEED),1)
+	$(GOTEST) ./test/nemesis -count 1 -timeout 0 -v -seconds $(or $(SECONDS),600) -seed $(or $(SEED),1)
 
 acls: ## compare the policy for Mesos's ACLs with Mesos's rules on 100,000 random requests
-	$(GO) test ./plugins/authorizer-opa/opa -run TestMesosACLs -count 1 -timeout 30m -acl-cases 100000
+	$(GOTEST) ./plugins/authorizer-opa/opa -run TestMesosACLs -count 1 -timeout 30m -acl-cases 100000
 
 groups: programs ## launch and kill 10,000 task groups at random, and kill the agent in between (needs root)
-	$(GO) test ./test/e2e -run 'TestRandomGroups$$' -count 1 -timeout 90m -v -groups 10000
+	$(GOTEST) ./test/e2e -run 'TestRandomGroups$$' -count 1 -timeout 90m -v -groups 10000
 
 cgroup2: ## run the tests for cgroups v2, in a small virtual machine
 	@scripts/deps vm
