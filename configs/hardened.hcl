@@ -21,6 +21,15 @@ agent {
 
   # Each mounted volume makes all launches on the agent a little slower.
   max_volumes_per_principal = 128
+
+  # Tasks without an image can't reach journald, so they can't flood it. They lose /dev/log.
+  hide_syslog = true
+
+  # Only root on the machine can use ports below 1024, which NFS servers trust. Many stock images need them.
+  unprivileged_low_ports = false
+
+  # Setuid programs, such as sudo, give tasks nothing.
+  no_new_privs = true
 }
 
 plugin "allocator" "drf" {
