@@ -264,6 +264,16 @@ own_volume_within(volume, prefix) if {
 	startswith(volume, own)
 }
 
+# Teams may see, grow and delete the local volumes that they may mount.
+allow if {
+	input.action in {"view_local_volume", "grow_local_volume", "delete_local_volume"}
+	name := input.object.name
+	some own in data.teams[input.subject.principal].volumes
+	startswith(name, own)
+	longer := {prefix | some prefix in longer_prefixes; prefix != own; startswith(prefix, own)}
+	every prefix in longer { not startswith(name, prefix) }
+}
+
 # The role eng/web is also offered the persistent volumes of eng, which may be another team's.
 deny contains sprintf("your team may not use the persistent volumes of the role %s; an administrator can list it as one of the team's volume_roles in data.json", [role]) if {
 	input.action == "run_task"

@@ -208,6 +208,20 @@ test_teams_choose_the_size_of_local_volumes if {
 	not allowed(web, "run_task", object.union(task, {"volumes": ["local/web-db", "nfs/web-logs"]}))
 }
 
+test_teams_manage_their_own_local_volumes if {
+	shop := {"principal": "web-shop", "authenticated": true, "claims": {}}
+	every action in ["view_local_volume", "grow_local_volume", "delete_local_volume"] {
+		allowed(web, action, {"name": "local/web-db"})
+		allowed(web, action, {"name": "nfs/web-shop-public-logo"})
+		allowed(shop, action, {"name": "local/web-shop-db"})
+		allowed(operator, action, {"name": "local/web-db"})
+		not allowed(web, action, {"name": "local/web-shop-db"})
+		not allowed(shop, action, {"name": "nfs/web-shop-public-logo"})
+		not allowed(web, action, {"name": "local/batch-db"})
+		not allowed(platform, action, {"name": "local/web-db"})
+	}
+}
+
 test_teams_keep_their_local_volumes_apart if {
 	web_task := {"user": "web", "framework": {"principal": "web"}}
 	allowed(web, "run_task", object.union(web_task, {"volumes": ["local/web-data"]}))

@@ -21,10 +21,10 @@ import (
 func newVolumes(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "volumes [AGENT]", Aliases: []string{"volume"}, Short: "List and change persistent volumes", GroupID: "work", Args: Args(cobra.MaximumNArgs(1)),
-		Long:    "Lists persistent volumes: folders on reserved disk space that outlive the tasks that use them.",
+		Long:    "Lists persistent volumes: folders on reserved disk space that outlive the tasks that use them.\nFor the volumes that tasks and jobs name, see 'mezzo volumes local'.",
 		Example: "  mezzo volumes\n  mezzo volumes db-1.example -o json",
 	}
-	cmd.AddCommand(newVolumesCreate(o), newVolumesResize(o), newVolumesDestroy(o))
+	cmd.AddCommand(newVolumesCreate(o), newVolumesResize(o), newVolumesDestroy(o), newLocalVolumes(o))
 	return o.Listing(cmd, func(ctx context.Context, c *client.Client, names []string) (Rows, error) {
 		lines, err := reservations(ctx, c, names)
 		lines = slices.DeleteFunc(lines, func(l reservationLine) bool { return l.Volume == "" })

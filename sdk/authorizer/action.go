@@ -2,8 +2,8 @@ package authorizer
 
 import "slices"
 
-// Action is what a subject wants to do. The names are Mesos's, except for kill_task, which Mesos doesn't
-// have.
+// Action is what a subject wants to do. The names are Mesos's, except for kill_task and those about local
+// volumes, which Mesos doesn't have.
 type Action string
 
 // The actions.
@@ -62,6 +62,9 @@ const (
 	DeactivateAgent              Action = "deactivate_agent"
 	ReactivateAgent              Action = "reactivate_agent"
 	MarkAgentGone                Action = "mark_agent_gone"
+	ViewLocalVolume              Action = "view_local_volume"
+	GrowLocalVolume              Action = "grow_local_volume"
+	DeleteLocalVolume            Action = "delete_local_volume"
 )
 
 // ActionInfo documents an action.
@@ -140,4 +143,7 @@ var actions = []ActionInfo{
 	{DeactivateAgent, AgentKind, "DEACTIVATE_AGENT"},
 	{ReactivateAgent, AgentKind, "REACTIVATE_AGENT"},
 	{MarkAgentGone, AgentKind, "MARK_AGENT_GONE"},
+	{ViewLocalVolume, LocalVolumeKind, "see a local volume: the agent's /volumes"},
+	{GrowLocalVolume, LocalVolumeKind, "make a local volume larger: /volumes/grow"},
+	{DeleteLocalVolume, LocalVolumeKind, "delete a local volume and its data: /volumes/delete"},
 }

@@ -18,6 +18,7 @@ const (
 	EndpointKind         Kind = "endpoint"
 	ResourceProviderKind Kind = "resource_provider"
 	ClusterKind          Kind = "cluster"
+	LocalVolumeKind      Kind = "local_volume"
 )
 
 // FieldType is the type of a documented field.
@@ -160,4 +161,8 @@ var kinds = []KindInfo{
 		text("name", "its name"),
 	}},
 	{ClusterKind, "the master or agent itself; it has no fields", nil},
+	{LocalVolumeKind, "a volume that a plugin keeps on an agent's machine", []FieldInfo{
+		text("name", "DRIVER/NAME, as in the volumes of a task"),
+		text("agent_id", "the agent it is on"),
+	}},
 }

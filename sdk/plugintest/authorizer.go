@@ -78,6 +78,20 @@ func (p *authorizerPlugin) filter(s authorizer.Subject, a authorizer.Action) aut
 	return answer
 }
 
+// actions returns those that the plugin must decide about. It may refuse the ones about local volumes as unknown, because the first release
+// of the contract didn't have them.
+func (p *authorizerPlugin) actions() []authorizer.ActionInfo {
+	return slices.DeleteFunc(authorizer.Actions(), func(a authorizer.ActionInfo) bool {
+		if a.Object != authorizer.LocalVolumeKind {
+			return false
+		}
+		ctx, cancel := p.bench.call()
+		defer cancel()
+		_, err := p.client.Filter(ctx, &authorizerv1.FilterRequest{Subject: authorizerconv.SubjectToProto(subjects()[1]), Action: string(a.Action)})
+		return status.Code(err) == codes.InvalidArgument
+	})
+}
+
 func subjects() []authorizer.Subject {
 	return []authorizer.Subject{
 		{},
@@ -145,7 +159,7 @@ func checkLarge(b *bench) {
 
 func checkActions(b *bench) {
 	p := b.authorizer(b.dataDir())
-	for _, a := range authorizer.Actions() {
+	for _, a := range p.actions() {
 		for _, s := range subjects() {
 			r := authorizer.Request{Subject: s, Action: a.Action, Objects: objects(a.Object)}
 			first := p.ask(r)
@@ -164,7 +178,7 @@ func checkActions(b *bench) {
 // checkFilter compares the predicates of Filter with the decisions of Authorize.
 func checkFilter(b *bench) {
 	p := b.authorizer(b.dataDir())
-	for _, a := range authorizer.Actions() {
+	for _, a := range p.actions() {
 		for _, s := range subjects() {
 			filter := p.filter(s, a.Action)
 			if filter.NeedsBatch {

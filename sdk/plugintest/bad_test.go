@@ -92,6 +92,11 @@ var badPlugins = []badPlugin{
 	{"volume", "forgets", "kill and recover", "which is still mounted"},
 	{"volume", "wipes", "kill and recover", "a file is missing from a used volume"},
 	{"volume", "grabs", "kill and recover", "Recover returns a volume of another agent"},
+	{"volume", "hides", "list, grow and delete", "ListVolumes doesn't return"},
+	{"volume", "shrinks", "list, grow and delete", "GrowVolume to a smaller size returns <nil>"},
+	{"volume", "empties", "list, grow and delete", "a file is missing from the volume after GrowVolume"},
+	{"volume", "reckless", "list, grow and delete", "DeleteVolume of a mounted volume returns <nil>"},
+	{"volume", "hoards", "list, grow and delete", "still returns"},
 	{"volume", "careless", "invalid requests", "Mount with a path as the name returns <nil>"},
 
 	{"logger", "lies", "write and close", "not text"},

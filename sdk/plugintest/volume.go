@@ -32,6 +32,12 @@ func volumeChecks() []check {
 			read: "docs/vendors/wire.md#volumes",
 		},
 		{
+			name: "list, grow and delete", run: checkManager,
+			says: "If the plugin has ManagerService, ListVolumes returns mounted and unmounted volumes. GrowVolume keeps the contents, and " +
+				"never shrinks a volume. DeleteVolume refuses a mounted volume, and succeeds if there is none.",
+			read: "docs/vendors/wire.md#volumes",
+		},
+		{
 			name: "invalid requests", run: checkBadVolumes,
 			says: "A request without an operation_id, or with a name that isn't safe as a file name, fails with INVALID_ARGUMENT.",
 			read: "docs/vendors/wire.md#errors",

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"reflect"
 
 	"google.golang.org/grpc"
 
@@ -12,15 +13,25 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// Volume runs a volume plugin. It doesn't return. The driver may also be a volume.Provisioner.
+// Volume runs a volume plugin. It doesn't return. The driver may also be a volume.Provisioner and a volume.Manager.
 func Volume[C any, T volume.Driver](name, version string, construct Constructor[C, T], opts ...Option) {
 	server := &volumeServer{sequencer: newSequencer(volume.CheckName)}
 	d := define(kind.Volume, name, version, construct, opts, func(v T) {
 		server.driver = v
 		server.disks, _ = any(v).(volume.Provisioner)
+		server.manager, _ = any(v).(volume.Manager)
 	})
 	d.services = []string{volumev1.VolumeService_ServiceDesc.ServiceName}
-	d.register = func(s *grpc.Server, _ *base) { volumev1.RegisterVolumeServiceServer(s, server) }
+	manages := reflect.TypeFor[T]().Implements(reflect.TypeFor[volume.Manager]())
+	if manages {
+		d.services = append(d.services, volumev1.ManagerService_ServiceDesc.ServiceName)
+	}
+	d.register = func(s *grpc.Server, _ *base) {
+		volumev1.RegisterVolumeServiceServer(s, server)
+		if manages {
+			volumev1.RegisterManagerServiceServer(s, managerServer{s: server})
+		}
+	}
 	run(d)
 }
 
@@ -28,8 +39,9 @@ func Volume[C any, T volume.Driver](name, version string, construct Constructor[
 type volumeServer struct {
 	volumev1.UnimplementedVolumeServiceServer
 	*sequencer
-	driver volume.Driver
-	disks  volume.Provisioner // nil if the driver supplies none
+	driver  volume.Driver
+	disks   volume.Provisioner // nil if the driver supplies none
+	manager volume.Manager     // nil if the driver isn't one
 }
 
 // Recover implements volumev1.VolumeServiceServer.
@@ -84,5 +96,35 @@ func (s *volumeServer) DeleteDisk(ctx context.Context, r *volumev1.DeleteDiskReq
 	}
 	return once(ctx, s.operations, "DeleteDisk", r.GetOperationId(), func(op *operation) (*volumev1.DeleteDiskResponse, error) {
 		return &volumev1.DeleteDiskResponse{}, s.disks.DeleteDisk(op.ctx, volumeconv.DeleteDiskRequestFromProto(r))
+	})
+}
+
+// managerServer serves a driver that is a volume.Manager.
+type managerServer struct {
+	volumev1.UnimplementedManagerServiceServer
+	s *volumeServer
+}
+
+// ListVolumes implements volumev1.ManagerServiceServer.
+func (m managerServer) ListVolumes(ctx context.Context, r *volumev1.ListVolumesRequest) (*volumev1.ListVolumesResponse, error) {
+	found, err := m.s.manager.ListVolumes(ctx, volumeconv.ListVolumesRequestFromProto(r))
+	response := &volumev1.ListVolumesResponse{}
+	for _, info := range found {
+		response.Volumes = append(response.Volumes, volumeconv.InfoToProto(info))
+	}
+	return response, err
+}
+
+// GrowVolume implements volumev1.ManagerServiceServer.
+func (m managerServer) GrowVolume(ctx context.Context, r *volumev1.GrowVolumeRequest) (*volumev1.GrowVolumeResponse, error) {
+	return inOrder(ctx, m.s.sequencer, r.GetVolume(), "GrowVolume", r.GetOperationId(), func(ctx context.Context) (*volumev1.GrowVolumeResponse, error) {
+		return &volumev1.GrowVolumeResponse{}, m.s.manager.GrowVolume(ctx, volumeconv.GrowVolumeRequestFromProto(r))
+	})
+}
+
+// DeleteVolume implements volumev1.ManagerServiceServer.
+func (m managerServer) DeleteVolume(ctx context.Context, r *volumev1.DeleteVolumeRequest) (*volumev1.DeleteVolumeResponse, error) {
+	return inOrder(ctx, m.s.sequencer, r.GetVolume(), "DeleteVolume", r.GetOperationId(), func(ctx context.Context) (*volumev1.DeleteVolumeResponse, error) {
+		return &volumev1.DeleteVolumeResponse{}, m.s.manager.DeleteVolume(ctx, volumeconv.DeleteVolumeRequestFromProto(r))
 	})
 }

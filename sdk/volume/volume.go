@@ -41,6 +41,19 @@ type Provisioner interface {
 	DeleteDisk(ctx context.Context, r DeleteDiskRequest) error
 }
 
+// Manager is a Driver that keeps its volumes on the agent's machine, and lets users list, grow and delete them with `mezzo volumes local`.
+// Calls for the same volume never overlap with each other, or with Mount and Unmount.
+type Manager interface {
+	// ListVolumes returns all volumes, whether they are mounted or not.
+	ListVolumes(ctx context.Context, r ListVolumesRequest) ([]Info, error)
+	// GrowVolume gives a volume a new size, and keeps its contents. It returns nil if the volume has that size. It fails with
+	// FailedPrecondition if the volume is larger, and with NotFound if there is none.
+	GrowVolume(ctx context.Context, r GrowVolumeRequest) error
+	// DeleteVolume deletes a volume and its contents. It returns nil if there is no such volume. It fails with FailedPrecondition if
+	// the volume is mounted.
+	DeleteVolume(ctx context.Context, r DeleteVolumeRequest) error
+}
+
 // Validate returns an error if an agent wouldn't offer the disk.
 func (d Disk) Validate() error {
 	const maxMetadata = 4096 // as in CSI

@@ -107,3 +107,31 @@ type DeleteDiskRequest struct {
 	Driver string
 	ID     string
 }
+
+// ListVolumesRequest names the agent that asks.
+type ListVolumesRequest struct {
+	Instance string
+}
+
+// Info describes a volume.
+type Info struct {
+	// As in the request that has mounted it.
+	Volume string
+	// 0 if nothing limits the volume.
+	SizeBytes uint64
+	// How much its files take; 0 if that isn't known.
+	UsedBytes uint64
+}
+
+// GrowVolumeRequest names a volume and its new size.
+type GrowVolumeRequest struct {
+	Instance  string
+	Volume    string
+	SizeBytes uint64
+}
+
+// DeleteVolumeRequest names a volume to delete.
+type DeleteVolumeRequest struct {
+	Instance string
+	Volume   string
+}

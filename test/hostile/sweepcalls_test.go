@@ -33,7 +33,7 @@ const (
 	sweptOperations = `{"type":"RESERVE","reserve":{"resources":[<` + tinyReservation + `>]}},{"type":"LAUNCH","launch":{"task_infos":[` + rootTask + `]}}`
 	// sweptQuery goes to all endpoints.
 	sweptQuery = "?framework=$framework&frameworkId=$framework&task=e&slaveId=$agent&agent=$agent&path=$file&offset=0&view=tasks&level=1&duration=1secs" +
-		"&kind=authorizer&name=opa&n=$n"
+		"&kind=authorizer&name=opa&driver=local&size=1GB&n=$n"
 )
 
 // sweptFields has the values of fields, by name or by TYPE.name. Other fields are left out.

@@ -58,6 +58,9 @@ var described = map[string]string{
 	"/ui/static":             "Returns the files of the web UI.",
 	"/unreserve":             "Ends a reservation. Parameters: slaveId, resources.",
 	"/version":               "Returns the version.",
+	"/volumes":               "Lists the local volumes.",
+	"/volumes/delete":        "Deletes a local volume and its data. Parameters in the query: driver, name.",
+	"/volumes/grow":          "Makes a local volume larger. Parameters in the query: driver, name, size.",
 	"/weights":               "Lists the weights of roles (GET), or sets some (PUT).",
 }
 

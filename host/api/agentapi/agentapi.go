@@ -39,6 +39,8 @@ type Agent interface {
 	// PruneImages removes the images that no container uses, except those with these names. It reports whether the agent can have
 	// images.
 	PruneImages(keep []string) (able bool, err error)
+	// LocalVolumes returns nil if the agent can't have volumes. It needs a State.
+	LocalVolumes() containerizer.ManagedVolumes
 	// Launched returns the containers that clients have launched, and Attacher the input and output of all. Both need a State.
 	Launched() *adhoc.Table
 	Attacher() containerizer.Attacher
@@ -110,6 +112,7 @@ func (e *Endpoints) Routes() []endpoint.Route {
 		endpoint.Unserved("/memory-profiler", RealmWrite),
 	}
 	routes = append(routes, endpoint.Route{Path: "/api/v1/events", Methods: []string{http.MethodPost}, Realm: RealmRead, Handler: e.subscribe})
+	routes = append(routes, e.volumeRoutes()...)
 	for _, c := range e.calls {
 		if c.older != nil {
 			routes = append(routes, endpoint.Route{Path: c.path, Realm: RealmRead, Handler: c.older})

@@ -85,34 +85,13 @@ func (e *Endpoints) writeProviders(ctx context.Context, doc *document.Writer, wh
 	return err
 }
 
-// permitProvider returns an error unless the caller may change a provider, and writes the audit record. A provider decides which
-// folders tasks get, so an agent that lacks authentication or an authorizer mustn't be a way around the master's.
+// permitProvider returns an error unless the caller may change a provider, and writes the audit record.
 func (e *Endpoints) permitProvider(r *http.Request, who access.Principal, call fmt.Stringer, action authorizer.Action, info *mesos.ResourceProviderInfo) error {
 	if proto.Size(info) > linkv1.MaxProviderInfo {
 		return endpoint.BadRequest("The description of a resource provider can have at most %d bytes", linkv1.MaxProviderInfo)
 	}
-	guarded, known := e.Agent.Authenticates()
-	if !known || e.Agent.State() == nil {
-		return endpoint.Unavailable(access.RetryAfter, "The agent has not reached a master yet")
-	}
-	revision, err := e.Control.Check(r.Context(), who, action, access.Provider{Info: info})
-	if guarded && !access.Forwarded(r.Context()) && (who.Name == "" || !e.Control.Enabled()) {
-		err = &access.DeniedError{
-			Principal: who, Action: action, Reason: "this agent lacks authentication or an authorizer; send the call to /agents/ID/api/v1 on the master",
-		}
-	}
-	entry := access.Entry{
-		Principal: who, Address: r.RemoteAddr, Action: call.String(), Revision: revision,
-		Object: "resource provider " + access.ID(cmp.Or(info.GetName(), info.GetId().GetValue())),
-	}
-	var denied *access.DeniedError
-	if errors.As(err, &denied) {
-		entry.Denied = denied.Error()
-	}
-	if err == nil || denied != nil {
-		e.About.Audit.Record(r.Context(), entry)
-	}
-	return endpoint.AccessError(err)
+	what := "resource provider " + access.ID(cmp.Or(info.GetName(), info.GetId().GetValue()))
+	return e.permitChange(r, who, action, access.Provider{Info: info}, access.Entry{Action: call.String(), Object: what})
 }
 
 func providerError(err error) error {

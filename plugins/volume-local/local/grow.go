@@ -52,6 +52,11 @@ func (v *Volumes) grow(ctx context.Context, image, at string, size int64) error 
 	} else if err := resizeOffline(ctx, image); err != nil {
 		return err
 	}
+	if v.config.Reserve { // the programs may have freed blocks that they cleared
+		if err := allocate(image, max(size, info.Size())); err != nil {
+			return err
+		}
+	}
 	return unix.Removexattr(image, growing)
 }
 

@@ -100,7 +100,7 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 	return volume.Mounted{Path: filepath.Join(at, contents)}, nil
 }
 
-// unfinished begins the names of folders in which volumes are being made. The name of a volume never begins like that.
+// unfinished begins the names of folders in which volumes are being made or deleted. The name of a volume never begins like that.
 const unfinished = "@new-"
 
 // nobody stands for a user whom the plugin doesn't know.

@@ -81,6 +81,11 @@
 //	shares      uses the same folder for all volumes
 //	counts      needs one Unmount for each Mount
 //	grabs       returns volumes of other agents in Recover
+//	hides       lists only mounted volumes
+//	shrinks     lets GrowVolume make a volume smaller
+//	empties     loses the contents in GrowVolume
+//	reckless    deletes mounted volumes
+//	hoards      deletes nothing
 //	careless    doesn't validate requests
 //
 // Other kinds:
@@ -100,6 +105,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -175,6 +181,9 @@ func main() {
 		}
 		serve.Isolator("test", version, newIsolator(mode), serve.Doc("Keeps a file for each container."))
 	case "volume":
+		if slices.Contains([]string{"hides", "shrinks", "empties", "reckless", "hoards"}, mode) {
+			serve.Volume("test", version, newManager(mode))
+		}
 		serve.Volume("test", version, newVolume(mode), serve.Doc("Keeps volumes as folders."))
 	case "logger":
 		serve.Logger("test", version, newSmall(mode))

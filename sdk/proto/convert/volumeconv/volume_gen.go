@@ -219,3 +219,71 @@ func DeleteDiskRequestFromProto(p *v1.DeleteDiskRequest) volume.DeleteDiskReques
 		ID:     p.GetId(),
 	}
 }
+
+// ListVolumesRequestToProto encodes a value of the type ListVolumesRequest.
+func ListVolumesRequestToProto(x volume.ListVolumesRequest) *v1.ListVolumesRequest {
+	return &v1.ListVolumesRequest{
+		Instance: x.Instance,
+	}
+}
+
+// ListVolumesRequestFromProto decodes a message. nil is an empty one.
+func ListVolumesRequestFromProto(p *v1.ListVolumesRequest) volume.ListVolumesRequest {
+	return volume.ListVolumesRequest{
+		Instance: p.GetInstance(),
+	}
+}
+
+// InfoToProto encodes a value of the type Info.
+func InfoToProto(x volume.Info) *v1.Info {
+	return &v1.Info{
+		Volume:    x.Volume,
+		SizeBytes: x.SizeBytes,
+		UsedBytes: x.UsedBytes,
+	}
+}
+
+// InfoFromProto decodes a message. nil is an empty one.
+func InfoFromProto(p *v1.Info) volume.Info {
+	return volume.Info{
+		Volume:    p.GetVolume(),
+		SizeBytes: p.GetSizeBytes(),
+		UsedBytes: p.GetUsedBytes(),
+	}
+}
+
+// GrowVolumeRequestToProto encodes a value of the type GrowVolumeRequest.
+func GrowVolumeRequestToProto(operationID string, x volume.GrowVolumeRequest) *v1.GrowVolumeRequest {
+	return &v1.GrowVolumeRequest{
+		OperationId: operationID,
+		Instance:    x.Instance,
+		Volume:      x.Volume,
+		SizeBytes:   x.SizeBytes,
+	}
+}
+
+// GrowVolumeRequestFromProto decodes a message. nil is an empty one.
+func GrowVolumeRequestFromProto(p *v1.GrowVolumeRequest) volume.GrowVolumeRequest {
+	return volume.GrowVolumeRequest{
+		Instance:  p.GetInstance(),
+		Volume:    p.GetVolume(),
+		SizeBytes: p.GetSizeBytes(),
+	}
+}
+
+// DeleteVolumeRequestToProto encodes a value of the type DeleteVolumeRequest.
+func DeleteVolumeRequestToProto(operationID string, x volume.DeleteVolumeRequest) *v1.DeleteVolumeRequest {
+	return &v1.DeleteVolumeRequest{
+		OperationId: operationID,
+		Instance:    x.Instance,
+		Volume:      x.Volume,
+	}
+}
+
+// DeleteVolumeRequestFromProto decodes a message. nil is an empty one.
+func DeleteVolumeRequestFromProto(p *v1.DeleteVolumeRequest) volume.DeleteVolumeRequest {
+	return volume.DeleteVolumeRequest{
+		Instance: p.GetInstance(),
+		Volume:   p.GetVolume(),
+	}
+}

@@ -1040,6 +1040,364 @@ func (*DeleteDiskResponse) Descriptor() ([]byte, []int) {
 	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{16}
 }
 
+// ListVolumesRequest names the agent that asks.
+type ListVolumesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Instance      string                 `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVolumesRequest) Reset() {
+	*x = ListVolumesRequest{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVolumesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVolumesRequest) ProtoMessage() {}
+
+func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
+func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ListVolumesRequest) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+// ListVolumesResponse lists the volumes.
+type ListVolumesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volumes       []*Info                `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVolumesResponse) Reset() {
+	*x = ListVolumesResponse{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVolumesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVolumesResponse) ProtoMessage() {}
+
+func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
+func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ListVolumesResponse) GetVolumes() []*Info {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+// Info describes a volume.
+type Info struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in the request that has mounted it.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// 0 if nothing limits the volume.
+	SizeBytes uint64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// How much its files take; 0 if that isn't known.
+	UsedBytes     uint64 `protobuf:"varint,3,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Info) Reset() {
+	*x = Info{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Info) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Info) ProtoMessage() {}
+
+func (x *Info) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Info.ProtoReflect.Descriptor instead.
+func (*Info) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Info) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *Info) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *Info) GetUsedBytes() uint64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+// GrowVolumeRequest names a volume and its new size.
+type GrowVolumeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	OperationId   string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	Instance      string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	Volume        string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrowVolumeRequest) Reset() {
+	*x = GrowVolumeRequest{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrowVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrowVolumeRequest) ProtoMessage() {}
+
+func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrowVolumeRequest.ProtoReflect.Descriptor instead.
+func (*GrowVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *GrowVolumeRequest) GetOperationId() string {
+	if x != nil {
+		return x.OperationId
+	}
+	return ""
+}
+
+func (x *GrowVolumeRequest) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *GrowVolumeRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *GrowVolumeRequest) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+// GrowVolumeResponse says that the volume has the size.
+type GrowVolumeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrowVolumeResponse) Reset() {
+	*x = GrowVolumeResponse{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrowVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrowVolumeResponse) ProtoMessage() {}
+
+func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrowVolumeResponse.ProtoReflect.Descriptor instead.
+func (*GrowVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{21}
+}
+
+// DeleteVolumeRequest names a volume to delete.
+type DeleteVolumeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	OperationId   string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	Instance      string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	Volume        string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteVolumeRequest) Reset() {
+	*x = DeleteVolumeRequest{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteVolumeRequest) ProtoMessage() {}
+
+func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteVolumeRequest.ProtoReflect.Descriptor instead.
+func (*DeleteVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *DeleteVolumeRequest) GetOperationId() string {
+	if x != nil {
+		return x.OperationId
+	}
+	return ""
+}
+
+func (x *DeleteVolumeRequest) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *DeleteVolumeRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+// DeleteVolumeResponse says that the volume is gone.
+type DeleteVolumeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteVolumeResponse) Reset() {
+	*x = DeleteVolumeResponse{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteVolumeResponse) ProtoMessage() {}
+
+func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteVolumeResponse.ProtoReflect.Descriptor instead.
+func (*DeleteVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{23}
+}
+
 var File_mezzo_volume_v1_volume_proto protoreflect.FileDescriptor
 
 const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
@@ -1128,7 +1486,29 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x16\n" +
 	"\x06driver\x18\x02 \x01(\tR\x06driver\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\"\x14\n" +
-	"\x12DeleteDiskResponse2\xfb\x03\n" +
+	"\x12DeleteDiskResponse\"0\n" +
+	"\x12ListVolumesRequest\x12\x1a\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance\"F\n" +
+	"\x13ListVolumesResponse\x12/\n" +
+	"\avolumes\x18\x01 \x03(\v2\x15.mezzo.volume.v1.InfoR\avolumes\"\\\n" +
+	"\x04Info\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x1d\n" +
+	"\n" +
+	"used_bytes\x18\x03 \x01(\x04R\tusedBytes\"\x89\x01\n" +
+	"\x11GrowVolumeRequest\x12!\n" +
+	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
+	"\x06volume\x18\x03 \x01(\tR\x06volume\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x04 \x01(\x04R\tsizeBytes\"\x14\n" +
+	"\x12GrowVolumeResponse\"l\n" +
+	"\x13DeleteVolumeRequest\x12!\n" +
+	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
+	"\x06volume\x18\x03 \x01(\tR\x06volume\"\x16\n" +
+	"\x14DeleteVolumeResponse2\xfb\x03\n" +
 	"\rVolumeService\x12L\n" +
 	"\aRecover\x12\x1f.mezzo.volume.v1.RecoverRequest\x1a .mezzo.volume.v1.RecoverResponse\x12F\n" +
 	"\x05Mount\x12\x1d.mezzo.volume.v1.MountRequest\x1a\x1e.mezzo.volume.v1.MountResponse\x12L\n" +
@@ -1137,7 +1517,12 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\n" +
 	"CreateDisk\x12\".mezzo.volume.v1.CreateDiskRequest\x1a#.mezzo.volume.v1.CreateDiskResponse\x12U\n" +
 	"\n" +
-	"DeleteDisk\x12\".mezzo.volume.v1.DeleteDiskRequest\x1a#.mezzo.volume.v1.DeleteDiskResponseBCZAgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/volume/v1;volumev1b\x06proto3"
+	"DeleteDisk\x12\".mezzo.volume.v1.DeleteDiskRequest\x1a#.mezzo.volume.v1.DeleteDiskResponse2\x9e\x02\n" +
+	"\x0eManagerService\x12X\n" +
+	"\vListVolumes\x12#.mezzo.volume.v1.ListVolumesRequest\x1a$.mezzo.volume.v1.ListVolumesResponse\x12U\n" +
+	"\n" +
+	"GrowVolume\x12\".mezzo.volume.v1.GrowVolumeRequest\x1a#.mezzo.volume.v1.GrowVolumeResponse\x12[\n" +
+	"\fDeleteVolume\x12$.mezzo.volume.v1.DeleteVolumeRequest\x1a%.mezzo.volume.v1.DeleteVolumeResponseBCZAgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/volume/v1;volumev1b\x06proto3"
 
 var (
 	file_mezzo_volume_v1_volume_proto_rawDescOnce sync.Once
@@ -1151,60 +1536,74 @@ func file_mezzo_volume_v1_volume_proto_rawDescGZIP() []byte {
 	return file_mezzo_volume_v1_volume_proto_rawDescData
 }
 
-var file_mezzo_volume_v1_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_mezzo_volume_v1_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_mezzo_volume_v1_volume_proto_goTypes = []any{
-	(*RecoverRequest)(nil),      // 0: mezzo.volume.v1.RecoverRequest
-	(*RecoverResponse)(nil),     // 1: mezzo.volume.v1.RecoverResponse
-	(*MountRequest)(nil),        // 2: mezzo.volume.v1.MountRequest
-	(*Capability)(nil),          // 3: mezzo.volume.v1.Capability
-	(*MountResponse)(nil),       // 4: mezzo.volume.v1.MountResponse
-	(*Mounted)(nil),             // 5: mezzo.volume.v1.Mounted
-	(*UnmountRequest)(nil),      // 6: mezzo.volume.v1.UnmountRequest
-	(*UnmountResponse)(nil),     // 7: mezzo.volume.v1.UnmountResponse
-	(*ListStorageRequest)(nil),  // 8: mezzo.volume.v1.ListStorageRequest
-	(*ListStorageResponse)(nil), // 9: mezzo.volume.v1.ListStorageResponse
-	(*Storage)(nil),             // 10: mezzo.volume.v1.Storage
-	(*Pool)(nil),                // 11: mezzo.volume.v1.Pool
-	(*Disk)(nil),                // 12: mezzo.volume.v1.Disk
-	(*CreateDiskRequest)(nil),   // 13: mezzo.volume.v1.CreateDiskRequest
-	(*CreateDiskResponse)(nil),  // 14: mezzo.volume.v1.CreateDiskResponse
-	(*DeleteDiskRequest)(nil),   // 15: mezzo.volume.v1.DeleteDiskRequest
-	(*DeleteDiskResponse)(nil),  // 16: mezzo.volume.v1.DeleteDiskResponse
-	nil,                         // 17: mezzo.volume.v1.MountRequest.OptionsEntry
-	nil,                         // 18: mezzo.volume.v1.MountRequest.StageSecretsEntry
-	nil,                         // 19: mezzo.volume.v1.MountRequest.PublishSecretsEntry
-	nil,                         // 20: mezzo.volume.v1.Disk.MetadataEntry
+	(*RecoverRequest)(nil),       // 0: mezzo.volume.v1.RecoverRequest
+	(*RecoverResponse)(nil),      // 1: mezzo.volume.v1.RecoverResponse
+	(*MountRequest)(nil),         // 2: mezzo.volume.v1.MountRequest
+	(*Capability)(nil),           // 3: mezzo.volume.v1.Capability
+	(*MountResponse)(nil),        // 4: mezzo.volume.v1.MountResponse
+	(*Mounted)(nil),              // 5: mezzo.volume.v1.Mounted
+	(*UnmountRequest)(nil),       // 6: mezzo.volume.v1.UnmountRequest
+	(*UnmountResponse)(nil),      // 7: mezzo.volume.v1.UnmountResponse
+	(*ListStorageRequest)(nil),   // 8: mezzo.volume.v1.ListStorageRequest
+	(*ListStorageResponse)(nil),  // 9: mezzo.volume.v1.ListStorageResponse
+	(*Storage)(nil),              // 10: mezzo.volume.v1.Storage
+	(*Pool)(nil),                 // 11: mezzo.volume.v1.Pool
+	(*Disk)(nil),                 // 12: mezzo.volume.v1.Disk
+	(*CreateDiskRequest)(nil),    // 13: mezzo.volume.v1.CreateDiskRequest
+	(*CreateDiskResponse)(nil),   // 14: mezzo.volume.v1.CreateDiskResponse
+	(*DeleteDiskRequest)(nil),    // 15: mezzo.volume.v1.DeleteDiskRequest
+	(*DeleteDiskResponse)(nil),   // 16: mezzo.volume.v1.DeleteDiskResponse
+	(*ListVolumesRequest)(nil),   // 17: mezzo.volume.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),  // 18: mezzo.volume.v1.ListVolumesResponse
+	(*Info)(nil),                 // 19: mezzo.volume.v1.Info
+	(*GrowVolumeRequest)(nil),    // 20: mezzo.volume.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),   // 21: mezzo.volume.v1.GrowVolumeResponse
+	(*DeleteVolumeRequest)(nil),  // 22: mezzo.volume.v1.DeleteVolumeRequest
+	(*DeleteVolumeResponse)(nil), // 23: mezzo.volume.v1.DeleteVolumeResponse
+	nil,                          // 24: mezzo.volume.v1.MountRequest.OptionsEntry
+	nil,                          // 25: mezzo.volume.v1.MountRequest.StageSecretsEntry
+	nil,                          // 26: mezzo.volume.v1.MountRequest.PublishSecretsEntry
+	nil,                          // 27: mezzo.volume.v1.Disk.MetadataEntry
 }
 var file_mezzo_volume_v1_volume_proto_depIdxs = []int32{
-	17, // 0: mezzo.volume.v1.MountRequest.options:type_name -> mezzo.volume.v1.MountRequest.OptionsEntry
+	24, // 0: mezzo.volume.v1.MountRequest.options:type_name -> mezzo.volume.v1.MountRequest.OptionsEntry
 	3,  // 1: mezzo.volume.v1.MountRequest.capability:type_name -> mezzo.volume.v1.Capability
-	18, // 2: mezzo.volume.v1.MountRequest.stage_secrets:type_name -> mezzo.volume.v1.MountRequest.StageSecretsEntry
-	19, // 3: mezzo.volume.v1.MountRequest.publish_secrets:type_name -> mezzo.volume.v1.MountRequest.PublishSecretsEntry
+	25, // 2: mezzo.volume.v1.MountRequest.stage_secrets:type_name -> mezzo.volume.v1.MountRequest.StageSecretsEntry
+	26, // 3: mezzo.volume.v1.MountRequest.publish_secrets:type_name -> mezzo.volume.v1.MountRequest.PublishSecretsEntry
 	5,  // 4: mezzo.volume.v1.MountResponse.mounted:type_name -> mezzo.volume.v1.Mounted
 	10, // 5: mezzo.volume.v1.ListStorageResponse.storage:type_name -> mezzo.volume.v1.Storage
 	11, // 6: mezzo.volume.v1.Storage.pools:type_name -> mezzo.volume.v1.Pool
 	12, // 7: mezzo.volume.v1.Storage.disks:type_name -> mezzo.volume.v1.Disk
-	20, // 8: mezzo.volume.v1.Disk.metadata:type_name -> mezzo.volume.v1.Disk.MetadataEntry
+	27, // 8: mezzo.volume.v1.Disk.metadata:type_name -> mezzo.volume.v1.Disk.MetadataEntry
 	3,  // 9: mezzo.volume.v1.Disk.capability:type_name -> mezzo.volume.v1.Capability
 	12, // 10: mezzo.volume.v1.CreateDiskRequest.disk:type_name -> mezzo.volume.v1.Disk
 	12, // 11: mezzo.volume.v1.CreateDiskResponse.disk:type_name -> mezzo.volume.v1.Disk
-	0,  // 12: mezzo.volume.v1.VolumeService.Recover:input_type -> mezzo.volume.v1.RecoverRequest
-	2,  // 13: mezzo.volume.v1.VolumeService.Mount:input_type -> mezzo.volume.v1.MountRequest
-	6,  // 14: mezzo.volume.v1.VolumeService.Unmount:input_type -> mezzo.volume.v1.UnmountRequest
-	8,  // 15: mezzo.volume.v1.VolumeService.ListStorage:input_type -> mezzo.volume.v1.ListStorageRequest
-	13, // 16: mezzo.volume.v1.VolumeService.CreateDisk:input_type -> mezzo.volume.v1.CreateDiskRequest
-	15, // 17: mezzo.volume.v1.VolumeService.DeleteDisk:input_type -> mezzo.volume.v1.DeleteDiskRequest
-	1,  // 18: mezzo.volume.v1.VolumeService.Recover:output_type -> mezzo.volume.v1.RecoverResponse
-	4,  // 19: mezzo.volume.v1.VolumeService.Mount:output_type -> mezzo.volume.v1.MountResponse
-	7,  // 20: mezzo.volume.v1.VolumeService.Unmount:output_type -> mezzo.volume.v1.UnmountResponse
-	9,  // 21: mezzo.volume.v1.VolumeService.ListStorage:output_type -> mezzo.volume.v1.ListStorageResponse
-	14, // 22: mezzo.volume.v1.VolumeService.CreateDisk:output_type -> mezzo.volume.v1.CreateDiskResponse
-	16, // 23: mezzo.volume.v1.VolumeService.DeleteDisk:output_type -> mezzo.volume.v1.DeleteDiskResponse
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	19, // 12: mezzo.volume.v1.ListVolumesResponse.volumes:type_name -> mezzo.volume.v1.Info
+	0,  // 13: mezzo.volume.v1.VolumeService.Recover:input_type -> mezzo.volume.v1.RecoverRequest
+	2,  // 14: mezzo.volume.v1.VolumeService.Mount:input_type -> mezzo.volume.v1.MountRequest
+	6,  // 15: mezzo.volume.v1.VolumeService.Unmount:input_type -> mezzo.volume.v1.UnmountRequest
+	8,  // 16: mezzo.volume.v1.VolumeService.ListStorage:input_type -> mezzo.volume.v1.ListStorageRequest
+	13, // 17: mezzo.volume.v1.VolumeService.CreateDisk:input_type -> mezzo.volume.v1.CreateDiskRequest
+	15, // 18: mezzo.volume.v1.VolumeService.DeleteDisk:input_type -> mezzo.volume.v1.DeleteDiskRequest
+	17, // 19: mezzo.volume.v1.ManagerService.ListVolumes:input_type -> mezzo.volume.v1.ListVolumesRequest
+	20, // 20: mezzo.volume.v1.ManagerService.GrowVolume:input_type -> mezzo.volume.v1.GrowVolumeRequest
+	22, // 21: mezzo.volume.v1.ManagerService.DeleteVolume:input_type -> mezzo.volume.v1.DeleteVolumeRequest
+	1,  // 22: mezzo.volume.v1.VolumeService.Recover:output_type -> mezzo.volume.v1.RecoverResponse
+	4,  // 23: mezzo.volume.v1.VolumeService.Mount:output_type -> mezzo.volume.v1.MountResponse
+	7,  // 24: mezzo.volume.v1.VolumeService.Unmount:output_type -> mezzo.volume.v1.UnmountResponse
+	9,  // 25: mezzo.volume.v1.VolumeService.ListStorage:output_type -> mezzo.volume.v1.ListStorageResponse
+	14, // 26: mezzo.volume.v1.VolumeService.CreateDisk:output_type -> mezzo.volume.v1.CreateDiskResponse
+	16, // 27: mezzo.volume.v1.VolumeService.DeleteDisk:output_type -> mezzo.volume.v1.DeleteDiskResponse
+	18, // 28: mezzo.volume.v1.ManagerService.ListVolumes:output_type -> mezzo.volume.v1.ListVolumesResponse
+	21, // 29: mezzo.volume.v1.ManagerService.GrowVolume:output_type -> mezzo.volume.v1.GrowVolumeResponse
+	23, // 30: mezzo.volume.v1.ManagerService.DeleteVolume:output_type -> mezzo.volume.v1.DeleteVolumeResponse
+	22, // [22:31] is the sub-list for method output_type
+	13, // [13:22] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_volume_v1_volume_proto_init() }
@@ -1218,9 +1617,9 @@ func file_mezzo_volume_v1_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_volume_v1_volume_proto_rawDesc), len(file_mezzo_volume_v1_volume_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   28,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_mezzo_volume_v1_volume_proto_goTypes,
 		DependencyIndexes: file_mezzo_volume_v1_volume_proto_depIdxs,

@@ -1,0 +1,38 @@
+package containerizer
+
+import (
+	"context"
+
+	"github.com/mezzo-cluster/mezzo/sdk/volume"
+)
+
+// ManagedVolumes manages the volumes that plugins keep on this machine. Its errors have the codes of package sdk.
+type ManagedVolumes interface {
+	// ListVolumes returns the volumes of all plugins that can list theirs.
+	ListVolumes(ctx context.Context) ([]ManagedVolume, error)
+	// GrowVolume gives a volume a new size in bytes, unless it's larger.
+	GrowVolume(ctx context.Context, v VolumeRef, size uint64) error
+	// DeleteVolume deletes a volume and its data, unless a container uses it.
+	DeleteVolume(ctx context.Context, v VolumeRef) error
+}
+
+// ManagedVolume describes a volume, as the agent's API does. Sizes are 0 if there is no limit, or if they aren't known.
+type ManagedVolume struct {
+	Driver    string `json:"driver"`
+	Name      string `json:"name"`
+	SizeBytes uint64 `json:"size_bytes"`
+	UsedBytes uint64 `json:"used_bytes"`
+	InUse     bool   `json:"in_use"`
+}
+
+// VolumeRef names a volume as a task would, and the principal that asks.
+type VolumeRef struct{ Driver, Name, Principal string }
+
+// VolumeManager is implemented by Volumes whose plugin may have the contract's ManagerService.
+type VolumeManager interface {
+	// Manages reports whether the plugin has the service. It's false for a plugin that has never been up.
+	Manages() bool
+	List(ctx context.Context) ([]volume.Info, error)
+	Grow(ctx context.Context, volume string, size uint64) error
+	Delete(ctx context.Context, volume string) error
+}

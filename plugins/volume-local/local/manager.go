@@ -1,0 +1,121 @@
+//go:build linux
+
+package local
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/volume"
+)
+
+var _ volume.Manager = (*Volumes)(nil)
+
+// ListVolumes returns all volumes. It doesn't measure folders, which could take minutes.
+func (v *Volumes) ListVolumes(_ context.Context, r volume.ListVolumesRequest) (all []volume.Info, _ error) {
+	entries, err := os.ReadDir(v.folder)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, sdk.Errorf(sdk.FailedPrecondition, "%w", err)
+	}
+	for _, e := range entries {
+		name := e.Name()
+		path := filepath.Join(v.folder, name)
+		info, err := os.Stat(path)
+		if err != nil || name == "lost+found" || strings.HasPrefix(name, unfinished) || volume.CheckName(name) != nil || !utf8.ValidString(name) {
+			continue
+		}
+		one := volume.Info{Volume: name}
+		if info.Mode().IsRegular() {
+			one.SizeBytes, one.UsedBytes = uint64(sizeOf(path, info)), used(path, filepath.Join(v.mounts, r.Instance, name)) //nolint:gosec // never negative
+		}
+		all = append(all, one)
+	}
+	return all, nil
+}
+
+// used returns how many bytes of an image are in use, as df counts them, or 0 if it can't tell.
+func used(image, at string) uint64 {
+	var fs unix.Statfs_t
+	if mounted(at) && unix.Statfs(at, &fs) == nil {
+		return (fs.Blocks - fs.Bfree) * uint64(fs.Frsize) //nolint:gosec // never negative
+	}
+	file, err := os.Open(image)
+	if err != nil {
+		return 0
+	}
+	defer file.Close()
+	// These are offsets in ext4's superblock, whose numbers are exact while the file system isn't mounted.
+	const start, blocksLow, freeLow, logBlockSize, blocksHigh, freeHigh, overhead = 1024, 0x4, 0xc, 0x18, 0x150, 0x158, 0x248
+	var super [1024]byte
+	if _, err := file.ReadAt(super[:], start); err != nil {
+		return 0
+	}
+	field := func(offset int) uint64 { return uint64(binary.LittleEndian.Uint32(super[offset:])) }
+	taken := (field(blocksHigh)<<32 | field(blocksLow)) - (field(freeHigh)<<32 | field(freeLow))
+	return (taken - min(taken, field(overhead))) << (10 + field(logBlockSize))
+}
+
+// GrowVolume makes an image larger.
+func (v *Volumes) GrowVolume(ctx context.Context, r volume.GrowVolumeRequest) error {
+	path, size := filepath.Join(v.folder, r.Volume), int64(min(r.SizeBytes, math.MaxInt64))
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return sdk.Errorf(sdk.NotFound, "there is no such volume")
+	case err != nil:
+	case info.IsDir():
+		err = errors.New("it's a folder without a limit")
+	case size < info.Size():
+		err = fmt.Errorf("it already has %d MiB, and volumes don't shrink", info.Size()>>20)
+	default:
+		err = v.grow(ctx, path, filepath.Join(v.mounts, r.Instance, r.Volume), size)
+	}
+	if err != nil {
+		return sdk.Errorf(sdk.FailedPrecondition, "%w", err)
+	}
+	return nil
+}
+
+// DeleteVolume deletes a volume that isn't in use.
+func (v *Volumes) DeleteVolume(ctx context.Context, r volume.DeleteVolumeRequest) error {
+	if err := v.remove(ctx, r); err != nil {
+		return sdk.Errorf(sdk.FailedPrecondition, "%w", err)
+	}
+	return nil
+}
+
+// remove moves a folder away first. If the process is killed halfway, no task gets a part of the files, and Recover deletes the rest.
+func (v *Volumes) remove(ctx context.Context, r volume.DeleteVolumeRequest) error {
+	path := filepath.Join(v.folder, r.Volume)
+	info, err := os.Stat(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(filepath.Join(v.mounts, r.Instance, r.Volume)); err == nil {
+		return errors.New("it's in use")
+	}
+	if !info.IsDir() {
+		if err := awaitDetached(ctx, path); err != nil {
+			return err
+		}
+		return os.Remove(path) // this also works on a full disk
+	}
+	trash := filepath.Join(v.folder, unfinished+rand.Text())
+	if err := os.Rename(path, trash); err != nil {
+		return err
+	}
+	return os.RemoveAll(trash)
+}
