@@ -124,12 +124,22 @@ allow if {
 	input.object.framework.principal == input.subject.principal
 }
 
-# Everybody may run tasks in their own frameworks, but only as the users that data.json lists for their team, and never as
-# root. Don't list users who can use sudo or Docker: they can become root.
+# Everybody may run tasks in their own frameworks. On the machine, they may only be the users that data.json lists for their team,
+# and never root. Don't list users who can use sudo or Docker: they can become root.
 allow if {
 	input.action == "run_task"
 	input.object.framework.principal == input.subject.principal
-	input.object.user in users
+	own_user
+}
+
+own_user if input.object.user in users
+
+# If a task with an image needs another user, even root, Mezzo asks whether it may have that user in a user namespace, without rights on
+# the machine. That's how teams run stock images. To deny it to a team, set "user_namespaces": false in data.json.
+own_user if {
+	input.object.user_scope == "container"
+	team := data.teams[input.subject.principal]
+	object.get(team, "user_namespaces", true)
 }
 
 # Everybody may see, enter and control the containers of their own frameworks, as `mezzo exec` does. That excludes those that an
@@ -144,14 +154,14 @@ allow if {
 	input.action in {"launch_nested_container", "launch_nested_container_session", "attach_container_input"}
 	input.object.framework.principal == input.subject.principal
 	input.object.owner == input.subject.principal
-	input.object.user in users
+	own_user
 }
 
 deny contains "teams may run commands in their tasks only as their own users, and only administrators as root" if {
 	input.action in {"launch_nested_container", "launch_nested_container_session"}
 	input.subject.authenticated
 	not admin
-	not input.object.user in users
+	not own_user
 }
 
 # Teams may reserve resources for their own roles if data.json lets them. They may always give back what they have reserved.
@@ -198,7 +208,7 @@ deny contains "teams may run tasks only as their own users, and only administrat
 	input.action == "run_task"
 	input.subject.authenticated
 	not admin
-	not input.object.user in users
+	not own_user
 }
 
 # Teams may mount only volumes whose DRIVER/NAME begins as data.json lists for them. An option can make a driver mount other data

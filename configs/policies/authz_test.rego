@@ -415,3 +415,16 @@ test_executors_of_administrators_keep_out_of_the_teams_lists if {
 		with data.admins as ["operator"]
 		with data.teams as {"web": {"networks": ["web"]}}
 }
+
+test_teams_are_any_user_only_in_a_user_namespace if {
+	own := {"user": "root", "user_scope": "container", "owner": "web", "framework": {"principal": "web"}}
+	every action in ["run_task", "launch_nested_container_session", "attach_container_input"] {
+		allowed(web, action, own)
+		not allowed(web, action, object.union(own, {"user_scope": "machine"}))
+		not allowed(platform, action, own)
+	}
+	not allowed(web, "run_task", object.union(own, {"host_paths": ["/etc"]}))
+	not allowed({"principal": "stranger", "authenticated": true}, "run_task", object.union(own, {"framework": {"principal": "stranger"}}))
+	not authz.allow with input as {"subject": web, "action": "run_task", "object": own}
+		with data.teams as {"web": {"user_namespaces": false}}
+}
