@@ -26,7 +26,7 @@ func harden(t *testing.T, s cluster.Site) cluster.Site {
 	for _, block := range file.Body.(*hclsyntax.Body).Blocks {
 		if to := map[string]*string{"master": &s.Master, "agent": &s.Agent}[block.Type]; to != nil {
 			for name, attribute := range block.Body.Attributes {
-				if strings.HasPrefix(name, "max_") && !strings.Contains(*to, name) {
+				if (name == "max_agent_share" || strings.HasSuffix(name, "_per_principal")) && !strings.Contains(*to, name) {
 					*to += "\n" + string(attribute.Range().SliceBytes(source))
 				}
 			}
