@@ -30,6 +30,9 @@ agent {
 
   # Setuid programs, such as sudo, give tasks nothing.
   no_new_privs = true
+
+  # Root in an image gets no raw sockets or device files, even if it may be root on the machine. It also loses AUDIT_WRITE, which sshd needs.
+  docker_capabilities = false
 }
 
 plugin "allocator" "drf" {

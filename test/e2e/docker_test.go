@@ -77,7 +77,7 @@ func TestDockerParameters(t *testing.T) {
 	if last := f.End("device", "FAILED"); !strings.Contains(last.GetMessage(), "allowed_devices of this agent only has /dev/kmsg") {
 		t.Errorf("the message is %q", last.GetMessage())
 	}
-	f.Launch(cluster.Shell("web", "true", asDocker(name, false), privileged, cluster.User("nobody")))
+	f.Launch(cluster.Shell("web", "true", asDocker(name, false), privileged, cluster.User("nobody"), imageUser("false")))
 	if last := f.End("web", "FAILED"); !strings.Contains(last.GetMessage(), "only root") {
 		t.Errorf("the message is %q", last.GetMessage())
 	}

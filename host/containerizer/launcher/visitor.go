@@ -172,6 +172,9 @@ func (l *Launcher) visitPlan(c *container, n *note, command initproto.Hook, m *m
 	if !p.Namespaces {
 		return p, nil
 	}
+	if p.Users != nil {
+		p.Users.Existing = m.openUsers(c)
+	}
 	kinds := []isolator.NamespaceType{isolator.NetworkNamespace, isolator.UTSNamespace, isolator.IPCNamespace, isolator.PIDNamespace}
 	if p.Cgroup == "" {
 		kinds = append(kinds, isolator.CgroupNamespace)

@@ -156,9 +156,9 @@ func TestFilesAreUsableByTheImagesUser(t *testing.T) {
 		r.expect(s, "fetched more secret 4321 4321")
 	}
 	for _, trust := range []containerizer.Trust{asRoot, inNamespace} {
-		s := r.inImage(fmt.Sprint("drops", trust), "plain", "", trust, `su app -c 'touch $MESOS_SANDBOX/own && cat fetched'`)
+		s := r.inImage(fmt.Sprint("drops", trust), "plain", "", trust, `su app -c 'touch $MESOS_SANDBOX/own && cat fetched && echo again >/dev/stdout'`)
 		s.URIs = []containerizer.URI{{Value: file}}
-		r.expect(s, "fetched")
+		r.expect(s, "fetched again")
 	}
 }
 
@@ -168,7 +168,7 @@ func TestSessionsAndChecksHaveTheImagesUser(t *testing.T) {
 	r.addImage(t, "app", v1.Config{User: "app"})
 	r.launch(r.group("group"))
 	for id, trust := range map[string]containerizer.Trust{"root": asRoot, "confined": inNamespace, "nested-root": asRoot, "nested-confined": inNamespace} {
-		const show = showUser + "; awk '{print $2}' /proc/self/uid_map"
+		const show = showUser + "; awk '{print $2}' /proc/self/uid_map; readlink /proc/self/ns/user | cmp - users"
 		s := r.inImage(id, "app", "", trust, "/bin/su root -c 'echo late:x:77:78::/late:/bin/sh >>/etc/passwd'; readlink /proc/self/ns/user >users; chmod 755 .; echo ready; exec sleep 1000")
 		s.Probes = []containerizer.Probe{{Kind: containerizer.ProbeCommand, Command: containerizer.Command{Shell: true, Value: `test $(id -u)$HOME = 4321/home/app && readlink /proc/self/ns/user | cmp - users`}}}
 		if strings.HasPrefix(id, "nested") {
