@@ -351,7 +351,7 @@ func (m *Master) sendOperationStatus(o *Operation, s *mesos.OperationStatus) {
 	if o.ID == "" || !o.BelongsTo(f) || !f.Connected {
 		return
 	}
-	m.emit(SendScheduler{Framework: f.ID, Stream: f.Stream, Losable: o.reported, Event: operationEvent(s)})
+	m.emit(SendScheduler{Framework: f.ID, Stream: f.Stream, Losable: o.reported && !o.proven, Event: operationEvent(s)})
 }
 
 func operationEvent(s *mesos.OperationStatus) *scheduler.Event {

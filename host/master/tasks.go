@@ -259,10 +259,11 @@ func (m *Master) sendStatus(f *Framework, s *mesos.TaskStatus) {
 }
 
 // sendStatusOf is like sendStatus, for an update from the master itself. It sends nothing if the task mayBeElsewhere. An agent that was taken
-// over can make up any number of tasks, and lose them again. That mustn't end the framework's stream.
+// over can make up any number of tasks, and lose them again. That mustn't end the framework's stream, so updates about tasks without a proof
+// may be dropped. All others must arrive, because nobody repeats them.
 func (m *Master) sendStatusOf(f *Framework, t *Task, s *mesos.TaskStatus) {
 	if f.Connected && !m.mayBeElsewhere(t) {
-		m.emit(SendScheduler{Framework: f.ID, Stream: f.Stream, Losable: t.reported, Event: &scheduler.Event{
+		m.emit(SendScheduler{Framework: f.ID, Stream: f.Stream, Losable: t.reported && !t.proven, Event: &scheduler.Event{
 			Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: s},
 		}})
 	}
