@@ -61,14 +61,14 @@ func TestJobNeedsItsPortsInTheOffer(t *testing.T) {
 func TestImageAsksForItsUser(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		flags runFlags
+		flags *runFlags
 		asks  bool
 	}{
-		"image":          {runFlags{image: "app"}, true},
-		"image and user": {runFlags{image: "app", user: "1000:1000"}, true},
-		"no image":       {runFlags{user: "web"}, false},
-		"turned off":     {runFlags{image: "app", labels: []string{"image_user=false"}}, false},
-		"MPI":            {runFlags{image: "app", ignoreImageUser: true}, false},
+		"image":          {&runFlags{image: "app"}, true},
+		"image and user": {&runFlags{image: "app", user: "1000:1000"}, true},
+		"no image":       {&runFlags{user: "web"}, false},
+		"turned off":     {&runFlags{image: "app", labels: []string{"image_user=false"}}, false},
+		"MPI":            {&runFlags{image: "app", ignoreImageUser: true}, false},
 	} {
 		task, err := c.flags.task([]string{"true"})
 		if err != nil || asksForImageUser(task) != c.asks || task.GetCommand().GetUser() != c.flags.user {
