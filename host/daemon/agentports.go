@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/access"
 	"github.com/mezzo-cluster/mezzo/host/agent"
 	"github.com/mezzo-cluster/mezzo/host/agent/durable"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/tracing"
@@ -133,8 +134,11 @@ const removalsAtOnce = 4
 
 func newSandboxPort(a *agentDaemon) *sandboxPort {
 	return &sandboxPort{
-		remove: func(dir string) error { return trash.Remove(a.conf.WorkDir, dir) },
-		post:   func(e agent.Event) { a.loop.Post(e) },
+		remove: func(dir string) error {
+			unlinked := launcher.UnlinkLatest(dir) // first, or the link would keep the empty folders above it
+			return errors.Join(unlinked, trash.Remove(a.conf.WorkDir, dir))
+		},
+		post: func(e agent.Event) { a.loop.Post(e) },
 	}
 }
 

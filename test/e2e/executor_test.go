@@ -83,7 +83,7 @@ func TestExampleExecutors(t *testing.T) {
 	}
 	a.Kill()
 	c.Master.Kill()
-	sandboxes, _ := filepath.Glob(a.WorkDir() + "/slaves/*/frameworks/*/executors/*/runs/*")
+	sandboxes, _ := filepath.Glob(a.WorkDir() + "/slaves/*/frameworks/*/executors/*/runs/*-*")
 	for _, dir := range sandboxes {
 		cluster.Write(t, dir, "go", "")
 		cluster.Eventually(t, "a task ends without an agent", func() error { return os.Remove(filepath.Join(dir, "went")) })

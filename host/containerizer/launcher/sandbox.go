@@ -34,6 +34,9 @@ func (l *Launcher) prepareSandbox(_ context.Context, c *container, plan *merged)
 	if err == nil {
 		err = plan.openOutputs(path)
 	}
+	if err == nil && c.parent == nil {
+		err = linkLatest(path)
+	}
 	if err != nil {
 		return fmt.Errorf("make the sandbox: %w", err)
 	}

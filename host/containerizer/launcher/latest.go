@@ -1,0 +1,52 @@
+package launcher
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// latestLink returns the path of the link runs/latest next to a sandbox, and a name for it that only this sandbox uses. As in Mesos, the link
+// leads to an executor's newest sandbox. It's for log shippers: the agent never follows it, and only the agent can write to its folder.
+func latestLink(sandbox string) (link, draft string, ok bool) {
+	runs := filepath.Dir(sandbox)
+	return filepath.Join(runs, "latest"), filepath.Join(runs, "."+filepath.Base(sandbox)), filepath.Base(runs) == "runs" && !onWindows
+}
+
+// linkLatest makes runs/latest lead to a sandbox. The link is relative, so it also works where the work directory is mounted at another path.
+func linkLatest(sandbox string) error {
+	link, draft, ok := latestLink(sandbox)
+	if !ok {
+		return nil
+	}
+	if err := os.Symlink(filepath.Base(sandbox), draft); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return os.Rename(draft, link)
+}
+
+// UnlinkLatest removes runs/latest if it leads to a sandbox that is about to be removed.
+func UnlinkLatest(sandbox string) error {
+	link, draft, ok := latestLink(sandbox)
+	if !ok {
+		return nil
+	}
+	own := filepath.Base(sandbox)
+	// A new run can replace the link at any moment. So move it aside, look again, and put it back if it's the new run's.
+	if to, _ := os.Readlink(link); to == own {
+		if err := os.Rename(link, draft); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil { // a new name needs space, and the disk may be full
+			return os.Remove(link)
+		}
+	}
+	to, err := os.Readlink(draft)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && to != own {
+		_ = os.Symlink(to, link) // fails if there is an even newer one
+	}
+	return os.Remove(draft)
+}
