@@ -79,6 +79,7 @@ func (a *Agent) sandboxFields() []field {
 		duration("fetcher_stall_timeout", &a.FetcherStallTimeout).positive(&a.FetcherStallTimeout),
 		size("fetcher_max_size", &a.FetcherMaxSize),
 		count("fetcher_max_files", &a.FetcherMaxFiles, 1),
+		size("fetcher_spare_memory", &a.FetcherSpareMemory).orZero(&a.FetcherSpareMemory),
 		size("fetcher_cache_size", &a.FetcherCacheSize).orZero(&a.FetcherCacheSize),
 		textMap("fetcher_programs", &a.FetcherPrograms).and(func() error { return fetcher.CheckPrograms(a.FetcherPrograms) }),
 		duration("gc_delay", &a.GCDelay),

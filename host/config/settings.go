@@ -180,6 +180,8 @@ type Agent struct {
 	// FetcherMaxSize (in bytes) and FetcherMaxFiles limit what the URIs of one task can add to its sandbox.
 	FetcherMaxSize  int64
 	FetcherMaxFiles int
+	// FetcherSpareMemory is for URIs that need more memory than their task requests, in bytes. 0 means none.
+	FetcherSpareMemory int64
 	// FetcherCacheSize is in bytes. 0 means that there is no cache.
 	FetcherCacheSize int64
 	// FetcherPrograms fetch URIs, by scheme.
@@ -295,6 +297,7 @@ func newAgent() *Agent {
 		FetcherStallTimeout:           time.Minute,
 		FetcherMaxSize:                16 << 30,
 		FetcherMaxFiles:               1_000_000,
+		FetcherSpareMemory:            96 << 20, // enough for xz -9
 		FetcherCacheSize:              2 << 30,
 		Images:                        newImages(),
 		MaxSandboxes:                  10_000,

@@ -26,6 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/effect"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/host/link"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/version"
@@ -109,7 +110,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		Instance: a.durable.Instance(), RuntimeDir: a.runtimeDir(), InitPath: config.Program(filepath.Dir(self), "mezzo-init"),
 		FetchPath: config.Program(filepath.Dir(self), "mezzo-fetch"), Fetches: &a.fetches, Fetcher: fetcher.Config{
 			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: a.conf.FetcherMaxSize, MaxFiles: a.conf.FetcherMaxFiles,
-			FrameworksHome: a.conf.FrameworksHome, Programs: a.conf.FetcherPrograms,
+			FrameworksHome: a.conf.FrameworksHome, Programs: a.conf.FetcherPrograms, SpareMemory: memory.Limit(a.conf.FetcherSpareMemory),
 		},
 		FetchTimeout: a.conf.FetcherTimeout,
 		Rotation:     initproto.Rotation{Size: uint64(a.conf.MaxOutputSize), Files: uint32(a.conf.MaxOutputFiles)}, //nolint:gosec // they're checked

@@ -2,8 +2,8 @@ package fetcher
 
 import (
 	"archive/tar"
-	"archive/zip"
-	"compress/bzip2"
+	"bufio"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -11,12 +11,14 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
-// unpack unpacks an archive in the sandbox. It returns false if the file's name isn't that of an archive.
+// unpack unpacks an archive in the sandbox. It returns false if the file's name isn't that of an archive. As in Mesos, the name decides whether
+// a file is unpacked, and the content decides how.
 func unpack(box *sandbox, name string) (bool, error) {
-	kind, ok := archiveKind(name)
-	if !ok {
+	isArchive := endsIn(name, ".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip")
+	if !isArchive && !endsIn(name, ".gz") {
 		return false, nil
 	}
 	file, err := box.root.Open(name)
@@ -25,79 +27,86 @@ func unpack(box *sandbox, name string) (bool, error) {
 	}
 	defer file.Close() //nolint:errcheck // only read from
 	u := &unpacker{box: box, archive: name}
-	switch kind {
-	case "zip":
-		err = u.zip(file)
-	case "gz":
+	if isArchive {
+		err = u.byContent(file)
+	} else {
 		err = u.gunzip(file, strings.TrimSuffix(name, ".gz"))
-	default:
-		err = u.compressedTar(file, kind)
 	}
 	return true, errors.Join(err, u.finish())
 }
 
-// archiveKind returns the type of an archive, based on its name.
-func archiveKind(name string) (string, bool) {
-	for _, k := range []struct{ suffix, kind string }{
-		{".tar", "tar"},
-		{".tgz", "tgz"},
-		{".tar.gz", "tgz"},
-		{".tbz2", "tbz2"},
-		{".tar.bz2", "tbz2"},
-		{".txz", "txz"},
-		{".tar.xz", "txz"},
-		{".zip", "zip"},
-		{".gz", "gz"},
-	} {
-		if strings.HasSuffix(name, k.suffix) && len(name) > len(k.suffix) {
-			return k.kind, true
-		}
-	}
-	return "", false
+func endsIn(name string, suffixes ...string) bool {
+	return slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(name, s) && len(name) > len(s) })
 }
 
 // unpacker writes the entries of one archive.
 type unpacker struct {
 	box     *sandbox
 	archive string
-
-	links   []string
-	folders []folderMode
+	folders []folderEntry
 }
 
-type folderMode struct {
-	name string
-	mode os.FileMode
+type folderEntry struct {
+	name    string
+	mode    os.FileMode
+	changed time.Time
 }
 
-// finish checks links and sets the modes of folders, which has to wait until all entries are unpacked.
+// finish sets the modes and times of folders, which has to wait until all entries are unpacked.
 func (u *unpacker) finish() error {
 	var err error
-	for _, name := range u.links {
-		err = errors.Join(err, u.box.checkLink(name))
-	}
 	for _, f := range slices.Backward(u.folders) {
+		u.box.touch(f.name, f.changed)
 		err = errors.Join(err, u.box.root.Chmod(f.name, f.mode))
 	}
 	return err
 }
 
-func (u *unpacker) compressedTar(file io.Reader, kind string) error {
-	var err error
-	switch kind {
-	case "tgz":
-		file, err = gzip.NewReader(file)
-	case "tbz2":
-		file = bzip2.NewReader(file)
-	case "txz":
-		file, err = u.box.room.config.Memory.XZ(file)
+// byContent unpacks a zip file, or a tar archive that may be compressed several times.
+func (u *unpacker) byContent(file *os.File) error {
+	const buffer, mostLayers = 64 << 10, 4
+	r, config := bufio.NewReaderSize(file, buffer), u.box.room.config
+	for layers := 0; !startsLikeTar(r); layers++ {
+		if layers == mostLayers {
+			return fmt.Errorf("it isn't a tar archive after it has been decompressed %d times", mostLayers)
+		}
+		inner, err := config.Memory.Decompress(r)
+		if err != nil {
+			return err
+		}
+		if inner == io.Reader(r) {
+			// A zip file can begin with anything, such as a program that unpacks it.
+			if start, _ := r.Peek(2); layers == 0 && (string(start) == "PK" || endsIn(u.archive, ".zip")) {
+				return u.zip(file)
+			}
+			break // an empty or very old tar archive has no magic number
+		}
+		// An archive may be endless without containing a file, so its own size is limited too.
+		whole := newRoom(config)
+		r = bufio.NewReaderSize(&keepsError{from: whole.bound(inner)}, buffer)
 	}
-	if err != nil {
-		return err
+	return u.tar(tar.NewReader(r))
+}
+
+// keepsError repeats its first error, which Peek would otherwise swallow.
+type keepsError struct {
+	from io.Reader
+	err  error
+}
+
+// Read implements io.Reader.
+func (k *keepsError) Read(p []byte) (n int, _ error) {
+	if k.err == nil {
+		n, k.err = k.from.Read(p)
 	}
-	// An archive may be endless without containing a file, so its own size is limited too.
-	whole := newRoom(u.box.room.config)
-	return u.tar(tar.NewReader(whole.bound(file)))
+	return n, k.err
+}
+
+// startsLikeTar reports whether r has tar's magic number. The first bytes are a file's name, which can look like any format.
+func startsLikeTar(r *bufio.Reader) bool {
+	const magicAt, blockSize = 257, 512
+	block, err := r.Peek(blockSize)
+	return err == nil && bytes.HasPrefix(block[magicAt:], []byte("ustar"))
 }
 
 func (u *unpacker) tar(r *tar.Reader) error {
@@ -116,81 +125,36 @@ func (u *unpacker) tar(r *tar.Reader) error {
 }
 
 func (u *unpacker) tarEntry(r io.Reader, h *tar.Header) error {
+	const gnuListedFolder, gnuLabel = 'D', 'V'
+	if h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == gnuLabel {
+		return nil
+	}
 	name, err := u.admit(h.Name)
 	if err != nil {
 		return err
 	}
 	name = strings.Clone(name) // otherwise, keeping the name would keep its whole header in memory
+	mode := h.FileInfo().Mode()
 	switch h.Typeflag {
-	case tar.TypeDir:
-		return u.folder(name, h.FileInfo().Mode())
-	case tar.TypeReg:
-		if err := u.file(name, r, h.FileInfo().Mode()); err != nil {
-			return err
+	case tar.TypeDir, gnuListedFolder:
+		return u.folder(name, mode, h.ModTime)
+	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
+		if isSparse(h) {
+			r = sparse{r, h.Size}
 		}
-		u.box.touch(name, h.ModTime)
-		return nil
+		return u.file(name, r, mode, h.ModTime)
 	case tar.TypeSymlink:
-		return u.symlink(name, h.Linkname)
+		return u.box.symlink(name, h.Linkname)
 	case tar.TypeLink:
 		to, err := localName(h.Linkname)
 		if err != nil {
 			return err
 		}
 		return u.box.link(name, to)
-	case tar.TypeXGlobalHeader:
-		return nil
+	case tar.TypeFifo:
+		return u.box.pipe(name, mode)
 	default:
-		return fmt.Errorf("the entry '%s' is neither a file, a folder nor a link", h.Name)
-	}
-}
-
-func (u *unpacker) zip(file *os.File) error {
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	r, err := u.box.room.config.Memory.Zip(file, info.Size())
-	if err != nil {
-		return err
-	}
-	for _, entry := range r.File {
-		if err := u.zipEntry(entry); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (u *unpacker) zipEntry(entry *zip.File) error {
-	name, err := u.admit(entry.Name)
-	if err != nil {
-		return err
-	}
-	if entry.Mode().IsDir() {
-		return u.folder(name, entry.Mode())
-	}
-	content, err := entry.Open()
-	if err != nil {
-		return fmt.Errorf("the entry '%s': %w", entry.Name, err)
-	}
-	defer content.Close() //nolint:errcheck // only read from
-	switch mode := entry.Mode(); {
-	case mode.IsRegular():
-		if err := u.file(name, content, mode); err != nil {
-			return err
-		}
-		u.box.touch(name, entry.Modified)
-		return nil
-	case mode&os.ModeSymlink != 0:
-		const longest = 4096
-		to, err := io.ReadAll(io.LimitReader(content, longest))
-		if err != nil {
-			return err
-		}
-		return u.symlink(name, string(to))
-	default:
-		return fmt.Errorf("the entry '%s' is neither a file, a folder nor a link", entry.Name)
+		return fmt.Errorf("the entry '%s' isn't a file, a folder, a link or a pipe", h.Name)
 	}
 }
 
@@ -202,7 +166,7 @@ func (u *unpacker) gunzip(file io.Reader, name string) error {
 	if err != nil {
 		return err
 	}
-	return u.file(name, r, 0o644)
+	return u.file(name, r, 0o644, time.Time{})
 }
 
 // admit returns the path in the sandbox for an entry.
@@ -214,22 +178,21 @@ func (u *unpacker) admit(name string) (string, error) {
 	return local, err
 }
 
-func (u *unpacker) folder(name string, mode os.FileMode) error {
+func (u *unpacker) folder(name string, mode os.FileMode, changed time.Time) error {
 	if name == "." {
 		return nil // the sandbox itself keeps its mode
 	}
-	u.folders = append(u.folders, folderMode{name, mode.Perm()})
-	return u.box.folder(name)
-}
-
-func (u *unpacker) file(name string, content io.Reader, mode os.FileMode) error {
-	if err := u.box.write(name, content, mode); err != nil {
-		return fmt.Errorf("the entry '%s': %w", name, err)
+	if err := u.box.folder(name); err != nil {
+		return err
 	}
+	u.folders = append(u.folders, folderEntry{name, mode.Perm(), changed})
 	return nil
 }
 
-func (u *unpacker) symlink(name, to string) error {
-	u.links = append(u.links, name)
-	return u.box.symlink(name, to)
+func (u *unpacker) file(name string, content io.Reader, mode os.FileMode, changed time.Time) error {
+	if err := u.box.write(name, content, mode); err != nil {
+		return fmt.Errorf("the entry '%s': %w", name, err)
+	}
+	u.box.touch(name, changed)
+	return nil
 }

@@ -32,6 +32,8 @@ type Config struct {
 	MaxFiles int
 	// Memory is how much memory fetching may use. The agent sets it for each job.
 	Memory memory.Limit
+	// SpareMemory is what the agent gives a job for a second attempt, if the task's own memory was less and not enough.
+	SpareMemory memory.Limit
 	// FrameworksHome is the folder that relative paths start from. If it's empty, relative paths are errors.
 	FrameworksHome string
 	// FilesAs, if not 0, is the user and group ID used to open the machine's files. It requires root and Linux.

@@ -27,6 +27,10 @@ func (f *Fetcher) openHTTP(ctx context.Context, u *url.URL, room *room) (io.Read
 		stop()
 		return nil, err
 	}
+	if endsIn(u.Path, ".gz", ".tgz") {
+		// Servers often describe such a file as Content-Encoding: gzip. With this header, the client leaves it compressed.
+		request.Header.Set("Accept-Encoding", "identity")
+	}
 	response, err := f.client.Do(request)
 	if err != nil {
 		err = plain(ctx, err)

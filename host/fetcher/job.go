@@ -38,7 +38,11 @@ type Owner struct {
 }
 
 // Answer is the result of a Job. If Error is empty, everything was fetched.
-type Answer struct{ Error string }
+type Answer struct {
+	Error string
+	// NeedsMemory says that the job may succeed with more memory.
+	NeedsMemory bool
+}
 
 // Counts counts launches by the result of fetching. Launches without URIs count as succeeded.
 type Counts struct {

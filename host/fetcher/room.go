@@ -30,6 +30,15 @@ func (r *room) check(more int64) error {
 	return nil
 }
 
+// takeBytes counts bytes, or returns an error if there is no room for them.
+func (r *room) takeBytes(n int) error {
+	if err := r.check(int64(n)); err != nil {
+		return err
+	}
+	r.bytes -= int64(n)
+	return nil
+}
+
 // bound returns a reader for content that fails when there is no more room.
 func (r *room) bound(content io.Reader) io.Reader { return &bounded{content, r} }
 
@@ -41,9 +50,8 @@ type bounded struct {
 // Read implements io.Reader.
 func (b *bounded) Read(p []byte) (int, error) {
 	n, err := b.content.Read(p)
-	if err := b.room.check(int64(n)); err != nil {
+	if err := b.room.takeBytes(n); err != nil {
 		return 0, err
 	}
-	b.room.bytes -= int64(n)
 	return n, err
 }

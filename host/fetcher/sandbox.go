@@ -20,28 +20,32 @@ type sandbox struct {
 
 // write makes a file, with its parent folders. It replaces an existing file.
 func (s *sandbox) write(name string, content io.Reader, mode os.FileMode) error {
-	if err := s.room.takeFile(); err != nil {
-		return err
-	}
-	if err := s.folder(path.Dir(name)); err != nil {
-		return err
-	}
-	if err := s.clear(name); err != nil {
+	if err := s.makeWay(name); err != nil {
 		return err
 	}
 	file, err := s.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(file, s.room.bound(content))
+	if holey, ok := content.(sparse); ok {
+		err = holey.writeTo(file, &s.room)
+	} else {
+		_, err = io.Copy(file, s.room.bound(content))
+	}
 	if err == nil {
 		err = file.Chmod(mode.Perm())
 	}
 	return errors.Join(err, file.Close())
 }
 
-// clear removes the file or link with this name, if there is one. A folder is an error.
-func (s *sandbox) clear(name string) error {
+// makeWay counts a new file and makes its parent folders. It removes the file or link with this name, if there is one. A folder is an error.
+func (s *sandbox) makeWay(name string) error {
+	if err := s.room.takeFile(); err != nil {
+		return err
+	}
+	if err := s.folder(path.Dir(name)); err != nil {
+		return err
+	}
 	info, err := s.root.Lstat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -82,38 +86,35 @@ func (s *sandbox) makeFolder(name string) error {
 	return err
 }
 
-// symlink makes a symbolic link. It returns an error if the link's text leads out of the sandbox.
+// symlink makes a symbolic link. It may lead anywhere, because s.root never follows one out of the sandbox, and neither does the agent.
 func (s *sandbox) symlink(name, to string) error {
-	if filepath.IsAbs(to) || !filepath.IsLocal(path.Join(path.Dir(name), to)) {
-		return fmt.Errorf("the link '%s' leads out of the sandbox, to '%s'", name, to)
-	}
-	if err := s.folder(path.Dir(name)); err != nil {
+	if err := s.makeWay(name); err != nil {
 		return err
 	}
-	if err := s.clear(name); err != nil {
-		return err
-	}
-	return errors.Join(s.root.Symlink(to, name), s.room.takeFile())
-}
-
-// checkLink removes a link that leads out of the sandbox through other links, and returns an error.
-func (s *sandbox) checkLink(name string) error {
-	_, err := s.root.Stat(name)
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return errors.Join(fmt.Errorf("the link '%s': %w", name, err), s.root.Remove(name))
+	return s.root.Symlink(to, name)
 }
 
 // link makes a hard link to an existing file.
 func (s *sandbox) link(name, to string) error {
-	if err := s.folder(path.Dir(name)); err != nil {
+	if name == to { // tar was given the file twice
+		_, err := s.root.Lstat(name)
 		return err
 	}
-	if err := s.clear(name); err != nil {
+	if err := s.makeWay(name); err != nil {
 		return err
 	}
-	return errors.Join(s.root.Link(to, name), s.room.takeFile())
+	return s.root.Link(to, name)
+}
+
+// pipe makes a named pipe.
+func (s *sandbox) pipe(name string, mode os.FileMode) error {
+	if err := s.makeWay(name); err != nil {
+		return err
+	}
+	if err := makePipe(s.root, name); err != nil {
+		return fmt.Errorf("the pipe '%s': %w", name, err)
+	}
+	return s.root.Chmod(name, mode.Perm())
 }
 
 // touch sets a file's modification time, if the archive has one and the file system allows it.

@@ -146,7 +146,7 @@ func TestFetchingFails(t *testing.T) {
 	outside := filepath.Join(t.TempDir(), "outside")
 	cluster.Write(t, dir, "dotdot.tar.gz", string(tarball(t, map[string]string{"../../../../../../../../../.." + outside: "escaped"})))
 	cluster.Write(t, dir, "dotdot.zip", string(zipped(t, map[string]string{"../../../../../../../../../.." + outside: "escaped"})))
-	cluster.Write(t, dir, "link.tar.gz", string(tarball(t, map[string]string{"out": "-> /etc"})))
+	cluster.Write(t, dir, "link.tar.gz", string(tarball(t, map[string]string{"out": "-> " + filepath.Dir(outside), "out/outside": "escaped"})))
 	cluster.Write(t, dir, "broken.tar.gz", "this is no archive")
 	secret := cluster.Write(t, t.TempDir(), "secret", "nobody may read this")
 	if err := os.Chmod(secret, 0o600); err != nil {

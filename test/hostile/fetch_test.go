@@ -36,7 +36,7 @@ const maxFetching = 100
 
 // A tenant's tasks request next to nothing, and fetch whatever takes the most memory, all at once.
 func TestEverythingAtTheFetcher(t *testing.T) {
-	c := start(t, cluster.Site{Agent: `images { backend = "copy" }`})
+	c := start(t, cluster.Site{Agent: "fetcher_spare_memory = 0\nimages { backend = \"copy\" }"})
 	f := cluster.Subscribe(t, c, as(mallory))
 	d, zeros := newDepot(t), tarOf(&tar.Header{Name: "zeros", Size: 16 << 20})
 	var wordy []*tar.Header // more than the system allows, if each name keeps its whole header in memory

@@ -7,12 +7,14 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
@@ -33,6 +35,7 @@ func main() {
 		var answer fetcher.Answer
 		if err != nil {
 			answer.Error = shortened(err.Error())
+			_, answer.NeedsMemory = errors.AsType[memory.TooLowError](err)
 		}
 		if json.NewEncoder(os.Stdout).Encode(answer) != nil {
 			os.Exit(1)

@@ -58,7 +58,7 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 		return err
 	}
 	again := false
-	return l.withMemory(ctx, c, l.fetchCgroups(c), func(ctx context.Context, limits fetchLimits) error {
+	return l.withSpareMemory(ctx, c, func(ctx context.Context, limits fetchLimits) error {
 		done, err := l.fetching.take(ctx, &c.spec, fetchesAtOnce)
 		if err != nil {
 			return err
@@ -177,6 +177,9 @@ func runJob(socket io.ReadWriter, job fetcher.Job) error {
 	if err := json.NewDecoder(io.LimitReader(socket, longest)).Decode(&answer); err != nil {
 		return endedTooSoon(job.Config.Memory)
 	}
+	if answer.NeedsMemory {
+		return memory.TooLowError(answer.Error)
+	}
 	if answer.Error != "" {
 		return errors.New(answer.Error)
 	}
@@ -185,7 +188,7 @@ func runJob(socket io.ReadWriter, job fetcher.Job) error {
 
 // endedTooSoon is the error for a mezzo-fetch that didn't answer.
 func endedTooSoon(limit memory.Limit) error {
-	return fmt.Errorf("mezzo-fetch ended too soon, probably because %w", limit.Exceeded())
+	return fmt.Errorf("mezzo-fetch ended too soon, probably because %s", limit.Exceeded().Error()) // only probably, so don't try again
 }
 
 // environmentOf returns the agent's own variables with these names.

@@ -58,6 +58,34 @@ func (l *Launcher) withMemory(ctx context.Context, c *container, cgroups []strin
 	}
 }
 
+// withSpareMemory is withMemory for a container's URIs. If its memory isn't enough, as for `xz -9` in a small task, withSpareMemory calls fetch
+// again with the agent's spare memory. If that isn't enough either, the error is the first one, which says what to request.
+func (l *Launcher) withSpareMemory(ctx context.Context, c *container, fetch func(context.Context, fetchLimits) error) error {
+	var had memory.Limit
+	first := l.withMemory(ctx, c, l.fetchCgroups(c), func(ctx context.Context, limits fetchLimits) error {
+		had = limits.memory
+		return fetch(ctx, limits)
+	})
+	spare := min(l.config.Fetcher.SpareMemory, memory.Max)
+	if !needsMemory(first) || spare <= had {
+		return first
+	}
+	done, err := l.borrowing.take(ctx, &c.spec, 1)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if err := fetch(ctx, fetchLimits{memory: spare}); !needsMemory(err) {
+		return err
+	}
+	return first
+}
+
+func needsMemory(err error) bool {
+	_, is := errors.AsType[memory.TooLowError](err)
+	return is
+}
+
 // fetchOnce is one attempt of withMemory. Containers whose requests don't cover the memory go one at a time for each principal.
 func (l *Launcher) fetchOnce(
 	ctx context.Context, cancel context.CancelCauseFunc, c *container, cgroups []string, fetch func(context.Context, fetchLimits) error,

@@ -51,9 +51,15 @@ func (l Limit) Check(size int64, what, instead string) error {
 	case size > Max.Room():
 		return fmt.Errorf("unpacking needs more than %d MiB of memory, the most that any task gets: %d MiB, because of %s; %s", Max/mib, need, what, instead)
 	}
-	return fmt.Errorf("unpacking needs %d MiB of memory because of %s, and has %d MiB: raise the mem of the task or its executor to %d, or %s%s",
-		need, what, l.Bytes()/mib, need, instead, l.caveat())
+	return TooLowError(fmt.Sprintf("unpacking needs %d MiB of memory because of %s, and has %d MiB: raise the mem of the task or its executor to %d, or %s%s",
+		need, what, l.Bytes()/mib, need, instead, l.caveat()))
 }
+
+// TooLowError means that a higher limit may help.
+type TooLowError string
+
+// Error says what to raise the limit to.
+func (e TooLowError) Error() string { return string(e) }
 
 // Exceeded returns the error to report when the limit is too low and we don't know how much memory is needed.
 func (l Limit) Exceeded() error {
@@ -61,8 +67,8 @@ func (l Limit) Exceeded() error {
 	if l.Bytes() >= int64(Max) {
 		return fmt.Errorf("fetching needs more than %d MiB of memory, the most that any task gets; %s", Max/mib, instead)
 	}
-	return fmt.Errorf("fetching needs more than %d MiB of memory: raise the mem of the task or its executor (up to %d helps), or %s%s",
-		l.Bytes()/mib, Max/mib, instead, l.caveat())
+	return TooLowError(fmt.Sprintf("fetching needs more than %d MiB of memory: raise the mem of the task or its executor (up to %d helps), or %s%s",
+		l.Bytes()/mib, Max/mib, instead, l.caveat()))
 }
 
 // caveat returns a note to append to the advice to request more memory: some nested containers get Min no matter what they request.

@@ -4,16 +4,10 @@ package pull
 
 import (
 	"bufio"
-	"bytes"
-	"compress/bzip2"
 	"errors"
-	"fmt"
 	"io"
-	"math"
-	"runtime/debug"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
@@ -35,46 +29,11 @@ func (s *source) open(layer v1.Layer, limit memory.Limit, room *unpack.Room) (io
 func newDecompressed(compressed io.ReadCloser, limit memory.Limit, room *unpack.Room) (io.ReadCloser, error) {
 	const buffer = 64 << 10
 	r := bufio.NewReaderSize(room.Limit(compressed), buffer)
-	content, err := decompress(r, limit)
+	content, err := limit.Decompress(r)
 	if err != nil {
 		return nil, errors.Join(err, compressed.Close())
 	}
 	return &decompressed{Reader: room.Limit(content), compressed: r, Closer: compressed, limit: limit}, nil
-}
-
-// decompress recognizes a format by its first bytes, because registries don't always name it.
-func decompress(r *bufio.Reader, limit memory.Limit) (io.Reader, error) {
-	magic, err := r.Peek(4)
-	switch {
-	case err != nil && !errors.Is(err, io.EOF):
-		return nil, err
-	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
-		return gzip.NewReader(r)
-	case bytes.HasPrefix(magic, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		return newZstd(r, limit)
-	case bytes.HasPrefix(magic, []byte("BZh")):
-		return bzip2.NewReader(r), nil
-	case bytes.HasPrefix(magic, []byte("\xfd7zX")):
-		return limit.XZ(r)
-	default:
-		return r, nil
-	}
-}
-
-func newZstd(r *bufio.Reader, limit memory.Limit) (io.Reader, error) {
-	var h zstd.Header
-	if start, _ := r.Peek(zstd.HeaderMaxSize); h.Decode(start) == nil { // if not, the decoder will report the error
-		if h.SingleSegment {
-			h.WindowSize = h.FrameContentSize
-		}
-		size := int64(min(h.WindowSize, math.MaxInt64))
-		if err := limit.Check(size, fmt.Sprintf("a zstd window of %d MiB", size>>20), "compress with zstd -19 or less, without --long"); err != nil {
-			return nil, err
-		}
-	}
-	debug.FreeOSMemory()           // release the previous layer's window
-	window := uint64(limit.Room()) //nolint:gosec // never negative
-	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window))
 }
 
 // decompressed also reads what follows the compressed data: its digest is checked at the end.

@@ -1,0 +1,51 @@
+package memory
+
+import (
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"runtime/debug"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+)
+
+// Decompress returns a reader that decompresses gzip, bzip2, xz or zstd within the limit. It recognizes the format by its first bytes,
+// because names and media types are often wrong. For other data, it returns r itself.
+func (l Limit) Decompress(r *bufio.Reader) (io.Reader, error) {
+	magic, err := r.Peek(4)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, err
+	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
+		return gzip.NewReader(r)
+	case bytes.HasPrefix(magic, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+		return l.zstd(r)
+	case bytes.HasPrefix(magic, []byte("BZh")):
+		return bzip2.NewReader(r), nil
+	case bytes.HasPrefix(magic, []byte("\xfd7zX")):
+		return l.XZ(r)
+	default:
+		return r, nil
+	}
+}
+
+func (l Limit) zstd(r *bufio.Reader) (io.Reader, error) {
+	var h zstd.Header
+	if start, _ := r.Peek(zstd.HeaderMaxSize); h.Decode(start) == nil { // if not, the decoder will report the error
+		if h.SingleSegment {
+			h.WindowSize = h.FrameContentSize
+		}
+		size := int64(min(h.WindowSize, math.MaxInt64))
+		if err := l.Check(size, fmt.Sprintf("a zstd window of %d MiB", size>>20), "compress with zstd -19 or less, without --long"); err != nil {
+			return nil, err
+		}
+	}
+	debug.FreeOSMemory()       // release the previous window
+	window := uint64(l.Room()) //nolint:gosec // never negative
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window))
+}

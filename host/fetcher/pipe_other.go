@@ -1,0 +1,10 @@
+//go:build !linux
+
+package fetcher
+
+import (
+	"errors"
+	"os"
+)
+
+func makePipe(*os.Root, string) error { return errors.New("only agents on Linux can unpack pipes") }
