@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -62,9 +63,16 @@ func (r root) checkEntered(plan *initproto.Plan, folder int, path string) error 
 	return r.checkAsUser(plan, folder, func(root, folder int) error { return workdir.CheckEntered(root, folder, path) })
 }
 
+// entersAll reports whether the command can enter every folder in its container. Root in a user namespace has no special rights in
+// volumes that aren't mapped. A visitor doesn't know the volumes.
+func entersAll(plan *initproto.Plan) bool {
+	unmapped := plan.Visit || slices.ContainsFunc(plan.Volumes, func(v initproto.Mount) bool { return v.Unmapped })
+	return plan.UID == 0 && (plan.Users == nil || !plan.Users.Confined || !unmapped) // not SwitchUser, which is also set for root with groups
+}
+
 // checkAsUser checks a folder while this thread has only the file permissions of the command's user.
 func (r root) checkAsUser(plan *initproto.Plan, folder int, check func(root, folder int) error) error {
-	if plan.UID == 0 || workdir.SameMount(int(r), folder) { // not SwitchUser, which is also set for root with extra groups
+	if entersAll(plan) || workdir.SameMount(int(r), folder) {
 		return nil
 	}
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}

@@ -221,3 +221,31 @@ func TestVolumesOfTheImageStayWritable(t *testing.T) {
 		r.expect(s, "seed /new 1 1")
 	}
 }
+
+// mezzo-init enters the working directory as the machine's root, which could take the command past a closed folder.
+func TestConfinedRootStartsBehindNoClosedFolder(t *testing.T) {
+	t.Parallel()
+	r := withRegistry(t)
+	r.addImage(t, "deep", v1.Config{WorkingDir: "/v/closed/open"})
+	host := r.hostFolder("host")
+	if err := errors.Join(os.Mkdir(host+"/closed", 0o700), os.Mkdir(host+"/closed/open", 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	s := r.inImage("host", "deep", "root", inNamespace, "pwd")
+	s.LocalVolumes = []containerizer.LocalVolume{{HostPath: host, Path: "/v"}}
+	r.expect(s, "failed: can't enter")
+
+	r.addImage(t, "own", v1.Config{WorkingDir: "/v/data/deep"})
+	r.addVolume("own")
+	s = r.inImage("own", "own", "root", inNamespace, "pwd")
+	s.Volumes = []containerizer.Volume{{Driver: "folder", Name: "own", Path: "/v"}}
+	r.expect(s, "/v/data/deep")
+
+	s = r.inImage("swaps", "deep", "root", inNamespace, "cd /; rm -r /v; ln -s /host /v; echo ready; exec sleep 1000")
+	s.LocalVolumes = []containerizer.LocalVolume{{HostPath: host, Path: "/host"}}
+	r.launch(s)
+	r.awaitOutput("swaps", "ready")
+	if got := r.exec(debug("swaps", "session", "pwd -P")); got != "/\n" {
+		t.Errorf("a session starts in %q", got)
+	}
+}
