@@ -52,6 +52,7 @@ func (t *Team) addRoutes() {
 		"GET /v1/history/{name...}":   t.history,
 		"POST /v1/rollback/{name...}": t.rollback,
 		"POST /v1/promote/{name...}":  func(r *http.Request) (any, error) { return t.Promote(r.Context(), r.PathValue("name")) },
+		"POST /v1/abandon/{name...}":  t.abandon,
 		"GET /v1/secrets": func(*http.Request) (any, error) {
 			return append([]string{}, slices.Sorted(maps.Keys(t.State().Secrets))...), nil
 		},
@@ -193,6 +194,14 @@ func (t *Team) rollback(r *http.Request) (any, error) {
 		return nil, refusal{http.StatusBadRequest, "the version must be a number"}
 	}
 	return t.Rollback(r.Context(), r.PathValue("name"), version, Principal(r.Context()))
+}
+
+func (t *Team) abandon(r *http.Request) (any, error) {
+	host := r.URL.Query().Get("host")
+	if host == "" {
+		return nil, refusal{http.StatusBadRequest, "name the agent with ?host=HOSTNAME"}
+	}
+	return t.Abandon(r.Context(), r.PathValue("name"), host, Principal(r.Context()))
 }
 
 func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {

@@ -16,6 +16,8 @@ const headStart = time.Hour
 // Agent is a machine of the cluster.
 type Agent struct {
 	ID, Host, Address string
+	// Port is the one in the master's list of agents. It's 0 for an agent that is known only from an offer.
+	Port int
 	// Attributes include "hostname", and may include "region" and "zone".
 	Attributes  map[string]string
 	Total, Free Room
@@ -102,13 +104,19 @@ func (r *Room) take(n *need, id string) (ports []job.BoundPort) {
 
 // SetAgents replaces the list of agents.
 func (c *Core) SetAgents(agents []*Agent) {
-	known, drain := c.agents, false
+	known, drain, first := c.agents, false, !c.listed
 	c.agents, c.listed, c.draining = make(map[string]*Agent, len(agents)), true, false
 	for _, a := range agents {
 		c.agents[a.ID], c.draining = a, c.draining || a.Draining
 		drain = drain || a.Draining != (known[a.ID] != nil && known[a.ID].Draining)
 	}
-	c.touchAll(func(e *entry) bool { return drain || e.wanting() || e.spec().Type == job.System || e.spec().Rebalance })
+	c.indexMachines(agents)
+	for _, e := range c.find(func(e *entry) bool { return first && !e.Settled }) {
+		c.settleOld(e)
+	}
+	c.touchAll(func(e *entry) bool {
+		return drain || e.stalled || e.wanting() || e.spec().Type == job.System || e.spec().Rebalance
+	})
 }
 
 // notice announces that an agent will be unavailable.

@@ -21,6 +21,8 @@ const (
 	// maxStored and maxEntries are for secrets, and also for notes.
 	maxStored  = 4 << 20
 	maxEntries = 2000
+	// maxHomes limits the size of the homes, which purged jobs leave behind.
+	maxHomes = 16 << 20
 )
 
 // Estimated sizes in bytes, summed over all parts of the scheduler.
@@ -33,6 +35,7 @@ const (
 	endpointSize = 384
 	portSize     = 128
 	probeSize    = 384
+	volumeSize   = 64 + homeSize
 )
 
 // checkTargets checks that what a submission refers to is there.
@@ -154,6 +157,9 @@ func sizeOfInstance(s *job.Spec) int {
 	size := instanceSize + 3*len(s.Name)
 	for _, p := range s.Task.Ports {
 		size += portSize + 2*len(p.Name)
+	}
+	for _, v := range s.Task.Volumes {
+		size += volumeSize * rankOf(named(v))
 	}
 	if len(s.Task.Ports) > 0 {
 		size += endpointSize + probeSize*max(1, len(s.Task.Health))

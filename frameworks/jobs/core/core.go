@@ -60,9 +60,16 @@ type Core struct {
 	// dependents has the jobs that come after a job, by that job's name.
 	dependents map[string][]*entry
 
+	// homes has job.State.Homes by volume and job, and homesSize about how many bytes they take.
+	homes     map[string]map[string][]job.Home
+	homesSize int
+	writers   map[volumeID]map[*job.Instance]writer
+
 	agents map[string]*Agent
-	region string // of the masters
-	listed bool   // whether agents is complete
+	// machines has the listed agents; see indexMachines.
+	machines map[machine]*Agent
+	region   string // of the masters
+	listed   bool   // whether agents is complete
 	// draining is true if any agent may be draining.
 	draining bool
 	// notices has announced maintenance, by agent.
@@ -99,6 +106,10 @@ type entry struct {
 	// revived is set if all offers were asked for since the demands last changed.
 	revived bool
 	move    move
+	// stalled is set if the job waits for a change of the agents, even without demands.
+	stalled bool
+	// strangers are tasks that may write to the job's volumes, and are being killed.
+	strangers []string
 }
 
 // New continues from a stored state. The seed makes IDs unique, so it must differ every time.
@@ -106,13 +117,15 @@ func New(s *job.State, seed string) *Core {
 	c := &Core{
 		seed: seed, secrets: s.Secrets, notes: s.Notes, jobs: map[string]*entry{}, instances: map[string]*job.Instance{},
 		agents: map[string]*Agent{}, notices: map[string]*notice{}, changed: map[string]*entry{}, edited: map[string]job.Event{},
-		dependents: map[string][]*entry{},
+		dependents: map[string][]*entry{}, homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{},
 	}
+	c.loadHomes(s.Homes)
 	for _, j := range s.Jobs() {
 		e := &entry{Job: clone(*j), stored: *j, size: sizeOf(j.Versions)}
 		for _, i := range s.Instances(j.Name) {
 			c.instances[i.ID] = new(*i)
 			e.instances = append(e.instances, c.instances[i.ID])
+			c.addWriter(c.instances[i.ID], j.VersionOf(i))
 		}
 		c.jobs[j.Name] = e
 		c.link(e)
@@ -165,7 +178,7 @@ func (c *Core) Step() Output {
 func (c *Core) review(e *entry) {
 	c.changed[e.Name] = e
 	e.instances = slices.DeleteFunc(e.instances, func(i *job.Instance) bool { return !i.Phase.Active() })
-	e.wake, e.demands, e.Waiting = time.Time{}, nil, ""
+	e.wake, e.demands, e.Waiting, e.stalled = time.Time{}, nil, "", false
 	switch {
 	case e.Stopped:
 		c.reviewStopped(e)

@@ -37,12 +37,13 @@ func (c *Core) Disconnected() { c.connected = time.Time{} }
 func (c *Core) Update(s *mesos.TaskStatus) {
 	i, phase := c.instances[s.GetTaskId().GetValue()], phaseOf(s)
 	if i == nil {
+		c.noteStranger(s.GetTaskId().GetValue(), phase.Active() && phase != job.Unreachable)
 		if phase == job.Starting || phase == job.Running {
 			c.out.Kill = append(c.out.Kill, Task{s.GetTaskId().GetValue(), s.GetAgentId().GetValue()})
 		}
 		return
 	}
-	if phase == job.Starting && i.Phase != job.Unreachable {
+	if phase == job.Starting && !unreachable(i) {
 		return // not worth storing
 	}
 	c.edit(i)
@@ -54,7 +55,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	case !phase.Active():
 		i.Message = cmp.Or(i.Message, shorten(s.GetMessage()), i.TaskState)
 		c.end(i, phase)
-	case phase == job.Unreachable && !live(i):
+	case phase == job.Unreachable && !live(i) && !c.mayWrite(c.jobs[i.Job], i):
 		c.end(i, job.Lost)
 	case live(i):
 		c.enter(i, phase)
@@ -230,7 +231,7 @@ func (c *Core) dismissNow(i *job.Instance, why string) {
 	c.edit(i)
 	i.Dismissed, i.Message = true, why
 	switch {
-	case i.Phase == job.Unreachable:
+	case i.Phase == job.Unreachable && !c.mayWrite(c.jobs[i.Job], i):
 		c.end(i, job.Lost)
 	case i.Serving() && len(i.Ports) > 0:
 		c.enter(i, job.Draining)
@@ -247,13 +248,13 @@ func (c *Core) kill(i *job.Instance) {
 // watchInstances acts on instances whose time is up.
 func (c *Core) watchInstances(e *entry) {
 	s := e.spec()
-	drain, unreachable, timeout := s.Update.Drain.Value(), s.Restart.Unreachable.Value(), s.Restart.Timeout.Value()
+	drain, timeout := s.Update.Drain.Value(), s.Restart.Timeout.Value()
 	for _, i := range e.instances {
-		switch {
+		switch c.watchAnchored(e, i); {
 		case i.Phase == job.Draining && c.due(e, i.Since.Add(drain)) && c.spend(e):
 			c.kill(i)
-		case i.Phase == job.Unreachable && c.due(e, i.Since.Add(unreachable)) && c.spend(e):
-			c.end(i, job.Lost) // if it comes back, it's a stranger and gets killed
+		case i.Phase.Active() && unreachable(i):
+			c.watchUnreachable(e, i)
 		case i.Phase == job.Running && timeout > 0 && c.due(e, i.Started.Add(timeout)) && c.spend(e):
 			c.kill(i)
 			i.Message = "it took longer than the timeout of " + timeout.String()
@@ -271,6 +272,7 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 	}
 	c.enter(i, phase)
 	delete(c.instances, i.ID)
+	c.removeWriter(i, e.TaskOf(i))
 	// Keep the job small: users only see the first port.
 	kept := new(*i)
 	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])

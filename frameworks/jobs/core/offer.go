@@ -11,6 +11,9 @@ import (
 // maxLaunches is how many tasks go into one offer. That many of the largest tasks fit into a call.
 const maxLaunches = 50
 
+// maxLaunchedPorts closes an offer earlier if the tasks have many ports. Each port takes room in several parts of a task.
+const maxLaunchedPorts = 2000
+
 // maxLaunched limits the size of the tasks that the master doesn't have yet: those for the offers at hand, and earlier ones that wait to be
 // sent. Each has a copy of its job.
 const maxLaunched = 16 << 20
@@ -43,6 +46,8 @@ type site struct {
 
 	agent *Agent
 	room  Room
+	// ports counts those of the launches.
+	ports int
 }
 
 // demand is instances that are missing.
@@ -65,9 +70,11 @@ func (c *Core) demand(e *entry, d *demand) {
 		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
 	default:
 		e.demands = append(e.demands, d)
-		p := c.newPlacer(&d.version.Spec, c.vacancies(), d.peers)
-		if e.Waiting = job.WaitingForOffers; p.best() == nil {
-			e.Waiting = p.explain()
+		p := c.placerOf(e, d, c.vacancies())
+		if slices.ContainsFunc(d.indexes, func(index int) bool { return p.bestFor(index) != nil }) {
+			e.Waiting = job.WaitingForOffers
+		} else if !e.stalled || e.Waiting == "" {
+			e.Waiting = p.explainFor(d.indexes[0])
 		}
 	}
 }
@@ -77,7 +84,7 @@ func (c *Core) Offered(o Offer) {
 	a := o.Agent
 	a.Total = a.Free
 	if known := c.agents[a.ID]; known != nil {
-		a.Total, a.Free = known.Total, known.Free
+		a.Total, a.Free, a.Port = known.Total, known.Free, known.Port
 	}
 	c.agents[a.ID], c.draining = &a, c.draining || a.Draining
 	if n := c.notices[a.ID]; !o.Start.IsZero() && (n == nil || n.offer == "") {
@@ -85,7 +92,7 @@ func (c *Core) Offered(o Offer) {
 	} else if n != nil && n.offer == "" {
 		n.end = c.now
 	}
-	c.offers = append(c.offers, &site{Answer{Offer: o.ID}, &a, o.Agent.Free})
+	c.offers = append(c.offers, &site{Answer{Offer: o.ID}, &a, o.Agent.Free, 0})
 }
 
 // SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
@@ -143,11 +150,16 @@ func (c *Core) place(e *entry, d *demand) bool {
 	if c.instances[e.move.instance] != nil && c.now.Before(e.move.until) && len(d.indexes) == 1 {
 		sites = slices.DeleteFunc(slices.Clone(sites), func(s *site) bool { return s.agent.ID != e.move.agent })
 	}
-	p := c.newPlacer(&d.version.Spec, sites, d.peers)
-	for size, n := 0, 1; len(d.indexes) > 0; n++ {
-		at := p.best()
-		if at == nil {
+	p := c.placerOf(e, d, sites)
+	var stuck []int
+	defer func() { d.indexes = append(d.indexes, stuck...) }()
+	for size, n := 0, 0; len(d.indexes) > 0; {
+		at := p.bestFor(d.indexes[0])
+		if at == nil && len(p.claims) == 0 {
 			break
+		} else if at == nil { // another index may have another home
+			stuck, d.indexes = append(stuck, d.indexes[0]), d.indexes[1:]
+			continue
 		}
 		if c.unsent+c.launched >= maxLaunched {
 			e.revived = false // it needs the offers again that are declined now
@@ -157,9 +169,8 @@ func (c *Core) place(e *entry, d *demand) bool {
 		if size == 0 {
 			size = sizeOf([]*job.Version{d.version})
 		}
-		c.launch(e, d, at.site, p.need, size)
-		c.launched += size
-		p.occupy(at)
+		p.occupy(at, c.launch(e, d, at.site, p.need, size))
+		c.launched, n = c.launched+size, n+1
 		if c.budget--; c.budget <= 0 && n >= minLaunches {
 			return false
 		}
@@ -167,14 +178,19 @@ func (c *Core) place(e *entry, d *demand) bool {
 	return true
 }
 
-func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) {
+func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) *job.Instance {
 	v := d.version
 	i := &job.Instance{
 		ID: strings.ReplaceAll(e.Name, "/", "_") + "." + c.newID(), Job: e.Name, Version: v.Number, Revision: v.Revision,
 		Run: e.LastRun().Number, Index: d.indexes[0], Agent: s.agent.ID, Host: s.agent.Host, Address: s.agent.Address,
 		Phase: job.Starting, TaskState: "TASK_STAGING", Launched: c.now, Since: c.now, Trial: e.Deployment.Trial && v == e.Current(),
 	}
-	i.Ports, i.Standby = s.room.take(n, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen
+	i.Ports, i.Standby = s.room.take(n, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen && !e.inPlace()
+	if s.ports += len(i.Ports); v.Spec.Task.HasVolume(named) {
+		i.AgentPort = s.agent.Port
+		c.addWriter(i, v)
+		c.settle(e, i, v)
+	}
 	for check := range v.Spec.Task.Health {
 		i.Unmet |= job.Healthy << check
 	}
@@ -185,4 +201,5 @@ func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) {
 	d.indexes, d.peers, e.instances, e.revived = d.indexes[1:], append(d.peers, i), append(e.instances, i), false
 	s.Launches = append(s.Launches, Launch{*i, v, size})
 	c.touch(e)
+	return i
 }

@@ -80,6 +80,8 @@ type tally struct {
 	// open has the counts of the values that can get instances, and least is the lowest of them.
 	open         []*int
 	least, total int
+	// leaving is how many of the total are being replaced, or are ending.
+	leaving int
 }
 
 func (t *tally) of(value string) *int {
@@ -107,6 +109,9 @@ func (t *tally) refusal() string {
 	switch {
 	case t.Same:
 		return fmt.Sprintf("with another %s than the other instances", t.Attribute)
+	case t.leaving > 0:
+		return fmt.Sprintf("at the limit of %d per %s, which counts old instances until they have ended (a rolling update with max_unavailable ends them first)",
+			t.MaxPer, t.Attribute)
 	case t.MaxPer > 0:
 		return fmt.Sprintf("at the limit of %d per %s", t.MaxPer, t.Attribute)
 	}
@@ -122,6 +127,15 @@ type placer struct {
 	candidates []*candidate
 	excluded   map[string]int
 	tallies    []*tally
+
+	// The rest is only for jobs with named volumes.
+	claims []*claim
+	// byMachine has the candidates, and also agents before maintenance, which take only what can't go elsewhere. rejected says why
+	// the others take nothing.
+	byMachine map[machine][]*candidate
+	rejected  map[machine]string
+	// exhausted is set once an index without a home has found no place. The others wouldn't either.
+	exhausted, explained bool
 }
 
 // candidate has what is needed to compare sites without looking anything up.
@@ -135,27 +149,65 @@ type candidate struct {
 	counts []*int
 }
 
+// newPlacer returns a placer that ignores volumes, and instances other than the peers.
 func (c *Core) newPlacer(s *job.Spec, sites []*site, peers []*job.Instance) *placer {
+	return c.placerFor(s, sites, peers, nil, nil)
+}
+
+// placerOf returns a placer for a demand.
+func (c *Core) placerOf(e *entry, d *demand, sites []*site) *placer {
+	return c.placerFor(&d.version.Spec, sites, d.peers, e.instances, c.claimsOf(d.version, d.peers, false))
+}
+
+// placerFor returns a placer. The instances that are present count for max_per until they have ended, even if they aren't peers.
+func (c *Core) placerFor(s *job.Spec, sites []*site, peers, present []*job.Instance, claims []*claim) *placer {
 	c.budget -= (len(sites)*(1+len(s.Constraints)+len(s.Affinities)+len(s.Spread)) + s.PatternCost()) / looksPerChange
 	rules, affinities, byAgent := c.rulesOf(s), c.patterns.compile(s.Affinities), tally{counts: map[string]*int{}}
 	for _, i := range peers {
 		*byAgent.of(i.Agent)++
 	}
 	p := &placer{need: needOf(&s.Task), system: s.Type == job.System, listed: c.listed, excluded: map[string]int{}, tallies: c.tallies(s, rules, byAgent.counts)}
+	p.claims, p.byMachine, p.rejected = claims, map[machine][]*candidate{}, map[machine]string{}
+	c.countLeaving(p.tallies, present, peers)
 	for _, at := range sites {
 		why := mismatch(rules, at.agent)
 		switch {
-		case len(p.tallies) > 0 && !c.listed: // where the peers are isn't known yet
+		case len(p.tallies)+len(claims) > 0 && !c.listed: // where the peers are isn't known yet
+		case len(claims) > 0 && at.agent.Port == 0: // nor whose volumes this agent has
 		case why != "":
-			p.excluded[why]++
-		case at.agent.Closed || c.leaving(at.agent.ID):
-			p.excluded["disconnected, deactivated or leaving"]++
+			p.reject(at.agent, why, why)
+		case at.agent.Closed || at.agent.Draining || len(claims) == 0 && c.leaving(at.agent.ID):
+			p.reject(at.agent, closed, "that is "+closed)
 		default:
-			p.add(&candidate{site: at, own: byAgent.of(at.agent.ID)}, affinities)
+			p.add(&candidate{site: at, own: byAgent.of(at.agent.ID)}, affinities, c.leaving(at.agent.ID))
 		}
 	}
 	c.chargeMatches()
 	return p
+}
+
+const closed = "disconnected, deactivated or leaving"
+
+// reject notes why an agent is no candidate, in words for several agents and for one.
+func (p *placer) reject(a *Agent, many, one string) {
+	if p.excluded[many]++; len(p.claims) > 0 {
+		p.rejected[a.machine()] = one
+	}
+}
+
+func (c *Core) countLeaving(tallies []*tally, present, peers []*job.Instance) {
+	for _, t := range tallies {
+		if t.MaxPer == 0 {
+			continue
+		}
+		c.budget -= len(present) / looksPerChange
+		for _, i := range without(present, peers) {
+			if a := c.agents[i.Agent]; a != nil {
+				*t.of(a.Attributes[t.Attribute])++
+				t.leaving++
+			}
+		}
+	}
 }
 
 func (c *Core) tallies(s *job.Spec, rules []rule, byAgent map[string]*int) (all []*tally) {
@@ -195,7 +247,7 @@ func (c *Core) findOpen(t *tally, rules []rule) {
 	c.budget -= looks / looksPerChange
 }
 
-func (p *placer) add(at *candidate, affinities []rule) {
+func (p *placer) add(at *candidate, affinities []rule, leaving bool) {
 	for _, r := range affinities {
 		if r.matches(at.agent) {
 			at.affinity += r.Weight
@@ -205,15 +257,26 @@ func (p *placer) add(at *candidate, affinities []rule) {
 		at.counts = append(at.counts, t.of(at.agent.Attributes[t.Attribute]))
 	}
 	p.measure(at)
-	p.candidates = append(p.candidates, at)
+	if m := at.agent.machine(); len(p.claims) > 0 {
+		p.byMachine[m] = append(p.byMachine[m], at)
+	}
+	if leaving {
+		p.excluded[closed]++
+	} else {
+		p.candidates = append(p.candidates, at)
+	}
 }
 
 func (p *placer) measure(at *candidate) {
-	at.full = at.room.lacks(p.need) != "" || len(at.Launches) >= maxLaunches
+	at.full = at.room.lacks(p.need) != "" || len(at.Launches) >= maxLaunches || at.ports >= maxLaunchedPorts
 }
 
 // occupy notes that an instance has taken its room.
-func (p *placer) occupy(at *candidate) {
+func (p *placer) occupy(at *candidate, i *job.Instance) {
+	for _, cl := range p.claims {
+		cl.take(i, at.agent.machine())
+	}
+	p.exhausted = p.exhausted && len(p.tallies) == 0 // group_by may admit more now
 	p.count(at, 1)
 	p.measure(at)
 }
@@ -249,10 +312,13 @@ func (p *placer) objector(at *candidate) *tally {
 }
 
 // best returns where the next instance should go, or nil. Among equals, that is the one with the most CPUs left.
-func (p *placer) best() (best *candidate) {
+func (p *placer) best() *candidate { return p.bestOf(p.candidates, nil) }
+
+// bestOf is like best. If the job has claims, it takes only candidates that are allowed.
+func (p *placer) bestOf(among []*candidate, allowed func(*candidate) bool) (best *candidate) {
 	lowest := int64(math.MaxInt64)
-	for _, at := range p.candidates {
-		if at.full || p.system && *at.own > 0 || p.objector(at) != nil {
+	for _, at := range among {
+		if at.full || p.system && *at.own > 0 || p.objector(at) != nil || len(p.claims) > 0 && !allowed(at) {
 			continue
 		}
 		if cost := p.cost(at); cost < lowest || cost == lowest && at.room.amounts[0] > best.room.amounts[0] {
@@ -262,22 +328,32 @@ func (p *placer) best() (best *candidate) {
 	return best
 }
 
+// obstacle says why a candidate can't take an instance.
+func (p *placer) obstacle(at *candidate, objects func(*claim) bool) string {
+	switch never, t, n := at.agent.Total.lacks(p.need), p.objector(at), slices.IndexFunc(p.claims, objects); {
+	case p.system && *at.own > 0:
+		return "with an instance already"
+	case never != "":
+		return "that will never have " + never
+	case t != nil:
+		return t.refusal()
+	case n < 0:
+		return "without " + at.room.lacks(p.need) + " free"
+	case len(p.claims[n].found) == 0 && p.claims[n].blocker(at.agent.machine()) != nil:
+		return fmt.Sprintf("where another instance writes to the volume %.60q (set shared = true if several may)", p.claims[n].Name)
+	default:
+		return fmt.Sprintf("without this instance's data of the volume %.60q", p.claims[n].Name)
+	}
+}
+
 // explain says why best has returned nil.
 func (p *placer) explain() string {
 	if !p.listed {
 		return unlisted
 	}
 	for _, at := range p.candidates {
-		switch never, now, t := at.agent.Total.lacks(p.need), at.room.lacks(p.need), p.objector(at); {
-		case p.system && *at.own > 0:
-			p.excluded["with an instance already"]++
-		case never != "":
-			p.excluded["that will never have "+never]++
-		case t != nil:
-			p.excluded[t.refusal()]++
-		default:
-			p.excluded["without "+now+" free"]++
-		}
+		m := at.agent.machine()
+		p.excluded[p.obstacle(at, func(cl *claim) bool { return cl.blocker(m) != nil || !cl.allows(-1, m) })]++
 	}
 	if len(p.excluded) == 0 {
 		return "the cluster has no agents"

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -26,6 +27,7 @@ func (c *Core) Planner() Planner {
 	return func(state *job.State, s job.Submission, next func(bool) error) (plans []job.Plan, err error) {
 		trial := New(state, "")
 		trial.agents, trial.region, trial.listed, trial.draining = agents, region, true, true
+		trial.indexMachines(sorted(agents))
 		versions, err := trial.prepare(s)
 		if err != nil {
 			return nil, err
@@ -49,10 +51,7 @@ func (c *Core) Planner() Planner {
 // plan plans one job, and takes its room from the sites.
 func (c *Core) plan(v *job.Version, sites []*site) job.Plan {
 	s, e := &v.Spec, c.jobs[v.Spec.Name]
-	plan, wanted := job.Plan{Job: s.Name}, c.wanted(s)
-	if t := &s.Task; !v.ImageDefaults && t.Image != "" && t.ImageUser == nil && !t.NamesUser() {
-		plan.Notes = append(plan.Notes, "the job is from an earlier release, so it keeps the team's user; for the image's USER, set image_user = true in the task")
-	}
+	plan, wanted := job.Plan{Job: s.Name, Notes: notesOn(v)}, c.wanted(s)
 	var kept, old []*job.Instance
 	if e != nil {
 		plan.Version, plan.Changes = e.Current().Number, job.Diff(e.Current(), v)
@@ -66,21 +65,53 @@ func (c *Core) plan(v *job.Version, sites []*site) job.Plan {
 	plan.Keep = min(len(kept), wanted)
 	plan.Replace = min(len(old), wanted-plan.Keep)
 	plan.Start, plan.Stop = wanted-plan.Keep-plan.Replace, len(kept)+len(old)-plan.Keep-plan.Replace
-	if plan.Replace > 0 && s.Type == job.Service {
-		plan.Problem = c.checkSurge(s, sites, kept, plan.Stop)
+	if note := noteOnClash(e, v, old); plan.Replace > 0 && note != "" {
+		plan.Notes = append(plan.Notes, note)
+	} else if plan.Replace > 0 && s.Type == job.Service {
+		plan.Problem = c.checkSurge(v, sites, kept, old, plan.Stop)
 	}
 	giveBack(sites, e, old)
-	p := c.newPlacer(s, sites, kept)
-	if left := p.fill(wanted - plan.Keep); left > 0 && (s.Type != job.Batch || left == wanted) { // those of a batch job can take turns
-		plan.Problem = fmt.Sprintf("no room for %d of %d instances; %s", left, wanted, p.explain())
+	p := c.placerFor(s, sites, kept, nil, c.claimsOf(v, kept, true))
+	// The instances of a batch job can take turns.
+	if left := p.fill(s, freeIndexes(kept, wanted-plan.Keep, nil)); len(left) > 0 && (s.Type != job.Batch || len(left) == wanted) {
+		plan.Problem = fmt.Sprintf("no room for %d of %d instances; %s", len(left), wanted, p.explainFor(left[0]))
 	} else if s.Type == job.System && wanted == 0 {
 		plan.Problem = p.explain()
 	}
 	return plan
 }
 
+// notesOn returns how a job from an earlier release differs from a new one.
+func notesOn(v *job.Version) (notes []string) {
+	t := &v.Spec.Task
+	if !v.ImageDefaults && t.Image != "" && t.ImageUser == nil && !t.NamesUser() {
+		notes = append(notes, "the job is from an earlier release, so it keeps the team's user; for the image's USER, set image_user = true in the task")
+	}
+	if v.Shares().Peers && t.HasVolume(job.Volume.Exclusive) {
+		notes = append(notes, "the job is from an earlier release, so its instances may write to one volume together; if they should, set shared = true in the volume")
+	}
+	return notes
+}
+
+// noteOnClash says if old instances have to end before new ones start.
+func noteOnClash(e *entry, v *job.Version, old []*job.Instance) string {
+	for _, i := range old {
+		volume := clash(e.VersionOf(i), v)
+		if volume == nil {
+			continue
+		}
+		note := fmt.Sprintf("the old instance stops before the new one starts, because both write to the volume %.100q, which isn't shared", volume.Name)
+		if v.Spec.Update.Strategy != job.Rolling {
+			note += "; so the instances on trial take the place of old ones, and get requests"
+		}
+		return note
+	}
+	return ""
+}
+
 // checkSurge says if there is no room for the instances that an update starts before it stops any.
-func (c *Core) checkSurge(s *job.Spec, sites []*site, kept []*job.Instance, stopping int) string {
+func (c *Core) checkSurge(v *job.Version, sites []*site, kept, old []*job.Instance, stopping int) string {
+	s := &v.Spec
 	extra := trialSize(s)
 	if s.Update.Strategy == job.Rolling {
 		extra = 1 - s.Update.MaxUnavailable - stopping
@@ -89,23 +120,26 @@ func (c *Core) checkSurge(s *job.Spec, sites []*site, kept []*job.Instance, stop
 	for _, at := range sites {
 		copies = append(copies, new(*at))
 	}
-	if p := c.newPlacer(s, copies, kept); p.fill(extra) > 0 {
-		return fmt.Sprintf("no room for %d more during the update (a rolling update with max_unavailable needs none); %s", extra, p.explain())
+	p := c.placerFor(s, copies, kept, slices.Concat(kept, old), c.claimsOf(v, kept, true))
+	if left := p.fill(s, freeIndexes(kept, extra, nil)); len(left) > 0 {
+		return fmt.Sprintf("no room for %d more during the update (a rolling update with max_unavailable needs none); %s", extra, p.explainFor(left[0]))
 	}
 	return ""
 }
 
-// fill takes the room for n instances, and returns how many don't fit.
-func (p *placer) fill(n int) int {
-	for ; n > 0; n-- {
-		at := p.best()
+// fill takes the room for some indexes, and returns those that don't fit.
+func (p *placer) fill(s *job.Spec, indexes []int) (left []int) {
+	for _, index := range indexes {
+		at := p.bestFor(index)
 		if at == nil {
-			break
+			left = append(left, index)
+			continue
 		}
-		at.room.take(p.need, fmt.Sprint(n))
-		p.occupy(at)
+		i := &job.Instance{ID: fmt.Sprint("instance ", index), Job: s.Name, Index: index, Phase: job.Starting}
+		at.room.take(p.need, i.ID)
+		p.occupy(at, i)
 	}
-	return n
+	return left
 }
 
 // giveBack adds the room of some instances to their sites.

@@ -1,8 +1,10 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -85,6 +87,78 @@ func TestJobsConverge(t *testing.T) {
 		w.done(w.Submit(job.Submission{Stop: names, Purge: true}))
 		w.pass(7)
 		w.equal([]any{w.state.Jobs(), w.state.Export().Instances, w.tasks, w.last.Wanting, w.last.Wake.IsZero()}, "[[] [] map[] false true]")
+		w.checkCommitted()
+	})
+}
+
+// checkPlaces checks that no agent has more tasks of a job than max_per allows when one starts, and that each index with a local
+// volume runs where it first did.
+func (w *world) checkPlaces(homes map[string]string) {
+	for _, a := range w.last.Answers {
+		for _, l := range a.Launches {
+			i, s, n := l.Instance, l.Version.Spec, 0
+			for _, p := range w.tasks {
+				if p.Instance.Job == i.Job && p.Instance.Host == i.Host && w.instances[p.Instance.ID] != nil {
+					n++
+				}
+			}
+			if len(s.Constraints) > 0 && n > s.Constraints[0].MaxPer {
+				w.Fatalf("%s has %d tasks on %s", i.Job, n, i.Host)
+			}
+			if key := fmt.Sprint(i.Job, " ", i.Index); s.Task.HasVolume(job.Volume.Local) {
+				homes[key] = cmp.Or(homes[key], i.Host)
+				w.equal(i.Host, homes[key])
+			}
+		}
+	}
+}
+
+// Whatever happens, a volume has one writer, max_per holds, and instances stay with their data. Afterwards, the job can still be updated.
+func TestVolumesAreSafe(t *testing.T) {
+	t.Parallel()
+	names := []string{"db", "other", "cron"}
+	rapid.Check(t, func(t *rapid.T) {
+		w, homes := newWorld(t, "a", "b", "c"), map[string]string{}
+		w.always = func() { w.checkWriters(); w.checkPlaces(homes) }
+		volume := func(t *rapid.T) string {
+			return fmt.Sprintf(`volume "data" { name = "data"; %s; %s }`, pick(t, "", "", `driver = "ebs"`), pick(t, "", "", "", "shared = true", "read_only = true"))
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"service": func(t *rapid.T) {
+				s := w.parse(service(pick(t, "db", "db", "other"), pick(t, 0, 1, 1, 2, 3), pick(t, "v1", "v2", "liar"), pick(t, volume(t), localVolume, ""),
+					pick(t, "", `update { strategy = "blue-green" }`, `update { strategy = "canary" }`, `update { max_unavailable = 2; max_surge = 0 }`, "rebalance = true;")+
+						pick(t, "", `constraint "hostname" { max_per = 1 }`)))
+				s.Restart = pick(t, false, true)
+				w.done(w.Submit(s))
+			},
+			"cron": func(t *rapid.T) {
+				w.submit(`job "cron" { type = "batch"; count = 2; task { command = %q; %s } cron { schedule = "@every 7s"; overlap = "replace" } }`, pick(t, "true", "x"), volume(t))
+			},
+			"rollback": func(t *rapid.T) { _, _ = w.Rollback(pick(t, names...), pick(t, 0, 1, 2), "") },
+			"promote":  func(*rapid.T) { _, _ = w.Promote("db") },
+			"stop": func(t *rapid.T) {
+				_, _ = w.Submit(job.Submission{Stop: []string{pick(t, names...)}, Purge: pick(t, false, true)})
+			},
+			"restart":     func(*rapid.T) { w.compact(); w.restart() },
+			"maintenance": func(t *rapid.T) { w.Announce("", pick(t, "a0", "a1"), w.time, w.time.Add(20*time.Second)) },
+			"drain":       func(t *rapid.T) { a := &w.machines[pick(t, 0, 2)]; a.Draining, a.Closed = true, true },
+			"cut off":     func(t *rapid.T) { w.cutOff(pick(t, 0, 1)) },
+			"reconnect":   func(t *rapid.T) { w.reconnect(pick(t, 0, 1, 2)) },
+			"sicken": func(t *rapid.T) {
+				if len(w.tasks) > 0 {
+					w.Probed(pick(t, sorted(w.tasks)...).Instance.ID, job.Healthy, "sick", true)
+				}
+			},
+			"": func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1, 3, 12)); w.checkStore() },
+		})
+		for n := range w.machines {
+			w.reconnect(n)
+		}
+		for _, name := range names[1:] {
+			_, _ = w.Submit(job.Submission{Stop: []string{name}})
+		}
+		w.db(1, "last", localVolume, "")
+		w.equal([]any{w.serving("db"), len(w.tasks), w.state.Job("db").Deployment.Phase}, "[map[last:1] 1 succeeded]")
 		w.checkCommitted()
 	})
 }

@@ -16,7 +16,7 @@ type move struct {
 
 // rebalance moves the worst placed instance of a healthy service. Each move lowers the total cost, so they come to an end.
 func (c *Core) rebalance(e *entry) {
-	if !e.spec().Rebalance || len(e.instances) != e.Wanted {
+	if !e.spec().Rebalance || len(e.instances) != e.Wanted || e.spec().Task.HasVolume(job.Volume.Local) {
 		return
 	}
 	p := c.newPlacer(e.spec(), c.vacancies(), e.instances)

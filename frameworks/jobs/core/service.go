@@ -15,6 +15,8 @@ type goal struct {
 	count   int
 	// mixed leaves instances of other versions alone.
 	mixed bool
+	// first is the lowest index.
+	first int
 }
 
 // reviewService reviews a service or a system job.
@@ -36,13 +38,15 @@ func (c *Core) reviewService(e *entry) {
 	switch {
 	case d.Phase == job.Pending && (stable == nil || d.Before == 0):
 	case d.Phase == job.Pending, d.Phase == job.Failed && !d.Trial && e.canGoBack():
-		c.converge(e, e.instances, goal{stable, c.wanted(&stable.Spec), true})
+		c.converge(e, e.instances, goal{stable, c.wanted(&stable.Spec), true, 0})
 	case d.Trial:
 		c.reviewTrial(e)
 	default:
 		c.activate(e)
-		healthy := c.converge(e, e.instances, goal{current, e.Wanted, false})
-		left := count(e.instances, func(i *job.Instance) bool { return i.Revision != current.Revision || i.Dismissed })
+		healthy := c.converge(e, e.instances, goal{current, e.Wanted, false, 0})
+		left := count(e.instances, func(i *job.Instance) bool {
+			return (i.Revision != current.Revision || i.Dismissed) && (live(i) || !unreachable(i))
+		})
 		if healthy >= e.enough(e.Wanted) && left == 0 {
 			e.Stable = current.Number
 			c.setPhase(e, job.Succeeded, "")
@@ -82,12 +86,19 @@ func trialSize(s *job.Spec) int {
 	return *s.Count
 }
 
-// reviewTrial runs the new version beside the complete old one.
+// inPlace reports whether the instances on trial replace old ones, because they need their volumes.
+func (e *entry) inPlace() bool { return clash(e.Version(e.Stable), e.Current()) != nil }
+
+// reviewTrial runs the new version beside the complete old one, or else in place of its first instances.
 func (c *Core) reviewTrial(e *entry) {
 	current, stable, size := e.Current(), e.Version(e.Stable), trialSize(e.spec())
-	tried, rest := split(e.instances, func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial })
-	c.converge(e, rest, goal{stable, *stable.Spec.Count, false})
-	healthy := c.converge(e, tried, goal{current, size, false})
+	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0
+	if e.inPlace() {
+		isTried, replaced = func(i *job.Instance) bool { return i.Index < size }, size
+	}
+	tried, rest := split(e.instances, isTried)
+	c.converge(e, rest, goal{stable, max(0, *stable.Spec.Count-replaced), false, replaced})
+	healthy := c.converge(e, tried, goal{current, size, false, 0})
 	switch {
 	case e.Deployment.Phase == job.Failed:
 	case healthy < size:
@@ -122,7 +133,7 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 	u := e.spec().Update
 	healthyFor := u.HealthyFor.Value()
 	alive, ending := split(group, live)
-	old, staying := split(alive, func(i *job.Instance) bool { return c.outdated(e, i, g) != "" })
+	old, staying := split(c.dismissSurplus(e, g, slices.Clone(alive)), func(i *job.Instance) bool { return c.outdated(e, i, g) != "" })
 	if g.version.Spec.Type == job.System {
 		old, staying = c.dismissStrays(g, old), c.dismissStrays(g, staying)
 	} else if len(staying) > g.count {
@@ -136,9 +147,13 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 
 	c.sortByWorth(old, healthyFor)
 	needed := e.enough(g.count) - u.MaxUnavailable - healthy
-	for n, i := range old {
-		if n >= needed || !i.Serving() {
-			c.dismiss(i, c.outdated(e, i, g))
+	if stateful(g.version) {
+		c.makeWay(e, g, old, staying, needed)
+	} else {
+		for n, i := range old {
+			if n >= needed || !i.Serving() {
+				c.dismiss(i, c.outdated(e, i, g))
+			}
 		}
 	}
 
@@ -151,7 +166,11 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 		present := len(alive) + count(ending, func(i *job.Instance) bool { return i.Dismissed || *u.MaxSurge == 0 })
 		missing = min(missing, g.count+*u.MaxSurge-present)
 	}
-	c.demand(e, &demand{g.version, freeIndexes(staying, missing, nil), staying})
+	indexes := g.freeIndexes(staying, missing)
+	if stateful(g.version) {
+		indexes = g.nextIndexes(group, staying, missing)
+	}
+	c.demand(e, &demand{g.version, indexes, staying})
 	return healthy
 }
 
@@ -160,7 +179,7 @@ func (c *Core) outdated(e *entry, i *job.Instance, g goal) string {
 	switch {
 	case i.Revision != g.version.Revision && !g.mixed:
 		return "replaced by another version"
-	case c.leaving(i.Agent):
+	case c.leaving(i.Agent) && !c.anchored(e, i):
 		return "its agent is leaving"
 	case i.ID == e.move.instance && !c.due(e, e.move.until):
 		return "moved to balance the job"

@@ -67,9 +67,9 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 	}
 	for n, spec := range specs {
-		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true}
-		if e := c.jobs[spec.Name]; e != nil {
-			v.ImageDefaults = job.ImageDefaults(&e.Job)
+		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true, Sharing: &job.Sharing{}}
+		if e := c.jobs[spec.Name]; e != nil && !e.Purge {
+			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Current().Shares())
 		}
 		v.Spec.DropDefaults(v.ImageDefaults)
 		if v.Secrets, err = secretsOf(&spec, secrets); err != nil {
@@ -85,7 +85,8 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 		versions = append(versions, v)
 	}
-	return versions, cmp.Or(c.checkTargets(s), c.checkVersions(versions, s), checkStored("secrets", secrets), checkStored("notes", job.Merge(c.notes, s.Notes)))
+	return versions, cmp.Or(c.checkTargets(s), c.checkVersions(versions, s), c.checkHomes(versions),
+		checkStored("secrets", secrets), checkStored("notes", job.Merge(c.notes, s.Notes)))
 }
 
 // withoutPurged returns a stored spec without its dependencies that no longer exist. They must not block a rollback or a new secret.

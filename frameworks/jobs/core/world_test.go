@@ -39,6 +39,8 @@ type process struct {
 
 	age    int
 	killed bool
+	// away tasks keep running, and say nothing.
+	away bool
 }
 
 func newWorld(t rapid.TB, racks ...string) *world {
@@ -73,7 +75,7 @@ func (w *world) join(rack string) {
 	r, err := resource.Parse("cpus:8;mem:100000;ports:[80-80,1000-1100]", "*")
 	w.must(err)
 	id := fmt.Sprint("a", len(w.machines))
-	w.machines = append(w.machines, Agent{ID: id, Total: NewRoom(r), Attributes: map[string]string{"rack": rack, "hostname": id}})
+	w.machines = append(w.machines, Agent{ID: id, Host: id, Port: 5051, Total: NewRoom(r), Attributes: map[string]string{"rack": rack, "hostname": id}})
 }
 
 // restart replaces the core by one that knows only what is stored.
@@ -167,6 +169,9 @@ func (w *world) pass(seconds int) {
 		w.time = w.time.Add(time.Second)
 		w.Advance(w.time)
 		for _, p := range sorted(w.tasks) {
+			if p.away {
+				continue
+			}
 			p.age++
 			switch id, command := p.Instance.ID, p.Version.Spec.Task.Command; {
 			case p.killed:
@@ -224,7 +229,7 @@ func (w *world) checkCommitted() {
 // checkStore checks that the next leader would have the same jobs, instances and secrets as this core.
 func (w *world) checkStore() {
 	describe := func(c *Core) string {
-		data, err := json.Marshal([]any{c.jobs, c.instances, fmt.Sprint(c.secrets)})
+		data, err := json.Marshal([]any{c.jobs, c.instances, c.homes, c.homesSize, len(c.writers), fmt.Sprint(c.secrets)})
 		w.must(err)
 		return string(data)
 	}

@@ -113,8 +113,7 @@ func (c *Config) checkRaft() error {
 func (c *Config) normalizeTeams() error {
 	for n := range c.Teams {
 		t := &c.Teams[n]
-		t.Role = cmp.Or(t.Role, resource.DefaultRole)
-		err := resource.ValidateRole(t.Role)
+		err := resource.ValidateRole(cmp.Or(t.Role, resource.DefaultRole))
 		switch {
 		case !teamName.MatchString(t.Name):
 			err = errors.New("a name has lowercase letters, digits and dashes")

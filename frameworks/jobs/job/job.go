@@ -40,6 +40,8 @@ type Job struct {
 	LastFailure *Instance `json:"last_failure,omitempty"`
 	// Ended holds the most recently ended instances. Like LastFailure, they keep only their first port.
 	Ended []*Instance `json:"ended,omitempty"`
+	// Settled is set once State.Homes has had the job's local volumes. Format 3 of the store has no homes.
+	Settled bool `json:"settled,omitempty"`
 }
 
 // Current returns the latest version.
@@ -56,8 +58,16 @@ func (j *Job) Version(number int) *Version {
 }
 
 // TaskOf returns what an instance runs. The history keeps a version of every revision that has instances.
-func (j *Job) TaskOf(i *Instance) *Task {
-	return &j.Versions[slices.IndexFunc(j.Versions, func(v *Version) bool { return v.Revision == i.Revision })].Spec.Task
+func (j *Job) TaskOf(i *Instance) *Task { return &j.VersionOf(i).Spec.Task }
+
+// VersionOf returns the latest version of an instance's revision. It can be nil if the instance has ended.
+func (j *Job) VersionOf(i *Instance) *Version {
+	for _, v := range slices.Backward(j.Versions) {
+		if v.Revision == i.Revision {
+			return v
+		}
+	}
+	return nil
 }
 
 // LastRun returns the latest run. Without one, it returns an empty run.
@@ -85,6 +95,8 @@ type Version struct {
 	// ImageDefaults makes the image's USER and HEALTHCHECK apply unless the Spec says otherwise. A job that was first stored in format 3 or
 	// older never has it, because its files belong to the team's user.
 	ImageDefaults bool `json:"image_defaults,omitempty"`
+	// Sharing is nil in format 3 and older; see Shares.
+	Sharing *Sharing `json:"sharing,omitempty"`
 	// Secrets has the values that the Spec refers to, so that a rollback also undoes a bad value. Never show them.
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 }
@@ -158,6 +170,8 @@ type Instance struct {
 
 	Agent string `json:"agent"`
 	Host  string `json:"host"`
+	// AgentPort is set if the instance has named volumes; see Home.
+	AgentPort int `json:"agent_port,omitempty"`
 	// Address is the agent's IP address, or its name if the address isn't known. IP is the container's.
 	Address string      `json:"address"`
 	IP      string      `json:"ip,omitempty"`

@@ -20,7 +20,8 @@ import (
 // The limits of a job.
 const (
 	MaxCount = 10_000
-	// MaxSize is for a spec in JSON, and also for the values of its secrets together.
+	MaxPorts = 1000
+	// MaxSize is for a spec in JSON without its ports, and also for the values of its secrets together.
 	MaxSize   = 64 << 10
 	maxBlocks = 32
 	maxHealth = 8
@@ -65,13 +66,16 @@ func countTrue(conditions ...bool) int {
 
 // Normalize fills in the defaults, and checks the spec. Afterwards, it shares no memory with any other.
 func (s *Spec) Normalize() error {
-	data, err := json.Marshal(s)
+	rest, ports := *s, s.Task.Ports
+	rest.Task.Ports = nil
+	data, err := json.Marshal(&rest)
 	if len(data) > MaxSize {
 		err = fmt.Errorf("it has more than %d KiB; use fetch blocks for large files", MaxSize>>10)
 	}
 	if err == nil {
 		*s = Spec{}
 		err = json.Unmarshal(data, s)
+		s.Task.Ports = append([]Port(nil), ports...)
 	}
 	var p problems
 	if p.require(err == nil, "%v", err); err == nil {
@@ -91,8 +95,9 @@ func (s *Spec) normalize(p *problems) {
 	p.require(s.Type != System || *s.Count == 1, "a system job has one instance on each agent; remove count")
 	p.require(s.Type == Service || !s.Rebalance, "only services can rebalance")
 	t := &s.Task
-	if max(len(s.After), len(s.Constraints), len(s.Affinities), len(s.Spread), len(t.Ports), len(t.Fetch), len(t.Volumes), len(t.Secrets), len(t.Files), len(t.Networks)) > maxBlocks {
-		p.require(false, "there can be at most %d dependencies, files, networks and blocks of each kind", maxBlocks)
+	if max(len(s.After), len(s.Constraints), len(s.Affinities), len(s.Spread), len(t.Fetch), len(t.Volumes), len(t.Secrets), len(t.Files)+len(t.FileBlocks), len(t.Networks)) > maxBlocks ||
+		len(t.Ports) > MaxPorts {
+		p.require(false, "there can be at most %d dependencies, files, networks and blocks of each kind, but %d ports", maxBlocks, MaxPorts)
 		return
 	}
 	t.normalize(p)
@@ -134,22 +139,21 @@ func (t *Task) normalize(p *problems) {
 	p.require(t.Mem >= 1 && t.Disk >= 0 && max(t.Mem, t.Disk) <= 1e10, "mem and disk must be positive numbers of megabytes")
 	p.between("gpus", t.GPUs, 0, 1000)
 	p.duration("kill_timeout", &t.KillTimeout, "10s")
-	p.between("the number of env_aliases", len(t.EnvAliases), 0, 2*maxBlocks)
+	p.between("the number of env_aliases", len(t.EnvAliases), 0, 2*maxBlocks+len(t.Ports))
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(t.Env)), maps.Keys(t.EnvAliases)) {
 		p.require(name != "" && !strings.ContainsAny(name, "=\x00"), "%.40q can't be the name of a variable", name)
 	}
+	names, numbers := map[string]bool{}, map[int]bool{}
 	for i, port := range t.Ports {
 		p.require(portName.MatchString(port.Name), "port %.40q: a name has lowercase letters, digits and dashes", port.Name)
-		twin := func(o Port) bool { return o.Name == port.Name || o.Static != 0 && o.Static == port.Static }
-		p.require(!slices.ContainsFunc(t.Ports[:i], twin), "port %.40q has the name or number of another", port.Name)
+		p.require(!names[port.Name] && !numbers[port.Static], "port %.40q has the name or number of another", port.Name)
+		names[port.Name], numbers[port.Static] = true, port.Static != 0
 		p.between("port.static", port.Static, 0, 65535)
 		p.between("port.to", port.To, 0, 65535)
 		p.require(port.To == 0 || len(t.Networks) > 0, "port.to needs networks; on the agent's network, use static")
 		p.choice("port.protocol", &t.Ports[i].Protocol, "tcp", "udp", "tcp,udp")
 	}
-	for _, v := range t.Volumes {
-		p.require(v.Path != "" && (v.HostPath == "") != (v.Name == ""), "volume %.40q needs either host_path or name", v.Path)
-	}
+	t.checkMounts(p)
 	for _, s := range t.Secrets {
 		p.require(countTrue(s.Env != "", s.File != "", s.Pull) == 1, "secret %.40q needs one of env, file and pull", s.Name)
 		p.require(!s.Pull || t.Image != "" && !t.Privileged && len(t.DockerParameters) == 0, "secret.pull needs an image, without privileged and docker_parameters")
@@ -231,7 +235,7 @@ func (c Constraint) check(p *problems) int {
 // Next returns when the job is due next.
 func (c *Cron) Next(after time.Time) (time.Time, error) {
 	// With this prefix, a zone in the schedule is an error. The library panics on some.
-	schedule, err := cron.ParseStandard("TZ=" + c.TimeZone + " " + c.Schedule)
+	schedule, err := cron.ParseStandard("TZ=" + c.TimeZone + " " + withSundayFirst(c.Schedule))
 	if err != nil {
 		return time.Time{}, err
 	}

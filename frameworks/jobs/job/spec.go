@@ -86,6 +86,8 @@ type Task struct {
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
 	// Files has the contents of files by their path in the container.
 	Files map[string]string `json:"files,omitempty" hcl:"files,optional"`
+	// FileBlocks has more files, which can have a mode.
+	FileBlocks []File `json:"file,omitempty" hcl:"file,block"`
 
 	// Health checks replace an instance that fails them. The agent makes the first one. The scheduler makes the others, so
 	// they can't be commands.
@@ -123,6 +125,17 @@ type Volume struct {
 	Driver   string            `json:"driver,omitempty" hcl:"driver,optional"`
 	Options  map[string]string `json:"options,omitempty" hcl:"options,optional"`
 	ReadOnly bool              `json:"read_only,omitempty" hcl:"read_only,optional"`
+	// Size is the driver's option of that name.
+	Size string `json:"size,omitempty" hcl:"size,optional"`
+	// Shared lets several instances write to the volume at once, if all of them say so.
+	Shared bool `json:"shared,omitempty" hcl:"shared,optional"`
+}
+
+// File is a read-only file in the container.
+type File struct {
+	Path    string `json:"path" hcl:"path,label"`
+	Content string `json:"content" hcl:"content"`
+	Mode    Mode   `json:"mode,omitempty" hcl:"mode,optional"`
 }
 
 // Secret puts one of the team's secrets into a variable or a file, or uses it to pull the image.
@@ -131,6 +144,8 @@ type Secret struct {
 	Env  string `json:"env,omitempty" hcl:"env,optional"`
 	File string `json:"file,omitempty" hcl:"file,optional"`
 	Pull bool   `json:"pull,omitempty" hcl:"pull,optional"`
+	// Mode is that of File. By default, only the task's user can read it.
+	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
 	// Plugin means that the agent's secret plugin has the value, not the scheduler.
 	Plugin bool `json:"plugin,omitempty" hcl:"plugin,optional"`
 }

@@ -15,6 +15,10 @@ type State struct {
 	Framework string
 	Secrets   map[string][]byte
 	Notes     map[string]string
+	// Homes has the agent of each index, by the names of a job and a local volume with a space between. It outlives the job, as the data does.
+	Homes map[string][]Home
+	// Choice is what the master's policies have last given the team, where its configuration is silent.
+	Choice Choice
 
 	jobs *iradix.Tree[*Job]
 	// instances has a sorted list for each job. It's read much more often than it changes.
@@ -23,10 +27,18 @@ type State struct {
 	names *iradix.Tree[string]
 }
 
+// Choice is a role and a user. Either can be empty.
+type Choice struct {
+	Role string `json:"role,omitempty"`
+	User string `json:"user,omitempty"`
+}
+
 // Change is the difference between two states.
 type Change struct {
 	Framework *string `json:"framework,omitempty"`
-	// Empty values delete secrets and notes.
+	Choice    *Choice `json:"choice,omitempty"`
+	// Empty values delete secrets, notes and homes.
+	Homes   map[string][]Home `json:"homes,omitempty"`
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 	Notes   map[string]string `json:"notes,omitempty"`
 	// A job without Versions keeps those that it has.
@@ -60,7 +72,7 @@ func extend[T any](old []T, s Span, more []T) []T {
 
 // IsEmpty reports whether nothing has changed.
 func (c Change) IsEmpty() bool {
-	return c.Framework == nil && len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
+	return c.Framework == nil && c.Choice == nil && len(c.Homes)+len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
 }
 
 // NewState returns a state without jobs.
@@ -115,7 +127,11 @@ func values[T any](tree *iradix.Tree[T]) (all []T) {
 
 // Export returns the change that makes this state out of a new one.
 func (s *State) Export() Change {
-	return Change{Framework: &s.Framework, Secrets: s.Secrets, Notes: s.Notes, Jobs: s.Jobs(), Instances: slices.Concat(values(s.instances)...)}
+	c := Change{Framework: &s.Framework, Homes: s.Homes, Secrets: s.Secrets, Notes: s.Notes, Jobs: s.Jobs(), Instances: slices.Concat(values(s.instances)...)}
+	if s.Choice != (Choice{}) {
+		c.Choice = &s.Choice
+	}
+	return c
 }
 
 // Apply returns the state after a change.
@@ -145,7 +161,12 @@ func (s *State) Apply(c Change) *State {
 			instances.Delete([]byte(name))
 		}
 	}
-	next := &State{s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), jobs.Commit(), instances.Commit(), names.Commit()}
+	next := &State{
+		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), s.Choice, jobs.Commit(), instances.Commit(), names.Commit(),
+	}
+	if c.Choice != nil {
+		next.Choice = *c.Choice
+	}
 	if c.Framework != nil {
 		next.Framework = *c.Framework
 	}
@@ -184,8 +205,8 @@ func mergeInstances(old, changes []*Instance) []*Instance {
 	return append(merged, old...)
 }
 
-// Merge returns secrets or notes after some changes. It modifies neither map.
-func Merge[T string | []byte](old, changes map[string]T) map[string]T {
+// Merge returns secrets, notes or homes after some changes. It modifies neither map.
+func Merge[T string | []byte | []Home](old, changes map[string]T) map[string]T {
 	if len(changes) == 0 {
 		return old
 	}

@@ -173,7 +173,7 @@ func (c *call) prepare(ch *change) error {
 	}
 	size, pace := 0, scheduler.Pacer(c.request.Context())
 	for _, id := range ids {
-		spec, err := ch.apps[id].spec(c.team.Role)
+		spec, err := ch.apps[id].spec(c.team.FrameworkRole())
 		if err == nil {
 			spec.After, err = predecessors(ch.apps[id], groups, members)
 		}

@@ -103,6 +103,7 @@ type volume struct {
 		Name     string            `json:"name"`
 		Provider string            `json:"provider"`
 		Size     int               `json:"size,omitempty"`
+		Shared   bool              `json:"shared,omitempty"`
 		Options  map[string]string `json:"options,omitempty"`
 	} `json:"external,omitempty"`
 }

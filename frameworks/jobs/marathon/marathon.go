@@ -171,7 +171,7 @@ func (c *call) getInfo() (any, error) {
 		"name": "marathon", "version": apiVersion, "buildref": "mezzo", "elected": true, "leader": c.leaderAddress(), "frameworkId": c.state.Framework,
 		"http_config": object{}, "zookeeper_config": object{},
 		"marathon_config": object{
-			"master": c.team.Masters.Last().Host, "mesos_leader_ui_url": c.team.Masters.Last().String() + "/", "mesos_role": c.team.Role,
+			"master": c.team.Masters.Last().Host, "mesos_leader_ui_url": c.team.Masters.Last().String() + "/", "mesos_role": c.team.FrameworkRole(),
 			"mesos_user": c.team.DefaultUser(), "local_port_min": firstServicePort, "local_port_max": lastServicePort,
 		},
 	}, nil

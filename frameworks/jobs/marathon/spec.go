@@ -129,21 +129,25 @@ func (t *translation) useImage() {
 	if value, found := t.Labels[job.ImageUserLabel]; found || t.Container.Type == "MESOS" {
 		t.task.ImageUser = new(value == "true")
 	}
-	t.task.ImageHealthCheck = new(t.Labels[job.ImageHealthLabel] == "true" && len(t.HealthChecks) == 0)
+	if len(t.HealthChecks) == 0 {
+		t.task.ImageHealthCheck = new(t.Labels[job.ImageHealthLabel] == "true")
+	}
 }
 
 func (t *translation) volume(v volume) job.Volume {
 	t.require(v.Mode == "" || v.Mode == "RO" || v.Mode == "RW", "container/volumes/mode", "must be RO or RW")
 	out := job.Volume{Path: v.ContainerPath, HostPath: v.HostPath, ReadOnly: v.Mode == "RO", Options: map[string]string{}}
 	if e := v.External; e != nil {
-		out.Name, out.Driver = e.Name, e.Options["dvdi/driver"]
+		out.Name, out.Driver, out.Shared = e.Name, e.Options["dvdi/driver"], e.Shared
 		t.require(e.Provider == "dvdi" && out.Driver != "", "container/volumes/external", "needs the provider dvdi, and the option dvdi/driver")
 		for key, value := range e.Options {
 			if name, ok := strings.CutPrefix(key, "dvdi/"); ok && name != "driver" {
 				out.Options[name] = value
 			}
 		}
-		if e.Size > 0 {
+		if e.Size > 0 && out.Local() { // that driver would count bytes
+			out.Size = strconv.Itoa(e.Size) + "GiB"
+		} else if e.Size > 0 {
 			out.Options["size"] = strconv.Itoa(e.Size)
 		}
 	}

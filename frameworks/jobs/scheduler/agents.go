@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -38,6 +39,7 @@ func (t *Team) listAgents(ctx context.Context) (agents []*core.Agent, err error)
 		a, total := describeAgent(m.GetAgentInfo(), ""), t.usable(m.GetTotalResources())
 		a.Total, a.Free = core.NewRoom(total), core.NewRoom(total.Minus(t.usable(m.GetAllocatedResources()).Unallocate()))
 		a.Closed, a.Draining = !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
+		a.Port = portOf(m.GetAgentInfo())
 		agents = append(agents, &a)
 	})
 	if err != nil {
@@ -45,10 +47,15 @@ func (t *Team) listAgents(ctx context.Context) (agents []*core.Agent, err error)
 	}
 	for _, info := range recovered {
 		a := describeAgent(info, "")
-		a.Closed = true
+		a.Closed, a.Port = true, portOf(info)
 		agents = append(agents, &a)
 	}
 	return agents, nil
+}
+
+// portOf never returns 0, which the core takes for an agent that isn't listed.
+func portOf(info *mesos.AgentInfo) int {
+	return int(cmp.Or(info.GetPort(), mesos.Default_AgentInfo_Port))
 }
 
 func describeAgent(info *mesos.AgentInfo, address string) core.Agent {
@@ -70,7 +77,7 @@ func describeAgent(info *mesos.AgentInfo, address string) core.Agent {
 // usable returns the resources that the team's tasks can have.
 func (t *Team) usable(all []*mesos.Resource) resource.Resources {
 	r, _ := wire.FromMesos(all) // the master has checked them
-	return r.AllocatableTo(t.Role).Filter(func(x resource.Resource) bool { return x.Disk == nil && !x.Revocable && x.Provider == "" })
+	return r.AllocatableTo(t.FrameworkRole()).Filter(func(x resource.Resource) bool { return x.Disk == nil && !x.Revocable && x.Provider == "" })
 }
 
 // pick returns a launch's part of an offer. It uses up reservations first.

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -72,7 +71,10 @@ func (t task) volumes() (all []*mesos.Volume) {
 		}
 	}
 	// Secrets are the API's only way to send the content of a file.
-	return append(all, pairs(t.Files, func(path, content string) *mesos.Volume { return file(path, secretValue([]byte(content))) })...)
+	for _, f := range t.AllFiles() {
+		all = append(all, file(f.Path, secretValue([]byte(f.Content))))
+	}
+	return all
 }
 
 func file(path string, content *mesos.Secret) *mesos.Volume {
@@ -84,9 +86,12 @@ func volume(v job.Volume) *mesos.Volume {
 	if v.ReadOnly {
 		m.Mode = mesos.Volume_RO.Enum()
 	}
+	if v.Size != "" {
+		v.Options = job.Merge(v.Options, map[string]string{"size": v.Size})
+	}
 	if v.Name != "" {
 		m.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_DOCKER_VOLUME.Enum(), DockerVolume: &mesos.Volume_Source_DockerVolume{
-			Driver: new(cmp.Or(v.Driver, "local")), Name: &v.Name, DriverOptions: &mesos.Parameters{Parameter: pairs(v.Options, parameter)},
+			Driver: new(v.DriverName()), Name: &v.Name, DriverOptions: &mesos.Parameters{Parameter: pairs(v.Options, parameter)},
 		}}
 	}
 	return m

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -17,12 +16,6 @@ import (
 // failoverTimeout is how long tasks keep running without a scheduler.
 const failoverTimeout = 7 * 24 * time.Hour
 
-// defaultUser runs the tasks that get no user from their job, their team or their image.
-const defaultUser = "nobody"
-
-// DefaultUser returns who runs a task that names no user and has no image.
-func (t *Team) DefaultUser() string { return cmp.Or(t.User, t.LocalUser, defaultUser) }
-
 // Lead runs the team's framework until ctx ends. Problems of one team don't affect the others.
 func (t *Team) Lead(ctx context.Context, commit store.Commit) {
 	defer t.problem.Store(nil)
@@ -31,6 +24,9 @@ func (t *Team) Lead(ctx context.Context, commit store.Commit) {
 		err := newSession(t, commit).run(ctx)
 		if ctx.Err() != nil {
 			return
+		}
+		if errors.Is(err, errChosen) {
+			continue
 		}
 		t.report(err.Error())
 		switch refusal, refused := errors.AsType[*framework.RefusedError](err); {
@@ -59,7 +55,7 @@ func (t *Team) report(problem string) {
 }
 
 func (t *Team) frameworkInfo() *mesos.FrameworkInfo {
-	info := framework.Info("jobs-"+t.Name, t.Role)
+	info := framework.Info("jobs-"+t.Name, t.FrameworkRole())
 	info.User, info.Principal, info.FailoverTimeout = new(t.DefaultUser()), optional(t.Principal), new(failoverTimeout.Seconds())
 	if id := t.State().Framework; id != "" {
 		info.Id = &mesos.FrameworkID{Value: &id}

@@ -66,7 +66,7 @@ type session struct {
 
 func newSession(t *Team, commit store.Commit) *session {
 	state := t.State()
-	f := framework.New(t.Masters, framework.Config{Info: t.frameworkInfo(), Suppressed: []string{t.Role}, ExplicitAcknowledgements: true, Log: t.Log})
+	f := framework.New(t.Masters, framework.Config{Info: t.frameworkInfo(), Suppressed: []string{t.FrameworkRole()}, ExplicitAcknowledgements: true, Log: t.Log})
 	for _, i := range state.Export().Instances {
 		if f.Track(i.ID, i.Agent); i.Phase == job.Killing {
 			f.Kill(i.ID, i.Agent)
@@ -91,7 +91,12 @@ func (s *session) run(ctx context.Context) error {
 	s.team.session.Store(s)
 	defer s.team.dropListeners(func(chan *job.Event) bool { return true })
 	defer s.team.session.Store(nil)
-	subscribe := func(ctx context.Context) error { return s.framework.Run(ctx, s.handlers()) }
+	subscribe := func(ctx context.Context) error {
+		if err := s.choose(ctx); err != nil {
+			return err
+		}
+		return s.framework.Run(ctx, s.handlers())
+	}
 	for _, part := range []func(context.Context) error{subscribe, s.watchAgents, s.prober.run, s.loop} {
 		group.Go(func() (err error) {
 			defer s.catchPanic(&err)

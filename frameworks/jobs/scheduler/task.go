@@ -42,9 +42,17 @@ func describe(l core.Launch, used resource.Resources, teamUser, fallback string)
 	return info
 }
 
-// labels adds those that say what the image decides. Even "false" matters: a container of type DOCKER has Docker's users by default.
+// labels adds the modes of files, and what the image decides. Even "false" matters: a container of type DOCKER has Docker's users by default.
 func (t task) labels() map[string]string {
 	added := map[string]string{}
+	for _, f := range t.AllFiles() {
+		added[job.FileModeLabel+f.Path] = string(cmp.Or(f.Mode, job.ReadableMode))
+	}
+	for _, s := range t.Secrets {
+		if s.Mode != "" {
+			added[job.FileModeLabel+s.File] = string(s.Mode)
+		}
+	}
 	if t.Image != "" {
 		added[job.ImageUserLabel] = strconv.FormatBool(t.version.UsesImageUser())
 	}
@@ -100,6 +108,8 @@ func (t task) environment() map[string]string {
 	for n, p := range i.Ports {
 		all = append(all, strconv.Itoa(p.Number))
 		env["PORT"+strconv.Itoa(n)], env["PORT_"+strings.ToUpper(strings.ReplaceAll(p.Name, "-", "_"))] = all[n], all[n]
+	}
+	if len(all) > 0 {
 		env["PORT"], env["PORTS"] = all[0], strings.Join(all, ",")
 	}
 	for alias, name := range t.EnvAliases {

@@ -58,3 +58,22 @@ func TestWhatTheImageDecides(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesAndSizes(t *testing.T) {
+	t.Parallel()
+	info := launchOf(t, `"task": {"command": "x", "files": {"a": "1"}, "file": [{"path": "b", "content": "2", "mode": "755"}],
+		"secret": [{"name": "s", "file": "c"}, {"name": "s", "file": "d", "mode": "0440"}], "volume": [{"path": "e", "name": "e", "size": "2GB"}]}`, true, "")
+	var got []string
+	for _, l := range info.GetLabels().GetLabels() {
+		got = append(got, l.GetKey()+"="+l.GetValue())
+	}
+	for _, v := range info.GetContainer().GetVolumes() {
+		got = append(got, v.GetContainerPath()+string(v.GetSource().GetSecret().GetValue().GetData()))
+		for _, p := range v.GetSource().GetDockerVolume().GetDriverOptions().GetParameter() {
+			got = append(got, p.GetKey()+"="+p.GetValue())
+		}
+	}
+	if want := "[file_mode:a=0444 file_mode:b=755 file_mode:d=0440 e size=2GB c d a1 b2]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}

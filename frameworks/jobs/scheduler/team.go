@@ -39,7 +39,7 @@ const MaxBehind = 10 << 20
 
 // Team has the jobs of some people. Set its fields before the first call. It's then safe for concurrent use.
 type Team struct {
-	// User runs the tasks that name no user, whatever their images say. It can be empty.
+	// User runs the tasks that name no user, whatever their images say. It and Role can be empty; see FrameworkRole and DefaultUser.
 	Name, Role, User string
 	// LocalUser, if set, runs the tasks that get no user from their job, User or their image.
 	LocalUser string
@@ -205,6 +205,15 @@ func (t *Team) Rollback(ctx context.Context, name string, version int, author st
 // Promote continues a canary or blue-green update.
 func (t *Team) Promote(ctx context.Context, name string) (job.Receipt, error) {
 	return ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Promote(name) })
+}
+
+// Abandon gives up a job's local volumes and unreachable instances on a host.
+func (t *Team) Abandon(ctx context.Context, name, host, author string) (job.Receipt, error) {
+	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Abandon(name, host) })
+	if err == nil {
+		t.Log.Info("volumes abandoned", "principal", author, "job", name, "host", host)
+	}
+	return r, err
 }
 
 // ResetDelay ends a job's pause after failures.

@@ -39,6 +39,23 @@ func (a *app) newPromote() *cobra.Command {
 		}))
 }
 
+func (a *app) newAbandon() *cobra.Command {
+	c := command("abandon JOB HOST", "Give up a job's data on an agent, so that the job can move", "mezzo job abandon db agent3",
+		func(ctx context.Context, args []string) error {
+			var r job.Receipt
+			if err := a.client.Post(ctx, "/v1/abandon/"+url.PathEscape(args[0])+"?host="+url.QueryEscape(args[1]), nil, &r); err != nil {
+				return err
+			}
+			return a.show(r, func() {
+				say("%s no longer waits for %s. No files were deleted there. Next: mezzo job status %[1]s", args[0], args[1])
+			})
+		})
+	c.Long = c.Short + `. Its instances with local volumes
+end there, and start on any agent that fits, with EMPTY volumes. Unreachable instances there count
+as ended, so first make sure that their machine is off: they may still be writing.`
+	return c
+}
+
 // resubmit changes the current version of a job, unless somebody else is faster.
 func (a *app) resubmit(ctx context.Context, name string, edit func(*job.Submission)) error {
 	all, err := a.history(ctx, name)

@@ -1,0 +1,104 @@
+package job
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+// LocalDriver is the default driver. Its volumes are on the agents' disks, so a name means another volume on each agent.
+const LocalDriver = "local"
+
+// DriverName returns the driver of a named volume.
+func (v Volume) DriverName() string { return cmp.Or(v.Driver, LocalDriver) }
+
+// Local reports whether it's a named volume of LocalDriver.
+func (v Volume) Local() bool { return v.Name != "" && v.DriverName() == LocalDriver }
+
+// Written reports whether it's a named volume that the task can change.
+func (v Volume) Written() bool { return v.Name != "" && !v.ReadOnly }
+
+// Exclusive reports whether the task must be the volume's only writer.
+func (v Volume) Exclusive() bool { return v.Written() && !v.Shared }
+
+// HasVolume reports whether any of the task's volumes matches.
+func (t *Task) HasVolume(match func(Volume) bool) bool { return slices.ContainsFunc(t.Volumes, match) }
+
+// localSize needs a unit, because the driver would count bytes where mem and disk count megabytes.
+var localSize = regexp.MustCompile(`^(?i)[0-9]{1,12} ?[KMGT](i?B)?$`)
+
+func (v Volume) check(p *problems) {
+	p.require(v.Path != "" && (v.HostPath == "") != (v.Name == ""), "volume %.40q needs either host_path or name", v.Path)
+	p.require(v.Name != "" || v.Size == "" && !v.Shared, "volume %.40q: size and shared need a name", v.Path)
+	if v.Size != "" {
+		p.require(v.Options["size"] == "", "volume %.40q has a size, and also the option size", v.Path)
+		p.require(!v.Local() || localSize.MatchString(v.Size), `volume %.40q: size must be like "500MB" or "20GiB", not %.40q`, v.Path, v.Size)
+	}
+}
+
+// Sharing says who can write to a job's volumes although they aren't declared shared. Until format 4 of the store, everybody could, so
+// jobs from that time may depend on it. Even they never share a volume with an instance that they replace.
+type Sharing struct {
+	// Peers means the job's instances among themselves, and Jobs the other jobs that have this set.
+	Peers bool `json:"peers,omitempty"`
+	Jobs  bool `json:"jobs,omitempty"`
+}
+
+// Shares returns the version's Sharing.
+func (v *Version) Shares() Sharing {
+	if v.Sharing == nil {
+		return Sharing{Peers: *v.Spec.Count != 1 || v.Spec.Type == System, Jobs: true}
+	}
+	return *v.Sharing
+}
+
+// Home is the agent that has an instance's local volume. Host and Port find it again if it gets another ID. Port is 0 if it's unknown.
+type Home struct {
+	Agent string `json:"agent,omitempty"`
+	Host  string `json:"host,omitempty"`
+	Port  int    `json:"port,omitempty"`
+}
+
+// Home returns the instance's agent.
+func (i *Instance) Home() Home { return Home{i.Agent, i.Host, i.AgentPort} }
+
+// FileModeLabel, followed by a path, is the label that gives the agent the Mode of a file.
+const FileModeLabel = "file_mode:"
+
+// Mode is the permissions of a file in octal, such as "0644".
+type Mode string
+
+// ReadableMode is the default for a task's files. An entrypoint can drop root, and still read them.
+const ReadableMode Mode = "0444"
+
+func (m Mode) check(p *problems, path string) {
+	bits, err := strconv.ParseUint(string(m), 8, 9)
+	p.require(m == "" || err == nil && bits != 0 && len(m) <= len(ReadableMode),
+		`file %.40q: mode must be an octal number from "0001" to "0777", not %.40q`, path, m)
+}
+
+// AllFiles returns the files of both Files and FileBlocks.
+func (t *Task) AllFiles() []File {
+	all := slices.Clone(t.FileBlocks)
+	for path, content := range t.Files {
+		all = append(all, File{Path: path, Content: content})
+	}
+	slices.SortStableFunc(all, func(a, b File) int { return cmp.Compare(a.Path, b.Path) })
+	return all
+}
+
+func (t *Task) checkMounts(p *problems) {
+	for _, v := range t.Volumes {
+		v.check(p)
+	}
+	for _, s := range t.Secrets {
+		p.require(s.Mode == "" || s.File != "", "secret %.40q: mode needs file", s.Name)
+		s.Mode.check(p, s.File)
+	}
+	files := t.AllFiles()
+	for n, f := range files {
+		p.require(n == 0 || files[n-1].Path != f.Path, "file %.40q appears twice", f.Path)
+		f.Mode.check(p, f.Path)
+	}
+}

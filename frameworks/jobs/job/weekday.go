@@ -1,0 +1,53 @@
+package job
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// withSundayFirst rewrites a schedule whose week ends with Sunday, as in 7, 5-7 or FRI-SUN. The library knows Sunday only as 0.
+func withSundayFirst(schedule string) string {
+	fields := strings.Fields(schedule)
+	if len(fields) != 5 || strings.HasPrefix(schedule, "@") {
+		return schedule
+	}
+	items := strings.Split(fields[4], ",")
+	for n, item := range items {
+		items[n] = cmp.Or(listDays(item), item)
+	}
+	fields[4] = strings.Join(items, ",")
+	return strings.Join(fields, " ")
+}
+
+// listDays lists the days of a valid range that ends with Sunday. For anything else, it returns "".
+func listDays(item string) string {
+	const sunday = 7
+	days, every, stepped := strings.Cut(item, "/")
+	from, to, isRange := strings.Cut(days, "-")
+	if !isRange {
+		to = from
+	}
+	step, _ := strconv.Atoi(every)
+	if !stepped {
+		step = 1
+	}
+	first := weekday(from)
+	if ends := weekday(to) == sunday || isRange && first > 0 && strings.EqualFold(to, "sun"); !ends || first < 0 || first > sunday || step < 1 {
+		return ""
+	}
+	var list []string
+	for day := first; day <= sunday; day += min(step, sunday+1) {
+		list = append(list, strconv.Itoa(day%sunday))
+	}
+	return strings.Join(list, ",")
+}
+
+// weekday returns the number in a text, or that of a day's name, or -1.
+func weekday(text string) int {
+	if n, err := strconv.Atoi(text); err == nil {
+		return n
+	}
+	return slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, strings.ToLower(text))
+}
