@@ -21,7 +21,7 @@ func makeSecrets(plan *initproto.Plan, trees []tree) (err error) {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err
 	}
-	if err := unix.Mount("secrets", plan.Dir, "ramfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=700"); err != nil {
+	if err := unix.Mount("secrets", plan.Dir, "ramfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=700"); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, unix.Unmount(plan.Dir, unix.MNT_DETACH)) }()
@@ -32,6 +32,11 @@ func makeSecrets(plan *initproto.Plan, trees []tree) (err error) {
 		path := plan.Dir + "/" + strconv.Itoa(i)
 		if err := os.WriteFile(path, []byte(v.Data), 0o400); err != nil {
 			return err
+		}
+		if v.Mode != 0 { // other users of the machine still can't reach the file, which is mounted only in the container
+			if err := unix.Chmod(path, v.Mode); err != nil {
+				return err
+			}
 		}
 		plan.Volumes[i].Data = "" // the file has it now
 		writable := v

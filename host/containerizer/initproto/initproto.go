@@ -58,7 +58,7 @@ const (
 // real argument. Before sending the plan, the agent sends the real argument and all descriptors except SocketFD.
 const SpareArg = "spare"
 
-// SecretFile is the Type of a volume that is a file in memory, for the command's user only. Data is its content.
+// SecretFile is the Type of a volume that is a file in memory, owned by the command's user. Data is its content.
 const SecretFile = "secret"
 
 // errMalformed is returned for bytes that are neither a plan nor a message.
@@ -148,6 +148,8 @@ type Mount struct {
 	Unmapped bool
 	// Fill copies what the image has at Target to a volume, if that is empty.
 	Fill bool
+	// Mode has the permissions of a SecretFile. 0 means 0400.
+	Mode uint32
 }
 
 // Rlimit is a limit of setrlimit(2). Resource is its number.

@@ -121,13 +121,16 @@ func (w *writer) mounts(mounts []Mount) {
 		w.uint(m.Flags)
 		w.bool(m.Unmapped)
 		w.bool(m.Fill)
+		w.uint(uint64(m.Mode))
 	}
 }
 
 func (r *reader) mounts() []Mount {
 	var mounts []Mount
 	for range r.count() {
-		mounts = append(mounts, Mount{Source: r.str(), Target: r.str(), Type: r.str(), Data: r.str(), Flags: r.uint(), Unmapped: r.bool(), Fill: r.bool()})
+		mounts = append(mounts, Mount{
+			Source: r.str(), Target: r.str(), Type: r.str(), Data: r.str(), Flags: r.uint(), Unmapped: r.bool(), Fill: r.bool(), Mode: uint32(r.uint() & 0o777),
+		})
 	}
 	return mounts
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -82,10 +81,6 @@ func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerize
 	}
 	for _, v := range s.LocalVolumes {
 		if v.Secret != nil {
-			m.secrets = append(m.secrets, string(v.Secret))
-			m.volumes = append(m.volumes, isolator.Mount{
-				Type: initproto.SecretFile, Source: strconv.Itoa(len(m.secrets) - 1), Destination: v.Path, Options: []string{"ro", "nosuid", "nodev", "noexec"},
-			})
 			continue
 		}
 		if v.Memory != nil {
@@ -120,7 +115,7 @@ func (m *merged) addLocalVolumes(ctx context.Context, c *Config, s *containerize
 		}
 		m.volumes = append(m.volumes, mount)
 	}
-	return nil
+	return m.addSecretFiles(s)
 }
 
 // inSandbox returns the machine's path for a volume that is in the container's sandbox or in its parent's.

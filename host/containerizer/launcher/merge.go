@@ -25,7 +25,7 @@ type merged struct {
 	isolator.Plan                  // without Handle; CgroupPaths are those of all isolators
 	launcher      string           // the isolator that claims the container; empty for mezzo-init
 	volumes       []isolator.Mount // bind mounts, overlays for images, and secrets
-	secrets       []string         // the contents of the files that are secrets; the Source of their volumes is an index
+	secrets       []secretFile     // the files that are secrets; the Source of their volumes is an index
 	image         *isolator.Image  // what the root filesystem was made from; nil without an image
 	sandboxInRoot string           // see Config.SandboxInRoot
 	active        []*isolatorState // those whose plans aren't passive
@@ -329,7 +329,7 @@ func (m *merged) addSecrets(volumes []initproto.Mount) {
 	for i, v := range m.volumes {
 		if v.Type == initproto.SecretFile {
 			n, _ := strconv.Atoi(v.Source) // addLocalVolumes has written it
-			volumes[i].Source, volumes[i].Data = "secret", m.secrets[n]
+			volumes[i].Source, volumes[i].Data, volumes[i].Mode = "secret", m.secrets[n].content, m.secrets[n].mode
 		}
 	}
 }
