@@ -30,7 +30,7 @@ const Path = "/agents"
 
 // paths matches the endpoints of agents that clients can reach. Those for executors aren't among them.
 var paths = regexp.MustCompile(`^/(api/v1(/events)?|containers|containerizer/debug|flags|health|state|version|` +
-	`(debug/pprof|files|logging|metrics|monitor|plugins|system)(/[\w.-]*)?)$`)
+	`(debug/pprof|files|logging|metrics|monitor|plugins|system|volumes)(/[\w.-]*)?)$`)
 
 // requestHeaders are those that agents get to see.
 var requestHeaders = []string{
