@@ -333,8 +333,11 @@ func TestHostKeepsNothing(t *testing.T) {
 	root := r.launch(r.group("group"))
 	r.launch(r.nested("group", "stays", "exec tail -f /dev/null"))
 	open := func() int {
-		files, _ := os.ReadDir("/proc/" + itoa(root) + "/fd")
-		return len(files)
+		files, _ := filepath.Glob("/proc/" + itoa(root) + "/fd/*")
+		return len(slices.DeleteFunc(files, func(fd string) bool { // Go makes its poller when it first needs it
+			file, _ := os.Readlink(fd)
+			return strings.HasPrefix(file, "anon_inode:[event")
+		}))
 	}
 	before := open()
 	const many = 90

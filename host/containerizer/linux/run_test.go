@@ -164,7 +164,7 @@ func TestEnvironment(t *testing.T) {
 	_, stdout, _ := r.runToEnd(spec)
 	box := r.sandbox("env")
 	wanted := []string{
-		"A=b=c", "BOTH=task", "LIBPROCESS_PORT=0", "MESOS_AGENT_ENDPOINT=127.0.0.1:5051", "MESOS_CHECKPOINT=1",
+		"A=b=c", "BOTH=task", "HOME=/root", "LIBPROCESS_PORT=0", "MESOS_AGENT_ENDPOINT=127.0.0.1:5051", "MESOS_CHECKPOINT=1",
 		"MESOS_DIRECTORY=" + box, "MESOS_EXECUTOR_ID=env", "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD=5secs",
 		"MESOS_FRAMEWORK_ID=framework-1", "MESOS_HTTP_COMMAND_EXECUTOR=0", "MESOS_RECOVERY_TIMEOUT=15mins",
 		"MESOS_SANDBOX=" + box, "MESOS_SLAVE_ID=agent-1", "MESOS_SLAVE_PID=slave(1)@127.0.0.1:5051",
@@ -184,7 +184,7 @@ func TestUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	spec := r.shell("user", "id -u; id -g; cat /proc/self/status | grep CapEff; touch mine; stat -c %U:%a .; ls -l /proc/1/fd 2>&1 | grep -c denied")
+	spec := r.shell("user", "id -u; id -g; cat /proc/self/status | grep CapEff; touch mine; stat -c %U:%a .; ls -l /proc/1/task/1/fd 2>&1 | grep -c denied")
 	spec.User = "nobody"
 	status, stdout, stderr := r.runToEnd(spec)
 	wanted := nobody.Uid + "\n" + nobody.Gid + "\nCapEff:\t0000000000000000\nnobody:750\n1\n"
@@ -401,12 +401,12 @@ func TestDescriptors(t *testing.T) {
 	}
 	defer port.Close() //nolint:errcheck // only held
 	r := newRig(t, func(c *launcher.Config) { c.Ports = port })
-	_, stdout, stderr := r.runToEnd(r.shell("fds", "ls /proc/self/fd; cd /proc/1/fd && for f in *; do readlink $f; done | sed 's/^pipe:.*/pipe/' | head -7"))
+	_, stdout, stderr := r.runToEnd(r.shell("fds", "ls /proc/self/fd; cd /proc/1/fd && for f in 0 1 2 3 4 5 6; do readlink $f; done | sed 's/^pipe:.*/pipe/'; ls | wc -l"))
 	wanted := "0\n1\n2\n3\n" // the last is of ls
 	init := strings.Join([]string{"/dev/null", "pipe", "pipe", ""}, "\n")
 	rest, ok := strings.CutPrefix(stdout, wanted)
-	rest, ok2 := strings.CutPrefix(rest, init+"socket:") // the start socket; then the status file, the port and the control socket
-	if !ok || !ok2 || strings.Count(rest, "\n") != 4 || !strings.Contains(rest, "\n/dev/zero\nsocket:") {
+	rest, ok2 := strings.CutPrefix(rest, init+"socket:") // the start socket; then the status file, the port, the control socket, and six that copy the output
+	if !ok || !ok2 || strings.Count(rest, "\n") != 5 || !strings.HasSuffix(rest, "\n13\n") || !strings.Contains(rest, "\n/dev/zero\nsocket:") {
 		t.Errorf("stdout %q, stderr %q", stdout, stderr)
 	}
 }

@@ -272,7 +272,7 @@ for pipe in pipes:
 	if os.fork() == 0:
 		os.setsid()
 		while True: os.write(pipe, b"x"); os.splice(pipe, full.fileno(), 1)
-with open(f"pipes{len(pipes)}", "w") as f: f.write("".join(os.readlink(f"/proc/self/fd/{p}") + "\n" for p in pipes))
+with open(f"pipes{os.getpid()}", "w") as f: f.write("".join(os.readlink(f"/proc/self/fd/{p}") + "\n" for p in pipes))
 time.sleep(1000)'`
 
 // The agent has none of the pipes that a task can lock, so it can end, and the next one can kill the task.
@@ -286,10 +286,12 @@ func TestLockedStreams(t *testing.T) {
 	inputs, out := []containerizer.Input{r.input("task"), r.input("session")}, r.output("session", false)
 	var pipes []string
 	until(t, "the locks", func() bool {
-		ofTask, _ := os.ReadFile(r.sandbox("task") + "/pipes1")
-		ofSession, _ := os.ReadFile(r.sandbox("task") + "/pipes3")
-		pipes = strings.Fields(string(ofTask) + string(ofSession))
-		return len(pipes) == 4
+		lists, _ := filepath.Glob(r.sandbox("task") + "/pipes*")
+		pipes = nil
+		for _, list := range lists {
+			pipes = append(pipes, strings.Fields(r.read("task", filepath.Base(list)))...)
+		}
+		return len(pipes) == 6
 	})
 	open, _ := filepath.Glob("/proc/self/fd/*")
 	for _, fd := range open {
