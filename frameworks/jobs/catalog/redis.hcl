@@ -21,7 +21,7 @@ job "redis" {
     mem     = var.mem
     env     = { DATA = var.data }
     command = <<-END
-      exec redis-server - <<CONFIG
+      exec docker-entrypoint.sh redis-server - <<CONFIG
       port $PORT
       requirepass "$REDISCLI_AUTH"
       maxmemory $${DATA}mb

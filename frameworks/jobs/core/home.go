@@ -73,6 +73,7 @@ func (c *Core) setHome(name, volume string, index int, h job.Home) {
 	}
 	if _, copied := c.out.Change.Homes[key]; !copied {
 		homes = slices.Clone(homes) // the store shares the list
+		c.added += len(homes) * homeSize
 	}
 	homes = append(homes, make([]job.Home, max(0, index+1-len(homes)))...)
 	for homes[index] = h; len(homes) > 0 && homes[len(homes)-1] == (job.Home{}); {
@@ -181,7 +182,8 @@ func (c *Core) abandonInstances(e *entry, host string) (found bool) {
 // checkHomes refuses more local volumes if too many are remembered. Forgetting one would lose its data.
 func (c *Core) checkHomes(versions []*job.Version) error {
 	for _, v := range versions {
-		if c.homesSize > maxHomes && c.jobs[v.Spec.Name] == nil && v.Spec.Task.HasVolume(job.Volume.Local) {
+		unknown := func(o job.Volume) bool { return o.Local() && v.Spec.Type != job.System && c.homes[o.Name][v.Spec.Name] == nil }
+		if c.homesSize > maxHomes && v.Spec.Task.HasVolume(unknown) {
 			return fmt.Errorf("%w: the list of the team's local volumes has more than %d MiB; remove those of purged jobs with `mezzo job abandon`",
 				job.ErrConflict, maxHomes>>20)
 		}

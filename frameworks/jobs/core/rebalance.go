@@ -26,6 +26,11 @@ func (c *Core) rebalance(e *entry) {
 	}
 	from := slices.MaxFunc(used, func(a, b *candidate) int { return cmp.Compare(p.cost(a), p.cost(b)) })
 	p.count(from, -1)
+	for n, t := range p.tallies {
+		if t.MaxPer > 0 && e.spec().Update.MaxUnavailable == 0 { // the instance stays until its replacement serves
+			*from.counts[n]++
+		}
+	}
 	if to := p.best(); to != nil && p.cost(to) < p.cost(from) {
 		there, _ := split(e.instances, func(i *job.Instance) bool { return i.Agent == from.agent.ID })
 		e.move = move{there[len(there)-1].ID, to.agent.ID, c.now.Add(max(e.spec().Update.Deadline.Value(), patience))}

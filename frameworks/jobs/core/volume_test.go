@@ -287,6 +287,27 @@ func TestMaxPerHoldsDuringUpdates(t *testing.T) {
 	w.equal(w.serving("db"), "map[v2:3]")
 }
 
+func TestRebalancingKeepsMaxPer(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.db(1, "v1", "", `rebalance = true; constraint "rack" { max_per = 1 } affinity "hostname" { is = "a1" }`)
+	w.join("a")
+	w.pass(20)
+	w.equal([]any{w.layout(), w.state.Job("db").Waiting}, "[[1 0] ]")
+}
+
+func TestListOfVolumesIsLimited(t *testing.T) {
+	w := guarded(t)
+	w.db(1, "v1", localVolume, "")
+	w.putHomes("purged", "old", slices.Repeat([]job.Home{{Host: "a1"}}, maxHomes/homeSize))
+	w.db(1, "v2", localVolume, "")
+	other := w.parse(service("db", 1, "v3", `volume "d" { name = "other" }`, ""))
+	_, err := w.Submit(other)
+	w.contains(err, "mezzo job abandon")
+	w.done(w.Abandon("purged", "a1"))
+	w.done(w.Submit(other))
+}
+
 // storedEarlier returns a world whose jobs were started with shared volumes, and then lose all that format 3 of the store doesn't have.
 func storedEarlier(t *testing.T, start func(*world)) *world {
 	t.Parallel()

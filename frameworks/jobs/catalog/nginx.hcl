@@ -1,0 +1,33 @@
+description = "nginx with one page (Linux)"
+
+variable "image" {
+  description = "The image to run"
+  default     = "nginx:stable"
+}
+
+variable "count" {
+  description = "How many instances to run"
+  default     = 2
+}
+
+variable "text" {
+  description = "What the page says"
+  default     = "Hello from nginx"
+}
+
+job "nginx" {
+  count = var.count
+
+  task {
+    image = var.image
+
+    # The image's entrypoint fills in the variables of templates.
+    files = {
+      "/etc/nginx/templates/default.conf.template" = "server { listen $${PORT}; root /usr/share/nginx/html; }\n"
+      "/usr/share/nginx/html/index.html"           = var.text
+    }
+
+    port "http" {}
+    health { path = "/" }
+  }
+}
