@@ -1,0 +1,60 @@
+package recorded
+
+import (
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Names is a list of names for each place, such as the flags of each command. Names have no spaces.
+type Names map[string][]string
+
+// Add adds names to a place.
+func (n Names) Add(place string, names ...string) { n[place] = append(n[place], names...) }
+
+// AddTags adds the names that a struct and those in it have in an encoding, such as "hcl" or "json".
+func (n Names) AddTags(place string, t reflect.Type, encoding string) {
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct {
+		return
+	}
+	for _, f := range reflect.VisibleFields(t) {
+		if name, _, _ := strings.Cut(f.Tag.Get(encoding), ","); name != "" && name != "-" {
+			n.Add(place, name)
+			n.AddTags(place+"."+name, f.Type, encoding)
+		}
+	}
+}
+
+// Grows fails the test unless the names include all that were recorded in NAME.txt. More are fine.
+func Grows(t *testing.T, name string, names Names) {
+	t.Helper()
+	if Recording() {
+		var text strings.Builder
+		for _, place := range slices.Sorted(maps.Keys(names)) {
+			for line := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(names[place]))), 12) {
+				text.WriteString(place + ": " + strings.Join(line, " ") + "\n")
+			}
+		}
+		Must(t, os.WriteFile(output(name+".txt"), []byte(text.String()), 0o644))
+		return
+	}
+	Each(t, name+".txt", func(t *testing.T, d Data) {
+		text, err := os.ReadFile(d.path + ".txt")
+		if Must(t, err); len(text) == 0 {
+			t.Fatal("the recorded list is empty")
+		}
+		for line := range strings.Lines(string(text)) {
+			place, list, _ := strings.Cut(line, ": ")
+			gone := slices.DeleteFunc(strings.Fields(list), func(n string) bool { return slices.Contains(names[place], n) })
+			if len(gone) > 0 {
+				t.Errorf("%s no longer has %s; what a release has must keep working", place, strings.Join(gone, " "))
+			}
+		}
+	})
+}
