@@ -1,0 +1,92 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
+)
+
+func TestMain(m *testing.M) { cluster.Main(m) }
+
+// releaseBin returns the folder with the release's programs. It builds them if necessary.
+func releaseBin(t *testing.T) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	recorded.Must(t, err)
+	bin := os.Getenv("MEZZO_RELEASE_BIN")
+	if bin == "" {
+		if bin = filepath.Join(cache, "mezzo-test", "release-"+recorded.Release); !cluster.Exists(bin) {
+			buildRelease(t, bin)
+		}
+	}
+	bin, err = filepath.Abs(bin)
+	recorded.Must(t, err)
+	if r := run(bin, nil, "", "--version"); !strings.Contains(r.Stdout, recorded.Release) {
+		t.Fatalf("%s doesn't have the release %s: %s", bin, recorded.Release, r)
+	}
+	return bin
+}
+
+// buildRelease builds under another name first, so that an interrupted build isn't taken for a whole one.
+func buildRelease(t *testing.T, bin string) {
+	t.Helper()
+	recorded.Must(t, os.MkdirAll(filepath.Dir(bin), 0o755))
+	draft, err := os.MkdirTemp(filepath.Dir(bin), "release-draft-")
+	recorded.Must(t, err)
+	defer os.RemoveAll(draft)
+	recorded.Run(t, recorded.Checkout(t), "env", "-u", "MAKEFLAGS", "make", "programs", "VERSION="+recorded.Release, "BIN="+draft+"/bin")
+	if err := os.Rename(draft+"/bin", bin); !cluster.Exists(bin) { // another test may have been faster
+		t.Fatal(err)
+	}
+}
+
+// run runs the command `mezzo` of a folder. Any goroutine can call it. The status is -1 if the command hangs or can't start.
+func run(bin string, env []string, stdin string, args ...string) cluster.Result {
+	ctx, cancel := context.WithTimeout(context.Background(), 4*cluster.Timeout)
+	defer cancel()
+	var out, errs strings.Builder
+	cmd := exec.CommandContext(ctx, filepath.Join(bin, "mezzo"), args...)
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = append(cluster.Environment(), env...), strings.NewReader(stdin), &out, &errs
+	if err := cmd.Run(); err != nil {
+		fmt.Fprintf(&errs, "(%s: %v)", cmd, err)
+	}
+	return cluster.Result{Stdout: out.String(), Stderr: errs.String(), Status: cmd.ProcessState.ExitCode()}
+}
+
+// says returns the output of a command, which must have succeeded and printed the texts.
+func says(t *testing.T, r cluster.Result, texts ...string) string {
+	t.Helper()
+	for _, text := range append(texts, "") {
+		if r.Status != 0 || !strings.Contains(r.Stdout, text) {
+			t.Fatalf("want success and %q, got %s", text, r)
+		}
+	}
+	return r.Stdout
+}
+
+// The release's plugins pass today's conformance tests.
+func TestReleasePlugins(t *testing.T) {
+	bin := releaseBin(t)
+	local := filepath.Join(recorded.Checkout(t, "configs"), "configs", "local.hcl")
+	recorded.Must(t, os.Symlink(bin, filepath.Join(local, "..", "..", "bin")))
+	for plugin, flags := range map[string][]string{
+		"allocator-drf": {"--config", local}, "authorizer-opa": {"--config", local}, "isolator-cgroups": {"--config", local},
+		"isolator-cni": {"--network", "none"}, "isolator-disk": nil, "isolator-oci": nil, "isolator-process": nil,
+		"volume-local": nil, "volume-tmpfs": nil, "oversubscription-slack": nil,
+		"logger-archive": nil, "hook-site": nil, "secret-files": nil, "authenticator-tokens": nil,
+	} {
+		t.Run(plugin, func(t *testing.T) {
+			t.Parallel()
+			says(t, run(cluster.Suite.Bin, nil, "", append([]string{"plugin", "verify", filepath.Join(bin, plugin)}, flags...)...))
+		})
+	}
+}
