@@ -195,12 +195,15 @@ func (c *container) end() {
 	c.attached.finishPipes()
 }
 
-// release closes the process, whether it runs or not.
+// release closes the process, whether it runs or not. If the container was destroyed, its mezzo-init gets no more time; see killAll.
 func (c *container) release() {
 	c.allowExit()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process != nil {
+		if c.wasDestroyed() && !c.plain && c.record.Control {
+			_ = c.process.signal(syscall.SIGKILL) // an error means that it has ended
+		}
 		c.process.close()
 		c.process = nil
 	}
