@@ -22,6 +22,9 @@ agent {
   # Each mounted volume makes all launches on the agent a little slower.
   max_volumes_per_principal = 128
 
+  # Downloads get no more memory than their task requests, so small tasks can't unpack archives such as those of xz -9.
+  fetcher_spare_memory = 0
+
   # Tasks without an image can't reach journald, so they can't flood it. They lose /dev/log.
   hide_syslog = true
 
