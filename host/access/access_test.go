@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"reflect"
 	"slices"
@@ -289,6 +290,11 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 			t.Fatalf("%s is no kind", o.Kind())
 		}
 		got := fieldMap(o)
+		if task, ok := o.(*Task); ok { // only a launch has user_scope, and it has no state
+			launch := *task
+			launch.State = ""
+			maps.Copy(got, fieldMap(&launch))
+		}
 		for _, field := range info.Fields {
 			if _, ok := got[field.Name]; !ok {
 				t.Errorf("%s has no %s", o.Kind(), field.Name)
