@@ -56,8 +56,9 @@ func partsOf(e *ast.Expr, aliases map[ast.Var][]string) (fields, texts []string,
 			if v.HasPrefix(object) {
 				fields = append(fields, fieldName(v[len(object):]))
 			}
+			_, builtin := ast.BuiltinMap[v.String()]
 			head, named := v[0].Value.(ast.Var)
-			return named && (isOperator(head) || v.HasPrefix(ast.InputRootRef)) // the names in a path aren't constants
+			return builtin || named && isOperator(head) || v.HasPrefix(ast.InputRootRef) // the names in a path aren't constants
 		case ast.String:
 			texts = append(texts, string(v))
 		case ast.Var:
