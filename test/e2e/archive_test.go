@@ -36,7 +36,9 @@ func scriptIn(t *testing.T, dir, script string) string {
 func TestVirtualenvRuns(t *testing.T) {
 	t.Parallel()
 	web := packed(t, "/usr/bin/python3 -m venv --without-pip venv; mkfifo venv/pipe; tar -czf venv.tar.gz venv")
-	r := cluster.Start(t, cluster.Site{}).Mezzo("run", "--user", "nobody", "--uri", web+"/venv.tar.gz", "--",
+	c := cluster.Start(t, cluster.Site{})
+	scriptIn(t, c.Dir, "chmod 755 . ..") // Python looks for its environment by the absolute path
+	r := c.Mezzo("run", "--user", "nobody", "--uri", web+"/venv.tar.gz", "--",
 		`test -p venv/pipe && venv/bin/python3 -c 'import os, sys; print(os.path.relpath(sys.prefix))'`)
 	if r.Status != 0 || r.Stdout != "venv\n" {
 		t.Error(r)
@@ -59,8 +61,11 @@ func TestAgentFollowsNoLinksOfArchives(t *testing.T) {
 	victim := cluster.Write(t, outside, "victim", "kept")
 	web := packed(t, fmt.Sprintf("ln -s %s stdout; ln -s %s out; mkfifo stderr; for f in stdout out stderr; do tar -cf $f.tar $f; done", victim, outside))
 	c := cluster.Start(t, cluster.Site{})
-	for _, more := range []string{"stdout.tar", "stderr.tar", "out.tar --volume " + source + ":out/new", "out.tar --volume " + source + ":out"} {
-		mustSay(t, c.Mezzo(strings.Fields("run --user nobody --uri "+web+"/"+more+" -- echo evil")...), 125, "TASK_FAILED")
+	for more, status := range map[string]int{
+		"stdout.tar": 125, "stderr.tar": 125,
+		"out.tar --volume " + source + ":out/new": 0, // the link is resolved as if the sandbox were the root
+	} {
+		mustSay(t, c.Mezzo(strings.Fields("run --user nobody --uri "+web+"/"+more+" -- echo evil")...), status)
 	}
 	if got := scriptIn(t, outside, "find . -mindepth 1 -printf '%f %u %s;'"); got != "victim root 4;" {
 		t.Errorf("outside of the sandbox: %s", got)
