@@ -75,12 +75,19 @@ func says(t *testing.T, r cluster.Result, texts ...string) string {
 
 // The release's plugins pass today's conformance tests.
 func TestReleasePlugins(t *testing.T) {
-	bin := releaseBin(t)
-	local := filepath.Join(recorded.Checkout(t, "configs"), "configs", "local.hcl")
-	recorded.Must(t, os.Symlink(bin, filepath.Join(local, "..", "..", "bin")))
+	release := recorded.Checkout(t, "configs")
+	bin, local := filepath.Join(release, "bin"), filepath.Join(release, "configs", "local.hcl")
+	text, err := os.ReadFile(local)
+	recorded.Must(t, err, os.Symlink(releaseBin(t), bin))
+	cluster.Write(t, filepath.Dir(local), "local.hcl", string(text)+`
+		plugin "isolator" "oci" {
+			config {
+				runtime "runc" { path = "/usr/sbin/runc" }
+			}
+		}`)
 	for plugin, flags := range map[string][]string{
 		"allocator-drf": {"--config", local}, "authorizer-opa": {"--config", local}, "isolator-cgroups": {"--config", local},
-		"isolator-cni": {"--network", "none"}, "isolator-disk": nil, "isolator-oci": nil, "isolator-process": nil,
+		"isolator-cni": {"--network", "none"}, "isolator-disk": nil, "isolator-oci": {"--config", local}, "isolator-process": nil,
 		"volume-local": nil, "volume-tmpfs": nil, "oversubscription-slack": nil,
 		"logger-archive": nil, "hook-site": nil, "secret-files": nil, "authenticator-tokens": nil,
 	} {
