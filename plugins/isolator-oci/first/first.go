@@ -68,7 +68,7 @@ func Main() {
 	if err := out.open(); err != nil {
 		fail(fmt.Errorf("prepare the output: %w", err))
 	}
-	pid, err := c.start(out.files())
+	pid, err := c.start()
 	_, _ = fmt.Fprintln(holder, Started) // fails if the holder was killed, and then nobody asks for the status
 	if err == nil {
 		status = run(signals, pid)
@@ -111,7 +111,7 @@ func takeInput() (*os.File, error) {
 }
 
 // start starts the command in a session of its own.
-func (c *Command) start(files []uintptr) (pid int, err error) {
+func (c *Command) start() (pid int, err error) {
 	if err := c.checkGroups(); err != nil {
 		fmt.Fprintln(os.Stderr, "isolator-oci:", err)
 		return 0, syscall.EPERM
@@ -144,7 +144,7 @@ func (c *Command) start(files []uintptr) (pid int, err error) {
 			return 0, err
 		}
 	}
-	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: files, Sys: &syscall.SysProcAttr{Setsid: true}})
+	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true}})
 }
 
 // checkGroups returns an error if the runtime has added a group. Some versions of runc look up each group's number as a name in the

@@ -3,30 +3,29 @@
 package first
 
 import (
+	"errors"
 	"os"
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // output leads the command's output through pipes. If it had the sandbox's files themselves, opening /dev/stdout would erase one.
 type output struct {
 	readers []*os.File
-	writers []int
 	copying sync.WaitGroup
 }
 
-// open makes the pipes for stdout and stderr, and starts to copy. No process may be started meanwhile.
+// open replaces stdout and stderr by pipes, and starts to copy.
 func (o *output) open() error {
-	for _, to := range []*os.File{os.Stdout, os.Stderr} {
-		var ends [2]int
-		if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
+	for _, stream := range []int{syscall.Stdout, syscall.Stderr} {
+		from, to, err := divert(stream)
+		if err != nil {
 			return err
 		}
-		_ = syscall.Fchmod(ends[1], 0o666)     // for processes that change their user; not every runtime needs it
-		_ = syscall.SetNonblock(ends[0], true) // so that waiting needs no thread
-		from := os.NewFile(uintptr(ends[0]), "pipe")
-		o.readers, o.writers = append(o.readers, from), append(o.writers, ends[1])
+		o.readers = append(o.readers, from)
 		o.copying.Go(func() {
 			for buffer := make([]byte, 32<<10); ; {
 				n, err := from.Read(buffer)
@@ -40,14 +39,29 @@ func (o *output) open() error {
 	return nil
 }
 
-// files returns the command's descriptors.
-func (o *output) files() []uintptr { return []uintptr{0, uintptr(o.writers[0]), uintptr(o.writers[1])} }
+// divert replaces a descriptor by a pipe. It returns the pipe's other end, and the file that the descriptor had.
+func divert(stream int) (from, to *os.File, _ error) {
+	const high = 100 // the command's limit on open files applies to this process, too, so the low numbers must stay free
+	var ends [2]int
+	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
+		return nil, nil, err
+	}
+	_ = syscall.Fchmod(ends[1], 0o666)     // for processes that change their user; not every runtime needs it
+	_ = syscall.SetNonblock(ends[0], true) // so that waiting needs no thread
+	pipe, pipeErr := unix.FcntlInt(uintptr(ends[0]), unix.F_DUPFD_CLOEXEC, high)
+	file, fileErr := unix.FcntlInt(uintptr(stream), unix.F_DUPFD_CLOEXEC, high)
+	if err := errors.Join(pipeErr, fileErr); err != nil {
+		return nil, nil, err
+	}
+	err := errors.Join(syscall.Dup3(ends[1], stream, 0), syscall.Close(ends[0]), syscall.Close(ends[1]))
+	return os.NewFile(uintptr(pipe), "pipe"), os.NewFile(uintptr(file), "output"), err
+}
 
 // finish copies the rest, after the container's other processes were killed.
 func (o *output) finish() {
 	const patience = 5 * time.Second // another container may have been given a pipe
-	for i, r := range o.readers {
-		_ = syscall.Close(o.writers[i])
+	_, _ = os.Stdout.Close(), os.Stderr.Close()
+	for _, r := range o.readers {
 		_ = r.SetReadDeadline(time.Now().Add(patience))
 	}
 	o.copying.Wait()
