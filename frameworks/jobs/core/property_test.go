@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -95,10 +96,11 @@ func TestJobsConverge(t *testing.T) {
 // volume runs where it first did.
 func (w *world) checkPlaces(homes map[string]string) {
 	for _, a := range w.last.Answers {
-		for _, l := range a.Launches {
+		for at, l := range a.Launches {
 			i, s, n := l.Instance, l.Version.Spec, 0
 			for _, p := range w.tasks {
-				if p.Instance.Job == i.Job && p.Instance.Host == i.Host && w.instances[p.Instance.ID] != nil {
+				later := slices.ContainsFunc(a.Launches[at+1:], func(o Launch) bool { return o.Instance.ID == p.Instance.ID })
+				if !later && p.Instance.Job == i.Job && p.Instance.Host == i.Host && w.instances[p.Instance.ID] != nil {
 					n++
 				}
 			}
