@@ -52,6 +52,9 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if c.spec.Command, err = imageCommand(c.spec.Command, found, want.LikeDocker); err != nil && !c.spec.Idle {
 		return err
 	}
+	if startsInRoot(&c.spec, found) {
+		found.WorkingDir = "/"
+	}
 	if err := l.claimLayers(c, found, nil); err != nil {
 		return fmt.Errorf("use image %q: %w", want.Name, err)
 	}

@@ -266,11 +266,7 @@ func (m *merged) sandbox(path string) string {
 
 // environment returns the command's whole environment.
 func (m *merged) environment(agent containerizer.AgentInfo, s containerizer.Spec) []string {
-	var image []string
-	if m.image != nil {
-		image = m.image.Env
-	}
-	env := containerizer.Environment(agent, s, image, append([]string{"MESOS_SANDBOX=" + m.sandbox(s.Sandbox)}, m.Env...))
+	env := containerizer.Environment(agent, s, m.imageEnvironment(&s), append([]string{"MESOS_SANDBOX=" + m.sandbox(s.Sandbox)}, m.Env...))
 	return withHome(env, m.defaultHome(s.Sandbox))
 }
 
