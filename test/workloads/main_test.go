@@ -1,0 +1,55 @@
+//go:build linux
+
+// Package workloads runs ordinary work with the defaults: PostgreSQL, Redis and nginx in images that are shaped like the stock ones,
+// and the same images on Docker and on Mezzo. Run the script install first. All tests share a network namespace of their own.
+package workloads
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/leak"
+)
+
+func TestMain(m *testing.M) {
+	leak.OwnNetwork()
+	cluster.Main(m)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	must(t, err)
+	return string(data)
+}
+
+// installed returns the path of what matches a pattern among the files that the script install has unpacked.
+func installed(t *testing.T, pattern string) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	found, err := filepath.Glob(filepath.Join(cache, "mezzo-test", "workloads", pattern))
+	if err != nil || len(found) == 0 {
+		t.Fatalf("%s is missing: run test/workloads/install", pattern)
+	}
+	return found[0]
+}
+
+func contains(t *testing.T, what, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%s doesn't have %q:\n%s", what, part, text)
+		}
+	}
+}
