@@ -55,7 +55,7 @@ var scenarios = []scenario{
 	{name: "arguments for ENTRYPOINT", config: v1.Config{Entrypoint: printArguments, Cmd: []string{"a"}}, args: []string{"--flag", "c d", ""}},
 	{name: "arguments instead of CMD", config: v1.Config{Cmd: []string{"false"}}, args: append(slices.Clone(printArguments), "e")},
 	{name: "command instead of ENTRYPOINT", config: v1.Config{Entrypoint: []string{"false"}, Cmd: []string{"a"}}, command: append(slices.Clone(printArguments), "f")},
-	{name: "command and no WORKDIR", config: v1.Config{Cmd: []string{"false"}}, command: []string{"probe"}},
+	{name: "command and no WORKDIR", config: v1.Config{Cmd: []string{"false"}}, command: []string{"bash", "probe"}},
 	{name: "exit status", config: v1.Config{Cmd: []string{"sh", "-c", "echo arguments: none; exit 7"}}},
 }
 
