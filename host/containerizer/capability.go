@@ -24,6 +24,10 @@ var DefaultCapabilities = []string{
 	"CAP_SETPCAP", "CAP_SETUID", "CAP_SYS_CHROOT",
 }
 
+// DroppedLabel is a task's label with capabilities that it doesn't want among those that an agent adds to DefaultCapabilities, such as
+// "CAP_MKNOD CAP_NET_RAW". A bounding set could say that, too, but policies would take it as a request for all the others.
+const DroppedLabel = "dropped_capabilities"
+
 // Capability returns the whole name of a capability such as NET_RAW or CAP_NET_RAW.
 func Capability(name string) (string, error) {
 	full := "CAP_" + strings.TrimPrefix(name, "CAP_")

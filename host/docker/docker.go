@@ -235,12 +235,16 @@ func (t *translation) label(value string) error {
 	if t.labels[key] {
 		return errors.New("the task has a label with this key")
 	}
+	t.addLabel(key, value)
+	return nil
+}
+
+func (t *translation) addLabel(key, value string) {
 	t.labels[key] = true
 	if t.Labels == nil {
 		t.Labels = &mesos.Labels{}
 	}
 	t.Labels.Labels = append(t.Labels.Labels, &mesos.Label{Key: &key, Value: &value})
-	return nil
 }
 
 func (t *translation) user(value string) error {

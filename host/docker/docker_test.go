@@ -47,7 +47,7 @@ func TestTranslate(t *testing.T) {
 		"privileged=false init= rm=true":  ``,
 		"cap-drop=ALL":                    `container{linux_info{bounding_capabilities{}}}`,
 		"cap-add=NET_RAW cap-drop=all":    `container{linux_info{effective_capabilities{capabilities:NET_RAW}}}`,
-		"cap-drop=NET_ADMIN":              ``, // containers don't have it
+		"cap-drop=NET_ADMIN":              `labels{labels{key:"dropped_capabilities" value:"CAP_NET_ADMIN"}}`, // policies must see no request
 		"stop-timeout=5":                  `kill_policy{grace_period{nanoseconds:5000000000}}`,
 	} {
 		got, wanted := task(strings.Fields(parameters)...), task()

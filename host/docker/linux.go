@@ -153,8 +153,10 @@ func (t *translation) addCapabilities() {
 			has = append(has, c)
 		}
 	}
-	more := []string{"CAP_AUDIT_WRITE", "CAP_MKNOD", "CAP_NET_RAW"} // the agent may add these
-	if slices.Equal(has, containerizer.DefaultCapabilities) && !slices.ContainsFunc(t.drop, func(c string) bool { return slices.Contains(more, c) }) {
+	if slices.Equal(has, containerizer.DefaultCapabilities) {
+		if len(t.drop) > 0 {
+			t.addLabel(containerizer.DroppedLabel, strings.Join(t.drop, " "))
+		}
 		return
 	}
 	info := &mesos.CapabilityInfo{}

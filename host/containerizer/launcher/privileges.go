@@ -116,7 +116,7 @@ func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*initproto
 	if effective == nil {
 		effective = site.Effective
 	}
-	bounding := m.bounding(site, asked)
+	bounding := m.bounding(site, asked, strings.Fields(s.Labels[containerizer.DroppedLabel]))
 	if bounding == nil {
 		if effective == nil {
 			return nil, nil //nolint:nilnil // see above
@@ -158,7 +158,7 @@ func (m *merged) checkPrivileged(site Privileges) error {
 }
 
 // bounding returns the capabilities that no program in the container ever exceeds, or nil for all.
-func (m *merged) bounding(site Privileges, asked containerizer.Linux) []string {
+func (m *merged) bounding(site Privileges, asked containerizer.Linux, dropped []string) []string {
 	switch {
 	case asked.Bounding != nil:
 		return asked.Bounding
@@ -167,7 +167,7 @@ func (m *merged) bounding(site Privileges, asked containerizer.Linux) []string {
 	case site.Bounding != nil:
 		return site.Bounding
 	case len(m.RootFS) > 0:
-		return slices.Concat(m.usualCapabilities(site), site.Effective)
+		return slices.DeleteFunc(slices.Concat(m.usualCapabilities(site), site.Effective), func(c string) bool { return slices.Contains(dropped, c) })
 	}
 	return nil
 }
