@@ -182,7 +182,9 @@ func (c *Core) abandonInstances(e *entry, host string) (found bool) {
 // checkHomes refuses more local volumes if too many are remembered. Forgetting one would lose its data.
 func (c *Core) checkHomes(versions []*job.Version) error {
 	for _, v := range versions {
-		unknown := func(o job.Volume) bool { return o.Local() && v.Spec.Type != job.System && c.homes[o.Name][v.Spec.Name] == nil }
+		unknown := func(o job.Volume) bool {
+			return o.Local() && v.Spec.Type != job.System && c.homes[o.Name][v.Spec.Name] == nil
+		}
 		if c.homesSize > maxHomes && v.Spec.Task.HasVolume(unknown) {
 			return fmt.Errorf("%w: the list of the team's local volumes has more than %d MiB; remove those of purged jobs with `mezzo job abandon`",
 				job.ErrConflict, maxHomes>>20)
