@@ -33,7 +33,10 @@ func drawPlan(t *rapid.T) *Plan {
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "n") {
 		p.Groups = append(p.Groups, rapid.Uint32().Draw(t, "group"))
-		p.Mounts = append(p.Mounts, Mount{text("source"), text("target"), text("type"), text("data"), number("flags"), rapid.Bool().Draw(t, "unmapped"), rapid.Bool().Draw(t, "fill")})
+		p.Mounts = append(p.Mounts, Mount{
+			text("source"), text("target"), text("type"), text("data"), number("flags"), rapid.Bool().Draw(t, "unmapped"), rapid.Bool().Draw(t, "fill"),
+			rapid.Uint32Max(0o777).Draw(t, "mode"),
+		})
 		p.Rlimits = append(p.Rlimits, Rlimit{rapid.Uint32().Draw(t, "limit"), number("soft"), number("hard")})
 		p.JoinNamespaces = append(p.JoinNamespaces, Namespace{text("ns"), number("flag")})
 		p.Prestart = append(p.Prestart, Hook{text("program"), list("arguments"), list("environment"), text("state")})
