@@ -73,11 +73,22 @@ func (c *Client) matchTasks(ctx context.Context, all []*mesos.Task, ref, owner s
 		id := f.GetFrameworkInfo().GetId().GetValue()
 		all = slices.DeleteFunc(all, func(t *mesos.Task) bool { return t.GetFrameworkId().GetValue() != id })
 	}
-	found := meant(ref, c.ByID, all, func(t *mesos.Task) (id, name, owner string) {
+	names := func(t *mesos.Task) (id, name, owner string) {
 		return t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue()
-	})
+	}
+	found := meant(ref, c.ByID, all, names)
+	if len(found) == 0 {
+		found = meant(taskName(ref), c.ByID, all, names)
+	}
 	principals, err := c.principalsOf(ctx, found)
 	return found, principals, err
+}
+
+// taskName returns the name of a job's tasks: db.shop for shop/db, as under Marathon.
+func taskName(job string) string {
+	path := strings.Split(strings.TrimPrefix(job, "/"), "/")
+	slices.Reverse(path)
+	return strings.Join(path, ".")
 }
 
 func onlyTask(ref string, found []*mesos.Task, principals map[string]string) (*mesos.Task, error) {

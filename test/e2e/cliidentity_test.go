@@ -111,7 +111,7 @@ func TestNameMeansNewestTask(t *testing.T) {
 	t.Parallel()
 	c := startTeams(t, map[string]string{"a": `{"roles": ["a"], "users": ["nobody"]}`, "b": `{"roles": ["b"], "users": ["nobody"]}`})
 	named := func(id string) *mesos.TaskInfo {
-		return cluster.Shell(id, "echo "+id+" | tee id; exec sleep 1000", func(t *mesos.TaskInfo) { t.Name = new("app") })
+		return cluster.Shell(id, "echo "+id+" | tee id; exec sleep 1000", func(t *mesos.TaskInfo) { t.Name = new("app.shop") })
 	}
 	f := cluster.Subscribe(t, c, as(teamLogin("a"), "a"))
 	for _, id := range []string{"t3", "t1", "t2"} {
@@ -133,17 +133,17 @@ func TestNameMeansNewestTask(t *testing.T) {
 		f.Kill(id, 0)
 		f.Await(id, mesos.TaskState_TASK_KILLED)
 	}
-	expect("t2", "logs", "app")
+	expect("t2", "logs", "shop/app") // a job with a path
 	kill("t2")
-	expect("t1", "logs", "app")
-	expect("t1", "exec", "app", "--", "cat", "id")
+	expect("t1", "logs", "app.shop")
+	expect("t1", "exec", "app.shop", "--", "cat", "id")
 	mustSay(t, c.Mezzo("logs", "t"), 1, "pass an ID") // the beginning of an ID isn't a name
 	kill("t1")
 	kill("t3")
-	expect("t2", "logs", "app")
+	expect("t2", "logs", "app.shop")
 
 	f.StepAside()
 	cluster.Subscribe(t, c, as(teamLogin("b"), "b")).Run(named("copy"))
-	mustSay(t, c.Mezzo("logs", "app"), 1, "principal=a", "principal=b")
-	mustSay(t, c.Mezzo("exec", "app", "--", "true"), 125, "principal=a", "principal=b")
+	mustSay(t, c.Mezzo("logs", "app.shop"), 1, "principal=a", "principal=b")
+	mustSay(t, c.Mezzo("exec", "app.shop", "--", "true"), 125, "principal=a", "principal=b")
 }
