@@ -82,8 +82,8 @@ func count(folder, name string) int64 {
 	return 0
 }
 
-// makeRoom ends the largest containers of tenants that are over their share by more than a quarter of the limit. A tenant that is
-// alone crowds nobody out, so it's spared unless strict_pids is set.
+// makeRoom ends the largest containers of tenants that are over their share by more than a quarter of the limit. Unless strict_pids
+// is set, a tenant that is alone only has to leave a sixteenth, so that another one's first task can start.
 func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 	type counted struct {
 		*member
@@ -102,7 +102,7 @@ func (i *Isolator) makeRoom(parent string, limit, lacking int64) {
 		excess[c.tenant] += all[n].used - all[n].share
 	}
 	if len(excess) < 2 && !i.config.StrictPids {
-		return
+		lacking -= limit * 3 / 16
 	}
 	slices.SortFunc(all, func(a, b counted) int { return cmp.Compare(b.used-b.share, a.used-a.share) })
 	for _, c := range all {

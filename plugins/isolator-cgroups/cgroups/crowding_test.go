@@ -95,10 +95,16 @@ func TestLonePrincipalKeepsItsProcesses(t *testing.T) {
 	if r := newFixture(t); r.crowd(r.shrunk("shop")) {
 		t.Error("the container was ended, although nobody else needs processes")
 	}
+	if r := newFixture(t); !r.crowdBy(r.shrunk("shop"), 3) {
+		t.Error("the container has left no process for another tenant's first task")
+	}
 }
 
 // crowd has a container use 10 of 12 processes, and reports whether the isolator ends it for that.
-func (r *fixture) crowd(c *confined) bool {
+func (r *fixture) crowd(c *confined) bool { return r.crowdBy(c, 1) }
+
+// crowdBy is like crowd, with a count that is so far above three quarters of the limit.
+func (r *fixture) crowdBy(c *confined, lacking int64) bool {
 	t := r.t
 	t.Helper()
 	c.run("for n in $(seq 9); do sleep 1000 & done; exec sleep 1000")
@@ -110,7 +116,7 @@ func (r *fixture) crowd(c *confined) bool {
 		return len(r.i.members[parent]) > 0
 	}
 	until(t, "it's watched", watched)
-	if r.i.makeRoom(parent, 12, 1); watched() {
+	if r.i.makeRoom(parent, 12, lacking); watched() {
 		return false
 	}
 	_, ended := receive(t, watch)
