@@ -34,6 +34,8 @@ type MountRequest struct {
 	PublishSecrets map[string]string
 	// Set for a disk from CreateDisk. Name is then its ID, and Options is its metadata.
 	Disk bool
+	// The principal of the task's framework, if it has one. It tells apart tenants whose users exist only in their images.
+	Principal string
 }
 
 // Capability is how a task wants to use a volume, in the terms of the Container Storage Interface.

@@ -213,7 +213,7 @@ func (l *Launcher) mountVolumes(ctx context.Context, c *container, plan *merged)
 	for i, v := range c.spec.Volumes {
 		id := c.record.Volumes[i]
 		c.wait(id.String())
-		path, err := l.volumes.mount(ctx, id, v, plan.volumeOwner)
+		path, err := l.volumes.mount(ctx, id, v, plan.volumeOwner, c.spec.Principal)
 		if err != nil {
 			return nil, fmt.Errorf("mount %s: %w", id, err)
 		}
@@ -238,7 +238,7 @@ func (m *merged) giveVolume(path string, first uint32) error {
 	return os.Lchown(path, int(first+m.owner.UID), int(first+m.owner.GID))
 }
 
-func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Volume, owner *fetcher.Owner) (path string, err error) {
+func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Volume, owner *fetcher.Owner, principal string) (path string, err error) {
 	if owner == nil {
 		owner = &fetcher.Owner{} // root: other agents can't mount anything
 	}
@@ -250,7 +250,7 @@ func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Vo
 		return callReady(ctx, p.ready, func(ctx context.Context) (err error) {
 			path, err = p.Volumes.Mount(ctx, volume.MountRequest{
 				Volume: id.key(), Driver: id.Driver, Name: id.Name, Options: asked.Options, Capability: asked.Capability,
-				UID: owner.UID, GID: owner.GID, StageSecrets: asked.StageSecrets, PublishSecrets: asked.PublishSecrets,
+				UID: owner.UID, GID: owner.GID, Principal: principal, StageSecrets: asked.StageSecrets, PublishSecrets: asked.PublishSecrets,
 			})
 			return err
 		})

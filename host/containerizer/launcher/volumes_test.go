@@ -86,7 +86,7 @@ func TestVolumesAreCounted(t *testing.T) {
 				for range 20 {
 					id := ids[rand.IntN(len(ids))]
 					v.hold(container, "shop", []volumeID{id})
-					if _, err := v.mount(t.Context(), id, containerizer.Volume{}, nil); err == nil && !f.isMounted(id.Name) {
+					if _, err := v.mount(t.Context(), id, containerizer.Volume{}, nil, ""); err == nil && !f.isMounted(id.Name) {
 						t.Errorf("%s isn't mounted while %s uses it", id, container)
 					}
 					if err := v.release(t.Context(), container, id); err != nil && !fails {

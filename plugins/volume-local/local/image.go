@@ -24,11 +24,11 @@ const (
 )
 
 // makeImage creates a file system image with the contents of the folder root.
-func makeImage(ctx context.Context, image, root string, size int64, uid uint32) error {
+func makeImage(ctx context.Context, image, root string, size, user int64) error {
 	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)); err != nil {
 		return err
 	}
-	if err := setAttribute(image, maker, int64(uid)); err != nil {
+	if err := setAttribute(image, maker, user); err != nil {
 		return fmt.Errorf("%w; %s", err, withoutImages)
 	}
 	return run(ctx, "mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1", "-d", root, image)

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -106,9 +107,18 @@ const unfinished = "@new-"
 // nobody stands for a user whom the plugin doesn't know.
 const nobody = 65534
 
+// payer returns whom a new volume counts against: the task's user, or a negative number for its principal if that user may be anybody's.
+func payer(r volume.MountRequest) int64 {
+	if r.UID != nobody || r.Principal == "" {
+		return int64(r.UID)
+	}
+	return -1 - int64(crc32.ChecksumIEEE([]byte(r.Principal)))
+}
+
 // create makes a volume under another name first. A process that is killed halfway leaves no volume that its user can't use.
 func (v *Volumes) create(ctx context.Context, path string, size int64, r volume.MountRequest) error {
-	done, err := v.waiting.Take(ctx, strconv.Itoa(int(r.UID)), 1)
+	user := payer(r)
+	done, err := v.waiting.Take(ctx, strconv.FormatInt(user, 10), 1)
 	if err != nil {
 		return err
 	}
@@ -139,10 +149,10 @@ func (v *Volumes) create(ctx context.Context, path string, size int64, r volume.
 		return os.Rename(made, path)
 	}
 	image := filepath.Join(draft, "image")
-	if err := v.checkRoom(strconv.Itoa(int(r.UID)), 0, size); err != nil {
+	if err := v.checkRoom(strconv.FormatInt(user, 10), 0, size); err != nil {
 		return err
 	}
-	if err := makeImage(ctx, image, root, size, r.UID); err != nil {
+	if err := makeImage(ctx, image, root, size, user); err != nil {
 		return err
 	}
 	if v.config.Reserve { // after mkfs, which frees the unused blocks

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -90,7 +91,11 @@ func (v *Volumes) checkRoom(user string, from, to int64) error {
 	}
 	const advice = "delete some with 'mezzo volumes local delete'"
 	if most := v.config.perUser(); most > 0 && own+to-from > most {
-		return fmt.Errorf(tooMuch, "the volumes of user "+user, (own+to-from)>>20, "max_size_per_user", most>>20, advice)
+		whose := "user " + user
+		if strings.HasPrefix(user, "-") { // see payer
+			whose = "the task's principal"
+		}
+		return fmt.Errorf(tooMuch, "the volumes of "+whose, (own+to-from)>>20, "max_size_per_user", most>>20, advice)
 	}
 	if most := int64(v.config.MaxTotalSize); most > 0 && all+to-from > most {
 		return fmt.Errorf(tooMuch, "all volumes together", (all+to-from)>>20, "max_total_size", most>>20, advice)

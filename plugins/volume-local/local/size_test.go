@@ -198,3 +198,19 @@ func TestDefaultSize(t *testing.T) {
 		}
 	}
 }
+
+func TestTeamsInUserNamespacesHaveTheirOwnShares(t *testing.T) {
+	m := newMachine(t, Config{MaxSizePerUser: 12 * mib})
+	for _, c := range []struct {
+		volume, principal string
+		fits              bool
+	}{{"a", "web", true}, {"b", "shop", true}, {"c", "web", false}} {
+		_, err := m.Mount(t.Context(), volume.MountRequest{
+			Volume: c.volume, Principal: c.principal, UID: nobody, GID: nobody, Options: map[string]string{"size": "8MiB"},
+		})
+		if (err == nil) != c.fits {
+			t.Errorf("volume %s of %s: %v", c.volume, c.principal, err)
+		}
+		m.unmount(c.volume)
+	}
+}

@@ -43,6 +43,7 @@ func MountRequestToProto(operationID string, x volume.MountRequest) *v1.MountReq
 		StageSecrets:   x.StageSecrets,
 		PublishSecrets: x.PublishSecrets,
 		Disk:           x.Disk,
+		Principal:      x.Principal,
 	}
 }
 
@@ -60,6 +61,7 @@ func MountRequestFromProto(p *v1.MountRequest) volume.MountRequest {
 		StageSecrets:   p.GetStageSecrets(),
 		PublishSecrets: p.GetPublishSecrets(),
 		Disk:           p.GetDisk(),
+		Principal:      p.GetPrincipal(),
 	}
 }
 

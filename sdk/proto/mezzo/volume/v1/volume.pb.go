@@ -158,7 +158,9 @@ type MountRequest struct {
 	StageSecrets   map[string]string `protobuf:"bytes,10,rep,name=stage_secrets,json=stageSecrets,proto3" json:"stage_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	PublishSecrets map[string]string `protobuf:"bytes,11,rep,name=publish_secrets,json=publishSecrets,proto3" json:"publish_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Set for a disk from CreateDisk. `name` is then its ID, and `options` is its metadata.
-	Disk          bool `protobuf:"varint,12,opt,name=disk,proto3" json:"disk,omitempty"`
+	Disk bool `protobuf:"varint,12,opt,name=disk,proto3" json:"disk,omitempty"`
+	// The principal of the task's framework, if it has one. It tells apart tenants whose users exist only in their images.
+	Principal     string `protobuf:"bytes,13,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,6 +277,13 @@ func (x *MountRequest) GetDisk() bool {
 		return x.Disk
 	}
 	return false
+}
+
+func (x *MountRequest) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
 }
 
 // Capability is how a task wants to use a volume, in the terms of the Container Storage Interface.
@@ -1408,7 +1417,7 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
 	"\avolumes\x18\x03 \x03(\tR\avolumes\")\n" +
 	"\x0fRecoverResponse\x12\x16\n" +
-	"\x06unused\x18\x01 \x03(\tR\x06unused\"\xbe\x05\n" +
+	"\x06unused\x18\x01 \x03(\tR\x06unused\"\xdc\x05\n" +
 	"\fMountRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
@@ -1424,7 +1433,8 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\rstage_secrets\x18\n" +
 	" \x03(\v2/.mezzo.volume.v1.MountRequest.StageSecretsEntryR\fstageSecrets\x12Z\n" +
 	"\x0fpublish_secrets\x18\v \x03(\v21.mezzo.volume.v1.MountRequest.PublishSecretsEntryR\x0epublishSecrets\x12\x12\n" +
-	"\x04disk\x18\f \x01(\bR\x04disk\x1a:\n" +
+	"\x04disk\x18\f \x01(\bR\x04disk\x12\x1c\n" +
+	"\tprincipal\x18\r \x01(\tR\tprincipal\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
