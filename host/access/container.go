@@ -4,6 +4,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -48,7 +49,8 @@ func cleanPath(p string) string {
 }
 
 // capabilities returns the capabilities that a task asks for, whether it gets them itself or only programs that it runs.
-func capabilities(info *mesos.TaskInfo) authorizer.Value {
+// With AsRoot, a task that asks for none gets two that a policy may want to deny.
+func capabilities(info *mesos.TaskInfo, trust containerizer.Trust) authorizer.Value {
 	linux := info.GetContainer().GetLinuxInfo()
 	var names []string
 	seen := map[mesos.CapabilityInfo_Capability]bool{}
@@ -59,6 +61,9 @@ func capabilities(info *mesos.TaskInfo) authorizer.Value {
 				names = append(names, "CAP_"+c.String())
 			}
 		}
+	}
+	if trust == containerizer.AsRoot && names == nil {
+		names = []string{"CAP_MKNOD", "CAP_NET_RAW"}
 	}
 	return list(names)
 }

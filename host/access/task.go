@@ -67,7 +67,7 @@ func (t *Task) Field(name string) authorizer.Value {
 	case "limits":
 		return limits(t.info())
 	case "capabilities":
-		return capabilities(t.info())
+		return capabilities(t.info(), t.Trust)
 	case "seccomp_profile":
 		return seccompProfile(t.info())
 	case "privileges":

@@ -253,7 +253,7 @@ func (a *Agent) settleLaunching(e *executor) {
 func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 	f, t, ti := x.framework, x.tasks[0], x.infos[0]
 	e := a.addExecutor(f, a.newExecutorKey(ti.GetExecutor().GetExecutorId().GetValue()), ti.GetExecutor(), stageAlive)
-	if e.proof, e.trusts = first.ExecutorProof, runas.OnlyAsUser; e.custom {
+	if e.proof, e.trusts = first.ExecutorProof, runas.OnlyAsUser; e.custom && !x.atomic {
 		e.trusts = t.trusts
 	}
 	c := a.addContainer(e, nil)

@@ -123,6 +123,20 @@ func TestNoNamespaceWithoutPolicy(t *testing.T) {
 	}
 }
 
+// A team that may be root, but may not have NET_RAW, doesn't get it as one of Docker's defaults.
+func TestDeniedCapabilityIsNoDefault(t *testing.T) {
+	t.Parallel()
+	policies := t.TempDir()
+	cluster.Write(t, policies, "authz.rego", `package mezzo.authz
+default allow := true
+deny contains "no raw sockets" if "CAP_NET_RAW" in input.object.capabilities`)
+	image, c := imageOfApp(t), cluster.Start(t, cluster.Site{Policies: policies})
+	const netRaw = `set -- $(grep CapBnd /proc/self/status); echo $((0x$2 >> 13 & 1))`
+	if out := cluster.Subscribe(t, c).Output(c.Agents[0], "root", netRaw, asDocker(image, false), cluster.User("root")); out != "0\n" {
+		t.Errorf("NET_RAW is %q", out)
+	}
+}
+
 // Either a master's setting or an agent's policy can keep root off the machine.
 func TestRootOnlyInNamespace(t *testing.T) {
 	t.Parallel()

@@ -219,6 +219,7 @@ func (l *launching) question(s *agent.State, parent *target) question {
 		return q
 	}
 	q.container.Owner, q.container.Executor, q.private = parent.Owner, parent.Executor, parent.private()
+	q.executorUser = parent.executorUser()
 	if parent.Executor != nil {
 		task.Framework = parent.Executor.Framework
 	}

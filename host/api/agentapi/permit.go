@@ -45,6 +45,8 @@ type question struct {
 	task access.Object
 	// becomesRoot is set if the call runs a command as root, and the parent's doesn't.
 	becomesRoot bool
+	// executorUser is the user whose rights the executor's token has. If an image has chosen the executor's user, it's the framework's.
+	executorUser string
 	// private is set if a client other than the executor has launched the container, or the parent of the one to launch.
 	private bool
 }
@@ -76,7 +78,7 @@ func (e *Endpoints) permitted(r *http.Request, who access.Principal, call *agent
 		return nil, notFound(name)
 	}
 	h := &handle{name: t.Name, id: t.id, launched: t.launched, hadInput: nested == authorizer.AttachContainerInput && t.hadInput()}
-	return h, e.permit(r, who, call, question{nested: nested, standalone: standalone, container: &t.Container, private: t.private()})
+	return h, e.permit(r, who, call, question{nested: nested, standalone: standalone, container: &t.Container, executorUser: t.executorUser(), private: t.private()})
 }
 
 // permit returns an error unless the caller may make a call, and writes the audit record.
@@ -109,7 +111,7 @@ func (e *Endpoints) decide(ctx context.Context, who access.Principal, q question
 	var executorUser string
 	if who.Executor != "" && own {
 		// Every task of the executor can read its token, so policies must be able to tell it from its principal, who may be an administrator.
-		executorUser = q.container.Executor.User
+		executorUser = q.executorUser
 		who.Claims = map[string]string{claimExecutorUser: executorUser}
 	}
 	guarded, known := e.Agent.Authenticates()

@@ -39,6 +39,14 @@ type handle struct {
 // private reports whether a client other than an executor has launched the container.
 func (t *target) private() bool { return t.launched != nil && t.launched.Private }
 
+// executorUser returns the user that the container's executor or its framework has named, or "" in a standalone container.
+func (t *target) executorUser() string {
+	if t.executor == nil {
+		return ""
+	}
+	return t.executor.User
+}
+
 var validID = regexp.MustCompile(`^[^./\\\x00-\x20\x7f]+$`)
 
 // nameOf returns a container's IDs from the outermost to its own, joined by dots. field is where the call has the ID.

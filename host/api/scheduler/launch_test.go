@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
-	"github.com/mezzo-cluster/mezzo/host/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )

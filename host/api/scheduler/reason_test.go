@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/access"
@@ -14,19 +15,25 @@ import (
 // A policy's reason can quote a group's executor. A call that waits for earlier ones must not keep a copy for each task.
 func TestOneReasonForEachGroup(t *testing.T) {
 	t.Parallel()
-	group, launch := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum()}, &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum()}
-	accept := &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{group, launch, group}}
-	var q question
-	var v access.Verdict
-	for i := range 6 {
-		q.places = append(q.places, master.Denial{Operation: i / 2, Task: i % 2, Reason: "no"})
-		v.Decisions = append(v.Decisions, authorizer.Decision{Allowed: i == 4, Reason: "why"})
+	tasks := []*mesos.TaskInfo{{}, {}}
+	group := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{
+		Executor: &mesos.ExecutorInfo{}, TaskGroup: &mesos.TaskGroupInfo{Tasks: tasks},
+	}}
+	launch := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: tasks}}
+	parts := launches(func(info *mesos.TaskInfo) *access.Task {
+		return &access.Task{Framework: &access.Framework{}, Info: func() *mesos.TaskInfo { return info }}
+	}, &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{group, launch, group}})
+	var decisions []authorizer.Decision
+	for i := range parts.objects() { // each group also has its executor
+		decisions = append(decisions, authorizer.Decision{Allowed: i == 5, Reason: "why"})
 	}
-	var got []string
-	for _, d := range q.denials(v, accept) {
-		got = append(got, d.Reason)
+	var event master.Call
+	parts.judge(decisions, &event)
+	var got []bool
+	for _, d := range event.Denied {
+		got = append(got, strings.HasSuffix(d.Reason, ": why"))
 	}
-	if want := []string{"no: why", "no", "no: why", "no: why", "no: why"}; !slices.Equal(got, want) {
-		t.Errorf("got the reasons %q, want %q", got, want)
+	if want := []bool{true, false, false, true, true, true, false}; !slices.Equal(got, want) {
+		t.Errorf("these denials have the reason: %v, want %v", got, want)
 	}
 }

@@ -179,7 +179,7 @@ func (m *merged) usualCapabilities(site Privileges) []string {
 	switch {
 	case site.FewCapabilities:
 		return containerizer.DefaultCapabilities
-	case m.trust == containerizer.AsRoot || m.isMachineRoot():
+	case m.trust == containerizer.AsRoot:
 		return append(usual, "CAP_NET_RAW", "CAP_MKNOD")
 	case m.trust == containerizer.InNamespace && m.owner != nil:
 		// Linux refuses to run a ping whose file asks for more than the bounding set. In the namespace, the capability has no effect.

@@ -98,7 +98,7 @@ func TestRightsInAnImage(t *testing.T) {
 		want  string
 	}{
 		{"root", asRoot, "a80425fb a80425fb 0 0"},
-		{"root", asUser, "a80425fb a80425fb 0 0"},
+		{"root", asUser, "a00405fb a00405fb 0 0"},
 		{"root", inNamespace, "a00405fb a00405fb 0 0"},
 		{"app", asRoot, "0 a80425fb 0 0"},
 		{"app", inNamespace, "0 a00425fb 0 0"},

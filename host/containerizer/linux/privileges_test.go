@@ -25,7 +25,7 @@ func TestCapabilities(t *testing.T) {
 		image bool
 		want  string // permitted, effective, bounding, ambient; or a part of the error
 	}{
-		"root with an image":            {user: "root", image: true, want: "a80425fb a80425fb a80425fb 0"},
+		"root with an image":            {user: "root", image: true, want: "a00405fb a00405fb a00405fb 0"},
 		"user with an image":            {user: "nobody", image: true, want: "0 0 a00405fb 0"},
 		"user without an image":         {user: "nobody", want: "0 0 ALL 0"},
 		"root asks for one":             {user: "root", image: true, asks: containerizer.Linux{Effective: kill}, want: "20 20 20 20"},
