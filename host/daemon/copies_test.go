@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/config"
 	"github.com/mezzo-cluster/mezzo/host/effect"
 	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -48,7 +49,7 @@ func TestWaitingLaunches(t *testing.T) { //nolint:paralleltest // it measures th
 		for range 1000 {
 			run := &linkv1.RunTask{FrameworkInfo: slices.Clone(framework), TaskInfo: task}
 			agentLink{a}.Received("c", &linkv1.ToAgent{Body: &linkv1.ToAgent_RunTask{RunTask: run}})
-			port.Authorize(agent.Authorize{Framework: run.FrameworkInfo, Task: task})
+			port.Authorize(agent.Authorize{Framework: run.FrameworkInfo, Task: task, Trusts: runas.OnlyAsUser})
 		}
 		for a.inbox.turn() {
 		}
