@@ -130,6 +130,7 @@ func New(s *job.State, seed string) *Core {
 		c.jobs[j.Name] = e
 		c.link(e)
 		c.touch(e)
+		c.renumberOld(e)
 	}
 	return c
 }

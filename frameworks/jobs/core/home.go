@@ -84,40 +84,90 @@ func (c *Core) setHome(name, volume string, index int, h job.Home) {
 }
 
 // settle makes an instance's agent the home of its index. System jobs need none, because they never move.
-func (c *Core) settle(e *entry, i *job.Instance, v *job.Version) {
+func (c *Core) settle(e *entry, i *job.Instance, v *job.Version, launching bool) {
 	for _, volume := range v.Spec.Task.Volumes {
 		if volume.Local() && v.Spec.Type != job.System {
+			h := i.Home()
+			if launching && c.homeOf(i, volume) == (job.Home{}) {
+				h.First = serialOf(i)
+			}
 			e.Settled = true
-			c.setHome(e.Name, volume.Name, i.Index, i.Home())
+			c.setHome(e.Name, volume.Name, i.Index, h)
 		}
+	}
+}
+
+// unsettle removes the homes that no other instance has had, because this one has never run. There is no data to return to.
+func (c *Core) unsettle(i *job.Instance) {
+	for _, volume := range c.jobs[i.Job].TaskOf(i).Volumes {
+		if volume.Local() && c.homeOf(i, volume).First == serialOf(i) {
+			c.setHome(i.Job, volume.Name, i.Index, job.Home{})
+		}
+	}
+}
+
+func (c *Core) homeOf(i *job.Instance, v job.Volume) job.Home {
+	if homes := c.homes[v.Name][i.Job]; i.Index < len(homes) {
+		return homes[i.Index]
+	}
+	return job.Home{}
+}
+
+// serialOf returns an instance's ID without the name of its job.
+func serialOf(i *job.Instance) string { return i.ID[strings.LastIndex(i.ID, ".")+1:] }
+
+// oldUsers returns the instances that may have used the local volumes of a job without homes, the latest last.
+func (c *Core) oldUsers(e *entry) []*job.Instance {
+	ran, _ := split(e.Ended, func(i *job.Instance) bool { return !i.Started.IsZero() && e.VersionOf(i) != nil && c.anchored(e, i) })
+	active, _ := split(e.instances, func(i *job.Instance) bool { return i.Phase.Active() && c.anchored(e, i) })
+	slices.SortStableFunc(active, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
+	alive, ending := split(active, live)
+	return slices.Concat(ran, ending, alive)
+}
+
+// renumberOld gives the latest instances of a service without homes the indexes below its count. Scaling down can have left higher ones,
+// whose data no replacement would get. It must come before the job's first review, which would end them.
+func (c *Core) renumberOld(e *entry) {
+	if e.Settled || e.spec().Type != job.Service {
+		return
+	}
+	var latest []*job.Instance
+	n, seen := *e.spec().Count, map[int]bool{}
+	for _, i := range slices.Backward(c.oldUsers(e)) {
+		if !seen[i.Index] && (len(latest) < n || live(i)) {
+			latest, seen[i.Index] = append(latest, i), true
+		}
+	}
+	free := freeIndexes(latest, n, nil)
+	for _, i := range latest {
+		if i.Index < n || len(free) == 0 || free[0] >= n {
+			continue
+		}
+		if at := slices.Index(e.Ended, i); at >= 0 {
+			i = new(*i) // the store shares it
+			e.Ended[at] = i
+		} else {
+			c.edit(i)
+		}
+		i.Index, free = free[0], free[1:]
 	}
 }
 
 // settleOld finds the homes of a job that was stored without any: the agents where its instances run, or have run last.
 func (c *Core) settleOld(e *entry) {
-	ran, _ := split(e.Ended, func(i *job.Instance) bool {
-		return !i.Started.IsZero() && e.VersionOf(i) != nil && (i.Index < *e.spec().Count || *e.spec().Count == 0)
-	})
-	active, _ := split(e.instances, func(i *job.Instance) bool { return i.Phase.Active() && e.TaskOf(i).HasVolume(named) })
-	slices.SortStableFunc(active, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
-	alive, ending := split(active, live)
-	var free []int
-	if e.spec().Type == job.Service {
-		free = freeIndexes(alive, *e.spec().Count, nil)
-	}
-	for _, i := range active {
-		c.edit(i)
-		i.AgentPort = c.locate(i.Home()).port
-		// After scaling down, an index can be above the count. No replacement would get it.
-		if n := *e.spec().Count; live(i) && c.anchored(e, i) && i.Index >= n && len(free) > 0 && free[0] < n {
-			i.Index, free = free[0], free[1:]
+	for _, i := range e.instances {
+		if i.Phase.Active() && e.TaskOf(i).HasVolume(named) {
+			c.edit(i)
+			i.AgentPort = c.locate(i.Home()).port
 		}
 	}
-	for _, i := range slices.Concat(ran, ending, alive) {
-		at := *i
-		at.AgentPort = c.locate(i.Home()).port
-		c.settle(e, &at, e.VersionOf(i))
-		c.touch(e)
+	for _, i := range c.oldUsers(e) {
+		if n := *e.spec().Count; i.Phase.Active() || i.Index < n || n == 0 {
+			at := *i
+			at.AgentPort = c.locate(i.Home()).port
+			c.settle(e, &at, e.VersionOf(i), false)
+			c.touch(e)
+		}
 	}
 }
 

@@ -47,6 +47,11 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 		return // not worth storing
 	}
 	c.edit(i)
+	if phase == job.Running && i.Started.IsZero() {
+		i.Started = c.now // even if it's being killed
+	} else if neverRan(i, s) {
+		c.unsettle(i)
+	}
 	i.TaskState = s.GetState().String()
 	if !i.Dismissed && i.Phase != job.Killing && (s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active()) {
 		i.Message = shorten(s.GetMessage())
@@ -61,6 +66,13 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 		c.enter(i, phase)
 		c.observe(i, s)
 	}
+}
+
+// neverRan reports whether a status ends an instance that surely hasn't run. One that was out of touch may have.
+func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
+	return i.Started.IsZero() && !unreachable(i) && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION && slices.Contains([]mesos.TaskState{
+		mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_DROPPED,
+	}, s.GetState())
 }
 
 // Trim removes what Update doesn't read from a status. An executor can put megabytes into each of these fields.
@@ -198,9 +210,6 @@ func (c *Core) enter(i *job.Instance, phase job.Phase) {
 	}
 	c.edit(i)
 	i.Phase, i.Since = phase, c.now
-	if phase == job.Running && i.Started.IsZero() {
-		i.Started = c.now
-	}
 	c.noteReady(i)
 }
 

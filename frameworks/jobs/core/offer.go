@@ -189,7 +189,7 @@ func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) *job.Inst
 	if s.ports += len(i.Ports); v.Spec.Task.HasVolume(named) {
 		i.AgentPort = s.agent.Port
 		c.addWriter(i, v)
-		c.settle(e, i, v)
+		c.settle(e, i, v, true)
 	}
 	for check := range v.Spec.Task.Health {
 		i.Unmet |= job.Healthy << check

@@ -95,6 +95,12 @@ func TestJobsConverge(t *testing.T) {
 // checkPlaces checks that no agent has more tasks of a job than max_per allows when one starts, and that each index with a local
 // volume runs where it first did.
 func (w *world) checkPlaces(homes map[string]string) {
+	for _, p := range sorted(w.tasks) {
+		if key := fmt.Sprint(p.Instance.Job, " ", p.Instance.Index); p.age > 0 && p.Version.Spec.Task.HasVolume(job.Volume.Local) {
+			homes[key] = cmp.Or(homes[key], p.Instance.Host)
+			w.equal(p.Instance.Host, homes[key])
+		}
+	}
 	for _, a := range w.last.Answers {
 		for at, l := range a.Launches {
 			i, s, n := l.Instance, l.Version.Spec, 0
@@ -108,8 +114,7 @@ func (w *world) checkPlaces(homes map[string]string) {
 				w.Fatalf("%s has %d tasks on %s", i.Job, n, i.Host)
 			}
 			if key := fmt.Sprint(i.Job, " ", i.Index); s.Task.HasVolume(job.Volume.Local) {
-				homes[key] = cmp.Or(homes[key], i.Host)
-				w.equal(i.Host, homes[key])
+				w.equal(i.Host, cmp.Or(homes[key], i.Host))
 			}
 		}
 	}

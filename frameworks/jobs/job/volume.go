@@ -58,10 +58,12 @@ type Home struct {
 	Agent string `json:"agent,omitempty"`
 	Host  string `json:"host,omitempty"`
 	Port  int    `json:"port,omitempty"`
+	// First identifies the instance that was launched first with the volume, until there is another.
+	First string `json:"first,omitempty"`
 }
 
 // Home returns the instance's agent.
-func (i *Instance) Home() Home { return Home{i.Agent, i.Host, i.AgentPort} }
+func (i *Instance) Home() Home { return Home{Agent: i.Agent, Host: i.Host, Port: i.AgentPort} }
 
 // FileModeLabel, followed by a path, is the label that gives the agent the Mode of a file.
 const FileModeLabel = "file_mode:"

@@ -1,0 +1,89 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// scaledEarlier returns a stored job that was scaled from 2 to 1 while index 0 didn't serve, so that index 1 on a0 was left.
+func scaledEarlier(t *testing.T, then func(*world)) *world {
+	return storedEarlier(t, func(w *world) {
+		w.db(2, "v1", localVolume, "")
+		w.db(1, "v1", localVolume, "")
+		then(w)
+		w.pass(5)
+		w.compact()
+		all := append(w.state.Instances("db"), w.state.Job("db").Ended...)
+		for _, p := range w.tasks {
+			all = append(all, &p.Instance)
+		}
+		for _, i := range all {
+			i.Index = 1 - i.Index
+		}
+	})
+}
+
+// The agents are listed only after the first steps.
+func TestOldIndexAboveTheCountKeepsItsData(t *testing.T) {
+	nothing, stop := func(*world) {}, func(w *world) { w.done(w.Submit(job.Submission{Stop: []string{"db"}})) }
+	t.Run("running", func(t *testing.T) {
+		w := scaledEarlier(t, nothing)
+		w.pass(15)
+		w.checkStore()
+		w.equal([]any{w.launches, w.serving("db"), w.state.Instances("db")[0].Index}, "[2 map[v1:1] 0]")
+	})
+	for name, when := range map[string][2]func(*world){"updated": {nothing, nothing}, "stopped before": {stop, nothing}, "stopped after": {nothing, stop}} {
+		t.Run(name, func(t *testing.T) {
+			w := scaledEarlier(t, when[0])
+			when[1](w)
+			w.db(1, "v2", localVolume, "")
+			w.checkStore()
+			w.checkCommitted()
+			w.equal(w.running(), "[0:v2@a0]")
+		})
+	}
+}
+
+func TestFailedFirstLaunchLeavesNoHome(t *testing.T) {
+	for name, c := range map[string]struct {
+		states []mesos.TaskState
+		want   string
+	}{
+		"failed":      {[]mesos.TaskState{mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_FAILED}, "[0:v1@a1]"},
+		"refused":     {[]mesos.TaskState{mesos.TaskState_TASK_ERROR}, "[0:v1@a1]"},
+		"dropped":     {[]mesos.TaskState{mesos.TaskState_TASK_DROPPED}, "[0:v1@a1]"},
+		"ran":         {[]mesos.TaskState{mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_FAILED}, "[]"},
+		"ran late":    {[]mesos.TaskState{mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_KILLED}, "[]"},
+		"gone":        {[]mesos.TaskState{mesos.TaskState_TASK_GONE}, "[]"},
+		"unreachable": {[]mesos.TaskState{mesos.TaskState_TASK_UNREACHABLE, mesos.TaskState_TASK_FAILED}, "[]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := guarded(t)
+			w.submit("%s", service("db", 1, "v1", localVolume, ""))
+			w.pass(1)
+			w.restart()
+			id := sorted(w.tasks)[0].Instance.ID
+			for _, state := range c.states {
+				w.report(id, state, nil)
+			}
+			w.machines[0].Closed = true
+			w.pass(5)
+			w.checkStore()
+			w.equal(w.running(), c.want)
+		})
+	}
+}
+
+func TestFailedLaterLaunchKeepsTheHome(t *testing.T) {
+	w := guarded(t)
+	w.db(1, "v1", localVolume, "")
+	for range 2 {
+		w.report(sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_FAILED, nil)
+		w.machines[0].Closed = w.launches > 1
+		w.pass(1)
+	}
+	w.pass(5)
+	w.equal([]any{w.launches, w.running()}, "[2 []]")
+}
