@@ -23,6 +23,8 @@ type Agent struct {
 	Total, Free Room
 	// Closed agents take no tasks. From Draining ones, instances also move away.
 	Closed, Draining bool
+
+	twin string // see machine
 }
 
 // Room is resources that the team can use.
@@ -110,6 +112,7 @@ func (c *Core) SetAgents(agents []*Agent) {
 		c.agents[a.ID], c.draining = a, c.draining || a.Draining
 		drain = drain || a.Draining != (known[a.ID] != nil && known[a.ID].Draining)
 	}
+	c.noteTwins(agents)
 	c.indexMachines(agents)
 	for _, e := range c.find(func(e *entry) bool { return first && !e.Settled }) {
 		c.settleOld(e)

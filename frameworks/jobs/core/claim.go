@@ -98,7 +98,9 @@ func (cl *claim) pins(index int) []machine {
 	if m, known := cl.homes[index]; known {
 		return []machine{m}
 	}
-	return slices.SortedFunc(maps.Keys(cl.found), func(a, b machine) int { return cmp.Or(cmp.Compare(a.host, b.host), a.port-b.port) })
+	return slices.SortedFunc(maps.Keys(cl.found), func(a, b machine) int {
+		return cmp.Or(cmp.Compare(a.host, b.host), a.port-b.port, cmp.Compare(a.twin, b.twin))
+	})
 }
 
 func (cl *claim) blocker(m machine) *job.Instance {

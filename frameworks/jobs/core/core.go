@@ -68,6 +68,7 @@ type Core struct {
 	agents map[string]*Agent
 	// machines has the listed agents; see indexMachines.
 	machines map[machine]*Agent
+	twins    map[string]string
 	region   string // of the masters
 	listed   bool   // whether agents is complete
 	// draining is true if any agent may be draining.
@@ -115,7 +116,7 @@ type entry struct {
 // New continues from a stored state. The seed makes IDs unique, so it must differ every time.
 func New(s *job.State, seed string) *Core {
 	c := &Core{
-		seed: seed, secrets: s.Secrets, notes: s.Notes, jobs: map[string]*entry{}, instances: map[string]*job.Instance{},
+		seed: seed, secrets: s.Secrets, notes: s.Notes, twins: s.Twins, jobs: map[string]*entry{}, instances: map[string]*job.Instance{},
 		agents: map[string]*Agent{}, notices: map[string]*notice{}, changed: map[string]*entry{}, edited: map[string]job.Event{},
 		dependents: map[string][]*entry{}, homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{},
 	}

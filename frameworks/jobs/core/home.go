@@ -15,26 +15,52 @@ const homeSize = 128
 type machine struct {
 	host string
 	port int
+	// twin is the agent's ID if nothing else tells it from another; see job.State.Twins.
+	twin string
 }
 
-func (a *Agent) machine() machine { return machine{a.Host, a.Port} }
+func (a *Agent) machine() machine { return machine{a.Host, a.Port, a.twin} }
+
+// address returns the machine of a home, whether or not an agent has it.
+func (c *Core) address(h job.Home) machine {
+	if c.twins[h.Agent] != "" {
+		return machine{h.Host, h.Port, h.Agent}
+	}
+	return machine{host: h.Host, port: h.Port}
+}
+
+// noteTwins stores which of the listed agents have the same host name and port, and marks all that ever had.
+func (c *Core) noteTwins(agents []*Agent) {
+	listed, found := make(map[machine]int, len(agents)), map[string]string{}
+	for _, a := range agents {
+		listed[machine{host: a.Host, port: a.Port}]++
+	}
+	for _, a := range agents {
+		if c.twins[a.ID] != "" {
+			a.twin = a.ID
+		} else if listed[machine{host: a.Host, port: a.Port}] > 1 {
+			a.twin, found[a.ID] = a.ID, a.Host
+		}
+	}
+	c.twins, c.out.Change.Twins = job.Merge(c.twins, found), job.Merge(c.out.Change.Twins, found)
+}
 
 // locate returns where a home is now.
 func (c *Core) locate(h job.Home) machine {
 	if a := c.agents[h.Agent]; a != nil && a.Port != 0 {
 		return a.machine()
 	}
-	if a := c.machines[machine{h.Host, h.Port}]; a != nil {
+	if a := c.machines[c.address(h)]; a != nil {
 		return a.machine()
 	}
-	return machine{h.Host, h.Port}
+	return c.address(h)
 }
 
 // indexMachines notes the agent of each machine. The port 0 stands for any.
 func (c *Core) indexMachines(agents []*Agent) {
 	c.machines = make(map[machine]*Agent, 2*len(agents))
 	for _, a := range agents {
-		for _, m := range []machine{a.machine(), {host: a.Host}} {
+		for _, m := range []machine{a.machine(), {host: a.Host, twin: a.twin}} {
 			if known := c.machines[m]; known == nil || known.Closed {
 				c.machines[m] = a
 			}
@@ -138,7 +164,7 @@ func (c *Core) renumberOld(e *entry) {
 			latest, seen[i.Index] = append(latest, i), true
 		}
 	}
-	free := freeIndexes(latest, n, nil)
+	free := freeIndexes(latest, 0, n, nil)
 	for _, i := range latest {
 		if i.Index < n || len(free) == 0 || free[0] >= n {
 			continue

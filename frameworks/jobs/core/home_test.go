@@ -87,3 +87,30 @@ func TestFailedLaterLaunchKeepsTheHome(t *testing.T) {
 	w.pass(5)
 	w.equal([]any{w.launches, w.running()}, "[2 []]")
 }
+
+// Cloned machines can have the same host name and port.
+func TestTwinsAreNotOneMachine(t *testing.T) {
+	for name, volume := range map[string]string{"local": localVolume, "cluster": clusterVolume} {
+		t.Run(name, func(t *testing.T) {
+			w := guarded(t)
+			w.always, w.machines = func() {}, w.machines[:2]
+			w.onlyOn(1, func() { w.db(1, "v1", volume, "") })
+			w.machines[0].Host = "a1"
+			w.pass(1)
+			w.db(1, "v3", volume, `affinity "rack" { is = "`+map[string]string{"local": "a", "cluster": "b"}[name]+`" }`)
+			w.equal(w.layout(), "[0 1]")
+			w.cutOff(1)
+			w.pass(5)
+			clear(w.tasks)
+			w.machines = w.machines[:1]
+			w.compact()
+			w.restart()
+			w.pass(15)
+			w.checkStore()
+			w.equal(w.running(), "[]")
+			w.done(w.Abandon("db", "a1"))
+			w.pass(5)
+			w.equal(w.layout(), "[1]")
+		})
+	}
+}

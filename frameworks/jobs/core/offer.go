@@ -84,7 +84,7 @@ func (c *Core) Offered(o Offer) {
 	a := o.Agent
 	a.Total = a.Free
 	if known := c.agents[a.ID]; known != nil {
-		a.Total, a.Free, a.Port = known.Total, known.Free, known.Port
+		a.Total, a.Free, a.Port, a.twin = known.Total, known.Free, known.Port, known.twin
 	}
 	c.agents[a.ID], c.draining = &a, c.draining || a.Draining
 	if n := c.notices[a.ID]; !o.Start.IsZero() && (n == nil || n.offer == "") {
@@ -185,7 +185,7 @@ func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) *job.Inst
 		Run: e.LastRun().Number, Index: d.indexes[0], Agent: s.agent.ID, Host: s.agent.Host, Address: s.agent.Address,
 		Phase: job.Starting, TaskState: "TASK_STAGING", Launched: c.now, Since: c.now, Trial: e.Deployment.Trial && v == e.Current(),
 	}
-	i.Ports, i.Standby = s.room.take(n, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen && !e.inPlace()
+	i.Ports, i.Standby = s.room.take(n, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen && !c.inPlace(e)
 	if s.ports += len(i.Ports); v.Spec.Task.HasVolume(named) {
 		i.AgentPort = s.agent.Port
 		c.addWriter(i, v)

@@ -65,20 +65,35 @@ func (c *Core) plan(v *job.Version, sites []*site) job.Plan {
 	plan.Keep = min(len(kept), wanted)
 	plan.Replace = min(len(old), wanted-plan.Keep)
 	plan.Start, plan.Stop = wanted-plan.Keep-plan.Replace, len(kept)+len(old)-plan.Keep-plan.Replace
-	if note := noteOnClash(e, v, old); plan.Replace > 0 && note != "" {
-		plan.Notes = append(plan.Notes, note)
-	} else if plan.Replace > 0 && s.Type == job.Service {
-		plan.Problem = c.checkSurge(v, sites, kept, old, plan.Stop)
+	if plan.Replace > 0 {
+		c.planUpdate(&plan, v, sites, kept, old)
 	}
 	giveBack(sites, e, old)
 	p := c.placerFor(s, sites, kept, nil, c.claimsOf(v, kept, true))
 	// The instances of a batch job can take turns.
-	if left := p.fill(s, freeIndexes(kept, wanted-plan.Keep, nil)); len(left) > 0 && (s.Type != job.Batch || len(left) == wanted) {
+	if left := p.fill(s, freeIndexes(kept, 0, wanted-plan.Keep, nil)); len(left) > 0 && (s.Type != job.Batch || len(left) == wanted) {
 		plan.Problem = fmt.Sprintf("no room for %d of %d instances; %s", len(left), wanted, p.explainFor(left[0]))
 	} else if s.Type == job.System && wanted == 0 {
 		plan.Problem = p.explain()
 	}
 	return plan
+}
+
+// planUpdate says if old instances have to end first, or are in the way.
+func (c *Core) planUpdate(plan *job.Plan, v *job.Version, sites []*site, kept, old []*job.Instance) {
+	e, rolling := c.jobs[plan.Job], v.Spec.Update.Strategy == job.Rolling
+	switch note, held := noteOnClash(e, v, old), c.heldFromTrial(e.Version(e.Stable), v); {
+	case !rolling && held != nil:
+		plan.Problem = fmt.Sprintf("no instance can start on trial, because the old ones that stay write to the volume %.100q; "+
+			"if several instances may do that, set shared = true; if not, use a rolling update", held.Name)
+	case note != "":
+		plan.Notes = append(plan.Notes, note)
+	case v.Spec.Type != job.Service:
+	case rolling && v.Spec.Update.MaxUnavailable == 0 && slices.ContainsFunc(old, c.crowding(e, v, old, kept)):
+		plan.Notes = append(plan.Notes, "the old instance stops before the new one starts, because there is no room for both on the agent with their local volume")
+	default:
+		plan.Problem = c.checkSurge(v, sites, kept, old, plan.Stop)
+	}
 }
 
 // notesOn returns how a job from an earlier release differs from a new one.
@@ -121,7 +136,7 @@ func (c *Core) checkSurge(v *job.Version, sites []*site, kept, old []*job.Instan
 		copies = append(copies, new(*at))
 	}
 	p := c.placerFor(s, copies, kept, slices.Concat(kept, old), c.claimsOf(v, kept, true))
-	if left := p.fill(s, freeIndexes(kept, extra, nil)); len(left) > 0 {
+	if left := p.fill(s, freeIndexes(kept, 0, extra, nil)); len(left) > 0 {
 		return fmt.Sprintf("no room for %d more during the update (a rolling update with max_unavailable needs none); %s", extra, p.explainFor(left[0]))
 	}
 	return ""

@@ -44,15 +44,13 @@ func (c *Core) makeWay(e *entry, g goal, old, staying []*job.Instance, needed in
 	if len(old) == 0 {
 		return
 	}
-	inTheWay := func(i *job.Instance) bool { return clash(e.VersionOf(i), g.version) != nil }
-	if e.spec().Update.MaxUnavailable == 0 && slices.ContainsFunc(old, inTheWay) {
-		needed--
-	}
 	replaced, p := indexesOf(staying), c.placerWithout(e, g.version, staying)
+	crowds := c.crowding(e, g.version, old, staying)
 	slices.SortStableFunc(old, func(a, b *job.Instance) int { return rankOf(replaced[a.Index]) - rankOf(replaced[b.Index]) })
 	serving := count(old, (*job.Instance).Serving)
 	for _, i := range slices.Backward(old) {
-		if i.Serving() && serving <= needed {
+		early := e.spec().Update.MaxUnavailable == 0 && serving == needed && (clash(e.VersionOf(i), g.version) != nil || crowds(i))
+		if i.Serving() && serving <= needed && !early {
 			continue
 		}
 		if wanted := i.Index < g.first+g.count || g.version.Spec.Type == job.System; wanted && !replaced[i.Index] && !p.fitsInPlaceOf(i) {
@@ -64,8 +62,32 @@ func (c *Core) makeWay(e *entry, g goal, old, staying []*job.Instance, needed in
 	}
 	// Instances that have shared a volume must all end before one can start that doesn't share it with them.
 	left, _ := split(old, live)
-	if vacant := g.freeIndexes(slices.Concat(staying, left), g.count-len(staying)-len(left)); len(vacant) > 0 && g.version.Spec.Type != job.System {
+	if vacant := freeIndexes(slices.Concat(staying, left), g.first, g.count-len(staying)-len(left), nil); len(vacant) > 0 && g.version.Spec.Type != job.System {
 		c.unblock(e, g, left, vacant, p)
+	}
+}
+
+// crowding returns a function that reports whether an old instance takes the room that its replacement needs on the agent with their local
+// volume. None does while another one is being replaced or is ending, because that may make room.
+func (c *Core) crowding(e *entry, v *job.Version, old, staying []*job.Instance) func(*job.Instance) bool {
+	replaced := indexesOf(staying)
+	if len(old) == 0 || !v.Spec.Task.HasVolume(job.Volume.Local) || slices.ContainsFunc(old, func(i *job.Instance) bool { return replaced[i.Index] }) ||
+		slices.ContainsFunc(e.instances, func(i *job.Instance) bool { return !live(i) && !unreachable(i) }) {
+		return func(*job.Instance) bool { return false }
+	}
+	now, later := c.placerOf(e, &demand{version: v, peers: staying}, c.vacancies()), c.placerWithout(e, v, staying)
+	return func(i *job.Instance) bool {
+		return c.anchored(e, i) && now.bestFor(i.Index) == nil && later.bestFor(i.Index) != nil
+	}
+}
+
+// watchCrowded says if an instance on trial has no room beside the old one with its index.
+func (c *Core) watchCrowded(e *entry, old, tried []*job.Instance, size int) {
+	started := indexesOf(tried)
+	old, _ = split(old, func(i *job.Instance) bool { return i.Index < size && !started[i.Index] })
+	crowds := c.crowding(e, e.Current(), old, tried)
+	if n := slices.IndexFunc(old, crowds); n >= 0 {
+		e.Waiting = fmt.Sprintf("there is no room for an instance on trial beside %s on %.200s, which has its local volume; use a rolling update", old[n].ID, old[n].Host)
 	}
 }
 
@@ -113,24 +135,10 @@ func (g goal) nextIndexes(group, staying []*job.Instance, n int) []int {
 		return nil
 	}
 	alive, _ := split(group, live)
-	free, present, running := g.freeIndexes(staying, g.count-len(staying)), indexesOf(group), indexesOf(alive)
+	free, present, running := freeIndexes(staying, g.first, g.count-len(staying), nil), indexesOf(group), indexesOf(alive)
 	rank := func(index int) int { return rankOf(present[index]) + rankOf(running[index]) }
 	slices.SortStableFunc(free, func(a, b int) int { return rank(a) - rank(b) })
 	return free[:min(n, len(free))]
-}
-
-// freeIndexes returns the n lowest of the goal's indexes that no instance has.
-func (g goal) freeIndexes(instances []*job.Instance, n int) (free []int) {
-	if n <= 0 {
-		return nil
-	}
-	taken := indexesOf(instances)
-	for index := g.first; len(free) < n; index++ {
-		if !taken[index] {
-			free = append(free, index)
-		}
-	}
-	return free
 }
 
 func indexesOf(instances []*job.Instance) map[int]bool {

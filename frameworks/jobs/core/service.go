@@ -87,18 +87,44 @@ func trialSize(s *job.Spec) int {
 }
 
 // inPlace reports whether the instances on trial replace old ones, because they need their volumes.
-func (e *entry) inPlace() bool { return clash(e.Version(e.Stable), e.Current()) != nil }
+func (c *Core) inPlace(e *entry) bool {
+	stable := e.Version(e.Stable)
+	return clash(stable, e.Current()) != nil && c.heldFromTrial(stable, e.Current()) == nil
+}
+
+// heldFromTrial returns a volume that the instances on trial wouldn't get by replacing old ones, because other old ones write to it, too.
+// stable can be nil.
+func (c *Core) heldFromTrial(stable, next *job.Version) *job.Volume {
+	size := trialSize(&next.Spec)
+	if stable == nil || size == 0 || size >= *stable.Spec.Count {
+		return nil
+	}
+	return clashAmong(stable, next, func(v job.Volume) bool {
+		homes, tried := c.homes[v.Name][next.Spec.Name], map[machine]bool{}
+		for index, h := range homes[:min(len(homes), *stable.Spec.Count)] {
+			if index < size {
+				tried[c.locate(h)] = h != job.Home{}
+			} else if tried[c.locate(h)] {
+				return true
+			}
+		}
+		return !v.Local()
+	})
+}
 
 // reviewTrial runs the new version beside the complete old one, or else in place of its first instances.
 func (c *Core) reviewTrial(e *entry) {
 	current, stable, size := e.Current(), e.Version(e.Stable), trialSize(e.spec())
 	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0
-	if e.inPlace() {
+	if c.inPlace(e) {
 		isTried, replaced = func(i *job.Instance) bool { return i.Index < size }, size
 	}
 	tried, rest := split(e.instances, isTried)
 	c.converge(e, rest, goal{stable, max(0, *stable.Spec.Count-replaced), false, replaced})
 	healthy := c.converge(e, tried, goal{current, size, false, 0})
+	if clash(stable, current) == nil {
+		c.watchCrowded(e, rest, tried, size)
+	}
 	switch {
 	case e.Deployment.Phase == job.Failed:
 	case healthy < size:
@@ -166,7 +192,7 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 		present := len(alive) + count(ending, func(i *job.Instance) bool { return i.Dismissed || *u.MaxSurge == 0 })
 		missing = min(missing, g.count+*u.MaxSurge-present)
 	}
-	indexes := g.freeIndexes(staying, missing)
+	indexes := freeIndexes(staying, g.first, missing, nil)
 	if stateful(g.version) {
 		indexes = g.nextIndexes(group, staying, missing)
 	}
@@ -214,16 +240,13 @@ func (c *Core) sortByWorth(all []*job.Instance, healthyFor time.Duration) {
 	slices.SortStableFunc(all, func(a, b *job.Instance) int { return cmp.Or(rank(a)-rank(b), a.Index-b.Index) })
 }
 
-// freeIndexes returns the n lowest indexes that no instance has, and that aren't done.
-func freeIndexes(instances []*job.Instance, n int, attempts []byte) (free []int) {
+// freeIndexes returns the n lowest indexes from first on that no instance has, and that aren't done.
+func freeIndexes(instances []*job.Instance, first, n int, attempts []byte) (free []int) {
 	if n <= 0 {
 		return nil
 	}
-	taken := make(map[int]bool, len(instances))
-	for _, i := range instances {
-		taken[i.Index] = true
-	}
-	for index := 0; len(free) < n; index++ {
+	taken := indexesOf(instances)
+	for index := first; len(free) < n; index++ {
 		if !taken[index] && (attempts == nil || attempts[index] != job.Done) {
 			free = append(free, index)
 		}

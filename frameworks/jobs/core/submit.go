@@ -69,7 +69,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 	for n, spec := range specs {
 		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true, Sharing: &job.Sharing{}}
 		if e := c.jobs[spec.Name]; e != nil && !e.Purge {
-			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Current().Shares())
+			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Shares())
 		}
 		v.Spec.DropDefaults(v.ImageDefaults)
 		if v.Secrets, err = secretsOf(&spec, secrets); err != nil {

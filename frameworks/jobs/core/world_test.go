@@ -154,6 +154,11 @@ func (w *world) list() (all []*Agent) {
 		w.equal(room.lacks(needOf(&t)), "")
 		room.take(needOf(&t), "")
 	}
+	for _, a := range all { // as in the master's list, the static port is missing while it's in use
+		if at := slices.Index(a.Free.taken, 80); at >= 0 {
+			a.Free.ports, a.Free.taken = a.Free.ports[1:], slices.Delete(a.Free.taken, at, at+1)
+		}
+	}
 	return all
 }
 

@@ -49,11 +49,14 @@ func (w writer) admits(next writer, sameJob, peer bool) bool {
 }
 
 // clash returns a volume to which the instances of two versions of a job can't write at once, or nil.
-func clash(old, next *job.Version) *job.Volume {
+func clash(old, next *job.Version) *job.Volume { return clashAmong(old, next, named) }
+
+// clashAmong is like clash, for the volumes that match.
+func clashAmong(old, next *job.Version, match func(job.Volume) bool) *job.Volume {
 	for _, v := range next.Spec.Task.Volumes {
 		if v.Written() && old.Spec.Task.HasVolume(func(o job.Volume) bool {
 			return o.Written() && idOf(o) == idOf(v) && !writer{old.Shares(), o.Shared}.admits(writer{next.Shares(), v.Shared}, true, false)
-		}) {
+		}) && match(v) {
 			return &v
 		}
 	}
@@ -67,7 +70,7 @@ func unreachable(i *job.Instance) bool {
 // mayWrite reports whether an unreachable instance must be waited for, because it may still be writing to a volume. Once another agent
 // has the address of its own, it's gone.
 func (c *Core) mayWrite(e *entry, i *job.Instance) bool {
-	v, successor := e.VersionOf(i), c.machines[machine{i.Host, i.AgentPort}]
+	v, successor := e.VersionOf(i), c.machines[c.address(i.Home())]
 	if i.AgentPort != 0 && successor != nil && !successor.Closed && successor.ID != i.Agent {
 		return false
 	}

@@ -48,9 +48,19 @@ type Sharing struct {
 // Shares returns the version's Sharing.
 func (v *Version) Shares() Sharing {
 	if v.Sharing == nil {
-		return Sharing{Peers: *v.Spec.Count != 1 || v.Spec.Type == System, Jobs: true}
+		return Sharing{Peers: *v.Spec.Count > 1 || v.Spec.Type == System, Jobs: true}
 	}
 	return *v.Sharing
+}
+
+// Shares returns the Sharing of the job's next version. A count of 0 says nothing about it, so the one before that decides.
+func (j *Job) Shares() Sharing {
+	for _, v := range slices.Backward(j.Versions) {
+		if v.Sharing != nil || *v.Spec.Count > 0 {
+			return v.Shares()
+		}
+	}
+	return j.Current().Shares()
 }
 
 // Home is the agent that has an instance's local volume. Host and Port find it again if it gets another ID. Port is 0 if it's unknown.
