@@ -84,6 +84,15 @@ type Mode string
 // ReadableMode is the default for a task's files. An entrypoint can drop root, and still read them.
 const ReadableMode Mode = "0444"
 
+// FileMode returns the mode of files that have none. It's empty, for the agent's 0400, if a job from format 3 of the store hasn't opted in to
+// its image's user: programs refuse a private key that others can read.
+func (v *Version) FileMode() Mode {
+	if v.ImageDefaults || v.UsesImageUser() {
+		return ReadableMode
+	}
+	return ""
+}
+
 func (m Mode) check(p *problems, path string) {
 	bits, err := strconv.ParseUint(string(m), 8, 9)
 	p.require(m == "" || err == nil && bits != 0 && len(m) <= len(ReadableMode),

@@ -46,7 +46,9 @@ func describe(l core.Launch, used resource.Resources, teamUser, fallback string)
 func (t task) labels() map[string]string {
 	added := map[string]string{}
 	for _, f := range t.AllFiles() {
-		added[job.FileModeLabel+f.Path] = string(cmp.Or(f.Mode, job.ReadableMode))
+		if mode := cmp.Or(f.Mode, t.version.FileMode()); mode != "" {
+			added[job.FileModeLabel+f.Path] = string(mode)
+		}
 	}
 	for _, s := range t.Secrets {
 		if s.Mode != "" {

@@ -77,3 +77,22 @@ func TestFilesAndSizes(t *testing.T) {
 		t.Errorf("got %v, want %s", got, want)
 	}
 }
+
+// Without a label, the agent uses mode 0400, which programs demand of a private key.
+func TestOldJobsKeepTheModeOfTheirFiles(t *testing.T) {
+	t.Parallel()
+	for fields, want := range map[string]string{
+		`"files": {"a": "1"}`: "", `"files": {"a": "1"}, "image_user": true`: "0444",
+		`"file": [{"path": "a", "content": "1"}]`: "", `"file": [{"path": "a", "content": "1", "mode": "0444"}]`: "0444",
+	} {
+		got := ""
+		for _, l := range launchOf(t, `"task": {"image": "x", `+fields+`}`, false, "").GetLabels().GetLabels() {
+			if l.GetKey() == job.FileModeLabel+"a" {
+				got = l.GetValue()
+			}
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", fields, got, want)
+		}
+	}
+}
