@@ -10,9 +10,23 @@ type room struct {
 	config Config
 	bytes  int64
 	files  int
+	sparse int64 // what is left for the sizes of sparse files, divided by sparseFactor
 }
 
-func newRoom(c Config) room { return room{config: c, bytes: c.MaxBytes, files: c.MaxFiles} }
+func newRoom(c Config) room {
+	return room{config: c, bytes: c.MaxBytes, files: c.MaxFiles, sparse: c.MaxBytes}
+}
+
+// sparseFactor is about how much faster holes are read than compressed data.
+const sparseFactor = 64
+
+// takeSparse counts the size of a sparse file. Its holes take no room, but reading them takes time that no task is charged for.
+func (r *room) takeSparse(size int64) error {
+	if r.sparse -= size / sparseFactor; r.sparse < 0 {
+		return fmt.Errorf("the task's URIs contain sparse files of more than %d times this agent's fetcher_max_size (%d bytes)", sparseFactor, r.config.MaxBytes)
+	}
+	return nil
+}
 
 // takeFile counts a file, a folder or a link.
 func (r *room) takeFile() error {

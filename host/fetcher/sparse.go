@@ -21,9 +21,12 @@ func isSparse(h *tar.Header) bool {
 	return marked && runtime.GOOS != "windows"
 }
 
-// writeTo writes the blocks that aren't all zeros. Only they count against the room.
+// writeTo writes the blocks that aren't all zeros. Only they count as bytes.
 func (s sparse) writeTo(file *os.File, room *room) error {
 	const blockSize, bufferSize = 4 << 10, 256 << 10
+	if err := room.takeSparse(s.size); err != nil {
+		return err
+	}
 	if err := file.Truncate(s.size); err != nil {
 		return err
 	}
