@@ -54,6 +54,9 @@ func (r root) keepFolder(path string, ownMount bool) error {
 // draft is the folder in a volume that gets the copy first. A launch that is killed halfway leaves a volume that still counts as empty.
 const draft = ".mezzo-draft"
 
+// copied marks a complete draft. If a launch is killed while it moves that into place, the next one moves the rest.
+const copied = draft + "/" + draft
+
 // filler copies files from an image to a volume. Other containers may be changing the volume, but os.Root keeps their links inside it.
 type filler struct {
 	uid, gid int  // of the command's user
@@ -75,11 +78,14 @@ func (r root) fill(plan *initproto.Plan, path string, volume tree) error {
 		return unlessRefused(err)
 	}
 	defer to.Close() //nolint:errcheck // it only names the folder
-	lock, err := lockIfEmpty(to)
+	lock, err := lockIfUnfilled(to)
 	if lock == nil {
 		return unlessRefused(err)
 	}
 	defer lock.Close() //nolint:errcheck // only read
+	if isCopied(to) {
+		return unlessRefused(moveUp(to, int(lock.Fd())))
+	}
 	from := r.openFolder(path)
 	if from == nil {
 		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) { // sticky: made for an unknown user
@@ -113,21 +119,26 @@ func (r root) openFolder(path string) *os.Root {
 	return folder
 }
 
-// lockIfEmpty returns a volume's folder, locked against other launches, or nil if it has files.
-func lockIfEmpty(volume *os.Root) (*os.File, error) {
+// lockIfUnfilled returns a volume's folder, locked against other launches, or nil if it has all its files.
+func lockIfUnfilled(volume *os.Root) (*os.File, error) {
 	folder, err := volume.Open(".")
 	if err != nil {
 		return nil, err
 	}
-	if isEmpty(folder) {
+	if isEmpty(folder) || isCopied(volume) {
 		for err = unix.EINTR; errors.Is(err, unix.EINTR); { // not every file system has locks
 			err = unix.Flock(int(folder.Fd()), unix.LOCK_EX)
 		}
-		if isEmpty(folder) {
+		if isEmpty(folder) || isCopied(volume) {
 			return folder, nil
 		}
 	}
 	return nil, folder.Close()
+}
+
+func isCopied(volume *os.Root) bool {
+	_, err := volume.Lstat(copied)
+	return err == nil
 }
 
 func isEmpty(folder *os.File) bool {
@@ -147,10 +158,6 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 	if err != nil {
 		return err
 	}
-	entries, err := fs.ReadDir(from.FS(), ".")
-	if err != nil {
-		return err
-	}
 	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
 		return unlessRefused(err)
 	}
@@ -167,24 +174,33 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 			return err
 		}
 	}
-	return moveUp(top, entries)
+	if err := to.MkdirAll(copied, 0o700); err != nil {
+		return err
+	}
+	return moveUp(to, top)
 }
 
 // moveUp moves the entries of the draft to the top of a volume.
-func moveUp(top int, entries []fs.DirEntry) error {
-	folder, err := unix.Openat(top, draft, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+func moveUp(volume *os.Root, top int) error {
+	fd, err := unix.Openat(top, draft, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
-	defer closeAll(folder)
-	for _, e := range entries {
-		if unix.Fstatat(top, e.Name(), new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil { // NFS has no RENAME_NOREPLACE
+	folder := os.NewFile(uintptr(fd), draft) //nolint:gosec // a descriptor
+	defer folder.Close()                     //nolint:errcheck // only read
+	names, err := folder.Readdirnames(0)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if unix.Fstatat(top, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil { // NFS has no RENAME_NOREPLACE
 			continue
 		}
-		if err := unix.Renameat(folder, e.Name(), top, e.Name()); err != nil && !errors.Is(err, unix.ENOENT) { // devices aren't copied
+		if err := unix.Renameat(fd, name, top, name); err != nil {
 			return err
 		}
 	}
+	_, _ = volume.Remove(copied), volume.Remove(draft) // whatever else is in them may be a task's
 	return nil
 }
 
