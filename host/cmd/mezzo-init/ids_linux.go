@@ -142,8 +142,8 @@ func (t tree) mapIDs(plan *initproto.Plan) error {
 	return nil
 }
 
-// reopen opens an output file again, through the ID-mapped mount. Otherwise the command couldn't open /dev/stdout. If a download
-// has replaced the file, the descriptor stays as it is.
+// reopen opens an output file again, through the ID-mapped mount. The thread that copies the output acts as the file's owner,
+// who could otherwise be the machine's root. If a download has replaced the file, the descriptor stays as it is.
 func reopen(fd int, path string) error {
 	found, err := unix.Open(path, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -55,7 +55,7 @@ func (r *rotator) next() error {
 	if r.rotations++; r.rotations%collectEvery == 0 {
 		runtime.GC()
 	}
-	_ = actAsOwner(r.sandbox) // a guest may have given it to a user of its image
+	_ = actAsOwner(r.sandbox) // this thread also writes to the sandboxes of guests, which can have other owners
 	for n := r.limit.Files; n > 0; n-- {
 		_ = unix.Renameat(r.sandbox, r.numbered(n-1), r.sandbox, r.numbered(n)) // it may not exist yet
 	}
