@@ -27,6 +27,8 @@ type Image struct {
 	Digest string `json:"digest"` // of its manifest, or of its configuration if it came from an archive
 	// Layers are the digests of its layers' content, lowest first. On Linux, none comes twice.
 	Layers []string `json:"layers"`
+	// Version is that of the description in the store; see descriptionVersion.
+	Version int `json:"version,omitempty"`
 	// OSVersion is the version of Windows in the image, such as 10.0.20348.2700.
 	OSVersion string `json:"os_version,omitempty"`
 
@@ -75,6 +77,7 @@ type Job struct {
 	Staging string // the pull's own folder, from NewStaging
 	Boot    string // the machine's boot ID
 	Name    string
+	Digest  string // if set, only the description of the image with this digest is fetched
 	Sources Sources
 	Memory  memory.Limit
 	// Appc describes an appc image further; nil for others.

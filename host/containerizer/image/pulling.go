@@ -15,6 +15,7 @@ import (
 // pullKey identifies a pull. Requests with the same pullKey share one.
 type pullKey struct {
 	image  string // the request's key
+	digest string // see Request
 	memory memory.Limit
 }
 
@@ -60,7 +61,7 @@ func (s *Store) Pull(ctx context.Context, container string, r Request, progress 
 
 // join returns the pull for a request, which it starts if there is none.
 func (s *Store) join(container string, r Request) (p *pull, started bool) {
-	key := pullKey{r.key(), r.Memory}
+	key := pullKey{r.key(), r.digest, r.Memory}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p = s.pulls[key]
@@ -99,7 +100,7 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	if p.err = err; err == nil {
 		p.err = s.config.Pull(ctx, Job{
 			Folder: s.config.Folder, Staging: staging, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc,
-			DockerConfig: r.DockerConfig, Memory: r.Memory,
+			DockerConfig: r.DockerConfig, Memory: r.Memory, Digest: r.digest,
 		}, func(line string) {
 			log.Debug("pulling image", "progress", line)
 			p.report(line)
@@ -137,6 +138,9 @@ func (s *Store) deliver(p *pull, i *Image) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if cached := s.images[p.key.image]; p.key.digest != "" && (cached == nil || cached.Digest != p.key.digest) {
+		return errors.New("the agent has replaced or removed it meanwhile")
+	}
 	if !s.complete(i) {
 		return errors.New("its layers have vanished from the agent's disk")
 	}

@@ -61,6 +61,7 @@ type Request struct {
 	DockerConfig string // the task's own credentials; see Job
 	Refresh      bool   // ask the registry whether there is a newer one
 	Brief        bool   // the configuration isn't needed, so Cached doesn't read it
+	digest       string // of the cached image whose description is renewed; see Renewal
 	// Memory is how much memory the pull may use. Only requests with the same limit share a pull, because a pull can outlive the request that
 	// started it.
 	Memory memory.Limit
@@ -103,6 +104,8 @@ type Store struct {
 	users  map[string][]*Image // by container
 	// tenants has those who have used each image since the agent started, by the request's key.
 	tenants map[string][]string
+	// postponed says until when outdated descriptions are used as they are, by the request's key.
+	postponed map[string]time.Time
 	// delivered holds the images that were added since discardLayers last checked. It's nil unless discardLayers is running.
 	delivered []*Image
 	// unsettled holds the digests of the layers that are queued for settle. It's nil unless settleLater's goroutine is running.
@@ -119,6 +122,7 @@ func New(c Config) (*Store, error) {
 	s := &Store{
 		config: c, syncDisk: syncDisk, lockLayer: tryLock, decode: json.Unmarshal,
 		images: map[string]*Image{}, pulls: map[pullKey]*pull{}, users: map[string][]*Image{}, tenants: map[string][]string{},
+		postponed: map[string]time.Time{},
 	}
 	for _, name := range []string{"", layersFolder, stagingFolder, imagesFolder, containersFolder, removedFolder} {
 		if err := os.MkdirAll(filepath.Join(c.Folder, name), 0o700); err != nil {
@@ -225,7 +229,7 @@ func (s *Store) Cached(container string, r Request) *Image {
 	}
 	found := &Image{}
 	text, layers := s.readAndUse(container, key)
-	if text == nil || s.decode(text, found) != nil {
+	if text == nil || s.decode(text, found) != nil || r.digest != "" && found.outdated() {
 		return nil // a pull writes it again
 	}
 	found.Layers = layers // containers keep the list, so they share it
@@ -272,6 +276,7 @@ func (s *Store) description(key string) string {
 
 // save stores the description of an image under a request's key.
 func (s *Store) save(key string, i *Image) error {
+	i.Version = descriptionVersion
 	b, err := json.Marshal(i)
 	if err != nil {
 		return err

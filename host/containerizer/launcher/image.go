@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	goruntime "runtime"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
@@ -103,8 +104,35 @@ func (l *Launcher) findImage(ctx context.Context, c *container, i *containerizer
 		Tenant: c.record.Principal, Name: i.Name, Appc: (*image.Appc)(i.Appc), DockerConfig: i.DockerConfig, Refresh: i.Refresh, Brief: brief,
 	}
 	if found := l.images.Cached(c.id, want); found != nil {
-		return found, nil
+		return l.renewImage(ctx, c, want, found, log), nil
 	}
+	return l.pullFor(ctx, c, want, log)
+}
+
+// renewPatience is how long a launch waits for the description of an image that it could do without.
+const renewPatience = 30 * time.Second
+
+// renewImage returns a cached image with all of its configuration, or as it is if its registry doesn't provide that.
+func (l *Launcher) renewImage(ctx context.Context, c *container, want image.Request, cached *image.Image, log io.Writer) *image.Image {
+	renewal, needed := l.images.Renewal(want, cached)
+	if !needed {
+		return cached
+	}
+	limited, cancel := context.WithTimeout(ctx, renewPatience)
+	defer cancel()
+	found, err := l.pullFor(limited, c, renewal, log)
+	if err == nil {
+		return found
+	}
+	if ctx.Err() == nil {
+		l.images.Postpone(renewal)
+		_, _ = fmt.Fprintf(log, "The cached image is used without its STOPSIGNAL, HEALTHCHECK and VOLUME, which an older agent didn't keep: %v\n", err)
+	}
+	return cached
+}
+
+// pullFor pulls an image with the container's memory.
+func (l *Launcher) pullFor(ctx context.Context, c *container, want image.Request, log io.Writer) (*image.Image, error) {
 	c.wait("image " + want.Name + ", to be pulled")
 	var found *image.Image
 	// Other tenants may wait for this pull, so it can't be in one tenant's cgroups.

@@ -35,6 +35,9 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.job.Digest != "" {
+		ref = ref.Context().Digest(p.job.Digest)
+	}
 	if mirror := p.mirror(ref.Context().RegistryStr()); mirror != "" {
 		found, err := p.findAtMirror(ctx, ref, mirror)
 		if err == nil || ctx.Err() != nil {

@@ -64,6 +64,12 @@ func (p *puller) image(ctx context.Context) (*image.Image, error) {
 		return nil, err
 	}
 	p.describing.Store(false)
+	if p.job.Digest != "" {
+		if out.Digest != p.job.Digest { // folders have only tags
+			return nil, fmt.Errorf("%s has another image with that name by now", found.origin)
+		}
+		return out, nil
+	}
 	missing := p.missing(found, out.Layers)
 	if len(missing) > 0 {
 		p.total.Store(found.size(missing))

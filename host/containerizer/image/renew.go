@@ -1,0 +1,29 @@
+package image
+
+import "time"
+
+// descriptionVersion grows when agents keep more of an image's configuration. Version 0 lacks Volumes, StopSignal and HealthCheck.
+const descriptionVersion = 1
+
+func (i *Image) outdated() bool { return i.Version < descriptionVersion }
+
+// Renewal returns a request for the description of a cached image, and whether that is needed. It neither downloads layers, nor follows
+// a tag to another image.
+func (s *Store) Renewal(r Request, cached *Image) (Request, bool) {
+	if r.Brief || r.Appc != nil || !cached.outdated() {
+		return r, false
+	}
+	key := r.key()
+	r.digest = cached.Digest
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return r, time.Now().After(s.postponed[key])
+}
+
+// Postpone notes that a renewal has failed, so that not every launch waits for a registry that is down.
+func (s *Store) Postpone(r Request) {
+	key := r.key()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.postponed[key] = time.Now().Add(time.Hour)
+}
