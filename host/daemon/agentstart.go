@@ -121,7 +121,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.containerIsolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
-		Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.budget,
+		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.budget,
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),

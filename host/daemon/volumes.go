@@ -26,6 +26,16 @@ func (a *agentDaemon) volumePlugins() []containerizer.VolumePlugin {
 	return plugins
 }
 
+// keepsVolumesPrivate reports whether a volume plugin is volume-local, whose volumes are mounted nowhere else.
+func (a *agentDaemon) keepsVolumesPrivate(name string) bool {
+	for _, p := range a.plugins.Of(kind.Volume) {
+		if d := p.Description(); p.Spec().Name == name && d != nil {
+			return d.Name == "local"
+		}
+	}
+	return false
+}
+
 // openFolders checks the agent's disks.
 func (a *agentDaemon) openFolders(total resource.Resources) error {
 	if err := persistent.CheckDisks(a.conf.WorkDir, total); err != nil {

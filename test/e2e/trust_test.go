@@ -16,8 +16,8 @@ import (
 // printIdentity prints the user's ID, and the machine's ID for root: 0 unless the command is in a user namespace.
 const printIdentity = `set -- $(cat /proc/self/uid_map); echo $(id -u) $2`
 
-// The first ID of user namespaces, as printIdentity prints it.
-const inNamespace = " 1879048192\n"
+// The first IDs of user namespaces, as printIdentity prints them: of the team web, and of tasks without a principal.
+const inNamespace, inSharedRange = " 2116485120\n", " 1879048192\n"
 
 // machineOnly is a policy that doesn't know about user namespaces: only the operator may be another user than nobody.
 const machineOnly = `package mezzo.authz
@@ -109,6 +109,22 @@ func TestTeamEntersItsUserNamespace(t *testing.T) {
 	}
 }
 
+// The volumes of volume-local are mounted nowhere else, so an entrypoint may set the setgid bit, as that of PostgreSQL does.
+func TestTeamSetsBitsInLocalVolume(t *testing.T) {
+	t.Parallel()
+	site := guarded(t)
+	site.Isolators = func(c *cluster.Cluster) string { return c.Plugin("volume", "local", "") }
+	image, c := imageOfApp(t), cluster.Start(t, site)
+	f := cluster.Subscribe(t, c, as(webTeam, "eng/web"))
+	withVolume := func(task *mesos.TaskInfo) {
+		task.Container.Volumes = cluster.Shell("", "", withLocalVolume("web-data", "64MB")).GetContainer().GetVolumes()
+	}
+	const line = `busybox chmod 2775 "$MESOS_SANDBOX/data" || exit; ` + printIdentity
+	if got := f.Output(c.Agents[0], "db", line, asDocker(image, false), withVolume); got != "4321"+inNamespace {
+		t.Errorf("the task prints %q", got)
+	}
+}
+
 // With a policy that doesn't allow user namespaces, a team's tasks keep their framework's user.
 func TestNoNamespaceWithoutPolicy(t *testing.T) {
 	t.Parallel()
@@ -145,7 +161,7 @@ func TestRootOnlyInNamespace(t *testing.T) {
 		t.Parallel()
 		c := cluster.Start(t, cluster.Site{Master: "root_submissions = false", NoAuthorizer: true})
 		f := cluster.Subscribe(t, c, cluster.With(func(f *mesos.FrameworkInfo) { f.User = new("nobody") }))
-		mustRunAs(t, c, f, "root", "0"+inNamespace, asDocker(image, false), cluster.User("root"))
+		mustRunAs(t, c, f, "root", "0"+inSharedRange, asDocker(image, false), cluster.User("root"))
 		mustBeRefused(t, f, "mesos", "root_submissions", inImage(image), cluster.User("root"))
 	})
 	t.Run("agent", func(t *testing.T) {
@@ -161,6 +177,6 @@ deny contains "no root here" if {
 		c := cluster.Start(t, cluster.Site{NoAuthorizer: true, Isolators: func(c *cluster.Cluster) string {
 			return c.Plugin("authorizer", "opa", "config {\n policies = \""+policies+"\"\n }")
 		}})
-		mustRunAs(t, c, cluster.Subscribe(t, c), "app", "4321"+inNamespace, asDocker(image, false))
+		mustRunAs(t, c, cluster.Subscribe(t, c), "app", "4321"+inSharedRange, asDocker(image, false))
 	})
 }

@@ -33,7 +33,7 @@ func forbiddenCalls(plan *initproto.Plan) callfilter.Calls {
 	switch {
 	case plan.Users != nil && root && !plan.Users.Confined:
 		return onFiles
-	case plan.Users != nil: // other containers have the same IDs. Checks and sessions need setns.
+	case plan.Users != nil: // the team's other containers have the same IDs. Checks and sessions need setns.
 		return callfilter.Keyrings | onFiles
 	case !plan.Namespaces || root:
 		return 0

@@ -143,6 +143,9 @@ func enterRoot(plan *initproto.Plan, trees, volumes []tree) error {
 		return errors.New("make the mounts our own: " + err.Error())
 	}
 	r, err := mountRoot(plan.Root)
+	if plan.Users != nil && errors.Is(err, unix.EINVAL) { // older kernels have no overlays of ID-mapped mounts
+		err = errors.New(err.Error() + " (a user namespace needs Linux 5.19 or later)")
+	}
 	if err != nil {
 		return errors.New("mount the root filesystem: " + err.Error())
 	}

@@ -61,11 +61,7 @@ func copyVolume(plan *initproto.Plan, v initproto.Mount) (tree, error) {
 	if err != nil || plan.Users == nil || v.Unmapped || inSandbox || v.Source == plan.Dir || strings.HasPrefix(v.Source, plan.Users.Images+"/") {
 		return t, err
 	}
-	// useMappedRoot has done this for the sandbox and the images. A task that didn't ask for its namespace can do without, as on NFS.
-	if err := t.mapIDs(plan); err != nil && !plan.Users.Confined {
-		return t, err
-	}
-	return t, nil
+	return t, t.mapIDs(plan) // useMappedRoot has done this for the sandbox and the images
 }
 
 // openInSandbox opens a path in the sandbox. Missing folders are made for the sandbox's user.

@@ -129,19 +129,28 @@ func (l *Launcher) findUntrusted(name string, lists userLists) (account, error) 
 
 func isUnknownUser(err error) bool { return errors.As(err, new(user.UnknownUserError)) }
 
-// checkUnused returns an error for IDs that mean somebody else on the machine.
-func (l *Launcher) checkUnused(ids *fetcher.Owner) error {
+// machineAccounts returns the names of the machine's users and groups, by ID.
+func machineAccounts() (userNames, groupNames map[int]string, err error) {
 	users, err1 := passwd.ParsePasswdFile("/etc/passwd")
 	groups, err2 := passwd.ParseGroupFile("/etc/group")
 	if err := errors.Join(err1, err2); err != nil {
-		return fmt.Errorf("gives it IDs that can't be checked: %w", err)
+		return nil, nil, err
 	}
-	userNames, groupNames := map[int]string{0: runas.Root}, map[int]string{0: runas.Root}
+	userNames, groupNames = map[int]string{0: runas.Root}, map[int]string{0: runas.Root}
 	for _, u := range slices.Backward(users) {
 		userNames[u.Uid] = u.Name
 	}
 	for _, g := range slices.Backward(groups) {
 		groupNames[g.Gid] = g.Name
+	}
+	return userNames, groupNames, nil
+}
+
+// checkUnused returns an error for IDs that mean somebody else on the machine.
+func (l *Launcher) checkUnused(ids *fetcher.Owner) error {
+	userNames, groupNames, err := machineAccounts()
+	if err != nil {
+		return fmt.Errorf("gives it IDs that can't be checked: %w", err)
 	}
 	if holder := l.holderOf(ids.UID, userNames); holder != "" {
 		return fmt.Errorf("gives it the user ID %d of %s on this machine", ids.UID, holder)
@@ -158,12 +167,13 @@ func (l *Launcher) checkUnused(ids *fetcher.Owner) error {
 func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use them without an account
 	first := l.config.Privileges.FirstID
+	_, end := principalIDs(first)
 	switch name, ok := accounts[int(id)]; {
 	case ok:
 		return cmp.Or(name, "an account")
 	case id >= firstDynamic && id <= lastDynamic:
 		return "a service"
-	case first != 0 && id >= first && id-first < initproto.UserIDs: // tasks in those namespaces would mistake it for one of their users
+	case first != 0 && id >= first && id < max(end, first+initproto.UserIDs): // tasks in those namespaces would mistake it for one of their users
 		return "a user namespace"
 	}
 	return ""
@@ -171,12 +181,9 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 
 // firstOwner returns who owns a new sandbox and fetches its files, or nil for the agent's own user. The fetcher sees the machine's files,
 // so it never has IDs that come from an image.
-func (l *Launcher) firstOwner(s *containerizer.Spec) (*fetcher.Owner, error) {
-	if err := l.config.checkTrust(s); err != nil {
-		return nil, err
-	}
+func (l *Launcher) firstOwner(s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
 	if s.Trust == containerizer.InNamespace {
-		last := l.config.Privileges.FirstID + initproto.UserIDs - 1 // images avoid 65535, so it owns no team's files in host paths
+		last := firstID + initproto.UserIDs - 1 // images avoid 65535, so it owns no team's files in host paths
 		return &fetcher.Owner{UID: last, GID: last}, nil
 	}
 	owner, err := l.resolve(s.User)

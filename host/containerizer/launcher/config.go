@@ -51,6 +51,8 @@ type Config struct {
 	Recovered <-chan struct{}
 	// Volumes are the plugins that mount volumes for tasks.
 	Volumes []containerizer.VolumePlugin
+	// PrivateVolumes reports whether a plugin's volumes can only be reached where it mounts them. If it's nil, no plugin is known for that.
+	PrivateVolumes func(plugin string) bool
 	// Persistent has the folders of the persistent volumes among a container's resources.
 	Persistent *persistent.Store
 	// VolumeGID is a group for volumes that containers share, and for their commands; 0 for none.

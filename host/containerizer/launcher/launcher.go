@@ -81,8 +81,9 @@ type Launcher struct {
 	closed     bool // written with both
 	containers map[string]*container
 	lingering  map[string]*attachments // see linger
-	users      *os.File                // see userMapping
 	complaints work.Complaints
+
+	ids idRanges
 }
 
 var _ containerizer.Containerizer = (*Launcher)(nil)
@@ -332,7 +333,7 @@ func (l *Launcher) Close() error {
 	_ = os.Remove(l.folder) // fails while it holds a container's status file
 	_ = os.Remove(l.controlFolder())
 	_ = l.program.Close() // nothing was written, and there may be none
-	_ = l.users.Close()
+	l.ids.close()
 	_ = os.Remove(l.bundleFolder())
 	return l.null.Close()
 }

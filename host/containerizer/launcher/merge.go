@@ -34,7 +34,10 @@ type merged struct {
 	imageFolders []string           // those that the image declares with VOLUME
 	named        map[string]bool    // the sources of the volumes that drivers provide
 	unmapped     map[string]bool    // the sources of the volumes that keep the machine's IDs; see confineVolumes
+	mappedNamed  []string           // the sources of the drivers' volumes that a container with InNamespace gets ID-mapped
 	noSetID      bool               // see initproto.Users
+	noFileCaps   bool               // the capabilities of files in one of these would have an effect on a machine
+	firstID      uint32             // the machine's ID for root, if the container gets a user namespace
 
 	persistent, inherited []attachment // the container's persistent volumes, and its parent's
 	inVolumes             []sharedPath // the paths in persistent volumes that it mounts

@@ -18,6 +18,8 @@ type heritage struct {
 	// Inside is where the container itself sees its sandbox. Mapped says that it has a user namespace.
 	Inside string `json:"inside,omitempty"`
 	Mapped bool   `json:"mapped,omitempty"`
+	// FirstID is the machine's ID for root in that namespace; 0 if an older release has started the container.
+	FirstID uint32 `json:"first_id,omitempty"`
 	// Confined says that root in that namespace must have no rights on the machine.
 	Confined bool `json:"confined,omitempty"`
 	// Volumes are the bind mounts in the sandbox, by their path there.
@@ -112,7 +114,9 @@ func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err e
 
 func (m *merged) heritage(p *initproto.Plan) heritage {
 	h := heritage{Sandbox: p.Dir, Inside: m.sandbox(p.Dir), Mapped: p.Users != nil, Idle: p.Idle, Traces: m.traces(p), Volumes: map[string]sharedPath{}}
-	h.Confined = m.trust == containerizer.InNamespace
+	if h.Confined = m.trust == containerizer.InNamespace; h.Mapped {
+		h.FirstID = p.Users.First
+	}
 	for _, mount := range m.Mounts {
 		if slices.Contains(networkPaths, mount.Destination) {
 			h.NetworkFiles = append(h.NetworkFiles, mount)

@@ -27,11 +27,12 @@ func (l *Launcher) mountInto(c *container, a attachment) error {
 	if a.ReadOnly {
 		attr.Attr_set |= unix.MOUNT_ATTR_RDONLY
 	}
-	if c.recorded().Heritage.Mapped {
-		if _, err := l.userMapping(); err != nil {
+	if h := c.recorded().Heritage; h.Mapped {
+		mapping, err := l.userMapping(cmp.Or(h.FirstID, l.config.Privileges.FirstID))
+		if err != nil {
 			return err
 		}
-		attr.Attr_set, attr.Userns_fd = attr.Attr_set|unix.MOUNT_ATTR_IDMAP, uint64(l.users.Fd())
+		attr.Attr_set, attr.Userns_fd = attr.Attr_set|unix.MOUNT_ATTR_IDMAP, uint64(mapping.Fd())
 	}
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		return err

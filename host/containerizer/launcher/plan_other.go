@@ -74,7 +74,9 @@ func initMounts(mounts []isolator.Mount) ([]initproto.Mount, error) {
 	return nil, nil
 }
 
-func (l *Launcher) newUserNamespace() (*os.File, error) { return nil, errors.ErrUnsupported }
+func (l *Launcher) newUserNamespace(uint32) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func canMapIDs(string, *os.File) bool { return false }
 
 func (m *merged) openNamespaces(*container, ...isolator.NamespaceType) ([]initproto.Namespace, error) {
 	return nil, errors.ErrUnsupported

@@ -21,7 +21,13 @@ func (l *Launcher) prepareSandbox(_ context.Context, c *container, plan *merged)
 	if c.spec.Image != nil {
 		plan.trust = c.spec.Trust
 	}
-	if plan.owner, err = l.firstOwner(&c.spec); err != nil {
+	if err := l.config.checkTrust(&c.spec); err != nil {
+		return err
+	}
+	if plan.firstID, err = l.firstID(&c.spec); err != nil {
+		return err
+	}
+	if plan.owner, err = l.firstOwner(&c.spec, plan.firstID); err != nil {
 		return err
 	}
 	path := c.spec.Sandbox

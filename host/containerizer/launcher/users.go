@@ -1,12 +1,13 @@
 package launcher
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
@@ -42,7 +43,7 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
 		return false, errors.New(who + ", so the container can't be privileged")
 	case m.launcher != "":
 		return false, fmt.Errorf("%s, so isolator %q can't start the container", who, m.launcher)
-	case s.Trust == containerizer.InNamespace && (s.Linux.SharePID || s.Linux.ShareIPC && s.Parent == ""): // other teams have the same IDs
+	case s.Trust == containerizer.InNamespace && (s.Linux.SharePID || s.Linux.ShareIPC && s.Parent == ""): // tasks without a principal have the same IDs
 		return false, errors.New(who + ", so the container can't share the agent's PID or IPC namespace")
 	}
 	return true, nil
@@ -54,9 +55,9 @@ func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) 
 	if !own {
 		return err
 	}
-	mapping, err := l.userMapping()
+	mapping, err := l.userMapping(m.firstID)
 	if err != nil {
-		return fmt.Errorf("make a user namespace (check the sysctl user.max_user_namespaces): %w", err)
+		return err
 	}
 	images, err := filepath.EvalSymlinks(l.config.Images.Folder) // as the sources of volumes are
 	if err != nil {
@@ -66,8 +67,26 @@ func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) 
 	if confined && !onlyRootReaches(s.Sandbox) {
 		return errors.New(onlyInNamespace + ", which needs a sandbox in a folder that only root can enter")
 	}
-	p.Users = &initproto.Users{First: l.config.Privileges.FirstID, Mapping: mapping, Images: images, Confined: confined, NoSetID: m.noSetID}
+	p.Users = &initproto.Users{
+		First: m.firstID, Mapping: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), mapping.Fd()), Images: images, Confined: confined, NoSetID: m.noSetID,
+	}
+	if c := p.Capabilities; m.noFileCaps && c != nil {
+		for _, set := range []*uint64{&c.Bounding, &c.Effective, &c.Permitted, &c.Inheritable, &c.Ambient} {
+			*set &^= setFileCaps
+		}
+	}
 	return nil
+}
+
+// setFileCaps is the bit of CAP_SETFCAP.
+const setFileCaps = 1 << 31
+
+// withRemedy adds to a launch's error how a task that names no user can do without a user namespace. The errors of mezzo-init are only text.
+func withRemedy(s *containerizer.Spec, err error) error {
+	if err == nil || s.Trust != containerizer.InNamespace || !s.ImageUser || !strings.Contains(err.Error(), "user namespace") {
+		return err
+	}
+	return fmt.Errorf("%w; to run without a user namespace, name one of the team's users, or set the task label image_user=false", err)
 }
 
 // isMachineRoot reports whether policy has let the command be root on the machine.
@@ -77,7 +96,7 @@ func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != cont
 //
 // On an ID-mapped mount, its root acts as the machine's, and can leave setuid programs. So a volume is only mapped if it's the task's own, and
 // lies below a folder that only root can enter. Containers mount such volumes with nosuid. All others keep the machine's IDs, which
-// mean nobody there. But other teams' containers have the same, so no program may run with them either.
+// mean nobody there. But whoever ran a program with them could act as the team, so none may be left either.
 func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	if m.trust != containerizer.InNamespace {
 		return nil
@@ -91,7 +110,7 @@ func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	for _, a := range slices.Concat(m.persistent, m.inherited) {
 		own = append(own, a.Source)
 	}
-	own = slices.DeleteFunc(slices.AppendSeq(own, maps.Keys(m.named)), func(top string) bool { return top == "" || !onlyRootReaches(top) })
+	own = append(slices.DeleteFunc(own, func(top string) bool { return top == "" || !onlyRootReaches(top) }), m.mappedNamed...)
 	m.unmapped = map[string]bool{}
 	for _, v := range m.volumes {
 		hostPath := slices.ContainsFunc(s.LocalVolumes, func(l containerizer.LocalVolume) bool { return l.HostPath == v.Source })
@@ -102,6 +121,36 @@ func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 		m.noSetID = m.noSetID || !slices.Contains(v.Options, "ro") && runsSetID(v.Source)
 	}
 	return nil
+}
+
+// confineNamed decides how a container with InNamespace gets a driver's volume; see confineVolumes. It returns the ID that the container's
+// root has in the volume.
+//
+// Unless the plugin is known to keep its volumes private, a volume may also be mounted elsewhere, or on other machines, and without nosuid.
+func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, plugin, path string, writable bool) (uint32, error) {
+	if m.trust != containerizer.InNamespace {
+		return 0, nil
+	}
+	mapping, err := l.userMapping(m.firstID)
+	if err != nil {
+		return 0, err
+	}
+	var source string
+	var mapped bool
+	err = l.look(ctx, c, func() (err error) {
+		source, err = filepath.EvalSymlinks(path)
+		mapped = err == nil && onlyRootReaches(source) && canMapIDs(source, mapping)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	exposed := writable && (l.config.PrivateVolumes == nil || !l.config.PrivateVolumes(plugin))
+	if m.noSetID = m.noSetID || exposed; !mapped {
+		return m.firstID, nil
+	}
+	m.mappedNamed, m.noFileCaps = append(m.mappedNamed, source), m.noFileCaps || exposed
+	return 0, nil
 }
 
 // checkClosed returns an error if a container with InNamespace can't have a persistent volume; see confineVolumes.
@@ -123,16 +172,4 @@ func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	}
 	c, err := m.capabilities(site, *s)
 	return err == nil && c != nil && slices.Contains(capabilitiesOf(c.Effective), "CAP_NET_BIND_SERVICE")
-}
-
-// userMapping returns the path of a user namespace with the IDs of containers. The first call makes it.
-func (l *Launcher) userMapping() (_ string, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.users == nil {
-		if l.users, err = l.newUserNamespace(); err != nil {
-			return "", err
-		}
-	}
-	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), l.users.Fd()), nil
 }

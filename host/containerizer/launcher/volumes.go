@@ -217,25 +217,21 @@ func (l *Launcher) mountVolumes(ctx context.Context, c *container, plan *merged)
 		if err != nil {
 			return nil, fmt.Errorf("mount %s: %w", id, err)
 		}
+		first, err := l.confineNamed(ctx, c, plan, id.Plugin, path, !v.ReadOnly)
+		if err != nil {
+			return nil, fmt.Errorf("mount %s: %w", id, err)
+		}
 		m := isolator.Mount{Type: "bind", Source: path, Destination: v.Path, Options: []string{"nosuid", "nodev"}}
 		if v.ReadOnly {
 			m.Options = append(m.Options, "ro")
 		} else if l.config.ChownVolumes && plan.owner != nil {
-			if err := l.look(ctx, c, func() error { return plan.giveVolume(path, l.config.Privileges.FirstID) }); err != nil {
+			if err := l.look(ctx, c, func() error { return os.Lchown(path, int(first+plan.owner.UID), int(first+plan.owner.GID)) }); err != nil {
 				return nil, fmt.Errorf("give %s to the task's user: %w", id, err)
 			}
 		}
 		mounts, plan.named[path] = append(mounts, m), true
 	}
 	return mounts, nil
-}
-
-// giveVolume gives a volume's folder to the command's user. first is the machine's ID for root in a user namespace.
-func (m *merged) giveVolume(path string, first uint32) error {
-	if m.trust != containerizer.InNamespace || onlyRootReaches(path) { // see confineVolumes
-		first = 0
-	}
-	return os.Lchown(path, int(first+m.owner.UID), int(first+m.owner.GID))
 }
 
 func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Volume, owner *fetcher.Owner, principal string) (path string, err error) {

@@ -112,6 +112,7 @@ func withRegistry(t *testing.T, change ...func(*launcher.Config)) *rig {
 			Sources: images.Sources{Registry: t.TempDir(), MaxBytes: 1 << 30, MaxFiles: 10000},
 		}
 		c.Privileges.FirstID, c.Volumes = firstID, folderPlugin(filepath.Join(folder, "volumes"))
+		c.PrivateVolumes = func(string) bool { return true }
 		c.Isolators = []containerizer.IsolatorInstance{{Name: "networks", Isolator: ownNetworks{newRecorder("networks", &journal{})}}}
 	}}, change...)...)
 }
