@@ -140,7 +140,7 @@ func TestBusyVolume(t *testing.T) {
 	<-v.all[id].turn
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("too late"))
-	if _, err := v.mount(ctx, id, containerizer.Volume{}, nil); sdk.CodeOf(err) != sdk.Unavailable || !slices.Contains([]string{"it is busy with an earlier mount or unmount: too late"}, err.Error()) {
+	if _, err := v.mount(ctx, id, containerizer.Volume{}, nil, ""); sdk.CodeOf(err) != sdk.Unavailable || !slices.Contains([]string{"it is busy with an earlier mount or unmount: too late"}, err.Error()) {
 		t.Errorf("mount gives %v", err)
 	}
 }
