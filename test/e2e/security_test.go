@@ -100,7 +100,8 @@ func TestAuthorization(t *testing.T) {
 		"root": "user=root", "path": "volume=/:/host:ro", "volume": "volume=payroll:/v", "capability": "cap-add=SYS_ADMIN",
 		"privileged": "privileged=true", "pid": "pid=host",
 	} {
-		web.Launch(cluster.Shell("web-docker-"+id, "true", asDocker("app", false), parameters(parameter)))
+		likeDocker := imageUser(fmt.Sprint(id != "root")) // a team may be root in a user namespace, but not on the machine
+		web.Launch(cluster.Shell("web-docker-"+id, "true", asDocker("app", false), parameters(parameter), likeDocker))
 		if s := web.End("web-docker-"+id, "ERROR"); s.GetReason() != mesos.TaskStatus_REASON_TASK_UNAUTHORIZED {
 			t.Errorf("web with the Docker parameter %s: %s: %s", parameter, s.GetReason(), s.GetMessage())
 		}
