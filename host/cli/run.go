@@ -138,7 +138,7 @@ func (f *runFlags) add(fl *pflag.FlagSet) {
 	fl.StringVar(&f.image, "image", "", "run in this container `IMAGE`, such as debian:stable or ghcr.io/team/app:2")
 	fl.BoolVar(&f.args, "args", false, "pass the arguments to the image's entrypoint instead of replacing it")
 	fl.BoolVar(&f.pull, "pull", false, "ask the registry for a newer image, even if the agent has one")
-	fl.StringArrayVar(&f.volumes, "volume", nil, "mount a volume as `[DRIVER/]NAME:PATH[:ro]`, or a path on the agent's machine as /FROM:PATH[:ro] or C:\\FROM:PATH (repeatable)")
+	fl.StringArrayVar(&f.volumes, "volume", nil, "mount a volume as `[DRIVER/]NAME:PATH[:OPTIONS]`, with the options ro, rw and size=SIZE; or a path on the agent's machine as /FROM:PATH[:ro] or C:\\FROM:PATH (repeatable)")
 	fl.StringArrayVar(&f.imageVolumes, "image-volume", nil, "mount the files of an image, read-only, `PATH=IMAGE` (repeatable)")
 	fl.StringArrayVar(&f.networks, "network", nil, "join the network `NAME` instead of using the agent's (repeatable)")
 	fl.StringArrayVarP(&f.ports, "port", "p", nil, "give the task a port, `[AGENTPORT:]PORT[/udp]` (repeatable)")
@@ -367,41 +367,6 @@ func (f *runFlags) addDockerImage(t *mesos.TaskInfo) error {
 		d.Network = mesos.ContainerInfo_DockerInfo_USER.Enum()
 	}
 	t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: d}
-	return nil
-}
-
-// defaultDriver mounts the volumes whose driver isn't named, as in Docker.
-const defaultDriver = "local"
-
-// addVolumes adds the volumes of --volume to the task.
-func (f *runFlags) addVolumes(t *mesos.TaskInfo) error {
-	for _, text := range f.volumes {
-		volume, path, _ := strings.Cut(text, ":")
-		driver, name, named := strings.Cut(volume, "/")
-		if !named {
-			driver, name = defaultDriver, volume
-		}
-		if len(volume) == 1 && strings.HasPrefix(path, `\`) { // C:\FROM:PATH
-			name, path, _ = strings.Cut(path, ":")
-			driver, volume = "", volume+":"+name
-		}
-		path, readOnly := strings.CutSuffix(path, ":ro")
-		if name == "" || path == "" {
-			return fmt.Errorf("--volume %q is neither [DRIVER/]NAME:PATH nor /FROM:PATH", text)
-		}
-		mode := mesos.Volume_RW
-		if readOnly {
-			mode = mesos.Volume_RO
-		}
-		source := &mesos.Volume_Source{
-			Type: mesos.Volume_Source_DOCKER_VOLUME.Enum(), DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: &driver, Name: &name},
-		}
-		if driver == "" {
-			source = &mesos.Volume_Source{Type: mesos.Volume_Source_HOST_PATH.Enum(), HostPath: &mesos.Volume_Source_HostPath{Path: &volume}}
-		}
-		c := container(t)
-		c.Volumes = append(c.Volumes, &mesos.Volume{Mode: &mode, ContainerPath: &path, Source: source})
-	}
 	return nil
 }
 
