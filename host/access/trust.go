@@ -1,6 +1,9 @@
 package access
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -26,7 +29,10 @@ func Allowed(asked runas.Trusts, info *mesos.TaskInfo, decisions []authorizer.De
 		switch {
 		case reason == "":
 			reason = d.Reason
-		case trust == containerizer.InNamespace && d.Reason != "" && d.Reason != reason:
+		case trust != containerizer.InNamespace || d.Reason == "":
+		case !slices.ContainsFunc(strings.Split(d.Reason, "; "), func(part string) bool { return !strings.Contains(reason, part) }):
+			reason = d.Reason // the other reasons were about the user, and a namespace would settle those
+		default:
 			reason += ". In a user namespace: " + d.Reason
 		}
 	}

@@ -76,7 +76,7 @@ func (a *app) progress(ctx context.Context, name string, version int, waited tim
 		phase = s.LastRun().Phase
 	}
 	if f := s.LastFailure; f != nil && f.Version == version && !f.Started.IsZero() {
-		hint = "\nTo see its output: mezzo logs " + f.ID
+		hint = "\nTo see its output: mezzo logs " + f.ID + "\nTo see its errors: mezzo logs --stderr " + f.ID
 	}
 	switch {
 	case s.Number != version && !s.Deployment.Rollback:
