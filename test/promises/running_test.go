@@ -28,7 +28,7 @@ func TestRunningCluster(t *testing.T) {
 
 	routes, metrics, output := recorded.Names{}, recorded.Names{}, recorded.Names{}
 	for daemon, address := range map[string]string{"master": c.Address, "agent": c.Agents[0].Address} {
-		get := func(path string) string { return string(cluster.Ask(t, "GET", address, path, "", nil).Body) }
+		get := func(path string) string { return cluster.Ask(t, "GET", address, path, "", nil).Body }
 		routes.Add(daemon, matches(`href="/help([^"]+)"`, get("/help"))...)
 		addPrometheus(metrics, daemon+" /metrics", slowestEvent.ReplaceAllString(get("/metrics"), "slowest_step_secs"))
 		for name := range object(t, []byte(get("/metrics/snapshot"))) {

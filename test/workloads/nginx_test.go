@@ -50,7 +50,7 @@ func TestNginxServesAndLogs(t *testing.T) {
 	team.run(t, fmt.Sprintf(nginxJob, nginxImage(t)))
 	address, err := team.address(t.Context(), "site")
 	must(t, err)
-	if r := cluster.Ask(t, http.MethodGet, address, "/?first", "", nil); r.Status != http.StatusOK || string(r.Body) != "hello" {
+	if r := cluster.Ask(t, http.MethodGet, address, "/?first", "", nil); r.Status != http.StatusOK || r.Body != "hello" {
 		t.Errorf("the page is %d %q", r.Status, r.Body)
 	}
 	team.mezzo(t, "exec", "site", "--", "nginx", "-s", "reload") // opens the logs again

@@ -109,7 +109,7 @@ func (u *user) address(ctx context.Context, job string) (string, error) {
 	if len(s.Endpoints) == 0 {
 		return "", fmt.Errorf("the job %s has no endpoints", job)
 	}
-	return net.JoinHostPort(s.Endpoints[0].Address, strconv.Itoa(int(s.Endpoints[0].Ports[0].Number))), nil
+	return net.JoinHostPort(s.Endpoints[0].Address, strconv.Itoa(s.Endpoints[0].Ports[0].Number)), nil
 }
 
 // task returns the ID of a job's only instance.

@@ -75,7 +75,7 @@ type Home struct {
 // Home returns the instance's agent.
 func (i *Instance) Home() Home { return Home{Agent: i.Agent, Host: i.Host, Port: i.AgentPort} }
 
-// FileModeLabel, followed by a path, is the label that gives the agent the Mode of a file.
+// FileModeLabel begins the label that gives the agent the Mode of a file. The path follows.
 const FileModeLabel = "file_mode:"
 
 // Mode is the permissions of a file in octal, such as "0644".
