@@ -70,12 +70,22 @@ func TestWithoutCheckpoints(t *testing.T) {
 	f := cluster.Subscribe(t, c, cluster.With(func(i *mesos.FrameworkInfo) { i.Checkpoint = proto.Bool(false) }))
 	f.Run(cluster.Sleeper("goes"))
 	pids := pidsOf(cluster.ProcessesOf(t, f.Await("goes", mesos.TaskState_TASK_RUNNING)))
+	files := "/run/mezzo/" + a.Instance() + "*/*" + f.ContainerOf("goes") + "*"
+	if found, _ := filepath.Glob(files); len(found) == 0 {
+		t.Fatalf("the container has no %s", files)
+	}
 	a.Kill()
 	if s := f.End("goes", "STARTING RUNNING LOST"); s.GetReason() != mesos.TaskStatus_REASON_AGENT_DISCONNECTED {
 		t.Errorf("the reason is %s", s.GetReason())
 	}
 	c.Restart(a)
 	gone(t, pids)
+	cluster.Eventually(t, "the container is cleaned up", func() error {
+		if left, _ := filepath.Glob(files); len(left) > 0 {
+			return fmt.Errorf("%v are left", left)
+		}
+		return nil
+	})
 	checkWholeOffers(t, f, 1)
 }
 
