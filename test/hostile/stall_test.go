@@ -65,7 +65,7 @@ func awaitSome(t *testing.T, what string, n *atomic.Int32) {
 
 // A tiny task keeps a starting executor alive. Its downloads must not keep the memory of a large task that was killed.
 func TestStalledExecutorLosesMemory(t *testing.T) {
-	c := start(t, cluster.Site{})
+	c := start(t, cluster.Site{Agent: "fetcher_spare_memory = 0"}) // as in hardened.hcl
 	f, zeros := cluster.Subscribe(t, c, as(mallory)), tarOf(&tar.Header{Name: "zeros", Size: 10 << 20})
 	for id, fetch := range map[string]func(*staller) cluster.Change{
 		"uri":   func(s *staller) cluster.Change { return s.uri("many.zip", zipOf(100_000)) },
