@@ -186,7 +186,7 @@ func example(err error, right string) error {
 // attributes accepts Mesos's text ("rack:r7;level:10") or a map ({ rack = "r7" }). The entries of a map are sorted by
 // name.
 func attributes(name string, to *string) field {
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, kind: "map or string", set: func(v cty.Value) error {
 		if v.Type() == cty.String {
 			*to = v.AsString()
 			return nil

@@ -17,22 +17,37 @@ import (
 type Authentication struct {
 	// Scheme is "basic", "jwt", "oidc", "certificate" or "plugin".
 	Scheme string
-	// Prefix goes before the names of principals and groups.
+	// Prefix goes before the names of principals and groups, but not before claims. End it with a colon, as in "acme:".
 	Prefix string
-	// CredentialsFile is the path of a JSON file: {"credentials": [{"principal": "...", "secret": "..."}]}.
+	// CredentialsFile is Mesos's JSON file: `{"credentials": [{"principal": "...", "secret": "..."}]}`. An entry can also have
+	// `"groups": ["ops"]`.
 	CredentialsFile string
-	// One of KeyFile, JWKSFile and JWKSURL has the keys for "jwt".
-	KeyFile, JWKSFile, JWKSURL string
-	// Issuer and Audience are what tokens must claim. For "oidc", the audience is the client ID.
-	Issuer, Audience            string
-	PrincipalClaim, GroupsClaim string
-	ClientSecretFile            string
-	Scopes                      []string
-	// CAFile has the CAs of clients for "certificate", and otherwise those of the issuer's server.
+	// KeyFile is a file with a shared key of at least 32 bytes for HS256, 48 for HS384, and 64 for HS512. A trailing newline is ignored.
+	// Set exactly one of key_file, jwks_file and jwks_url.
+	KeyFile string
+	// JWKSFile is a file with public keys for RSA (2048 to 8192 bits), ECDSA or EdDSA. Other keys are ignored.
+	JWKSFile string
+	// JWKSURL is the URL of such keys. It needs `issuer` and `audience`.
+	JWKSURL string
+	// Issuer is what tokens must have in the claim `iss`. For "oidc", it's the provider's URL.
+	Issuer string
+	// Audience is what tokens must have in the claim `aud`: for "oidc", the client ID from the provider. Without it, tokens must have no
+	// `aud`.
+	Audience string
+	// PrincipalClaim is the claim with the principal. With "email", the claim email_verified must be true.
+	PrincipalClaim string
+	// GroupsClaim is the claim with the groups. It can be a path, such as "realm_access.roles".
+	GroupsClaim string
+	// ClientSecretFile is the file with the secret from the provider. Public clients have none; PKCE is always used.
+	ClientSecretFile string
+	// Scopes are the scopes to ask for. Many providers need "groups", too.
+	Scopes []string
+	// CAFile has the CAs of the clients for "certificate". For tokens, it has the CA of the issuer's server, if the machine doesn't
+	// trust that.
 	CAFile string
-	// RevokedSerials are the serial numbers of the clients' certificates that "certificate" refuses.
+	// RevokedSerials are the serial numbers of the clients' certificates to refuse, in hexadecimal, with or without colons.
 	RevokedSerials []*big.Int
-	// Name is that of the plugin, or what the sign-in page calls the provider.
+	// Name is the name of the authenticator for "plugin". For "oidc", it's the text on the sign-in button, instead of the issuer.
 	Name string
 
 	where where
@@ -44,6 +59,10 @@ func (a *Authentication) String() string {
 }
 
 var schemes = []string{"basic", "jwt", "oidc", "certificate", "plugin"}
+
+func newAuthentication(scheme string) *Authentication {
+	return &Authentication{Scheme: scheme, PrincipalClaim: "sub", GroupsClaim: "groups", Scopes: []string{"openid", "profile", "email"}}
+}
 
 // fields returns the attributes of the block's scheme.
 func (a *Authentication) fields() []field {
@@ -83,7 +102,9 @@ func filled(name string, to *string) field {
 // serials is a list of serial numbers in hexadecimal, with or without colons.
 func serials(name string, to *[]*big.Int) field {
 	var all []string
-	return texts(name, &all).and(func() error {
+	f := texts(name, &all).as("list of strings")
+	f.to = to
+	return f.and(func() error {
 		for _, one := range all {
 			serial, ok := new(big.Int).SetString(strings.ReplaceAll(one, ":", ""), 16)
 			if !ok {
@@ -96,7 +117,7 @@ func serials(name string, to *[]*big.Int) field {
 }
 
 func decodeAuthentication(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]byte) (*Authentication, hcl.Diagnostics) {
-	a := &Authentication{Scheme: block.Labels[0], PrincipalClaim: "sub", GroupsClaim: "groups", Scopes: []string{"openid", "profile", "email"}}
+	a := newAuthentication(block.Labels[0])
 	if !slices.Contains(schemes, a.Scheme) {
 		return a, hcl.Diagnostics{mistake(block.LabelRanges[0], "Unknown authentication",
 			"%s", sentence(fmt.Errorf("%q is not one of %s%s", a.Scheme, quoted(schemes), suggest.Meant(a.Scheme, schemes))))}

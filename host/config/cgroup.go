@@ -9,9 +9,13 @@ import (
 
 // Cgroup is a plugin's cgroup block: limits for the plugin and all processes that it starts. Zero means no limit.
 type Cgroup struct {
-	CPUs   float64 // processors
-	Memory int64   // bytes
-	PIDs   int     // processes and threads
+	// CPUs is the limit on CPU time, as in 0.5. By default, there is none.
+	CPUs float64
+	// Memory is the limit on memory, without swap. By default, there is none. A plugin that needs more is killed and restarted; `mezzo
+	// plugin list` and the log say so.
+	Memory int64
+	// PIDs is the limit on processes and threads. By default, there is none. A plugin in Go needs at least ten, and more under load.
+	PIDs int
 }
 
 // Bounds of the values. The kernel doesn't support less CPU time than leastCPUs.
@@ -22,7 +26,7 @@ const (
 
 func (c *Cgroup) fields() []field {
 	return []field{
-		{name: "cpus", set: c.setCPUs},
+		{name: "cpus", to: &c.CPUs, set: c.setCPUs},
 		size("memory", &c.Memory),
 		count("pids", &c.PIDs, 1).and(func() error {
 			if c.PIDs > mostPIDs {

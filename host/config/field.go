@@ -23,6 +23,14 @@ type field struct {
 	name     string
 	required bool
 	set      func(cty.Value) error
+	// to points to where the value is stored. kind says what is accepted, if the type of to doesn't. Both are for [Blocks].
+	to   any
+	kind string
+}
+
+func (f field) as(kind string) field {
+	f.kind = kind
+	return f
 }
 
 func (f field) must() field {
@@ -74,7 +82,7 @@ func setKnown(f field, value cty.Value) error {
 }
 
 func text(name string, to *string) field {
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, set: func(v cty.Value) error {
 		if v.Type() != cty.String {
 			return fmt.Errorf("must be a string, not %s", v.Type().FriendlyName())
 		}
@@ -84,7 +92,7 @@ func text(name string, to *string) field {
 }
 
 func oneOf(name string, to *string, allowed ...string) field {
-	return text(name, to).and(func() error {
+	return text(name, to).as(quoted(allowed)).and(func() error {
 		if !slices.Contains(allowed, *to) {
 			return fmt.Errorf("%q is not one of %s%s", *to, quoted(allowed), suggest.Meant(*to, allowed))
 		}
@@ -94,7 +102,7 @@ func oneOf(name string, to *string, allowed ...string) field {
 
 // path is a file or folder. Relative paths start from the working directory.
 func path(name string, to *string) field {
-	return text(name, to).and(func() error {
+	return text(name, to).as("path").and(func() error {
 		if *to == "" {
 			return fmt.Errorf("must not be empty")
 		}
@@ -105,7 +113,7 @@ func path(name string, to *string) field {
 }
 
 func address(name string, to *string) field {
-	return text(name, to).and(func() error { return checkAddress(*to) })
+	return text(name, to).as("host:port").and(func() error { return checkAddress(*to) })
 }
 
 func addresses(name string, to *[]string) field {
@@ -131,7 +139,7 @@ func checkAddress(a string) error {
 }
 
 func boolean(name string, to *bool) field {
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, set: func(v cty.Value) error {
 		if v.Type() != cty.Bool {
 			return fmt.Errorf("must be true or false, not %s", v.Type().FriendlyName())
 		}
@@ -142,7 +150,7 @@ func boolean(name string, to *bool) field {
 
 // count is a whole number that is not less than least.
 func count(name string, to *int, least int) field {
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, set: func(v cty.Value) error {
 		if v.Type() != cty.Number {
 			return fmt.Errorf("must be a whole number, not %s", v.Type().FriendlyName())
 		}
@@ -162,7 +170,7 @@ func count(name string, to *int, least int) field {
 // size is a size in bytes: a number, or text such as "64MiB".
 func size(name string, to *int64) field {
 	const least, most = 1 << 20, 1 << 50
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, set: func(v cty.Value) error {
 		bytes, err := scalar(&pluginv1.Type{Kind: pluginv1.Kind_KIND_BYTES}, v)
 		if err != nil {
 			return err
@@ -188,7 +196,7 @@ func (f field) orZero(to *int64) field {
 }
 
 func duration(name string, to *time.Duration) field {
-	return field{name: name, set: func(v cty.Value) (err error) {
+	return field{name: name, to: to, set: func(v cty.Value) (err error) {
 		if v.Type() != cty.String {
 			return fmt.Errorf("must be a duration in quotes, such as \"15s\", not %s", v.Type().FriendlyName())
 		}
@@ -198,6 +206,7 @@ func duration(name string, to *time.Duration) field {
 }
 
 func (f field) between(to *time.Duration, least, most time.Duration) field {
+	f.kind = fmt.Sprintf("duration, %v to %v", least, most)
 	return f.and(func() error {
 		if *to < least || *to > most {
 			return fmt.Errorf("%v is not between %v and %v", *to, least, most)
@@ -217,7 +226,7 @@ func (f field) positive(to *time.Duration) field {
 }
 
 func texts(name string, to *[]string) field {
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, set: func(v cty.Value) error {
 		list, err := convert.Convert(v, cty.List(cty.String))
 		if err != nil || !(v.Type().IsTupleType() || v.Type().IsListType() || v.Type().IsSetType()) {
 			return fmt.Errorf("must be a list of strings, not %s", v.Type().FriendlyName())
@@ -235,7 +244,7 @@ func texts(name string, to *[]string) field {
 }
 
 func textMap(name string, to *map[string]string) field {
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, set: func(v cty.Value) error {
 		m, err := convert.Convert(v, cty.Map(cty.String))
 		if err != nil || !(v.Type().IsObjectType() || v.Type().IsMapType()) {
 			return fmt.Errorf("must be a map of strings, not %s", v.Type().FriendlyName())

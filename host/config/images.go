@@ -13,24 +13,33 @@ import (
 
 // Images is an agent's images block: where the images of containers come from, and how they are stored.
 type Images struct {
-	// Registry is the host of images whose names have none, or the absolute path of a folder with images.
+	// Registry is the registry of images whose names have none, or the absolute path of a folder with images.
 	Registry string
-	// AppcPrefix is what the addresses of appc images begin with.
+	// AppcPrefix is what the URLs of appc images begin with. For a server that needs a password, write "https://NAME:PASSWORD@HOST/".
 	AppcPrefix string
-	// Mirrors are asked before the registries that are their keys.
+	// Mirrors maps registries to their mirrors. An image that the mirror doesn't have comes from its registry.
 	Mirrors map[string]string
-	// InsecureRegistries may be used without TLS.
+	// InsecureRegistries are the registries, as host:port, that may be used without TLS. Those at localhost or a loopback address never
+	// need TLS, so protect their ports.
 	InsecureRegistries []string
-	DockerConfig       DockerConfig
-	// MaxSize (in bytes) and MaxFiles limit what one pull may add to the disk.
-	MaxSize  int64
+	// DockerConfig is the absolute path of a config.json as `docker login` writes it, or its content. Tasks can bring their own
+	// credentials instead.
+	DockerConfig DockerConfig
+	// MaxSize is how much one pull may add to the disk, unpacked. Each file counts as its size plus 4 KiB. Layers that the agent already
+	// has don't count.
+	MaxSize int64
+	// MaxFiles is how many files one pull may add to the disk.
 	MaxFiles int
-	// Backend is "overlay" or "copy". If it is empty, it is "overlay" where that works.
+	// Backend says whether containers share the image ("overlay") or each get a copy ("copy"). Copies work on every file system, but
+	// limits on disk space don't apply to them. By default, it's "overlay" where that works.
 	Backend string
-	// DiskHeadroom is the share of the disk that should be free. If less is, unused images are removed, except Keep.
+	// DiskHeadroom is the fraction of the disk to keep free. Below that, the agent removes unused images, least recently used first.
 	DiskHeadroom float64
-	Keep         []string
-	// DockerIgnoreRuntime makes containers of type MESOS use only the files of Docker images.
+	// Keep lists images that are never removed, by the names that tasks use. If tasks pull one with their own credentials, the agent
+	// keeps it for the 10 most recently used sets of credentials.
+	Keep []string
+	// DockerIgnoreRuntime gives containers of type MESOS only the files of a Docker image, and not its entrypoint, command, environment
+	// or working directory.
 	DockerIgnoreRuntime bool
 }
 
@@ -111,7 +120,7 @@ func checkHosts(hosts ...string) error {
 
 // share is a number from 0 to 1.
 func share(name string, to *float64) field {
-	return field{name: name, set: func(v cty.Value) error {
+	return field{name: name, to: to, set: func(v cty.Value) error {
 		if v.Type() != cty.Number {
 			return fmt.Errorf("must be a number from 0 to 1, not %s", v.Type().FriendlyName())
 		}

@@ -114,7 +114,7 @@ func (r *reader) block(block *hcl.Block, eval *hcl.EvalContext) {
 		}
 	case "tracing":
 		if r.once("tracing", block) {
-			s.Tracing = &Tracing{SampleOneIn: 1}
+			s.Tracing = newTracing()
 			_, diags = decode(block.Body, eval, s.Tracing.fields())
 		}
 	case "plugin":

@@ -34,12 +34,15 @@ func (l *Log) fields() []field {
 
 // Tracing is the tracing block.
 type Tracing struct {
-	// Endpoint is the URL of a collector for OTLP over HTTP. Headers are sent with each request to it.
+	// Endpoint is the URL of a collector for OTLP over HTTP. Without a path, /v1/traces is added.
 	Endpoint string
-	Headers  map[string]string
-	// SampleOneIn says how many calls a master traces, unless the framework decides. 0 means none.
+	// Headers are sent with each request to the collector, such as an API key.
+	Headers map[string]string
+	// SampleOneIn makes a master trace one in this many calls, unless the framework decides. 0 leaves it to the frameworks.
 	SampleOneIn int
 }
+
+func newTracing() *Tracing { return &Tracing{SampleOneIn: 1} }
 
 func (t *Tracing) fields() []field {
 	return []field{

@@ -45,9 +45,9 @@ func (m *Master) fields() []field {
 		duration("registry_max_agent_age", &m.RegistryMaxAgentAge).positive(&m.RegistryMaxAgentAge),
 		count("registry_max_agent_count", &m.RegistryMaxAgentCount, 1),
 		duration("offer_timeout", &m.OfferTimeout),
-		{name: "weights", set: m.setWeights},
+		{name: "weights", to: &m.Weights, set: m.setWeights},
 		size("max_principal_memory", &m.MaxPrincipalMemory),
-		{name: "max_agent_share", set: m.setAgentShares},
+		{name: "max_agent_share", to: &m.MaxAgentShare, set: m.setAgentShares},
 		count("max_completed_frameworks", &m.MaxCompletedFrameworks, 0),
 		count("max_completed_tasks_per_framework", &m.MaxCompletedTasksPerFramework, 0),
 		count("max_unreachable_tasks_per_framework", &m.MaxUnreachableTasksPerFramework, 0),
@@ -104,6 +104,15 @@ func decodeMaster(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]
 	return m, diags
 }
 
+func (t *TLS) fields() []field {
+	return []field{
+		path("cert_file", &t.CertFile).must(),
+		path("key_file", &t.KeyFile).must(),
+		path("ca_file", &t.CAFile).must(),
+		boolean("require_client_certificate", &t.RequireClientCertificate),
+	}
+}
+
 func securityBlocks() []hcl.BlockHeaderSchema {
 	return []hcl.BlockHeaderSchema{{Type: "tls"}, {Type: "authentication", LabelNames: []string{"scheme"}}}
 }
@@ -116,12 +125,7 @@ func decodeSecurity(content *hcl.BodyContent, eval *hcl.EvalContext, sources map
 		case block.Type == "tls" && *t == nil:
 			*t = &TLS{}
 			var inner *hcl.BodyContent
-			inner, bad = decode(block.Body, eval, []field{
-				path("cert_file", &(*t).CertFile).must(),
-				path("key_file", &(*t).KeyFile).must(),
-				path("ca_file", &(*t).CAFile).must(),
-				boolean("require_client_certificate", &(*t).RequireClientCertificate),
-			})
+			inner, bad = decode(block.Body, eval, (*t).fields())
 			(*t).where = newWhere(block, inner, sources)
 		case block.Type == "authentication":
 			var one *Authentication

@@ -19,21 +19,27 @@ import (
 type Plugin struct {
 	Kind string // one of kind.Names
 	Name string
-	// Binary is the absolute path of the program. If it is empty, the program is PLUGIN_DIR/KIND-NAME.
+	// Binary is the program. By default, it's KIND-NAME in plugin_dir.
 	Binary string
-	// SHA256 is the program's checksum in lower-case hexadecimal, or empty.
+	// SHA256 is the program's checksum. By default, it comes from the lock file.
+	//
+	// It's in lower-case hexadecimal, or empty.
 	SHA256 string
-	// User and Group are names or numbers. If they are empty, the plugin runs as the daemon's user and group.
-	User  string
+	// User is the user that runs the plugin, by name or number. By default, it's the daemon's. With "dynamic", the plugin gets a user ID
+	// that no account, task or other plugin has. Plugins of two daemons on one machine can get the same ID only if their runtime_dir
+	// differs. Isolators and volume plugins need root.
+	User string
+	// Group is the group that runs the plugin, by name or number. By default, it's the user's own.
 	Group string
-	// Timeout is the limit for one call. Zero means the default of the plugin's kind.
+	// Timeout is the limit for one call. By default, it depends on the plugin's kind.
 	Timeout time.Duration
 	// Env has the names of the daemon's environment variables that the plugin gets.
 	Env []string
-	// Drivers are what tasks can name to use a volume plugin. Without any, it's the plugin's own name. "*" stands for all that
-	// no other plugin has.
+	// Drivers are the names of the drivers that a volume plugin handles. By default, it's the plugin's name. "*" stands for all that no
+	// other plugin has.
 	Drivers []string
-	// TLS is "auto" or "off".
+	// TLS can be "off" for plugins that don't support TLS. That's safe, because only the daemon can open the plugin's Unix socket. It
+	// isn't possible on Windows.
 	TLS string
 	// Cgroup is nil if the plugin doesn't get its own cgroup.
 	Cgroup *Cgroup
@@ -58,6 +64,8 @@ var (
 	driverPattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 	variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 )
+
+func newPlugin() Plugin { return Plugin{TLS: "auto"} }
 
 func (p *Plugin) fields() []field {
 	return []field{
@@ -127,7 +135,8 @@ func (r *reader) checkUnique(p Plugin, content *hcl.BodyContent) hcl.Diagnostics
 }
 
 func (r *reader) plugin(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnostics {
-	p := Plugin{Kind: block.Labels[0], Name: block.Labels[1], TLS: "auto", at: block.DefRange}
+	p := newPlugin()
+	p.Kind, p.Name, p.at = block.Labels[0], block.Labels[1], block.DefRange
 	diags := r.checkLabels(p, block)
 	content, bad := decode(block.Body, eval, p.fields(), hcl.BlockHeaderSchema{Type: "config"}, hcl.BlockHeaderSchema{Type: "cgroup"})
 	diags = append(diags, bad...)

@@ -37,16 +37,23 @@ func rate(name string, to *Rate) field {
 type RateLimit struct {
 	// Principal is "*" for all that have no block, together.
 	Principal string
-	Rate      Rate
-	// Capacity is how many calls can wait.
+	// Rate is how many calls get through in a given time, such as "50/1s". By default, there is no limit.
+	Rate Rate
+	// Capacity is how many calls can wait. Further ones get status 503.
 	Capacity int
+}
+
+func newRateLimit(principal string) RateLimit { return RateLimit{Principal: principal, Capacity: 1000} }
+
+func (l *RateLimit) fields() []field {
+	return []field{rate("rate", &l.Rate), count("capacity", &l.Capacity, 0)}
 }
 
 // takeRateLimits reads the rate_limit blocks, and removes them from the content.
 func (m *Master) takeRateLimits(content *hcl.BodyContent, eval *hcl.EvalContext) (diags hcl.Diagnostics) {
 	for _, block := range content.Blocks.OfType("rate_limit") {
-		l := RateLimit{Principal: block.Labels[0], Capacity: 1000}
-		_, bad := decode(block.Body, eval, []field{rate("rate", &l.Rate), count("capacity", &l.Capacity, 0)})
+		l := newRateLimit(block.Labels[0])
+		_, bad := decode(block.Body, eval, l.fields())
 		if slices.ContainsFunc(m.RateLimits, func(other RateLimit) bool { return other.Principal == l.Principal }) {
 			bad = append(bad, mistake(block.DefRange, "Duplicate rate_limit block", "Only one is allowed for each principal."))
 		}

@@ -6,6 +6,9 @@ import (
 )
 
 // Settings is a configuration read from a file or a folder.
+//
+// The first paragraph of the comment on each field of a block is its text in docs/reference/settings.md, so write it for operators.
+// Where that says "by default", the field is zero if it isn't set.
 type Settings struct {
 	// Files are the files read, in order.
 	Files []string
@@ -37,212 +40,288 @@ func (s *Settings) Of(kind string) []Plugin {
 
 // Master is the master block. The defaults for times are those of Mesos.
 type Master struct {
-	// Listen is the host:port of the scheduler and operator APIs.
+	// Listen is the host:port of the HTTP API.
 	Listen string
-	// AgentListen is the host:port that agents connect to, with mutual TLS. If it is empty, agents connect to a Unix
-	// socket that only root and the master's own user can use.
+	// AgentListen is the host:port for agents on other machines. It needs a `tls` block, or `insecure`. By default, agents connect to a
+	// Unix socket that only root and the master's user can use.
 	AgentListen string
-	// AgentAdvertise is the host:port that agents should connect to. If it is empty, AgentAddress finds it out.
+	// AgentAdvertise is the host:port that agents should connect to, such as that of a NAT. By default, it's agent_listen, with the host
+	// of `advertise` if that is on all addresses.
 	AgentAdvertise string
-	// Advertise is the host:port that clients should use. If it is empty, they use Listen.
+	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if that is on all addresses,
+	// as in 0.0.0.0:5050.
 	Advertise string
-	// RaftListen is the host:port that other masters connect to. If it is empty, this master is the only one.
+	// RaftListen is the host:port for other masters. Without it, this master is the only one. See docs/masters.md.
 	RaftListen string
-	// RaftAdvertise is the host:port that they should use. If it is empty, RaftAddress finds it out.
+	// RaftAdvertise is the host:port that other masters should connect to. By default, it's raft_listen, with the host of `advertise` if
+	// that is on all addresses.
 	RaftAdvertise string
-	// RaftKeyFile has the key that all masters share.
+	// RaftKeyFile is the file with the key that all masters share. It's required with raft_listen.
 	RaftKeyFile string
-	// ElectionTimeout is how long a leader may be silent before another master takes over.
+	// ElectionTimeout is how long the leader may be silent before the other masters replace it. Use the same value on all masters.
 	ElectionTimeout time.Duration
-	// RegistryStoreTimeout is how long a write to the registry's disk may take before the master exits.
+	// RegistryStoreTimeout is how long a write to data_dir may take before the master exits.
 	RegistryStoreTimeout time.Duration
-	// RecoveryAgentRemovalLimit is the percentage of agents that a new leader may mark unreachable because they didn't come back.
+	// RecoveryAgentRemovalLimit is the percentage of agents that a new leader may mark unreachable because they didn't come back. If
+	// more are missing, it logs an error and keeps waiting.
 	RecoveryAgentRemovalLimit int
-	// AgentRemovalRateLimit limits how fast agents become unreachable.
+	// AgentRemovalRateLimit is how many agents may become unreachable in a given time, evenly spaced, such as "2/10m". The others wait
+	// in line, and stay if they answer or come back. The line stops while the authorizer is down. By default, there is no limit.
 	AgentRemovalRateLimit Rate
-	// Hostname is the name to show to people. If it is empty, it is the machine's host name.
+	// Hostname is the machine's name, to show to people. By default, it's the host name.
 	Hostname string
-	// Region and Zone are the fault domain. Both or neither are empty.
-	Region, Zone       string
+	// Region is the region of the fault domain. All masters need the same. See docs/maintenance.md.
+	Region string
+	// Zone is the zone of the fault domain. Set both `region` and `zone`, or neither.
+	Zone string
+	// RequireAgentDomain refuses agents without a fault domain.
 	RequireAgentDomain bool
-	// DrainMaxGracePeriod limits the grace periods of tasks in a drain that has no limit of its own.
+	// DrainMaxGracePeriod is the longest grace period of a task in a drain that sets no limit.
 	DrainMaxGracePeriod time.Duration
-	// DrainAcknowledgementTimeout is how long a drain waits for frameworks after their tasks have ended.
+	// DrainAcknowledgementTimeout is how long a drain waits for frameworks to acknowledge that their tasks have ended.
 	DrainAcknowledgementTimeout time.Duration
 	// RegistryGCInterval is how often the registry forgets the unreachable and gone agents that are too old or too many.
-	RegistryGCInterval    time.Duration
-	RegistryMaxAgentAge   time.Duration
+	RegistryGCInterval time.Duration
+	// RegistryMaxAgentAge is how long the registry remembers an unreachable or gone agent.
+	RegistryMaxAgentAge time.Duration
+	// RegistryMaxAgentCount is how many unreachable and gone agents the registry remembers.
 	RegistryMaxAgentCount int
 	RateLimits            []RateLimit
 	// Cluster is the cluster's name, to show to people.
 	Cluster string
-	// DataDir is the absolute path of the registry's folder.
+	// DataDir is the folder for the master's persistent state: its agents, who owns which framework, quotas and maintenance.
 	DataDir string
-	// PluginDir is the folder with the plugins. If it is empty, it is the folder of the running program.
+	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
+	// and an agent in one configuration need the same.
 	PluginDir string
-	// Insecure allows listeners beyond loopback without TLS and authentication.
+	// Insecure allows listening beyond loopback without TLS and authentication, and lets agents connect over TCP without TLS.
 	Insecure       bool
 	TLS            *TLS
 	Authentication []*Authentication // tried in order
 	// SessionLifetime is how long a browser stays signed in.
 	SessionLifetime time.Duration
 
-	AgentPingTimeout                time.Duration
-	MaxAgentPingTimeouts            int
-	AgentReregisterTimeout          time.Duration
-	OfferTimeout                    time.Duration // zero means never, as in Mesos
-	MaxCompletedFrameworks          int
-	MaxCompletedTasksPerFramework   int
+	// AgentPingTimeout is the time between pings to an agent.
+	AgentPingTimeout time.Duration
+	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
+	MaxAgentPingTimeouts int
+	// AgentReregisterTimeout is how long an agent may stay disconnected before it's unreachable.
+	AgentReregisterTimeout time.Duration
+	// OfferTimeout is how long a framework may keep an offer without answering it. After that, other frameworks get offers first. "0s"
+	// means forever, as in Mesos.
+	OfferTimeout time.Duration
+	// MaxCompletedFrameworks is how many completed frameworks to remember. Beyond that, the principal with the most loses its oldest.
+	MaxCompletedFrameworks int
+	// MaxCompletedTasksPerFramework is how many of a framework's completed tasks to remember.
+	MaxCompletedTasksPerFramework int
+	// MaxUnreachableTasksPerFramework is how many of a framework's tasks on unreachable agents to remember.
 	MaxUnreachableTasksPerFramework int
-	// MaxAgentsPerCertificate is how many agents can share a certificate. Without TLS, it is how many can connect from
-	// one host.
+	// MaxAgentsPerCertificate is how many agents can share a certificate or, without TLS, connect from one host. A higher number also
+	// lets these agents use more of the master's memory. With 20, one principal can have about 10,000 tasks on them.
 	MaxAgentsPerCertificate int
-	// MaxHTTPConnections limits the connections to the API. If it's 0, it depends on the limit on open files.
+	// MaxHTTPConnections is how many connections the API has at a time, up to 3/4 of `ulimit -n`. By default, it's 3/8 of that, and at
+	// most 10,000. The master reserves 512 open files for itself, and a sixteenth of the limit (at most 4,096) for raft_listen. Agents
+	// get the rest, one each.
 	MaxHTTPConnections int
 	// MaxOperatorEventStreamSubscribers is how many clients can follow the events at a time.
 	MaxOperatorEventStreamSubscribers int
-	// DisabledEndpoints are the paths of endpoints that refuse all requests.
+	// DisabledEndpoints are paths that answer with status 403, such as ["/files/debug"]. Calls at /api/v1 can still return the same
+	// data: use policies to protect it.
 	DisabledEndpoints []string
-	// Weights apply to roles for which no operator has set one.
+	// Weights are the weights of roles for which no operator has set one, such as { "eng/web" = 2 }. See docs/quota.md.
 	Weights map[string]float64
-	// MaxPrincipalMemory limits the memory for the frameworks and tasks of one principal, in bytes.
+	// MaxPrincipalMemory is how much memory the frameworks, tasks and open requests of one principal can take. 64 MiB is about 20,000
+	// tasks with short descriptions, 15,000 with descriptions of 1 KB, or 1,500 connected frameworks (800 over TLS). It also sets the
+	// limit on scattered ports. See docs/reference/limits.md.
 	MaxPrincipalMemory int64
-	// MaxAgentShare says for some resources how many percent a principal may take of what others leave on an agent.
-	MaxAgentShare   map[string]int
+	// MaxAgentShare is how many percent of a resource one principal can take on each agent, of what others leave, as in { ports = 50 }.
+	// 100 means no limit.
+	MaxAgentShare map[string]int
+	// RootSubmissions lets frameworks and tasks run as root. Any that name no user run as root.
 	RootSubmissions bool
 }
 
 // Agent is the agent block. The defaults for times are those of Mesos.
 type Agent struct {
-	// Listen is the host:port of the operator API.
+	// Listen is the host:port of the HTTP API.
 	Listen string
-	// Advertise is the host:port that clients should use. If it is empty, they use Listen.
+	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if that is on all addresses,
+	// as in 0.0.0.0:5051.
 	Advertise string
-	// Masters are the host:port addresses of the masters' HTTP APIs. The agent asks them which address to connect to.
-	// If it is empty, the agent uses the master in the same configuration.
+	// Masters are the host:port addresses of the masters' HTTP APIs. By default, the agent uses the master in the same configuration.
 	Masters []string
-	// DisabledEndpoints are the paths of endpoints that refuse all requests.
+	// DisabledEndpoints are paths that answer with status 403, such as ["/files/debug"]. Calls at /api/v1 can still return the same
+	// data: use policies to protect it.
 	DisabledEndpoints []string
-	// Hostname is the host name in offers. If it is empty, it is the machine's host name.
+	// Hostname is the host name in offers. By default, it's the machine's.
 	Hostname string
-	// Region and Zone are the fault domain. Both or neither are empty.
-	Region, Zone string
-	// WorkDir is the absolute path of the folder for sandboxes and the agent's state.
+	// Region is the region of the fault domain. See docs/maintenance.md.
+	Region string
+	// Zone is the zone of the fault domain. Set both `region` and `zone`, or neither.
+	Zone string
+	// WorkDir is the folder for the agent's state and the tasks' sandboxes.
 	WorkDir string
-	// RuntimeDir is the folder for files that aren't needed after a reboot. If it is empty, it is /run/mezzo for root,
-	// and a folder in the temporary folder for other users.
+	// RuntimeDir is the folder for sockets and exit statuses, and for the agent's records while work_dir is full. Keep it on another
+	// file system than work_dir, and don't let other users write to it. By default, it's /run/mezzo for root, a folder in the temporary
+	// folder for other users, and `runtime` in work_dir on Windows.
 	RuntimeDir string
-	// PluginDir is the folder with the plugins. If it is empty, it is the folder of the running program.
+	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
+	// and an agent in one configuration need the same.
 	PluginDir string
-	// Insecure allows a listener beyond loopback without TLS and authentication, and TCP connections to masters without
-	// TLS.
+	// Insecure allows listening beyond loopback without TLS and authentication, and TCP connections to masters without TLS.
 	Insecure       bool
 	TLS            *TLS
 	Authentication []*Authentication // tried in order
 
-	// Resources and Attributes are in Mesos's text format ("cpus:4;mem:1024"). Resources can also be JSON. If Resources
-	// is empty, the agent offers what the machine has.
-	Resources   string
-	Attributes  string
+	// Resources are what to offer, as in "cpus:4;mem:8192;ports:[31000-32000]", or as Mesos's JSON. By default, the agent offers what
+	// the machine has, minus a reserve. See docs/configure.md.
+	Resources string
+	// Attributes describe the machine to frameworks: a map such as { rack = "r7" }, or Mesos's text. Each value can have up to 1,024
+	// bytes.
+	Attributes string
+	// DefaultRole is the role of resources that name none.
 	DefaultRole string
 
-	// ExecutorEnvironmentVariables is nil if not set.
+	// ExecutorEnvironmentVariables are environment variables for all tasks.
+	//
+	// It's nil if not set.
 	ExecutorEnvironmentVariables map[string]string
-	ExecutorShutdownGracePeriod  time.Duration
-	ExecutorRegistrationTimeout  time.Duration
-	// AuthenticateHTTPExecutors counts only if the agent or its master has authentication.
-	AuthenticateHTTPExecutors     bool
-	HTTPExecutorDomainSockets     bool
+	// ExecutorShutdownGracePeriod is how much time a task gets to exit when its framework or the agent shuts down.
+	ExecutorShutdownGracePeriod time.Duration
+	// ExecutorRegistrationTimeout is how long a custom executor may run without a subscription.
+	ExecutorRegistrationTimeout time.Duration
+	// AuthenticateHTTPExecutors makes executors send their token on the agent's port, if the agent or its master has authentication. An
+	// agent learns about the master's when it connects, and remembers that across restarts.
+	AuthenticateHTTPExecutors bool
+	// HTTPExecutorDomainSockets serves the executor API on Unix sockets in runtime_dir, too: one for each principal. It's off on
+	// Windows.
+	HTTPExecutorDomainSockets bool
+	// ExecutorReregistrationTimeout is the longest that executors should wait between attempts to reach the agent. After a restart, the
+	// agent waits for them this long or for executor_registration_timeout, whichever is longer.
 	ExecutorReregistrationTimeout time.Duration
-	ExecutorHeartbeatInterval     time.Duration
-	RecoveryTimeout               time.Duration
-	// LaunchTimeout is how long a launch waits for a plugin that is down.
+	// ExecutorHeartbeatInterval is the time between HEARTBEAT events to custom executors. Lower it if a firewall drops idle connections.
+	ExecutorHeartbeatInterval time.Duration
+	// RecoveryTimeout is how long custom executors should wait for an agent that is down.
+	RecoveryTimeout time.Duration
+	// LaunchTimeout is how long a launch waits for a plugin before the task fails.
 	LaunchTimeout time.Duration
 	// Strict makes the agent refuse to start if it can't read part of its saved state.
 	Strict bool
-	// ReconfigurationPolicy is "equal" or "additive".
+	// ReconfigurationPolicy says whether an agent can come back with more resources and attributes ("additive"), or only with the same
+	// ("equal").
 	ReconfigurationPolicy string
-	// DockerVolumeChown gives each volume that a task can write to the task's user, but not what's in it.
+	// DockerVolumeChown makes the task's user the owner of each writable volume, but not of the files in it.
 	DockerVolumeChown bool
-	// VolumeGID is the group through which tasks of different users can write to the volumes that they share; 0 for none.
+	// VolumeGID is an unused group ID through which tasks of different users can write to volumes that they share. 0 means none.
 	VolumeGID int
-	// ResourceProviderConfigDir has a JSON file for each storage provider. If it's empty, they are in WorkDir.
+	// ResourceProviderConfigDir is the folder with a JSON file for each storage provider. By default, it's providers/config in work_dir.
 	ResourceProviderConfigDir string
 	// SwitchUser runs tasks as their own user instead of the agent's.
 	SwitchUser bool
-	// Launcher is "linux" or "posix". If it is empty, it is "linux" for root on Linux and "posix" otherwise.
+	// Launcher says how tasks run: in containers ("linux"), as plain processes ("posix"), or in job objects ("windows"). By default,
+	// it's "linux" for root on Linux, "windows" on Windows, and otherwise "posix". Isolators can start some or all containers
+	// themselves.
 	Launcher string
-	// FrameworksHome is the folder that relative URIs are fetched from. If it is empty, relative URIs fail.
-	FrameworksHome      string
+	// FrameworksHome is the folder that relative URIs are fetched from. Without it, they fail.
+	FrameworksHome string
+	// FetcherStallTimeout is how long a download or a pull can stall before it fails.
 	FetcherStallTimeout time.Duration
-	// FetcherTimeout limits the time to fetch the URIs of a task, or an image. 0 means that there is no limit.
+	// FetcherTimeout is how long it can take to fetch the URIs of a task, or to pull an image. "0s" means no limit.
 	FetcherTimeout time.Duration
-	// FetcherMaxSize (in bytes) and FetcherMaxFiles limit what the URIs of one task can add to its sandbox.
-	FetcherMaxSize  int64
+	// FetcherMaxSize is how much a task's URIs can add to its sandbox, including unpacked archives.
+	FetcherMaxSize int64
+	// FetcherMaxFiles is how many files a task's URIs can add to its sandbox.
 	FetcherMaxFiles int
-	// FetcherSpareMemory is for URIs that need more memory than their task requests, in bytes. 0 means none.
+	// FetcherSpareMemory is the memory for URIs that need more to unpack than their task requests, up to 256 MiB. 0 means none.
 	FetcherSpareMemory int64
-	// FetcherCacheSize is in bytes. 0 means that there is no cache.
+	// FetcherCacheSize is the size of the cache for downloads with `cache = true`, which tasks with the same principal and user share. 0
+	// turns the cache off.
 	FetcherCacheSize int64
-	// FetcherPrograms fetch URIs, by scheme.
+	// FetcherPrograms are programs that fetch URIs with other schemes than file, http, https, ftp and ftps, as in { s3 =
+	// "/usr/local/bin/fetch-s3" }. A program runs as the task's user, gets the URI as its argument, and writes the content to its
+	// standard output.
 	FetcherPrograms map[string]string
 	Images          Images
-	GCDelay         time.Duration
-	MaxSandboxes    int // of ended tasks, for each principal
-	// MaxPrincipalMemory limits the memory for the tasks and containers of one principal, in bytes.
+	// GCDelay is the longest time to keep a sandbox after its task ends. "0s" deletes it at once.
+	GCDelay time.Duration
+	// MaxSandboxes is how many sandboxes of ended tasks to keep for each principal. Beyond that, the oldest are deleted before gc_delay
+	// is over.
+	MaxSandboxes int
+	// MaxPrincipalMemory is how much of the agent's memory the tasks, containers and open requests of one principal can take. 48 MiB is
+	// 1,700 to 1,900 ordinary tasks with one isolator, or about 1,000 with three. Frameworks without a principal share it.
 	MaxPrincipalMemory int64
 
 	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them. 0 means no limit.
 	MaxSmallContainers int
-	// MaxVolumes is how many different volumes from drivers each principal can have. 0 means no limit.
+	// MaxVolumes is how many different volumes from drivers each principal's tasks can have. Each one slows down other launches a
+	// little. 0 means no limit.
 	MaxVolumes int
 
-	// GCDiskHeadroom is the share of the disk that should stay free. The agent looks every DiskWatchInterval.
-	GCDiskHeadroom    float64
+	// GCDiskHeadroom is the fraction of the disk to keep free. Sandboxes are kept for gc_delay × (1 − gc_disk_headroom − the fraction in
+	// use).
+	GCDiskHeadroom float64
+	// DiskWatchInterval is how often to check how full the disk is.
 	DiskWatchInterval time.Duration
-	// MaxOutputSize is the size in bytes at which stdout and stderr are rotated, or 0. MaxOutputFiles full ones of each are kept.
-	MaxOutputSize  int64
+	// MaxOutputSize is the size at which a sandbox's stdout and stderr are rotated. By default, they aren't. The shipped configurations
+	// set it.
+	MaxOutputSize int64
+	// MaxOutputFiles is how many rotated files of stdout and of stderr to keep, up to 100.
 	MaxOutputFiles int
 
-	// EffectiveCapabilities are those of commands whose task asks for none, and BoundingCapabilities those that tasks may ask for. Both
-	// are nil if not set.
+	// EffectiveCapabilities are the Linux capabilities of tasks that request none. By default, root in an image has Docker's, and tasks
+	// without an image keep their user's. See docs/reference/containers.md.
+	//
+	// It's nil if not set.
 	EffectiveCapabilities []string
-	BoundingCapabilities  []string
-	// SeccompConfigDir has the seccomp profiles. SeccompProfileName is the one for tasks that ask for none.
-	SeccompConfigDir   string
+	// BoundingCapabilities are the Linux capabilities that any task can request, whatever its user. Containers are limited to them. With
+	// CHOWN, DAC_OVERRIDE, FOWNER, SETFCAP, SETGID or SETUID, any user can become root on the machine. By default, only root can request
+	// any.
+	//
+	// It's nil if not set.
+	BoundingCapabilities []string
+	// SeccompConfigDir is the folder with seccomp profiles, in Docker's JSON format.
+	SeccompConfigDir string
+	// SeccompProfileName is the profile of tasks that request none. By default, tasks with an image get Docker's.
 	SeccompProfileName string
-	// SandboxDirectory is where a container with an image sees its sandbox. If it's empty, it's /mnt/mesos/sandbox.
+	// SandboxDirectory is where a container with an image sees its sandbox. By default, it's /mnt/mesos/sandbox, and `C:\mesos\sandbox`
+	// on Windows.
 	SandboxDirectory string
-	// NoNewPrivs keeps set-user-ID programs from giving tasks more rights.
+	// NoNewPrivs keeps programs such as sudo from giving tasks more privileges.
 	NoNewPrivs bool
 	// DockerCapabilities adds AUDIT_WRITE, MKNOD and NET_RAW to the default capabilities of containers with an image.
 	DockerCapabilities bool
-	// UnprivilegedLowPorts lets every user in a container's own network use ports below 1024.
+	// UnprivilegedLowPorts lets every user in a task's own network use ports below 1024. NFS servers trust those ports.
 	UnprivilegedLowPorts bool
-	// HideSyslog hides journald's sockets from tasks without an image.
+	// HideSyslog hides journald's sockets, and so /dev/log, from tasks without an image that don't run as root.
 	HideSyslog bool
-	// UserNamespaces gives a user namespace to every container with an image. UserNamespaceFirstID is the machine's ID for root there.
-	UserNamespaces       bool
+	// UserNamespaces runs every task that has an image in a user namespace. See docs/users.md.
+	UserNamespaces bool
+	// UserNamespaceFirstID is the first of the user and group IDs that user namespaces use on the machine.
 	UserNamespaceFirstID int
-	// DefaultContainerShmSize is the size of a container's /dev/shm in bytes. If it's 0, it's half of the memory.
+	// DefaultContainerShmSize is the size of a container's /dev/shm. By default, it's half of the memory.
 	DefaultContainerShmSize int64
-	// DisallowSharingAgentIPCNamespace keeps tasks from using the machine's IPC namespace, and DisallowSharingAgentPIDNamespace from seeing
-	// its processes.
+	// DisallowSharingAgentIPCNamespace refuses tasks that want to share the machine's IPC namespace and /dev/shm.
 	DisallowSharingAgentIPCNamespace bool
+	// DisallowSharingAgentPIDNamespace refuses tasks that want to see all processes of the machine.
 	DisallowSharingAgentPIDNamespace bool
-	// DefaultContainerInfo is the container of tasks that have none, as JSON. It's empty for none.
+	// DefaultContainerInfo is a Mesos ContainerInfo in JSON, for tasks that have none. This gives each task its own /tmp: `jsonencode({
+	// type = "MESOS", volumes = [{ container_path = "/tmp", host_path = "tmp", mode = "RW" }] })`.
 	DefaultContainerInfo string
-	// AllowedDevices are the paths of devices that all containers can use, such as /dev/fuse.
+	// AllowedDevices are devices that every container can use besides the safe defaults, as in ["/dev/fuse"].
 	AllowedDevices []string
-	// HostPathVolumeForceCreation lists the folders in which the agent makes the host_path of a volume if it's missing.
+	// HostPathVolumeForceCreation lists folders in which the agent creates the host_path of a volume if it's missing, with root as the
+	// owner.
 	HostPathVolumeForceCreation []string
 }
 
 // TLS is a tls block. Its files are in PEM format.
 type TLS struct {
+	// CertFile is the daemon's certificate. It must be valid for both servers and clients, and have the host name or address that others
+	// connect to.
 	CertFile string
-	KeyFile  string
-	// CAFile has the certificate of the CA that signed the certificates of masters and agents.
+	// KeyFile is the certificate's private key.
+	KeyFile string
+	// CAFile is the certificate of the CA that signed those of masters and agents.
 	CAFile string
 	// RequireClientCertificate refuses HTTP clients without a certificate.
 	RequireClientCertificate bool

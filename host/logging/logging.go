@@ -18,17 +18,21 @@ import (
 
 // Config is the log block of a configuration.
 type Config struct {
-	Level  string // "debug", "info", "warn" or "error"
-	Format string // "text" or "json"
-	// File gets the log, too, unless it's empty. It's rotated at MaxSize bytes, and MaxFiles older files are kept.
-	File     string
-	MaxSize  int64
+	// Level is the lowest level that is logged.
+	Level string
+	// Format is the format of each line.
+	Format string
+	// File is a file that gets the log, besides standard error. Give each daemon its own.
+	File string
+	// MaxSize is the size at which the file is rotated, in whole MiB.
+	MaxSize int64
+	// MaxFiles is how many rotated files are kept.
 	MaxFiles int
-	// Quiet writes to standard error only what can't be written to File.
+	// Quiet writes to standard error only what can't be written to `file`.
 	Quiet bool
-	// ExternalFile is where another program keeps the log.
+	// ExternalFile is where another program keeps the log. The API shows it instead of `file`.
 	ExternalFile string
-	// Requests logs every HTTP request, whatever the verbosity.
+	// Requests logs every HTTP request, at the level "info".
 	Requests bool
 }
 
