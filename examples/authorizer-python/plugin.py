@@ -1,4 +1,4 @@
-"""The parts that all kinds of Mezzo plugins share: docs/vendors/wire.md in Python.
+"""The parts that all kinds of Mezzo plugins share: docs/reference/wire.md in Python.
 
 To write a plugin, inherit from Plugin and from the servicer of its kind, and pass the class to run().
 """

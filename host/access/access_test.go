@@ -374,10 +374,10 @@ func TestObjectsAreText(t *testing.T) {
 	}
 }
 
-// TestVendorsAreToldOfAllActions: the table of docs/vendors/wire.md is that of the SDK.
+// TestVendorsAreToldOfAllActions: the table of docs/reference/wire.md is that of the SDK.
 func TestVendorsAreToldOfAllActions(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/vendors/wire.md")
+	page, err := os.ReadFile("../../docs/reference/wire.md")
 	if err != nil {
 		t.Fatal(err)
 	}

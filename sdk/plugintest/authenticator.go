@@ -14,7 +14,7 @@ import (
 )
 
 func authenticatorChecks() []check {
-	const read = "docs/vendors/wire.md#authenticators"
+	const read = "docs/reference/wire.md#authenticators"
 	return []check{
 		{
 			name: "wrong credentials", run: checkCredentials, read: read,

@@ -21,7 +21,7 @@ import (
 func TestReadOn(t *testing.T) {
 	t.Parallel()
 	headings := map[string]bool{}
-	for _, page := range []string{"docs/vendors/wire.md", "docs/vendors/README.md"} {
+	for _, page := range []string{"docs/reference/wire.md", "docs/plugins.md"} {
 		text, err := os.ReadFile(filepath.Join("..", "..", page))
 		if err != nil {
 			t.Fatal(err)

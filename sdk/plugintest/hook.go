@@ -19,7 +19,7 @@ import (
 )
 
 func hookChecks() []check {
-	const read = "docs/vendors/wire.md#hooks"
+	const read = "docs/reference/wire.md#hooks"
 	return []check{
 		{
 			name: "valid changes", read: read,

@@ -12,7 +12,7 @@ import (
 )
 
 func loggerChecks() []check {
-	const read = "docs/vendors/wire.md#loggers"
+	const read = "docs/reference/wire.md#loggers"
 	return []check{
 		{
 			name: "write and close", run: checkOutputs, read: read,

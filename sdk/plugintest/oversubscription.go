@@ -13,7 +13,7 @@ import (
 )
 
 func oversubscriptionChecks() []check {
-	const read = "docs/vendors/wire.md#oversubscription"
+	const read = "docs/reference/wire.md#oversubscription"
 	return []check{
 		{
 			name: "empty agent", read: read, says: "An estimate has no more than the agent has, even if that is nothing.",

@@ -177,7 +177,7 @@ func TestReport(t *testing.T) {
 	}
 	report := strings.Join(results[0].Report(), "\n")
 	for _, want := range []string{
-		"ended during its start: exit status", "\nThe contract: When started without arguments", "\nRead on: docs/vendors/wire.md#starting",
+		"ended during its start: exit status", "\nThe contract: When started without arguments", "\nRead on: docs/reference/wire.md#starting",
 		"\nThe plugin printed: ", "the moon is in the wrong phase",
 	} {
 		if !strings.Contains(report, want) {

@@ -16,7 +16,7 @@ import (
 )
 
 func secretChecks() []check {
-	const read = "docs/vendors/wire.md#secrets"
+	const read = "docs/reference/wire.md#secrets"
 	return []check{
 		{
 			name: "unknown secret", read: read, says: "Resolve fails with NOT_FOUND if there is no such secret.",

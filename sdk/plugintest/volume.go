@@ -23,24 +23,24 @@ func volumeChecks() []check {
 			name: "mount and unmount", run: checkMount,
 			says: "Mount returns the absolute path of a folder that no other volume has. Mounting a mounted volume changes nothing and " +
 				"returns the same path. One Unmount undoes all Mounts, and succeeds if the volume isn't mounted.",
-			read: "docs/vendors/wire.md#volumes",
+			read: "docs/reference/wire.md#volumes",
 		},
 		{
 			name: "kill and recover", run: checkVolumeRecover,
 			says: "Volumes stay mounted when the plugin ends. Recover unmounts nothing. It returns the volumes that are mounted for this " +
 				"agent but that its containers don't use.",
-			read: "docs/vendors/wire.md#volumes",
+			read: "docs/reference/wire.md#volumes",
 		},
 		{
 			name: "list, grow and delete", run: checkManager,
 			says: "If the plugin has ManagerService, ListVolumes returns mounted and unmounted volumes. GrowVolume keeps the contents, and " +
 				"never shrinks a volume. DeleteVolume refuses a mounted volume, and succeeds if there is none.",
-			read: "docs/vendors/wire.md#volumes",
+			read: "docs/reference/wire.md#volumes",
 		},
 		{
 			name: "invalid requests", run: checkBadVolumes,
 			says: "A request without an operation_id, or with a name that isn't safe as a file name, fails with INVALID_ARGUMENT.",
-			read: "docs/vendors/wire.md#errors",
+			read: "docs/reference/wire.md#errors",
 		},
 	}
 }

@@ -79,20 +79,20 @@ func TestPluginNew(t *testing.T) {
 	}
 }
 
-// The commands in the README's section about plugins work.
-func TestReadmePlugin(t *testing.T) {
+// The first commands in docs/plugins.md work.
+func TestFirstPlugin(t *testing.T) {
 	t.Parallel()
-	readme, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "README.md"))
+	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/plugins.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(readme), "\n## A first plugin\n")
+	_, section, _ := strings.Cut(string(page), "\n## A first plugin\n")
 	_, block, _ := strings.Cut(section, "\n```sh\n")
 	block, _, _ = strings.Cut(block, "\n```\n")
 	lines := strings.Split(block, "\n")
 	last := strings.TrimSpace(strings.SplitN(lines[len(lines)-1], "#", 2)[0])
 	if !strings.HasPrefix(block, "mezzo plugin new allocator ") || last != localCluster {
-		t.Fatalf("the README's commands are\n%s", block)
+		t.Fatalf("the guide's commands are\n%s", block)
 	}
 	// They are run in what looks like a checkout, so that nothing is written beside the real one.
 	checkout := filepath.Join(t.TempDir(), "checkout")

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// folders has the folders of the tests that docs/compatibility.md names by a short name.
+// folders has the folders of the tests that docs/reference/compatibility.md names by a short name.
 var folders = map[string][]string{
 	"e2e": {"test/e2e"}, "containers": {"host/containerizer/linux", "host/containerizer/posix"},
 	"network": {"test/network"}, "cni": {"plugins/isolator-cni/cni"}, "cgroups": {"plugins/isolator-cgroups/cgroups"}, "disk": {"plugins/isolator-disk/disk"},
@@ -18,10 +18,10 @@ var folders = map[string][]string{
 	"hostile": {"test/hostile"}, "driver": {"test/driver"}, "jobs": {"test/jobs"}, "frameworks": {"test/frameworks"},
 }
 
-// TestCompatibilityNamesTests checks that every test in docs/compatibility.md exists.
+// TestCompatibilityNamesTests checks that every test in docs/reference/compatibility.md exists.
 func TestCompatibilityNamesTests(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/compatibility.md")
+	text, err := os.ReadFile("../../docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestCompatibilityNamesTests(t *testing.T) {
 	}
 }
 
-// testsIn returns the source of all tests in a place that docs/compatibility.md names.
+// testsIn returns the source of all tests in a place that docs/reference/compatibility.md names.
 func testsIn(t *testing.T, where string) string {
 	t.Helper()
 	dirs, ok := folders[where]

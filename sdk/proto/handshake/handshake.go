@@ -1,5 +1,5 @@
 // Package handshake has the constants that a host and a plugin's process need before they are connected, and the limits
-// of the contracts. docs/vendors/wire.md describes the protocol. The package imports nothing.
+// of the contracts. docs/reference/wire.md describes the protocol. The package imports nothing.
 package handshake
 
 const (

@@ -1,4 +1,4 @@
-// The base contract of all Mezzo plugins. docs/vendors/wire.md describes how a plugin process is started,
+// The base contract of all Mezzo plugins. docs/reference/wire.md describes how a plugin process is started,
 // and what it has to do before the first call.
 //
 // Error codes, for all contracts:
