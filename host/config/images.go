@@ -33,6 +33,10 @@ type Images struct {
 	// Backend says whether containers share the image ("overlay") or each get a copy ("copy"). Copies work on every file system, but
 	// limits on disk space don't apply to them. By default, it's "overlay" where that works.
 	Backend string
+	// Fsync makes fsync wait for the disk in a container's own files, as it does in Docker. Then a container's cleanup also waits until
+	// all tasks' files have reached the disk. Either way, those files are deleted when the container ends or the machine restarts.
+	// Sandboxes, volumes and the backend "copy" always honor fsync.
+	Fsync bool
 	// DiskHeadroom is the fraction of the disk to keep free. Below that, the agent removes unused images, least recently used first.
 	DiskHeadroom float64
 	// Keep lists images that are never removed, by the names that tasks use. If tasks pull one with their own credentials, the agent
@@ -80,6 +84,7 @@ func (i *Images) fields() []field {
 		size("max_size", &i.MaxSize),
 		count("max_files", &i.MaxFiles, 1),
 		oneOf("backend", &i.Backend, "overlay", "copy"),
+		boolean("fsync", &i.Fsync),
 		share("disk_headroom", &i.DiskHeadroom),
 		texts("keep", &i.Keep),
 		boolean("docker_ignore_runtime", &i.DockerIgnoreRuntime),

@@ -156,7 +156,7 @@ func (a *agentDaemon) privileges() launcher.Privileges {
 func (a *agentDaemon) images() *image.Config {
 	i := a.conf.Images
 	return &image.Config{
-		Counts: &a.imageStore, Folder: filepath.Join(a.conf.WorkDir, "images"), Backend: i.Backend, Headroom: i.DiskHeadroom, Keep: i.Keep,
+		Counts: &a.imageStore, Folder: filepath.Join(a.conf.WorkDir, "images"), Backend: i.Backend, Fsync: i.Fsync, Headroom: i.DiskHeadroom, Keep: i.Keep,
 		Sources: image.Sources{
 			OSVersion: osVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, Insecure: i.InsecureRegistries, DockerConfig: string(i.DockerConfig),
 			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: i.MaxSize, MaxFiles: int64(i.MaxFiles),

@@ -56,7 +56,7 @@ func (s *Store) Mount(container, destination string, i *Image, copyLayers func(C
 			return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
 		}
 	}
-	return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: overlayOptions(from, own)}, nil
+	return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: s.overlayOptions(from, own)}, nil
 }
 
 // archives returns the mount of an image for Windows. Only the isolator that starts the container can unpack its layers.
@@ -72,14 +72,16 @@ func (s *Store) archives(destination string, i *Image) isolator.Mount {
 // internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the options. Otherwise, a truncated path could become
 // a layer.
 //
-// Without volatile, the unmount would wait until all tasks' files have reached the disk. Nothing is lost: no container survives a reboot.
-func overlayOptions(layers []string, own string) []string {
+// With volatile, Linux ignores fsync. Without it, the unmount waits until all tasks' files have reached the disk. Nothing is lost: fsync only
+// matters if the machine crashes, and no container's files survive a reboot.
+func (s *Store) overlayOptions(layers []string, own string) []string {
 	down := slices.Clone(layers)
 	slices.Reverse(down)
-	return []string{
-		"nodev", "volatile",
-		"upperdir=" + filepath.Join(own, "upper"), "lowerdir=" + strings.Join(down, ":"), "workdir=" + filepath.Join(own, "work"),
+	options := []string{"nodev"}
+	if !s.config.Fsync {
+		options = append(options, "volatile")
 	}
+	return append(options, "upperdir="+filepath.Join(own, "upper"), "lowerdir="+strings.Join(down, ":"), "workdir="+filepath.Join(own, "work"))
 }
 
 // HasFiles reports whether Remove has files to remove.

@@ -34,6 +34,8 @@ type Config struct {
 	Sources Sources
 	// Backend is "overlay" or "copy". If it's empty, the store uses overlay if the folder's file system supports that.
 	Backend string
+	// Fsync makes overlays honor fsync.
+	Fsync bool
 	// Headroom is the share of the disk that should be free. If less is, images that no container uses are removed, those that
 	// were used least recently first.
 	Headroom float64
