@@ -15,7 +15,7 @@ import (
 )
 
 // rights says who may do what with a container under the shipped policies. Everybody else must be refused. It follows
-// "Who may enter a task" and "Differences from Mesos" in docs/terminal.md, so change it only together with those.
+// docs/reference/policy-input.md and "Containers on an agent" in docs/reference/api.md, so change it only together with those.
 //
 //	enter     launch a container or a session in it, as its user
 //	escalate  do that as root or as another user, or with a folder of the machine

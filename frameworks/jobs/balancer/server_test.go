@@ -95,7 +95,7 @@ func TestRequestsInProgressAreLimited(t *testing.T) {
 // browserRequest has the header that a browser sends, with a short cookie.
 var browserRequest = "GET /shop/items?page=2 HTTP/1.1\r\nHost: web\r\n" + strings.Repeat("Some-Field: "+strings.Repeat("a", 40)+"\r\n", 12) + "\r\n"
 
-// docs/jobs.md and docs/operators.md name this figure.
+// docs/reference/limits.md names this figure.
 func TestRoomForRequests(t *testing.T) {
 	t.Parallel()
 	send := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -111,7 +111,7 @@ func TestRoomForRequests(t *testing.T) {
 	}
 }
 
-// docs/jobs.md and docs/operators.md name this figure.
+// docs/reference/limits.md names this figure.
 func TestRoomForIdleConnections(t *testing.T) {
 	t.Parallel()
 	send := serve(t, func(http.ResponseWriter, *http.Request) {})

@@ -29,7 +29,7 @@ func normalized(t *testing.T, fields string) Spec {
 	return s
 }
 
-// These are the defaults in docs/jobs.md.
+// These are the defaults in docs/reference/job-file.md.
 func TestDefaults(t *testing.T) {
 	t.Parallel()
 	for fields, want := range map[string]string{
