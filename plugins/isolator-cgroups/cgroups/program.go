@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/bpf"
 )
 
 // In version 2, a small BPF program decides about devices. The kernel runs it each time that a process of the cgroup opens
@@ -96,15 +98,14 @@ func loadProgram(program []instruction) (*os.File, error) {
 	attributes := struct {
 		kind, count   uint32
 		code, license uint64
-		_             [24]uint32 // no log, and defaults for everything else
 	}{
 		kind: unix.BPF_PROG_TYPE_CGROUP_DEVICE, count: uint32(len(program)), //nolint:gosec // a plan has at most 1,000 devices
 		code: uint64(uintptr(unsafe.Pointer(&program[0]))), license: uint64(uintptr(unsafe.Pointer(&license[0]))),
 	}
-	fd, err := bpf(unix.BPF_PROG_LOAD, unsafe.Pointer(&attributes), unsafe.Sizeof(attributes))
+	fd, err := bpf.Call(unix.BPF_PROG_LOAD, &attributes)
 	if errors.Is(err, unix.EPERM) { // before Linux 5.11, programs count as locked memory
 		_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY})
-		fd, err = bpf(unix.BPF_PROG_LOAD, unsafe.Pointer(&attributes), unsafe.Sizeof(attributes))
+		fd, err = bpf.Call(unix.BPF_PROG_LOAD, &attributes)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("load a BPF program that controls devices: %w", err)
@@ -122,22 +123,8 @@ func attach(program *os.File, folder string) error {
 	attributes := struct{ cgroup, program, kind, flags, replaced uint32 }{
 		uint32(cgroup.Fd()), uint32(program.Fd()), unix.BPF_CGROUP_DEVICE, unix.BPF_F_ALLOW_MULTI, 0, //nolint:gosec // file descriptors are small
 	}
-	if _, err := bpf(unix.BPF_PROG_ATTACH, unsafe.Pointer(&attributes), unsafe.Sizeof(attributes)); err != nil {
+	if _, err := bpf.Call(unix.BPF_PROG_ATTACH, &attributes); err != nil {
 		return fmt.Errorf("control the devices of cgroup %s: %w", folder, err)
 	}
 	return nil
-}
-
-func bpf(command int, attributes unsafe.Pointer, size uintptr) (uintptr, error) {
-	const tries = 100
-	for try := 1; ; try++ {
-		result, _, errno := unix.Syscall(unix.SYS_BPF, uintptr(command), uintptr(attributes), size)
-		if errno == 0 {
-			return result, nil
-		}
-		// The kernel stops verifying a program when a signal arrives, and Go's runtime sends signals to its own threads.
-		if errno != unix.EAGAIN || try == tries {
-			return 0, errno
-		}
-	}
 }

@@ -7,9 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/bpf"
 )
 
 // devicesLimited reports whether one of a container's cgroups limits which devices it can use.
@@ -42,8 +43,8 @@ func devicePrograms(folder string) (uint32, error) {
 		ids                           uint64
 		count, _                      uint32
 	}{cgroup: uint32(cgroup.Fd()), kind: unix.BPF_CGROUP_DEVICE} //nolint:gosec // file descriptors are small
-	if _, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_PROG_QUERY, uintptr(unsafe.Pointer(&query)), unsafe.Sizeof(query)); errno != 0 {
-		return 0, fmt.Errorf("look for limits on the devices of cgroup %s: %w", folder, errno)
+	if _, err := bpf.Call(unix.BPF_PROG_QUERY, &query); err != nil {
+		return 0, fmt.Errorf("look for limits on the devices of cgroup %s: %w", folder, err)
 	}
 	return query.count, nil
 }

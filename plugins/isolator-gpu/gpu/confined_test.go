@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/bpf"
 )
 
 // newCgroup makes a cgroup of the test below a hierarchy. It returns false if the machine doesn't have that.
@@ -39,11 +41,10 @@ func limitDevices(t *testing.T, folder string) {
 	load := struct {
 		kind, count   uint32
 		code, license uint64
-		_             [24]uint32
-	}{unix.BPF_PROG_TYPE_CGROUP_DEVICE, 2, uint64(uintptr(unsafe.Pointer(&program[0]))), uint64(uintptr(unsafe.Pointer(&license[0]))), [24]uint32{}}
-	fd, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_PROG_LOAD, uintptr(unsafe.Pointer(&load)), unsafe.Sizeof(load))
-	if errno != 0 {
-		t.Fatal(errno)
+	}{unix.BPF_PROG_TYPE_CGROUP_DEVICE, 2, uint64(uintptr(unsafe.Pointer(&program[0]))), uint64(uintptr(unsafe.Pointer(&license[0])))}
+	fd, err := bpf.Call(unix.BPF_PROG_LOAD, &load)
+	if err != nil {
+		t.Fatal(err)
 	}
 	defer unix.Close(int(fd))
 	cgroup, err := os.Open(folder)
@@ -52,8 +53,8 @@ func limitDevices(t *testing.T, folder string) {
 	}
 	defer cgroup.Close()
 	attach := struct{ cgroup, program, kind, flags, replaced uint32 }{uint32(cgroup.Fd()), uint32(fd), unix.BPF_CGROUP_DEVICE, 0, 0}
-	if _, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_PROG_ATTACH, uintptr(unsafe.Pointer(&attach)), unsafe.Sizeof(attach)); errno != 0 {
-		t.Fatal(errno)
+	if _, err := bpf.Call(unix.BPF_PROG_ATTACH, &attach); err != nil {
+		t.Fatal(err)
 	}
 }
 
