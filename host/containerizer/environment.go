@@ -1,6 +1,7 @@
 package containerizer
 
 import (
+	"os"
 	"runtime"
 	"strconv"
 	"strings"
@@ -62,16 +63,37 @@ func (e *environment) set(name, value string) {
 	if name == "" {
 		return
 	}
-	key := name
-	if runtime.GOOS == "windows" {
-		key = strings.ToUpper(name)
-	}
+	key := variableKey(name)
 	if i, ok := e.index[key]; ok {
 		e.list[i] = name + "=" + value
 		return
 	}
 	e.index[key] = len(e.list)
 	e.list = append(e.list, name+"="+value)
+}
+
+// variableKey is the same for all spellings of a variable's name.
+func variableKey(name string) string {
+	if runtime.GOOS == "windows" {
+		return strings.ToUpper(name)
+	}
+	return name
+}
+
+// addFolder adds a folder to the end of a variable like PATH, unless it's already in it.
+func (e *environment) addFolder(name, folder string) {
+	const separator = string(os.PathListSeparator)
+	var list string
+	if i, ok := e.index[variableKey(name)]; ok {
+		_, list = cutVariable(e.list[i])
+	}
+	switch {
+	case folder == "": // it would mean the working directory
+	case list == "":
+		e.set(name, folder)
+	case !strings.Contains(separator+list+separator, separator+folder+separator):
+		e.set(name, list+separator+folder)
+	}
 }
 
 func (e *environment) setMesos(agent AgentInfo, s Spec) {
@@ -147,6 +169,21 @@ func WithVariables(list []string, more []Variable) []string {
 	}
 	for _, v := range more {
 		e.set(v.Name, v.Value)
+	}
+	return e.list
+}
+
+// WithFolders returns an environment whose search paths have more folders, each given as name=folder.
+func WithFolders(list, folders []string) []string {
+	if len(folders) == 0 {
+		return list
+	}
+	e := environment{index: map[string]int{}}
+	for _, v := range list {
+		e.set(cutVariable(v))
+	}
+	for _, f := range folders {
+		e.addFolder(cutVariable(f))
 	}
 	return e.list
 }

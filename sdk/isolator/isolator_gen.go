@@ -183,6 +183,9 @@ type Plan struct {
 	// Nested containers that share this container's cgroups only need to join cgroup_paths. The agent may then make no calls
 	// about them, which makes their launch faster. They can still be the parents of other containers.
 	CoversNested bool
+	// name=folder. The agent adds the folder to the end of that variable, which is a list like PATH, unless it's already in it. Unlike
+	// with Env, that also happens if the task sets the variable itself. Older agents ignore this.
+	SearchPaths []string
 }
 
 // Mount is a file system that appears in the container. Mounts are made in the order of the plan, in the container's

@@ -23,7 +23,7 @@ func (p Plan) Validate() error {
 	}{
 		{"Env", len(p.Env)}, {"Mounts", len(p.Mounts)}, {"Devices", len(p.Devices)}, {"Namespaces", len(p.Namespaces)},
 		{"Rlimits", len(p.Rlimits)}, {"Hooks", len(p.Hooks)}, {"CgroupPaths", len(p.CgroupPaths)}, {"RootFS", len(p.RootFS)},
-		{"AdditionalGIDs", len(p.AdditionalGIDs)}, {"Networks", len(p.Networks)},
+		{"AdditionalGIDs", len(p.AdditionalGIDs)}, {"Networks", len(p.Networks)}, {"SearchPaths", len(p.SearchPaths)},
 	}
 	for _, l := range lists {
 		if l.size > maxEntries {
@@ -41,7 +41,7 @@ func (p Plan) Validate() error {
 }
 
 func checkEnv(p Plan) error {
-	for _, e := range p.Env {
+	for _, e := range slices.Concat(p.Env, p.SearchPaths) {
 		name, _, ok := strings.Cut(e, "=")
 		if !ok || name == "" || strings.ContainsRune(e, 0) {
 			return fmt.Errorf("environment entry %.80q isn't name=value", e)

@@ -90,6 +90,7 @@ func (m *merged) add(name string, p isolator.Plan) error {
 		}
 	}
 	m.Hooks = append(m.Hooks, p.Hooks...)
+	m.SearchPaths = append(m.SearchPaths, p.SearchPaths...)
 	m.Networks = append(m.Networks, p.Networks...)
 	for _, gid := range p.AdditionalGIDs {
 		if !slices.Contains(m.AdditionalGIDs, gid) {
@@ -270,7 +271,7 @@ func (m *merged) sandbox(path string) string {
 // environment returns the command's whole environment.
 func (m *merged) environment(agent containerizer.AgentInfo, s containerizer.Spec) []string {
 	env := containerizer.Environment(agent, s, m.imageEnvironment(&s), append([]string{"MESOS_SANDBOX=" + m.sandbox(s.Sandbox)}, m.Env...))
-	return withHome(env, m.defaultHome(s.Sandbox))
+	return withHome(containerizer.WithFolders(env, m.SearchPaths), m.defaultHome(s.Sandbox))
 }
 
 // defaultHome returns the HOME of a command that sets none.

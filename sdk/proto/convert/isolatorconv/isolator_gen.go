@@ -252,6 +252,7 @@ func PlanToProto(x isolator.Plan) *v1.Plan {
 		NetClsClassId:  x.NetClsClassID,
 		Passive:        x.Passive,
 		CoversNested:   x.CoversNested,
+		SearchPaths:    x.SearchPaths,
 	}
 }
 
@@ -275,6 +276,7 @@ func PlanFromProto(p *v1.Plan) isolator.Plan {
 		NetClsClassID:  p.GetNetClsClassId(),
 		Passive:        p.GetPassive(),
 		CoversNested:   p.GetCoversNested(),
+		SearchPaths:    p.GetSearchPaths(),
 	}
 }
 

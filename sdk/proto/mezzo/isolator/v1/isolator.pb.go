@@ -880,7 +880,10 @@ type Plan struct {
 	Passive bool `protobuf:"varint,16,opt,name=passive,proto3" json:"passive,omitempty"`
 	// Nested containers that share this container's cgroups only need to join cgroup_paths. The agent may then make no calls
 	// about them, which makes their launch faster. They can still be the parents of other containers.
-	CoversNested  bool `protobuf:"varint,17,opt,name=covers_nested,json=coversNested,proto3" json:"covers_nested,omitempty"`
+	CoversNested bool `protobuf:"varint,17,opt,name=covers_nested,json=coversNested,proto3" json:"covers_nested,omitempty"`
+	// name=folder. The agent adds the folder to the end of that variable, which is a list like PATH, unless it's already in it. Unlike
+	// with Env, that also happens if the task sets the variable itself. Older agents ignore this.
+	SearchPaths   []string `protobuf:"bytes,18,rep,name=search_paths,json=searchPaths,proto3" json:"search_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1032,6 +1035,13 @@ func (x *Plan) GetCoversNested() bool {
 		return x.CoversNested
 	}
 	return false
+}
+
+func (x *Plan) GetSearchPaths() []string {
+	if x != nil {
+		return x.SearchPaths
+	}
+	return nil
 }
 
 // Mount is a file system that appears in the container. Mounts are made in the order of the plan, in the container's
@@ -4596,7 +4606,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
 	"\bTerminal\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\rR\x04rows\x12\x18\n" +
-	"\acolumns\x18\x02 \x01(\rR\acolumns\"\x88\x06\n" +
+	"\acolumns\x18\x02 \x01(\rR\acolumns\"\xab\x06\n" +
 	"\x04Plan\x121\n" +
 	"\x06handle\x18\x01 \x01(\v2\x19.mezzo.isolator.v1.HandleR\x06handle\x12\x10\n" +
 	"\x03env\x18\x02 \x03(\tR\x03env\x120\n" +
@@ -4617,7 +4627,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x05claim\x18\x0e \x01(\bR\x05claim\x12'\n" +
 	"\x10net_cls_class_id\x18\x0f \x01(\rR\rnetClsClassId\x12\x18\n" +
 	"\apassive\x18\x10 \x01(\bR\apassive\x12#\n" +
-	"\rcovers_nested\x18\x11 \x01(\bR\fcoversNestedB\x0f\n" +
+	"\rcovers_nested\x18\x11 \x01(\bR\fcoversNested\x12!\n" +
+	"\fsearch_paths\x18\x12 \x03(\tR\vsearchPathsB\x0f\n" +
 	"\r_capabilities\"o\n" +
 	"\x05Mount\x12 \n" +
 	"\vdestination\x18\x01 \x01(\tR\vdestination\x12\x12\n" +
