@@ -16,25 +16,40 @@ import (
 
 // podFile is the file of 'mezzo pod run'.
 type podFile struct {
-	Shared      []string          `hcl:"shared,optional"`
-	Networks    []string          `hcl:"networks,optional"`
+	// Shared lists folders that all tasks have.
+	Shared []string `hcl:"shared,optional"`
+	// Networks are the networks that the tasks join together. By default, they use the agent's.
+	Networks []string `hcl:"networks,optional"`
+	// Constraints are the attributes that the agent must have, by name.
 	Constraints map[string]string `hcl:"constraints,optional"`
-	Tasks       []podTask         `hcl:"task,block"`
+	// Tasks start together on one agent. There must be at least one.
+	Tasks []podTask `hcl:"task,block"`
 }
 
 type podTask struct {
-	Name    string            `hcl:"name,label"`
-	Command string            `hcl:"command,optional"`
-	Args    []string          `hcl:"args,optional"`
-	Image   string            `hcl:"image,optional"`
-	CPUs    float64           `hcl:"cpus,optional"`
-	Mem     float64           `hcl:"mem,optional"`
-	Disk    float64           `hcl:"disk,optional"`
-	GPUs    int               `hcl:"gpus,optional"`
-	Env     map[string]string `hcl:"env,optional"`
-	Labels  map[string]string `hcl:"labels,optional"`
-	URIs    []string          `hcl:"uris,optional"`
-	Volumes []string          `hcl:"volumes,optional"`
+	Name string `hcl:"name,label"`
+	// Command is a line of shell.
+	Command string `hcl:"command,optional"`
+	// Args are a program and its arguments, instead of `command`.
+	Args []string `hcl:"args,optional"`
+	// Image is the container image.
+	Image string `hcl:"image,optional"`
+	// CPUs is the number of CPUs. By default, it's as for `mezzo run`.
+	CPUs float64 `hcl:"cpus,optional"`
+	// Mem is the memory, in MB. By default, it's as for `mezzo run`.
+	Mem float64 `hcl:"mem,optional"`
+	// Disk is the disk space, in MB.
+	Disk float64 `hcl:"disk,optional"`
+	// GPUs is the number of GPUs.
+	GPUs int `hcl:"gpus,optional"`
+	// Env has environment variables.
+	Env map[string]string `hcl:"env,optional"`
+	// Labels are the task's labels.
+	Labels map[string]string `hcl:"labels,optional"`
+	// URIs are files to download, as with `mezzo run --uri`.
+	URIs []string `hcl:"uris,optional"`
+	// Volumes are what to mount, as with `mezzo run --volume`.
+	Volumes []string `hcl:"volumes,optional"`
 }
 
 // readPod returns the job that a file describes. f has the framework's user and role.

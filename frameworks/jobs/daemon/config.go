@@ -24,39 +24,65 @@ import (
 // DefaultAddress is where the API listens unless the configuration says otherwise.
 const DefaultAddress = "127.0.0.1:5055"
 
-// Config is the scheduler's configuration. docs/job-scheduler.md explains it.
+// Config is the scheduler's configuration. docs/reference/settings.md is generated from the comments on its fields.
 type Config struct {
-	DataDir   string   `hcl:"data_dir"`
-	Masters   []string `hcl:"masters,optional"`
-	CAFile    string   `hcl:"ca_file,optional"`
-	Listen    string   `hcl:"listen,optional"`
-	Advertise string   `hcl:"advertise,optional"`
-	CertFile  string   `hcl:"cert_file,optional"`
-	KeyFile   string   `hcl:"key_file,optional"`
-	Insecure  bool     `hcl:"insecure,optional"`
-	Admins    []string `hcl:"admins,optional"`
+	// DataDir is the folder that has the jobs, and their secrets unencrypted.
+	DataDir string `hcl:"data_dir"`
+	// Masters are the addresses of the masters' HTTP APIs.
+	Masters []string `hcl:"masters,optional"`
+	// CAFile is the CA certificate of the masters and of the other schedulers. It turns on TLS to the masters.
+	CAFile string `hcl:"ca_file,optional"`
+	// Listen is the host:port of the API.
+	Listen string `hcl:"listen,optional"`
+	// Advertise is the host:port at which other schedulers reach the API. By default, it's `listen`.
+	Advertise string `hcl:"advertise,optional"`
+	// CertFile is the API's certificate. It turns on TLS.
+	CertFile string `hcl:"cert_file,optional"`
+	// KeyFile is the certificate's private key.
+	KeyFile string `hcl:"key_file,optional"`
+	// Insecure allows other addresses than loopback without TLS or authentication.
+	Insecure bool `hcl:"insecure,optional"`
+	// Admins may use all teams, list the schedulers, and take backups.
+	Admins []string `hcl:"admins,optional"`
 
+	// DNSListen is the host:port of a DNS server for only dns_domain. Have your resolvers forward to it, and let only them reach it: a
+	// flood over UDP can drop their queries. Queries can have up to 512 bytes.
 	DNSListen string `hcl:"dns_listen,optional"`
+	// DNSDomain is the domain of the jobs' names.
 	DNSDomain string `hcl:"dns_domain,optional"`
 
-	RaftListen    string   `hcl:"raft_listen,optional"`
-	RaftAdvertise string   `hcl:"raft_advertise,optional"`
-	RaftPeers     []string `hcl:"raft_peers,optional"`
-	RaftKeyFile   string   `hcl:"raft_key_file,optional"`
+	// RaftListen is the host:port for other schedulers.
+	RaftListen string `hcl:"raft_listen,optional"`
+	// RaftAdvertise is the host:port that other schedulers should connect to. By default, it's raft_listen.
+	RaftAdvertise string `hcl:"raft_advertise,optional"`
+	// RaftPeers are those addresses of all schedulers, including this one.
+	RaftPeers []string `hcl:"raft_peers,optional"`
+	// RaftKeyFile is the file with the key that all schedulers share. Whoever has it can change every team's jobs.
+	RaftKeyFile string `hcl:"raft_key_file,optional"`
 
+	// Teams each get their own framework, jobs and secrets. There must be at least one.
 	Teams []Team `hcl:"team,block"`
 }
 
 // Team is a team block.
 type Team struct {
-	Name       string   `hcl:"name,label"`
-	Role       string   `hcl:"role,optional"`
-	User       string   `hcl:"user,optional"`
-	Principal  string   `hcl:"principal,optional"`
-	SecretFile string   `hcl:"secret_file,optional"`
-	Members    []string `hcl:"members,optional"`
-	Balancers  []string `hcl:"balancers,optional"`
-	DNS        bool     `hcl:"dns,optional"`
+	Name string `hcl:"name,label"`
+	// Role is the framework's role. By default, it's "*", or the principal's only role if policies don't allow that. The team keeps a
+	// role that it got this way for as long as policies allow it.
+	Role string `hcl:"role,optional"`
+	// User runs the tasks that name no user. By default, it's nobody, or the principal's only user if policies don't allow that. If you
+	// set it, it also wins over the USER of images, which most stock images don't expect.
+	User string `hcl:"user,optional"`
+	// Principal is what the framework logs in as. It's always a member. A team without one is open to everybody.
+	Principal string `hcl:"principal,optional"`
+	// SecretFile is the file with the principal's secret.
+	SecretFile string `hcl:"secret_file,optional"`
+	// Members are the principals that may use the team, and groups as "group:NAME".
+	Members []string `hcl:"members,optional"`
+	// Balancers are like `members`, but may only get endpoints.
+	Balancers []string `hcl:"balancers,optional"`
+	// DNS shows the addresses of the team's jobs to everybody who can reach dns_listen.
+	DNS bool `hcl:"dns,optional"`
 	// LocalUser is that of scheduler.Team. No file can set it.
 	LocalUser string
 }

@@ -1,5 +1,5 @@
 // Package job has what users ask the scheduler to run (Spec), and what has become of it (State). It does no I/O, and imports
-// nothing else of the scheduler. docs/jobs.md explains each setting.
+// nothing else of the scheduler. docs/reference/job-file.md is generated from the comments on the fields of Spec.
 package job
 
 import (
@@ -30,23 +30,33 @@ func (d Duration) Value() time.Duration {
 // Spec describes a job. After Normalize, only Cron and the pointers in Task can be nil.
 type Spec struct {
 	// Name is a path, such as "web" or "shop/db".
-	Name  string `json:"name" hcl:"name,label"`
-	Type  Type   `json:"type,omitempty" hcl:"type,optional"`
-	Count *int   `json:"count,omitempty" hcl:"count,optional"`
+	Name string `json:"name" hcl:"name,label"`
+	// Type says how the job runs. A "service" is kept running. A "system" job is a service with one instance on every matching agent,
+	// new ones included. A "batch" job runs to its end.
+	Type Type `json:"type,omitempty" hcl:"type,optional"`
+	// Count is the number of instances.
+	Count *int `json:"count,omitempty" hcl:"count,optional"`
 	// After names jobs that must be deployed, or have succeeded, before this one starts or is updated.
-	After     []string `json:"after,omitempty" hcl:"after,optional"`
-	Rebalance bool     `json:"rebalance,omitempty" hcl:"rebalance,optional"`
-	// Meta is for people and tools. Changing it restarts nothing.
+	After []string `json:"after,omitempty" hcl:"after,optional"`
+	// Rebalance moves the instances of a service, one at a time, if there is a better place, such as a new machine.
+	Rebalance bool `json:"rebalance,omitempty" hcl:"rebalance,optional"`
+	// Meta has your own notes. Changing it restarts nothing. The key "marathon" is reserved.
 	Meta map[string]string `json:"meta,omitempty" hcl:"meta,optional"`
 
-	Task        Task         `json:"task" hcl:"task,block"`
+	// Task is what each instance runs. Changing it replaces the instances.
+	Task Task `json:"task" hcl:"task,block"`
+	// Constraints are rules that must hold for an instance's agent. Changing them replaces the instances.
 	Constraints []Constraint `json:"constraint,omitempty" hcl:"constraint,block"`
-	Affinities  []Constraint `json:"affinity,omitempty" hcl:"affinity,block"`
-	// Spread names attributes over whose values the instances are divided, as evenly as there is room.
-	Spread  []string `json:"spread,omitempty" hcl:"spread,optional"`
-	Update  *Update  `json:"update,omitempty" hcl:"update,block"`
+	// Affinities are preferences for agents.
+	Affinities []Constraint `json:"affinity,omitempty" hcl:"affinity,block"`
+	// Spread names attributes, such as "rack". The instances are spread evenly over their values, as far as there is room.
+	Spread []string `json:"spread,omitempty" hcl:"spread,optional"`
+	// Update says how instances are replaced.
+	Update *Update `json:"update,omitempty" hcl:"update,block"`
+	// Restart says what happens when instances fail.
 	Restart *Restart `json:"restart,omitempty" hcl:"restart,block"`
-	Cron    *Cron    `json:"cron,omitempty" hcl:"cron,block"`
+	// Cron repeats a batch job.
+	Cron *Cron `json:"cron,omitempty" hcl:"cron,block"`
 }
 
 // AppKey is where Meta has the definition of a job that was submitted through Marathon's API.
@@ -54,55 +64,81 @@ const AppKey = "marathon"
 
 // Task is what each instance runs. Changing it replaces the instances.
 type Task struct {
-	// Command is a line of shell. Args is a program with its arguments; with an Image, it replaces the image's CMD.
-	Command string            `json:"command,omitempty" hcl:"command,optional"`
-	Args    []string          `json:"args,omitempty" hcl:"args,optional"`
-	User    string            `json:"user,omitempty" hcl:"user,optional"`
-	Env     map[string]string `json:"env,omitempty" hcl:"env,optional"`
-	Labels  map[string]string `json:"labels,omitempty" hcl:"labels,optional"`
+	// Command is a line of shell.
+	Command string `json:"command,omitempty" hcl:"command,optional"`
+	// Args are a program and its arguments, instead of `command`. With an image, they replace its CMD. If the image has a `pull` secret
+	// and no ENTRYPOINT, use `command`.
+	Args []string `json:"args,omitempty" hcl:"args,optional"`
+	// User is a name, a number or UID:GID. By default, it's the `user` in the team's configuration, or else the image's USER or root.
+	// Without either, it's the team's default user.
+	User string `json:"user,omitempty" hcl:"user,optional"`
+	// Env has environment variables.
+	Env map[string]string `json:"env,omitempty" hcl:"env,optional"`
+	// Labels are the task's labels, which policies and plugins can read.
+	Labels map[string]string `json:"labels,omitempty" hcl:"labels,optional"`
 	// EnvAliases has more names for variables that the scheduler sets, for programs that were written for another one.
 	EnvAliases map[string]string `json:"env_aliases,omitempty"`
 
+	// CPUs is how many CPUs each instance gets.
 	CPUs float64 `json:"cpus,omitempty" hcl:"cpus,optional"`
-	Mem  float64 `json:"mem,omitempty" hcl:"mem,optional"`
+	// Mem is the memory, in MB.
+	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
+	// Disk is the disk space, in MB.
 	Disk float64 `json:"disk,omitempty" hcl:"disk,optional"`
-	GPUs int     `json:"gpus,omitempty" hcl:"gpus,optional"`
+	// GPUs is the number of GPUs.
+	GPUs int `json:"gpus,omitempty" hcl:"gpus,optional"`
 
-	Image      string `json:"image,omitempty" hcl:"image,optional"`
-	ForcePull  bool   `json:"force_pull,omitempty" hcl:"force_pull,optional"`
-	Privileged bool   `json:"privileged,omitempty" hcl:"privileged,optional"`
-	// ImageUser and ImageHealthCheck say whether the image's USER and HEALTHCHECK apply. For the defaults, see Version.ImageDefaults.
-	ImageUser        *bool `json:"image_user,omitempty" hcl:"image_user,optional"`
+	// Image is the container image. See docs/images.md.
+	Image string `json:"image,omitempty" hcl:"image,optional"`
+	// ForcePull asks the registry for a newer image, even if the agent has one.
+	ForcePull bool `json:"force_pull,omitempty" hcl:"force_pull,optional"`
+	// Privileged runs a privileged container, as in Docker. It needs an image.
+	Privileged bool `json:"privileged,omitempty" hcl:"privileged,optional"`
+	// ImageUser says whether the image's USER and accounts apply. By default, they do, except in older jobs. With false, the task runs
+	// like one without an image, with the machine's IDs.
+	//
+	// For the default, see Version.ImageDefaults.
+	ImageUser *bool `json:"image_user,omitempty" hcl:"image_user,optional"`
+	// ImageHealthCheck says whether the image's HEALTHCHECK is the health check. By default, it is for services and system jobs that
+	// have no `health` block, and no `ready` block with a command or a path, except in older jobs.
 	ImageHealthCheck *bool `json:"image_health_check,omitempty" hcl:"image_health_check,optional"`
-	// Seccomp is the name of one of the agent's seccomp profiles, or "unconfined".
+	// Seccomp is the name of one of the agent's seccomp profiles, or "unconfined" for programs with their own sandbox. By default, it's
+	// the agent's profile.
 	Seccomp string `json:"seccomp,omitempty" hcl:"seccomp,optional"`
-	// DockerParameters are options of `docker run`, each as KEY=VALUE.
+	// DockerParameters are options of `docker run`, such as ["shm-size=1g"]. They need an image.
 	DockerParameters []string `json:"docker_parameters,omitempty" hcl:"docker_parameters,optional"`
-	Networks         []string `json:"networks,omitempty" hcl:"networks,optional"`
+	// Networks are the networks to join. Ports are forwarded to the first. By default, the task uses the agent's. See docs/networks.md.
+	Networks []string `json:"networks,omitempty" hcl:"networks,optional"`
 
-	Ports   []Port   `json:"port,omitempty" hcl:"port,block"`
-	Fetch   []Fetch  `json:"fetch,omitempty" hcl:"fetch,block"`
+	// Ports are the ports of the agent that each instance gets.
+	Ports []Port `json:"port,omitempty" hcl:"port,block"`
+	// Fetch downloads a file into the sandbox.
+	Fetch []Fetch `json:"fetch,omitempty" hcl:"fetch,block"`
+	// Volumes are mounted at their paths.
 	Volumes []Volume `json:"volume,omitempty" hcl:"volume,block"`
+	// Secrets are those of the team that the task gets.
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
-	// Files has the contents of files by their path in the container.
+	// Files has the contents of read-only files, by their path in the sandbox or the image. Their mode is 0444, or 0400 in older jobs.
 	Files map[string]string `json:"files,omitempty" hcl:"files,optional"`
-	// FileBlocks has more files, which can have a mode.
+	// FileBlocks are more files, which can have a mode.
 	FileBlocks []File `json:"file,omitempty" hcl:"file,block"`
 
-	// Health checks replace an instance that fails them. The agent makes the first one. The scheduler makes the others, so
-	// they can't be commands.
+	// Health checks replace an instance that keeps failing them. The agent runs the first one. The scheduler runs the others, so they
+	// can't be commands, and it must be able to reach the port.
 	Health []Check `json:"health,omitempty" hcl:"health,block"`
-	// Ready keeps requests away from an instance while it fails.
-	Ready       *Check   `json:"ready,omitempty" hcl:"ready,block"`
+	// Ready keeps requests away from an instance while it fails, and never kills. The agent runs it. A service with a TCP port and no
+	// checks is ready when the port accepts connections.
+	Ready *Check `json:"ready,omitempty" hcl:"ready,block"`
+	// KillTimeout is the time between the stop signal and SIGKILL.
 	KillTimeout Duration `json:"kill_timeout,omitempty" hcl:"kill_timeout,optional"`
 }
 
 // Port is a port of the agent that an instance gets.
 type Port struct {
 	Name string `json:"name" hcl:"name,label"`
-	// Static is its number. 0 means any.
+	// Static is a fixed number among the agent's `ports`. By default, any free one is used.
 	Static int `json:"static,omitempty" hcl:"static,optional"`
-	// To is where a task with Networks listens. 0 means the same number as on the agent.
+	// To is where a task with `networks` listens. By default, it's the same number as on the agent.
 	To int `json:"to,omitempty" hcl:"to,optional"`
 	// Protocol is "tcp", "udp" or "tcp,udp".
 	Protocol string `json:"protocol,omitempty" hcl:"protocol,optional"`
@@ -110,22 +146,31 @@ type Port struct {
 
 // Fetch is a file to download into the sandbox.
 type Fetch struct {
-	URI        string `json:"uri" hcl:"uri,label"`
-	File       string `json:"file,omitempty" hcl:"file,optional"`
-	Extract    bool   `json:"extract,omitempty" hcl:"extract,optional"`
-	Executable bool   `json:"executable,omitempty" hcl:"executable,optional"`
-	Cache      bool   `json:"cache,omitempty" hcl:"cache,optional"`
+	URI string `json:"uri" hcl:"uri,label"`
+	// File is the file's name in the sandbox. By default, it's the last part of the URI.
+	File string `json:"file,omitempty" hcl:"file,optional"`
+	// Extract unpacks an archive.
+	Extract bool `json:"extract,omitempty" hcl:"extract,optional"`
+	// Executable makes the file executable.
+	Executable bool `json:"executable,omitempty" hcl:"executable,optional"`
+	// Cache keeps the download in the agent's cache.
+	Cache bool `json:"cache,omitempty" hcl:"cache,optional"`
 }
 
 // Volume mounts HostPath, or the volume Name of a Driver, at Path.
 type Volume struct {
-	Path     string            `json:"path" hcl:"path,label"`
-	HostPath string            `json:"host_path,omitempty" hcl:"host_path,optional"`
-	Name     string            `json:"name,omitempty" hcl:"name,optional"`
-	Driver   string            `json:"driver,omitempty" hcl:"driver,optional"`
-	Options  map[string]string `json:"options,omitempty" hcl:"options,optional"`
-	ReadOnly bool              `json:"read_only,omitempty" hcl:"read_only,optional"`
-	// Size is the driver's option of that name.
+	Path string `json:"path" hcl:"path,label"`
+	// HostPath is a file or folder of the agent's machine. Set this or `name`.
+	HostPath string `json:"host_path,omitempty" hcl:"host_path,optional"`
+	// Name is the name of a driver's volume.
+	Name string `json:"name,omitempty" hcl:"name,optional"`
+	// Driver is the volume's driver. By default, it's "local", whose volumes are on the agents' disks.
+	Driver string `json:"driver,omitempty" hcl:"driver,optional"`
+	// Options are options for the driver.
+	Options map[string]string `json:"options,omitempty" hcl:"options,optional"`
+	// ReadOnly mounts the volume read-only.
+	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
+	// Size is the driver's option of that name. A local volume needs a unit, as in "20GiB", and grows if you raise it.
 	Size string `json:"size,omitempty" hcl:"size,optional"`
 	// Shared lets several instances write to the volume at once, if all of them say so.
 	Shared bool `json:"shared,omitempty" hcl:"shared,optional"`
@@ -133,53 +178,68 @@ type Volume struct {
 
 // File is a read-only file in the container.
 type File struct {
-	Path    string `json:"path" hcl:"path,label"`
+	Path string `json:"path" hcl:"path,label"`
+	// Content is the file's text.
 	Content string `json:"content" hcl:"content"`
-	Mode    Mode   `json:"mode,omitempty" hcl:"mode,optional"`
+	// Mode is the file's permissions, up to "0777". By default, they're as for `files`. The file is read-only, and belongs to the task's
+	// user.
+	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
 }
 
 // Secret puts one of the team's secrets into a variable or a file, or uses it to pull the image.
 type Secret struct {
 	Name string `json:"name" hcl:"name,label"`
-	Env  string `json:"env,omitempty" hcl:"env,optional"`
+	// Env is the variable that gets the value. Set one of `env`, `file` and `pull`.
+	Env string `json:"env,omitempty" hcl:"env,optional"`
+	// File is the path of a file that gets the value.
 	File string `json:"file,omitempty" hcl:"file,optional"`
-	Pull bool   `json:"pull,omitempty" hcl:"pull,optional"`
-	// Mode is that of File. By default, only the task's user can read it.
+	// Pull uses the value, a config.json of Docker, to pull the image. It doesn't work with `privileged` or docker_parameters.
+	Pull bool `json:"pull,omitempty" hcl:"pull,optional"`
+	// Mode is the permissions of `file`. By default, only the task's user can read it.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
-	// Plugin means that the agent's secret plugin has the value, not the scheduler.
+	// Plugin takes the value from the agent's secret plugin, not from the scheduler. A change then needs `mezzo job restart`.
 	Plugin bool `json:"plugin,omitempty" hcl:"plugin,optional"`
 }
 
 // Check runs Command, or requests Path from Port, or only connects to Port.
 type Check struct {
+	// Command is a line of shell, instead of `port` and `path`. It passes if it exits with 0.
 	Command string `json:"command,omitempty" hcl:"command,optional"`
-	// Port is the name of one of the task's ports; the default is the first.
-	Port     string   `json:"port,omitempty" hcl:"port,optional"`
-	Path     string   `json:"path,omitempty" hcl:"path,optional"`
+	// Port is the name of one of the task's ports. By default, it's the first.
+	Port string `json:"port,omitempty" hcl:"port,optional"`
+	// Path is what to request with HTTP. Status 200 to 399 passes. Without a path, the check only connects.
+	Path string `json:"path,omitempty" hcl:"path,optional"`
+	// Interval is the time between attempts.
 	Interval Duration `json:"interval,omitempty" hcl:"interval,optional"`
-	Timeout  Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
-	// HTTPS, Grace and Failures are only for health checks.
-	HTTPS    bool     `json:"https,omitempty" hcl:"https,optional"`
-	Grace    Duration `json:"grace,omitempty" hcl:"grace,optional"`
-	Failures int      `json:"failures,omitempty" hcl:"failures,optional"`
-	// Statuses are those that pass a ready check. The default is 200 to 399.
+	// Timeout is how long an attempt may take.
+	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
+	// HTTPS makes a health check use HTTPS.
+	HTTPS bool `json:"https,omitempty" hcl:"https,optional"`
+	// Grace is how long a start may take before failures of a health check count.
+	Grace Duration `json:"grace,omitempty" hcl:"grace,optional"`
+	// Failures is how many failures of a health check in a row kill the instance.
+	Failures int `json:"failures,omitempty" hcl:"failures,optional"`
+	// Statuses are those that pass a ready check. By default, they're 200 to 399.
 	Statuses []int `json:"statuses,omitempty" hcl:"statuses,optional"`
 }
 
 // Constraint is a rule about an attribute of agents, or their "hostname", "region" or "zone". It has one condition.
 type Constraint struct {
 	Attribute string `json:"attribute" hcl:"attribute,label"`
-	Is        string `json:"is,omitempty" hcl:"is,optional"`
-	// Like and Unlike are regular expressions for the whole value.
-	Like   string `json:"like,omitempty" hcl:"like,optional"`
+	// Is requires this value.
+	Is string `json:"is,omitempty" hcl:"is,optional"`
+	// Like is a regular expression that must match the whole value.
+	Like string `json:"like,omitempty" hcl:"like,optional"`
+	// Unlike is a regular expression that must not match the whole value.
 	Unlike string `json:"unlike,omitempty" hcl:"unlike,optional"`
-	// MaxPer is the most instances for each value.
+	// MaxPer is the most instances for each value. Old instances count until they have ended, so an update without a spare agent waits,
+	// unless it's a rolling one with max_unavailable.
 	MaxPer int `json:"max_per,omitempty" hcl:"max_per,optional"`
-	// GroupBy divides the instances evenly over all values, of which there are at least this many.
+	// GroupBy divides the instances evenly over all values, of which there are at least this many. Old instances don't count.
 	GroupBy int `json:"group_by,omitempty" hcl:"group_by,optional"`
-	// Same keeps all instances at one value, whichever it is.
+	// Same keeps all instances at one value, whichever it is. Old instances don't count.
 	Same bool `json:"same,omitempty" hcl:"same,optional"`
-	// Weight is only for affinities. Agents with a negative sum are used last.
+	// Weight is the strength of an affinity, from -100 to 100. Agents with a negative sum are used last.
 	Weight int `json:"weight,omitempty" hcl:"weight,optional"`
 }
 
@@ -192,38 +252,53 @@ const (
 
 // Update says how instances are replaced.
 type Update struct {
+	// Strategy is "rolling", "canary" or "blue-green". A canary update first adds a few instances that get requests. A blue-green update
+	// first adds a full set that gets none, and then switches. Both are only for services, and wait for `mezzo job promote`.
 	Strategy string `json:"strategy,omitempty" hcl:"strategy,optional"`
-	// MaxSurge is how many instances there can be above Count, and MaxUnavailable how many fewer than Count may serve.
-	MaxSurge       *int `json:"max_surge,omitempty" hcl:"max_surge,optional"`
-	MaxUnavailable int  `json:"max_unavailable,omitempty" hcl:"max_unavailable,optional"`
-	Canaries       int  `json:"canaries,omitempty" hcl:"canaries,optional"`
-	AutoPromote    bool `json:"auto_promote,omitempty" hcl:"auto_promote,optional"`
-	// HealthyFor is how long a new instance must be ready before it counts.
+	// MaxSurge is how many more instances than `count` there can be. For system jobs, it's 0.
+	MaxSurge *int `json:"max_surge,omitempty" hcl:"max_surge,optional"`
+	// MaxUnavailable is how many fewer than `count` may serve. Raise it if there is no room for another instance. System jobs stop the
+	// old instance first, so they get 1 instead of 0.
+	MaxUnavailable int `json:"max_unavailable,omitempty" hcl:"max_unavailable,optional"`
+	// Canaries is how many instances a canary update adds first.
+	Canaries int `json:"canaries,omitempty" hcl:"canaries,optional"`
+	// AutoPromote goes on without waiting for `mezzo job promote`.
+	AutoPromote bool `json:"auto_promote,omitempty" hcl:"auto_promote,optional"`
+	// HealthyFor is how long a new instance must pass its checks before it counts. Raise it if they can pass just before a crash.
 	HealthyFor Duration `json:"healthy_for,omitempty" hcl:"healthy_for,optional"`
-	// Drain is the time between taking an instance out of discovery and killing it.
+	// Drain is the time between taking an instance out of discovery and stopping it.
 	Drain Duration `json:"drain,omitempty" hcl:"drain,optional"`
-	// An update fails after Deadline without progress, or when MaxFailures new instances have failed. 0 turns either off.
-	Deadline     Duration `json:"deadline,omitempty" hcl:"deadline,optional"`
-	MaxFailures  *int     `json:"max_failures,omitempty" hcl:"max_failures,optional"`
-	AutoRollback *bool    `json:"auto_rollback,omitempty" hcl:"auto_rollback,optional"`
+	// Deadline is how long an update can go without progress before it fails. "0s" means no limit.
+	Deadline Duration `json:"deadline,omitempty" hcl:"deadline,optional"`
+	// MaxFailures is the number of failed new instances at which an update fails. 0 means no limit.
+	MaxFailures *int `json:"max_failures,omitempty" hcl:"max_failures,optional"`
+	// AutoRollback goes back to the last version that was deployed completely when an update fails. Otherwise, the update stops where it
+	// is.
+	AutoRollback *bool `json:"auto_rollback,omitempty" hcl:"auto_rollback,optional"`
 }
 
 // Restart says what happens when instances fail.
 type Restart struct {
-	// The first failure is repaired at once, and the second after Delay, which then grows by Factor up to MaxDelay.
-	Delay    Duration `json:"delay,omitempty" hcl:"delay,optional"`
-	Factor   float64  `json:"factor,omitempty" hcl:"factor,optional"`
+	// Delay is the pause before the next launch, if replacements fail within a minute. The first failure is repaired at once.
+	Delay Duration `json:"delay,omitempty" hcl:"delay,optional"`
+	// Factor is what each further pause is multiplied by.
+	Factor float64 `json:"factor,omitempty" hcl:"factor,optional"`
+	// MaxDelay is the longest pause.
 	MaxDelay Duration `json:"max_delay,omitempty" hcl:"max_delay,optional"`
-	// Unreachable is how long to wait for an unreachable instance before replacing it.
+	// Unreachable is how long to wait after the master has marked an instance's agent as unreachable. An instance that returns later is
+	// killed, so both can run for a while. The writer of a volume is always waited for.
 	Unreachable Duration `json:"unreachable,omitempty" hcl:"unreachable,optional"`
-	// Retries is how often each instance of a batch job can fail, and Timeout how long an attempt can take.
-	Retries int      `json:"retries,omitempty" hcl:"retries,optional"`
+	// Retries is how often each instance of a batch job can fail. Losing its machine isn't a failure.
+	Retries int `json:"retries,omitempty" hcl:"retries,optional"`
+	// Timeout is how long an attempt of a batch job may run. "0s" means no limit.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
 }
 
 // Cron repeats a batch job.
 type Cron struct {
+	// Schedule says when the job runs, as in "0 6 * * MON-FRI", "@daily" or "@every 10m". Sunday is 0 or 7.
 	Schedule string `json:"schedule" hcl:"schedule"`
+	// TimeZone is the schedule's time zone, such as "America/Chicago".
 	TimeZone string `json:"time_zone,omitempty" hcl:"time_zone,optional"`
 	// Overlap is what happens if the previous run hasn't ended: "skip", "wait" or "replace".
 	Overlap string `json:"overlap,omitempty" hcl:"overlap,optional"`

@@ -19,9 +19,11 @@ import (
 
 // File is a file whose variables have no values yet.
 type File struct {
-	Description string     `hcl:"description,optional"`
-	Variables   []Variable `hcl:"variable,block"`
-	Rest        hcl.Body   `hcl:",remain"`
+	// Description says what the file's jobs are for.
+	Description string `hcl:"description,optional"`
+	// Variables are the values that `--set NAME=VALUE` can change.
+	Variables []Variable `hcl:"variable,block"`
+	Rest      hcl.Body   `hcl:",remain"`
 	// Source is the text of the file.
 	Source []byte
 
@@ -32,9 +34,11 @@ type File struct {
 
 // Variable is a setting of a file. Its value is a string, which is converted where it's used.
 type Variable struct {
-	Name        string  `hcl:"name,label"`
-	Description string  `hcl:"description,optional"`
-	Default     *string `hcl:"default,optional"`
+	Name string `hcl:"name,label"`
+	// Description says what the variable means.
+	Description string `hcl:"description,optional"`
+	// Default is the value without `--set`. If there is none, the variable must be set.
+	Default *string `hcl:"default,optional"`
 }
 
 // Open reads one of the user's own files. It can include others from its folder and below.
