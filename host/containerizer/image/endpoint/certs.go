@@ -1,0 +1,79 @@
+package endpoint
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+)
+
+// CertsFolder returns the folder for a registry's certificates, or "" if there can be none.
+func (s Settings) CertsFolder(registry string) string {
+	name := Canonical(registry)
+	if runtime.GOOS == "windows" {
+		name = strings.ReplaceAll(name, ":", "")
+	}
+	if s.CertsDir == "" || name == "." || !filepath.IsLocal(name) { // a task chooses the name
+		return ""
+	}
+	return filepath.Join(s.CertsDir, name)
+}
+
+// tlsConfig reads a registry's folder. Each NAME.crt adds to the system's CAs, and each NAME.cert with its NAME.key is a client certificate.
+func (s Settings) tlsConfig(registry string) (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	folder := s.CertsFolder(registry)
+	if folder == "" {
+		return config, nil
+	}
+	entries, err := os.ReadDir(folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range entries {
+		if err := addFile(config, filepath.Join(folder, e.Name())); err != nil {
+			return nil, err
+		}
+	}
+	return config, nil
+}
+
+func addFile(config *tls.Config, file string) error {
+	stem := strings.TrimSuffix(file, filepath.Ext(file))
+	switch filepath.Ext(file) {
+	case ".crt":
+		return addCA(config, file)
+	case ".cert":
+		pair, err := tls.LoadX509KeyPair(file, stem+".key")
+		if err != nil {
+			return fmt.Errorf("load client certificate %s: %w (a CA's file must end in .crt)", file, err)
+		}
+		config.Certificates = append(config.Certificates, pair)
+	case ".key":
+		if _, err := os.Stat(stem + ".cert"); err != nil {
+			return fmt.Errorf("find the client certificate for %s: %w", file, err)
+		}
+	}
+	return nil
+}
+
+func addCA(config *tls.Config, file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	if config.RootCAs == nil {
+		if config.RootCAs, err = x509.SystemCertPool(); err != nil {
+			return fmt.Errorf("read the system's CAs: %w", err)
+		}
+	}
+	if !config.RootCAs.AppendCertsFromPEM(text) {
+		return fmt.Errorf("%s has no certificate in PEM format", file)
+	}
+	return nil
+}

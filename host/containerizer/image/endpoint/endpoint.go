@@ -1,0 +1,151 @@
+// Package endpoint decides how to connect to registries: which certificates to trust and present, where TLS is optional, and where a
+// registry may redirect to. It uses only the standard library.
+package endpoint
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Settings are the operator's rules for connections to registries.
+type Settings struct {
+	// Insecure has the hosts and CIDR ranges that may use plain HTTP, or a certificate that can't be verified.
+	Insecure []string
+	// CertsDir has a folder of certificates for each registry, like Docker's certs.d.
+	CertsDir string
+	// Redirects has, by registry, the private addresses that it may name in redirects and as its token server.
+	Redirects map[string][]string
+}
+
+// Transport returns the transport for requests to host during a pull from registry. Both are a name or an address with an optional port. They
+// differ for token servers and object stores, which get the registry's TLS settings, as in Docker.
+func (s Settings) Transport(ctx context.Context, registry, host string) (*http.Transport, error) {
+	config, err := s.tlsConfig(registry)
+	if err != nil {
+		return nil, fmt.Errorf("read the certificates for %s from certs_dir: %w", registry, err)
+	}
+	insecure := s.IsInsecure(ctx, host)
+	config.InsecureSkipVerify = insecure || host != registry && s.IsInsecure(ctx, registry)
+	t := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, Protocols: &http.Protocols{},
+		TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 10,
+	}
+	t.Protocols.SetHTTP1(true) // HTTP/2 would buffer up to 4 MiB of each layer
+	byRange := insecure && !s.listed(host)
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		dialer := net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
+		name, port, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, err
+		}
+		if byRange && name == hostname(host) { // otherwise it's a proxy
+			dialer.Control = s.stayInRanges
+		}
+		return dialer.DialContext(ctx, network, net.JoinHostPort(pinLocalhost(name), port))
+	}
+	return t, nil
+}
+
+// IsInsecure reports whether Insecure names a host, or has all of its addresses in its ranges.
+func (s Settings) IsInsecure(ctx context.Context, host string) bool {
+	if s.listed(host) {
+		return true
+	}
+	if !slices.ContainsFunc(s.Insecure, func(entry string) bool { return strings.Contains(entry, "/") }) {
+		return false
+	}
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", pinLocalhost(hostname(host)))
+	return err == nil && len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !inRanges(s.Insecure, a) })
+}
+
+func (s Settings) listed(host string) bool { return slices.Contains(s.Insecure, host) }
+
+// stayInRanges refuses a connection if a second lookup of an insecure host leads out of the insecure ranges.
+func (s Settings) stayInRanges(_, address string, _ syscall.RawConn) error {
+	if a, err := netip.ParseAddrPort(address); err != nil || !inRanges(s.Insecure, a.Addr()) {
+		return fmt.Errorf("%s is outside the ranges in insecure_registries", address)
+	}
+	return nil
+}
+
+// inRanges reports whether one of the entries is a CIDR range that contains an address.
+func inRanges(entries []string, a netip.Addr) bool {
+	return slices.ContainsFunc(entries, func(entry string) bool {
+		prefix, err := netip.ParsePrefix(entry)
+		return err == nil && prefix.Contains(a.Unmap())
+	})
+}
+
+// Allows reports whether Redirects lets a registry send the agent to a URL.
+func (s Settings) Allows(registry string, to *url.URL) bool {
+	a, err := netip.ParseAddr(to.Hostname())
+	if err != nil {
+		return false
+	}
+	port := to.Port()
+	if port == "" {
+		port = map[string]string{"http": "80", "https": "443"}[to.Scheme]
+	}
+	for of, entries := range s.Redirects {
+		if Canonical(of) == Canonical(registry) && (inRanges(entries, a) || slices.Contains(entries, a.String()) ||
+			slices.Contains(entries, net.JoinHostPort(a.String(), port))) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsPrivate reports whether a URL's host is written as a private, loopback or link-local address. So is any number that isn't a regular
+// address, such as 0x7f.1, because proxies and resolvers may read it as one.
+func IsPrivate(u *url.URL) bool {
+	host := u.Hostname()
+	if a, err := netip.ParseAddr(host); err == nil {
+		a = a.WithZone("").Unmap()
+		return a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || a.IsLinkLocalMulticast() || a.IsUnspecified()
+	}
+	host = strings.TrimSuffix(strings.ToLower(host), ".")
+	last := host[strings.LastIndexByte(host, '.')+1:]
+	digits := "0123456789"
+	if hex, ok := strings.CutPrefix(last, "0x"); ok {
+		last, digits = hex, digits+"abcdef"
+	}
+	return strings.Trim(last, digits) == "" || strings.ContainsAny(host, ":%")
+}
+
+// Canonical returns the name of a registry or repository in the form in which names are compared. Docker writes them in many ways.
+func Canonical(s string) string {
+	s = strings.TrimPrefix(strings.TrimPrefix(s, "https://"), "http://")
+	for _, ending := range []string{"/", "/v1", "/v2"} {
+		s = strings.TrimSuffix(s, ending)
+	}
+	host, rest, nested := strings.Cut(s, "/")
+	if host == "index.docker.io" || host == "registry-1.docker.io" {
+		host = DockerHub
+	}
+	if nested {
+		return host + "/" + rest
+	}
+	return host
+}
+
+// DockerHub is the canonical name of Docker's registry.
+const DockerHub = "docker.io"
+
+func hostname(host string) string { return (&url.URL{Host: host}).Hostname() }
+
+// pinLocalhost replaces the host localhost with 127.0.0.1. The name usually stands for ::1 as well, and Go tries that first. If a registry
+// listens only on 127.0.0.1, any user could take its port on ::1, and pose as it without TLS.
+func pinLocalhost(name string) string {
+	if name == "localhost" {
+		return "127.0.0.1"
+	}
+	return name
+}
