@@ -1,5 +1,5 @@
-// Package raftfix works around faults of hashicorp/raft, for the masters and the job scheduler. DECISIONS.md lists them. The
-// package imports nothing of ours.
+// Package raftfix works around faults of hashicorp/raft, for the masters and the job scheduler. docs/design/master.md lists them.
+// The package imports nothing of ours.
 package raftfix
 
 import (

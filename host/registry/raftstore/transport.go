@@ -44,7 +44,7 @@ func (l streams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	return conn, err
 }
 
-// transport is the library's transport, with workarounds for the library's faults. DECISIONS.md lists them.
+// transport is the library's transport, with workarounds for the library's faults. docs/design/master.md lists them.
 type transport struct {
 	*raftfix.Transport
 

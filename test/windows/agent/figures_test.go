@@ -56,7 +56,7 @@ func TestFigures(t *testing.T) {
 	if program, err := os.Stat(cluster.Path(t, "mezzo-agent")); err != nil {
 		t.Error(err)
 	} else if cluster.UnderWine() && program.Size() > 24<<20 {
-		t.Errorf("mezzo-agent.exe has %d MiB: see DECISIONS.md for what makes it grow", program.Size()>>20)
+		t.Errorf("mezzo-agent.exe has %d MiB: see docs/design/plugins.md for what makes it grow", program.Size()>>20)
 	}
 	t.Logf("the idle agent: a working set of %.1f MiB, %.1f MiB of private memory, and %.1f MiB that Go has allocated",
 		float64(counters.workingSet)/(1<<20), float64(counters.private)/(1<<20), (taken-returned)/(1<<20))
