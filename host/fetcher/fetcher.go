@@ -131,6 +131,9 @@ func (f *Fetcher) Fetch(ctx context.Context, r Request) error {
 			return err
 		}
 	}
+	for _, u := range r.URIs { // last, so that it takes no other file's name
+		addEscapedName(r, u)
+	}
 	return nil
 }
 

@@ -121,7 +121,7 @@ func TestFetch(t *testing.T) {
 		"relative":       {fetcher.URI{Value: "data.txt"}, map[string]string{"data.txt": "-rw-r--r-- local"}},
 		"http":           {fetcher.URI{Value: base + "/remote"}, map[string]string{"remote": "-rw-r--r-- remote"}},
 		"http query":     {fetcher.URI{Value: base + "/remote?x=/y/z#frag"}, map[string]string{"remote": "-rw-r--r-- remote"}},
-		"escaped":        {fetcher.URI{Value: base + "/a%20b"}, map[string]string{"a b": "-rw-r--r-- remote"}},
+		"escaped":        {fetcher.URI{Value: base + "/a%20b"}, map[string]string{"a b": "-rw-r--r-- remote", "a%20b": "-rw-r--r-- remote"}},
 		"redirect":       {fetcher.URI{Value: base + "/moved"}, map[string]string{"moved": "-rw-r--r-- remote"}},
 		"executable":     {fetcher.URI{Value: base + "/run.sh", Executable: true}, map[string]string{"run.sh": "-rwxr-xr-x remote"}},
 		"executable wins over extract": {

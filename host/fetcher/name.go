@@ -1,0 +1,33 @@
+package fetcher
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"strings"
+)
+
+// addEscapedName gives a fetched file a second name if the URI has escapes in it, such as app%2B1.jar next to app+1.jar. Mesos
+// doesn't decode names, and commands were written for either. The query stays out of the name, because it often has a secret.
+func addEscapedName(r Request, u URI) {
+	name, err := target(u)
+	if err != nil || u.OutputFile != "" {
+		return
+	}
+	escaped, _, _ := strings.Cut(u.Value, "#")
+	escaped, _, _ = strings.Cut(escaped, "?")
+	if escaped = path.Base(escaped); escaped == name || !strings.Contains(escaped, "%") || !strings.Contains(u.Value, "://") {
+		return
+	}
+	link := func(name, escaped string) { // never replaces a file
+		if err := r.Sandbox.Link(name, escaped); err == nil {
+			logf(r.Log, "Linked '%s' to '%s'", escaped, name)
+		} else if !errors.Is(err, fs.ErrNotExist) { // an archive may not have stayed
+			logf(r.Log, "Not linking '%s': %v", escaped, err)
+		}
+	}
+	link(name, escaped)
+	if u.Extract && endsIn(escaped, ".gz") {
+		link(strings.TrimSuffix(name, ".gz"), strings.TrimSuffix(escaped, ".gz"))
+	}
+}
