@@ -17,7 +17,7 @@ import (
 
 // Config is the plugin's config block.
 type Config struct {
-	ConfigDir    string        `config:"config_dir" default:"/etc/cni/net.d" doc:"Folder with the networks' CNI configurations: .conflist, .conf and .json files. The plugin reads it again for each container."`
+	ConfigDir    string        `config:"config_dir" default:"/etc/cni/net.d" doc:"Folder with the networks' CNI configurations: .conflist, .conf and .json files, and other files that have one, except hidden files and copies such as web.conf.bak. The plugin reads it again for each container."`
 	PluginDirs   []string      `config:"plugin_dirs" default:"[\"/opt/cni/bin\", \"/usr/lib/cni\"]" min:"1" doc:"Folders to search for CNI plugins."`
 	Timeout      time.Duration `config:"timeout" default:"20s" min:"1s" max:"10m" doc:"How long a CNI plugin may take. After that it's killed, and the launch fails."`
 	MaxAddresses *int          `config:"max_addresses_per_principal" min:"0" doc:"How many containers of one principal can have an address in each network. 0 means no limit. If this is set, max_address_share is ignored. Frameworks without a principal have no limit."`
@@ -74,7 +74,7 @@ func (c Config) warn(host sdk.Host) {
 		host.Warn(fmt.Errorf("containers can't join networks yet: %w", err), "config_dir")
 		return
 	}
-	networks, err := readNetworks(c.ConfigDir)
+	networks, _, err := readNetworks(c.ConfigDir)
 	if err != nil {
 		host.Warn(err, "config_dir")
 	}

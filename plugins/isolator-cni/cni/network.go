@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,17 +27,31 @@ type network struct {
 	list *libcni.NetworkConfigList
 }
 
-// readNetworks reads the configurations in a folder. If some are invalid, it returns the others and an error.
-func readNetworks(dir string) ([]network, error) {
-	files, err := libcni.ConfFiles(dir, []string{".conflist", ".conf", ".json"})
-	if err != nil {
-		return nil, fmt.Errorf("read the networks: %w", err)
+// endings are those that CNI's conventions give to configurations.
+var endings = []string{".conflist", ".conf", ".json"}
+
+// setAside matches the names of hidden files, and of copies such as web.conf.bak.
+var setAside = regexp.MustCompile(`^\.|\.(conflist|conf|json)[^a-z]`)
+
+// readNetworks reads the configurations in a folder. If some are invalid, it returns the others and an error. Like Mesos, it also tries
+// the files with other endings. It ignores those that don't configure another network, and returns their names.
+func readNetworks(dir string) (out []network, ignored []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, nil, fmt.Errorf("read the networks: %w", err)
 	}
-	slices.Sort(files)
-	var out []network
 	var errs []error
-	for _, file := range files {
-		list, err := readNetwork(file)
+	var others []string
+	for _, e := range entries {
+		file := filepath.Join(dir, e.Name())
+		if e.IsDir() {
+			continue
+		}
+		if !slices.Contains(endings, filepath.Ext(file)) {
+			others = append(others, file)
+			continue
+		}
+		list, err := readNetwork(file, filepath.Ext(file) == ".conflist")
 		if err != nil {
 			errs = append(errs, fmt.Errorf("network configuration %s: %w", file, err))
 			continue
@@ -45,12 +61,32 @@ func readNetworks(dir string) ([]network, error) {
 		}
 		out = append(out, network{file, list})
 	}
-	return out, errors.Join(errs...)
+	for _, file := range others {
+		if list := tryNetwork(file); list != nil && find(out, list.Name) == nil {
+			out = append(out, network{file, list})
+		} else {
+			ignored = append(ignored, filepath.Base(file))
+		}
+	}
+	return out, ignored, errors.Join(errs...)
+}
+
+// tryNetwork reads a file whose name doesn't say what it is. It returns nil unless that's a configuration.
+func tryNetwork(file string) *libcni.NetworkConfigList {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || setAside.MatchString(info.Name()) {
+		return nil
+	}
+	for _, isList := range []bool{false, true} {
+		if list, err := readNetwork(file, isList); err == nil {
+			return list
+		}
+	}
+	return nil
 }
 
 // readNetwork reads a file with a list of CNI plugins, or with a single one.
-func readNetwork(file string) (*libcni.NetworkConfigList, error) {
-	if filepath.Ext(file) == ".conflist" {
+func readNetwork(file string, isList bool) (*libcni.NetworkConfigList, error) {
+	if isList {
 		return libcni.NetworkConfFromFile(file)
 	}
 	single, err := libcni.ConfFromFile(file)
@@ -73,7 +109,7 @@ func find(all []network, name string) *network {
 
 // findNetwork returns the network with a name. Invalid configurations of other networks don't matter.
 func findNetwork(dir, name string) (*network, error) {
-	all, err := readNetworks(dir)
+	all, ignored, err := readNetworks(dir)
 	var found []network
 	names := make([]string, 0, len(all))
 	for _, n := range all {
@@ -82,15 +118,19 @@ func findNetwork(dir, name string) (*network, error) {
 		}
 		names = append(names, n.list.Name)
 	}
+	note := ""
+	if len(ignored) > 0 {
+		note = " (ignored files: " + strings.Join(ignored, ", ") + ")"
+	}
 	switch {
 	case len(found) == 1:
 		return &found[0], nil
 	case err != nil:
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "there is no valid configuration of network %q: %w", name, err)
 	case len(names) == 0:
-		return nil, sdk.Errorf(sdk.FailedPrecondition, "there is no network %q: %s has no network configurations", name, dir)
+		return nil, sdk.Errorf(sdk.FailedPrecondition, "there is no network %q: %s has no network configurations%s", name, dir, note)
 	default:
-		return nil, sdk.Errorf(sdk.FailedPrecondition, "there is no network %q; the networks of this machine are %s", name, strings.Join(names, ", "))
+		return nil, sdk.Errorf(sdk.FailedPrecondition, "there is no network %q; the networks of this machine are %s%s", name, strings.Join(names, ", "), note)
 	}
 }
 
