@@ -35,23 +35,28 @@ type response struct {
 	Err        string   `json:"Err"`
 }
 
-// quickTimeout limits calls in which a driver has nothing to do but answer.
-const quickTimeout = 5 * time.Second
+// quickTimeout limits calls that change nothing. A driver may have to ask a cloud's API, so it gets as long as Docker gives it for Get.
+const quickTimeout = time.Minute
 
-// create implements client. Like Docker, it uses a volume that the driver has as it is.
+// create implements client.
 func (a api) create(ctx context.Context, v record, options map[string]string) error {
 	d, err := a.activate(ctx, v.Driver)
 	if err != nil {
 		return err
 	}
 	defer d.close()
+	return d.create(ctx, v.Name, options)
+}
+
+// create makes a volume. Like Docker, it uses a volume that the driver has as it is.
+func (d *driver) create(ctx context.Context, name string, options map[string]string) error {
 	quick, stop := context.WithTimeout(ctx, quickTimeout)
 	defer stop()
 	var refused *refusal
-	if _, err := d.call(quick, "VolumeDriver.Get", request{Name: v.Name}); !errors.As(err, &refused) {
+	if _, err := d.call(quick, "VolumeDriver.Get", request{Name: name}); !errors.As(err, &refused) {
 		return err
 	}
-	if _, err := d.call(ctx, "VolumeDriver.Create", request{Name: v.Name, Opts: options}); err != nil {
+	if _, err := d.call(ctx, "VolumeDriver.Create", request{Name: name, Opts: options}); err != nil {
 		return fmt.Errorf("create the volume: %w", err)
 	}
 	return nil
