@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/open-policy-agent/opa/v1/bundle"
@@ -29,6 +30,7 @@ type Config struct {
 	Path          string        `config:"path" doc:"A .tar.gz file, or a folder with its content. Set this or url."`
 	PublicKeyFile string        `config:"public_key_file,required" doc:"PEM file with the public key that bundles must be signed for."`
 	Algorithm     string        `config:"algorithm" default:"RS256" enum:"RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512" doc:"The algorithm of the signature."`
+	Scope         string        `config:"scope" doc:"The scope that the signature must name, as in OPA's signing.scope. By default, it must name none."`
 	Interval      time.Duration `config:"interval" default:"30s" min:"100ms" doc:"How often to look for a new bundle."`
 }
 
@@ -63,7 +65,7 @@ func New(c Config, dataDir string) (*Source, error) {
 	const id = "default" // with an ID, OPA refuses bundles without a signature
 	s := &Source{
 		path: c.Path, kept: filepath.Join(dataDir, fmt.Sprintf("bundle-%.8x.tar.gz", sha256.Sum256([]byte(c.URL+c.Path)))),
-		keys: bundle.NewVerificationConfig(map[string]*bundle.KeyConfig{id: {Key: string(key), Algorithm: c.Algorithm}}, id, "", nil),
+		keys: bundle.NewVerificationConfig(map[string]*bundle.KeyConfig{id: {Key: string(key), Algorithm: c.Algorithm}}, id, c.Scope, nil),
 	}
 	if c.URL != "" {
 		s.server, err = remote.New(c.Config, "bundle")
@@ -133,6 +135,9 @@ func (s *Source) unpack(r io.Reader) (*Bundle, error) {
 
 func (s *Source) verify(r *bundle.Reader, archive []byte) (*Bundle, error) {
 	b, err := r.WithSizeLimitBytes(maxSize).WithBundleVerificationConfig(s.keys).Read()
+	if err != nil && strings.Contains(err.Error(), "scope mismatch") { // OPA has no type for it
+		return nil, fmt.Errorf("verify bundle: %w: the signature is for another scope, and the bundle block's scope is %q", err, s.keys.Scope)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("verify bundle: %w", err)
 	}
