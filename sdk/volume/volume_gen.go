@@ -36,6 +36,9 @@ type MountRequest struct {
 	Disk bool
 	// The principal of the task's framework, if it has one. It tells apart tenants whose users exist only in their images.
 	Principal string
+	// Set if the task only reads the volume. The agent enforces that, so a plugin may ignore it. Other tasks may mount the same
+	// volume for writing, before or later.
+	ReadOnly bool
 }
 
 // Capability is how a task wants to use a volume, in the terms of the Container Storage Interface.

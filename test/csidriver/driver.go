@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -30,16 +29,19 @@ type Driver struct {
 
 	// Attaches says that volumes must be attached before they are staged. Set it before Serve.
 	Attaches bool
+	// NeedsTarget says that the driver neither creates nor removes target paths, against the specification.
+	NeedsTarget bool
 
-	mu       sync.Mutex
-	attached map[string]bool
-	volumes  map[string]int64 // sizes by ID, which is also the name
-	calls    []string
+	mu        sync.Mutex
+	attached  map[string]bool
+	volumes   map[string]int64                         // sizes by ID, which is also the name
+	published map[string]*csi.NodePublishVolumeRequest // by target path
+	calls     []string
 }
 
 // New returns a driver that has some volumes. With "*" it has all.
 func New(volumes ...string) *Driver {
-	d := &Driver{volumes: map[string]int64{}, attached: map[string]bool{}}
+	d := &Driver{volumes: map[string]int64{}, attached: map[string]bool{}, published: map[string]*csi.NodePublishVolumeRequest{}}
 	for _, v := range volumes {
 		d.volumes[v] = 1 << 20
 	}
@@ -185,33 +187,6 @@ func (d *Driver) NodeStageVolume(_ context.Context, r *csi.NodeStageVolumeReques
 	}
 	err := unix.Mount("csi", r.GetStagingTargetPath(), "tmpfs", 0, fmt.Sprintf("size=%d", max(d.volumes[r.GetVolumeId()], 1<<20)))
 	return &csi.NodeStageVolumeResponse{}, err
-}
-
-// NodePublishVolume makes the staged volume appear at the target path.
-func (d *Driver) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
-	if err := d.missing(r.GetVolumeId(), r.GetStagingTargetPath() != "", r.GetTargetPath() != "", r.GetVolumeCapability() != nil); err != nil {
-		return nil, err
-	}
-	if mounted(r.GetTargetPath()) {
-		return &csi.NodePublishVolumeResponse{}, nil
-	}
-	if err := os.MkdirAll(r.GetTargetPath(), 0o755); err != nil {
-		return nil, err
-	}
-	return &csi.NodePublishVolumeResponse{}, unix.Mount(r.GetStagingTargetPath(), r.GetTargetPath(), "", unix.MS_BIND, "")
-}
-
-// NodeUnpublishVolume implements csi.NodeServer.
-func (d *Driver) NodeUnpublishVolume(_ context.Context, r *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
-	if err := d.missing(r.GetVolumeId(), r.GetTargetPath() != ""); err != nil {
-		return nil, err
-	}
-	if mounted(r.GetTargetPath()) {
-		if err := unix.Unmount(r.GetTargetPath(), 0); err != nil {
-			return nil, err
-		}
-	}
-	return &csi.NodeUnpublishVolumeResponse{}, os.RemoveAll(r.GetTargetPath())
 }
 
 // NodeUnstageVolume implements csi.NodeServer.

@@ -245,7 +245,7 @@ func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Vo
 	err = use.inTurn(ctx, func(ctx context.Context) error {
 		return callReady(ctx, p.ready, func(ctx context.Context) (err error) {
 			path, err = p.Volumes.Mount(ctx, volume.MountRequest{
-				Volume: id.key(), Driver: id.Driver, Name: id.Name, Options: asked.Options, Capability: asked.Capability,
+				Volume: id.key(), Driver: id.Driver, Name: id.Name, Options: asked.Options, Capability: asked.Capability, ReadOnly: asked.ReadOnly,
 				UID: owner.UID, GID: owner.GID, Principal: principal, StageSecrets: asked.StageSecrets, PublishSecrets: asked.PublishSecrets,
 			})
 			return err

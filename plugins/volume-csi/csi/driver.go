@@ -38,6 +38,9 @@ type Settings struct {
 	StageSecrets   map[string]string `config:"stage_secrets,sensitive" doc:"Secrets for NodeStageVolume."`
 	PublishSecrets map[string]string `config:"publish_secrets,sensitive" doc:"Secrets for NodePublishVolume."`
 
+	TargetPathExists bool `config:"target_path_exists" default:"false" doc:"Create the folder at which the driver publishes a volume. The specification leaves that to the driver, but some expect it."`
+	IgnoreReadOnly   bool `config:"ignore_read_only" default:"false" doc:"Have the driver publish volumes for writing, even for tasks that only read them. Those tasks still can't write. Use it if a writer must be able to join a reader, and the driver publishes a volume only once on a machine."`
+
 	Profiles          map[string]Profile `config:"profile" label:"name" doc:"A kind of disk that resource providers offer."`
 	ExistingVolumes   map[string]string  `config:"existing_volumes" doc:"Volumes that frameworks may take over, with their data, or delete. Keys are volume IDs. Each value is the ID of the resource provider that offers the volume."`
 	OfferExisting     bool               `config:"offer_existing" doc:"No longer supported. Use existing_volumes."`

@@ -46,6 +46,10 @@ type record struct {
 	Disk bool `json:"disk,omitempty"`
 	// Published says that the driver has mounted the volume.
 	Published bool `json:"published,omitempty"`
+	// ReadOnly says that the first task only reads the volume, so the driver has published it that way.
+	ReadOnly bool `json:"read_only,omitempty"`
+	// Writable says that the driver has been asked to publish it again, at writablePath.
+	Writable bool `json:"writable,omitempty"`
 }
 
 // New returns the volumes of a configuration.
@@ -71,6 +75,9 @@ func (v *Volumes) places(instance, key string) (staging, target string) {
 	folder := filepath.Join(v.folder, instance, key)
 	return filepath.Join(folder, "staging"), filepath.Join(folder, "volume")
 }
+
+// writablePath returns where a volume that is read-only at target is published for writing.
+func writablePath(target string) string { return filepath.Join(filepath.Dir(target), "writable") }
 
 func (v *Volumes) driver(name string) (*driver, error) {
 	d := v.drivers[name]
@@ -102,6 +109,9 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 		if ok {
 			err = v.checkSecrets(ctx, old.Secrets, r)
 		}
+		if ok && err == nil && old.ReadOnly && !r.ReadOnly {
+			return volume.Mounted{Path: writablePath(target)}, v.publishWritable(ctx, d, old, r)
+		}
 		if ok || err != nil {
 			return volume.Mounted{Path: target}, err
 		}
@@ -124,11 +134,8 @@ func (v *Volumes) works(ctx context.Context, r record, target string) (bool, err
 
 // publish makes the driver mount a volume.
 func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest) error {
-	capability, err := d.capability(r.Capability)
-	if err != nil {
-		return err
-	}
-	about, err := d.context(r.Name, r.Options)
+	staging, target := v.places(r.Instance, r.Volume)
+	request, err := d.publishRequest(r, target)
 	if err != nil {
 		return err
 	}
@@ -136,27 +143,19 @@ func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest)
 	if err != nil {
 		return err
 	}
-	publishSecrets, err := add(d.settings.PublishSecrets, r.PublishSecrets)
-	if err != nil {
-		return err
-	}
 	stages, err := d.greet(ctx)
 	if err != nil {
 		return err
 	}
-	now := record{Driver: r.Driver, ID: r.Name, Disk: r.Disk, Options: r.Options}
+	now := record{Driver: r.Driver, ID: r.Name, Disk: r.Disk, Options: r.Options, ReadOnly: request.GetReadonly()}
 	if now.Secrets, err = v.hashSecrets(ctx, r, rand.Text()); err != nil {
 		return err
 	}
 	if err := v.records.Save(r.Instance, r.Volume, now); err != nil {
 		return err
 	}
-	staging, target := v.places(r.Instance, r.Volume)
 	if err := os.MkdirAll(staging, 0o700); err != nil {
 		return err
-	}
-	request := &csi.NodePublishVolumeRequest{
-		VolumeId: r.Name, TargetPath: target, VolumeCapability: capability, Secrets: publishSecrets, VolumeContext: about,
 	}
 	if r.Disk {
 		if err := d.attach(ctx, request); err != nil {
@@ -166,10 +165,75 @@ func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest)
 	if stages {
 		request.StagingTargetPath = staging
 		if _, err := d.node.NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{
-			VolumeId: r.Name, StagingTargetPath: staging, VolumeCapability: capability, Secrets: stageSecrets, VolumeContext: about,
-			PublishContext: request.GetPublishContext(),
+			VolumeId: r.Name, StagingTargetPath: staging, VolumeCapability: request.GetVolumeCapability(), Secrets: stageSecrets,
+			VolumeContext: request.GetVolumeContext(), PublishContext: request.GetPublishContext(),
 		}); err != nil {
 			return d.explain("stage the volume", err)
+		}
+	}
+	if err := v.publishAt(ctx, d, request); err != nil {
+		return err
+	}
+	now.Published = true
+	return v.records.Save(r.Instance, r.Volume, now)
+}
+
+// publishWritable publishes a volume for writing while other tasks have it read-only. Changing their mount could break it. A driver may
+// refuse, unless the access mode allows several users.
+func (v *Volumes) publishWritable(ctx context.Context, d *driver, now record, r volume.MountRequest) error {
+	staging, target := v.places(r.Instance, r.Volume)
+	target = writablePath(target)
+	if ok, err := v.works(ctx, now, target); ok || err != nil {
+		return err
+	}
+	request, err := d.publishRequest(r, target)
+	if err != nil {
+		return err
+	}
+	stages, err := d.greet(ctx)
+	if err != nil {
+		return err
+	}
+	if stages {
+		request.StagingTargetPath = staging
+	}
+	if now.Writable { // an earlier attempt has failed, or its mount has broken
+		if err := d.unpublish(ctx, now.ID, target); err != nil {
+			return err
+		}
+	}
+	now.Writable = true
+	if err := v.records.Save(r.Instance, r.Volume, now); err != nil {
+		return err
+	}
+	if err := v.publishAt(ctx, d, request); err != nil {
+		return sdk.Errorf(sdk.CodeOf(err), "%w (another task has it read-only: wait for that one, or set the driver's ignore_read_only)", err)
+	}
+	return nil
+}
+
+func (d *driver) publishRequest(r volume.MountRequest, target string) (*csi.NodePublishVolumeRequest, error) {
+	capability, err := d.capability(r.Capability)
+	if err != nil {
+		return nil, err
+	}
+	about, err := d.context(r.Name, r.Options)
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := add(d.settings.PublishSecrets, r.PublishSecrets)
+	return &csi.NodePublishVolumeRequest{
+		VolumeId: r.Name, TargetPath: target, VolumeCapability: capability, Secrets: secrets, VolumeContext: about,
+		Readonly: r.ReadOnly && !d.settings.IgnoreReadOnly,
+	}, err
+}
+
+// publishAt sends a request to the driver, and checks that the volume is at its target path.
+func (v *Volumes) publishAt(ctx context.Context, d *driver, request *csi.NodePublishVolumeRequest) error {
+	target := request.GetTargetPath()
+	if d.settings.TargetPathExists {
+		if err := os.MkdirAll(target, 0o755); err != nil {
+			return err
 		}
 	}
 	if _, err := d.node.NodePublishVolume(ctx, request); err != nil {
@@ -178,8 +242,14 @@ func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest)
 	if there, err := v.mounts.At(ctx, target); !there || err != nil {
 		return errors.Join(err, sdk.Errorf(sdk.FailedPrecondition, "CSI driver %q says that it has published the volume, but nothing is mounted at %s", d.name, target))
 	}
-	now.Published = true
-	return v.records.Save(r.Instance, r.Volume, now)
+	return nil
+}
+
+func (d *driver) unpublish(ctx context.Context, id, target string) error {
+	if _, err := d.node.NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: id, TargetPath: target}); !gone(err) {
+		return d.explain("unpublish the volume", err)
+	}
+	return nil
 }
 
 // Unmount implements volume.Driver.
@@ -205,8 +275,13 @@ func (v *Volumes) undo(ctx context.Context, old record, instance, key string) er
 		return err
 	}
 	staging, target := v.places(instance, key)
-	if _, err := d.node.NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: old.ID, TargetPath: target}); !gone(err) {
-		return d.explain("unpublish the volume", err)
+	if old.Writable {
+		if err := d.unpublish(ctx, old.ID, writablePath(target)); err != nil {
+			return err
+		}
+	}
+	if err := d.unpublish(ctx, old.ID, target); err != nil {
+		return err
 	}
 	if stages {
 		if _, err := d.node.NodeUnstageVolume(ctx, &csi.NodeUnstageVolumeRequest{VolumeId: old.ID, StagingTargetPath: staging}); !gone(err) {
@@ -218,7 +293,7 @@ func (v *Volumes) undo(ctx context.Context, old record, instance, key string) er
 			return err
 		}
 	}
-	for _, path := range []string{target, staging, filepath.Dir(target)} { // only empty folders
+	for _, path := range []string{target, writablePath(target), staging, filepath.Dir(target)} { // only empty folders
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("remove what is left of a volume: %w", err)
 		}

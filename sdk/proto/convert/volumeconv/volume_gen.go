@@ -44,6 +44,7 @@ func MountRequestToProto(operationID string, x volume.MountRequest) *v1.MountReq
 		PublishSecrets: x.PublishSecrets,
 		Disk:           x.Disk,
 		Principal:      x.Principal,
+		ReadOnly:       x.ReadOnly,
 	}
 }
 
@@ -62,6 +63,7 @@ func MountRequestFromProto(p *v1.MountRequest) volume.MountRequest {
 		PublishSecrets: p.GetPublishSecrets(),
 		Disk:           p.GetDisk(),
 		Principal:      p.GetPrincipal(),
+		ReadOnly:       p.GetReadOnly(),
 	}
 }
 

@@ -160,7 +160,10 @@ type MountRequest struct {
 	// Set for a disk from CreateDisk. `name` is then its ID, and `options` is its metadata.
 	Disk bool `protobuf:"varint,12,opt,name=disk,proto3" json:"disk,omitempty"`
 	// The principal of the task's framework, if it has one. It tells apart tenants whose users exist only in their images.
-	Principal     string `protobuf:"bytes,13,opt,name=principal,proto3" json:"principal,omitempty"`
+	Principal string `protobuf:"bytes,13,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Set if the task only reads the volume. The agent enforces that, so a plugin may ignore it. Other tasks may mount the same
+	// volume for writing, before or later.
+	ReadOnly      bool `protobuf:"varint,14,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +287,13 @@ func (x *MountRequest) GetPrincipal() string {
 		return x.Principal
 	}
 	return ""
+}
+
+func (x *MountRequest) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
 }
 
 // Capability is how a task wants to use a volume, in the terms of the Container Storage Interface.
@@ -1417,7 +1427,7 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
 	"\avolumes\x18\x03 \x03(\tR\avolumes\")\n" +
 	"\x0fRecoverResponse\x12\x16\n" +
-	"\x06unused\x18\x01 \x03(\tR\x06unused\"\xdc\x05\n" +
+	"\x06unused\x18\x01 \x03(\tR\x06unused\"\xf9\x05\n" +
 	"\fMountRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
@@ -1434,7 +1444,8 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	" \x03(\v2/.mezzo.volume.v1.MountRequest.StageSecretsEntryR\fstageSecrets\x12Z\n" +
 	"\x0fpublish_secrets\x18\v \x03(\v21.mezzo.volume.v1.MountRequest.PublishSecretsEntryR\x0epublishSecrets\x12\x12\n" +
 	"\x04disk\x18\f \x01(\bR\x04disk\x12\x1c\n" +
-	"\tprincipal\x18\r \x01(\tR\tprincipal\x1a:\n" +
+	"\tprincipal\x18\r \x01(\tR\tprincipal\x12\x1b\n" +
+	"\tread_only\x18\x0e \x01(\bR\breadOnly\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
