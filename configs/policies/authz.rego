@@ -4,7 +4,7 @@
 #   deny     has the reasons why a request is denied, even if allow is true
 #
 # The input has the subject (principal, groups, claims, authenticated), the action (such as run_task), the kind of the object
-# (task, framework, role, ...) and the object's fields. docs/security.md describes them.
+# (task, framework, role, ...) and the object's fields. docs/reference/policy-input.md describes them.
 #
 # Changes take effect at once. If the new policies don't compile, the previous ones stay in force. To check them first,
 # run `mezzo policy check` and `mezzo policy test` with this folder.

@@ -39,7 +39,7 @@ var quickSweep = []string{"scheduler/SUBSCRIBE/8KiB", "scheduler/ACCEPT/8KiB", "
 var sweptSizes = []int{8, 40, 256}
 
 const (
-	// requestCost is what an open request counts as, without its call. proxyCost is added if the master passes it on. See docs/security.md.
+	// requestCost is what an open request counts as, without its call. proxyCost is added if the master passes it on. See docs/reference/limits.md.
 	requestCost, proxyCost = 40 << 10, 320 << 10
 	// unreadEvents is the limit for the events that a principal's executors haven't read.
 	unreadEvents = 24 << 20

@@ -28,7 +28,7 @@ func newPolicyExplain(p *policies) *cobra.Command {
 		Use: "explain --action ACTION [PATH]...", Short: "Explain why policies allow or deny something",
 		Long: `Evaluates policies for one request, without a cluster. It shows whether the request is allowed and
 which rules matched. For the other rules, it shows the condition that failed and its values.
-docs/security.md lists the actions and the fields of their objects.
+docs/reference/policy-input.md lists the actions and the fields of their objects.
 
 Describe the object that the request is about with --set, --object, or both. --role and --user set
 the object's role and user, so you don't need to know the field names for each kind of object.

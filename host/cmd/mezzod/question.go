@@ -53,7 +53,7 @@ func (q question) request(in io.Reader) (contract.Request, error) {
 // actionInfo looks up the action. Its name may be in capitals, as Mesos writes it.
 func (q question) actionInfo() (contract.ActionInfo, error) {
 	if q.action == "" {
-		return contract.ActionInfo{}, cli.UsageError{Err: errors.New("--action is missing; pass one such as --action run_task (docs/security.md lists them)")}
+		return contract.ActionInfo{}, cli.UsageError{Err: errors.New("--action is missing; pass one such as --action run_task (docs/reference/policy-input.md lists them)")}
 	}
 	name := strings.ToLower(q.action)
 	info, ok := contract.ActionByName(name)
@@ -64,7 +64,7 @@ func (q question) actionInfo() (contract.ActionInfo, error) {
 	for _, a := range contract.Actions() {
 		known = append(known, string(a.Action))
 	}
-	meant := cmp.Or(suggest.Meant(name, known), "; docs/security.md lists the actions")
+	meant := cmp.Or(suggest.Meant(name, known), "; docs/reference/policy-input.md lists the actions")
 	return info, cli.UsageError{Err: fmt.Errorf("unknown --action %q%s", q.action, meant)}
 }
 

@@ -57,9 +57,9 @@ func TestQuestion(t *testing.T) {
 func TestInvalidQuestions(t *testing.T) {
 	t.Parallel()
 	for want, q := range map[string]question{
-		"--action is missing":                             {},
-		`unknown --action "RUN_TAKS"; did you mean "run`:  {action: "RUN_TAKS"},
-		`unknown --action "list"; docs/security.md lists`: {action: "list"},
+		"--action is missing":                                           {},
+		`unknown --action "RUN_TAKS"; did you mean "run`:                {action: "RUN_TAKS"},
+		`unknown --action "list"; docs/reference/policy-input.md lists`: {action: "list"},
 		"not both": {action: "run_task", object: "{}", objectFile: "-"},
 		"--object: not a JSON object: unexpected":              {action: "run_task", object: "{"},
 		"--object: not a JSON object: null":                    {action: "run_task", object: "null"},

@@ -24,12 +24,9 @@ func regoBlocks(t *testing.T, page string) (blocks []string) {
 	return blocks
 }
 
-func TestFirstPolicyOfTheGuides(t *testing.T) {
+func TestFirstPolicyOfTheGuide(t *testing.T) {
 	t.Parallel()
-	blocks, dir := regoBlocks(t, "docs/security.md"), t.TempDir()
-	if readme := regoBlocks(t, "README.md"); readme[0] != blocks[0] {
-		t.Errorf("the README has another policy than docs/security.md:\n%s", readme[0])
-	}
+	blocks, dir := regoBlocks(t, "docs/policies.md"), t.TempDir()
 	write(t, dir, "authz.rego", blocks[0])
 	write(t, dir, "authz_test.rego", blocks[1])
 	a := start(t, dir)
@@ -57,7 +54,7 @@ func TestDenyRulesOfTheGuide(t *testing.T) {
 		{allowed: `{"labels": {"runtime": "runsc"}}`, denied: `{}`, exempt: "platform"},
 		{allowed: `{"user": "root", "image": "debian"}`, denied: `{"user": "root", "images": ["debian"]}`},
 	}
-	rules := regoBlocks(t, "docs/security.md")[2:]
+	rules := regoBlocks(t, "docs/policies.md")[2:]
 	if len(rules) != len(cases) {
 		t.Fatalf("the guide has %d rules, and this test %d", len(rules), len(cases))
 	}
