@@ -255,7 +255,13 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 func (i *Isolator) settingsOf(r resource.Resources, limits map[string]resource.Limit) settings {
 	s := i.config.settingsOf(r, limits)
 	if s.pids == 0 {
-		s.pids = i.config.defaultPids(s.request, i.machine, i.pids)
+		memory := s.memory
+		if i.config.StrictPids { // a higher limit costs a tenant nothing
+			memory = s.request
+		} else if memory == unlimited {
+			memory = i.machine
+		}
+		s.pids = i.config.defaultPids(memory, i.machine, i.pids)
 	}
 	return s
 }

@@ -24,6 +24,8 @@ type separate struct {
 	used []string          // those in which new containers get a cgroup
 	swap bool
 
+	strictBuffers bool
+
 	accounts string // the hierarchy with the tenants' cgroups, if there is one
 
 	together int64 // how many processes and threads all containers can have together; 0 if it isn't known
@@ -34,7 +36,7 @@ var optionalV1 = []string{"devices", "blkio", "cpuset", "hugetlb", "net_cls", "n
 
 // newSeparate opens the hierarchies. New containers get cgroups for the controllers in used.
 func newSeparate(c Config, used []string) (*separate, error) {
-	h := &separate{swap: c.LimitSwap, at: map[string]string{}, together: c.togetherPids(machinePids())}
+	h := &separate{swap: c.LimitSwap, strictBuffers: c.StrictTCPBuffers, at: map[string]string{}, together: c.togetherPids(machinePids())}
 	// Containers that started with another configuration may have cgroups in the other hierarchies, which must be removed.
 	for _, name := range append(slices.Clone(used), optionalV1...) {
 		if !hasController(c.Hierarchy, name) {
@@ -195,7 +197,7 @@ func (h *separate) applyMemory(folder string, s settings) error {
 			return err
 		}
 	}
-	return limitBuffers(folder, s)
+	return h.limitBuffers(folder, s)
 }
 
 // requestMemory sets the soft limit: when the machine runs low on memory, the kernel first takes from containers that have more. Linux 7
@@ -210,14 +212,18 @@ func requestMemory(folder string, request int64) error {
 
 // limitBuffers limits the buffers of a container's network connections. In version 1, they don't count as memory. The machine has a limit
 // for all of them together, and if one container used that up, the others' connections would stall.
-func limitBuffers(folder string, s settings) error {
+func (h *separate) limitBuffers(folder string, s settings) error {
 	const name, share, least = "memory.kmem.tcp.limit_in_bytes", 16, 16 << 20
-	err := write(folder, name, max(s.request/share, least))
-	if errors.Is(err, unix.EBUSY) { // its buffers exceed the new limit, so keep the old one, but cap it at the request
-		if count(folder, name) <= s.request {
+	limit, most := s.memory, s.memory
+	if h.strictBuffers {
+		limit, most = max(s.request/share, least), s.request
+	}
+	err := write(folder, name, limit)
+	if errors.Is(err, unix.EBUSY) { // its buffers exceed the new limit, so keep the old one, unless that is too high
+		if count(folder, name) <= most {
 			return nil
 		}
-		if err = write(folder, name, s.request); errors.Is(err, unix.EBUSY) {
+		if err = write(folder, name, most); errors.Is(err, unix.EBUSY) {
 			return usesMore(s)
 		}
 	}

@@ -40,7 +40,7 @@ func hasSoftLimits(t *testing.T) bool {
 
 func TestV1Files(t *testing.T) {
 	t.Parallel()
-	r := newFixture(t, func(c *Config) { c.EnableCFS, c.PidsLimit = true, 50 })
+	r := newFixture(t, func(c *Config) { c.EnableCFS, c.PidsLimit, c.StrictTCPBuffers = true, 50, true })
 	c := r.prepare(r.spec("files", 1500, 64000))
 	soft := hasSoftLimits(t)
 	check := func(values map[string]string) {
@@ -81,6 +81,23 @@ func TestV1Files(t *testing.T) {
 	check(map[string]string{"memory.kmem.tcp.limit_in_bytes": "67108864"})
 	update(500, 512_000, nil)
 	check(map[string]string{"memory.kmem.tcp.limit_in_bytes": "33554432"})
+}
+
+// As with version 2, TCP buffers can be as large as the memory limit.
+func TestV1Buffers(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	c := r.prepare(r.spec("buffers", 100, 64000))
+	for want, limits := range map[string]map[string]resource.Limit{
+		"67108864": nil, "1073741824": {"mem": resource.Finite(1024_000)}, "9223372036854771712": {"mem": resource.Infinite()},
+	} {
+		if err := r.i.Update(t.Context(), isolator.UpdateRequest{Container: c.Container, Resources: given(t, 100, 64000, false), Limits: limits}); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.file("memory", "memory.kmem.tcp.limit_in_bytes"); got != want {
+			t.Errorf("with the limits %v: got %s, want %s", limits, got, want)
+		}
+	}
 }
 
 func TestV1Swap(t *testing.T) {
