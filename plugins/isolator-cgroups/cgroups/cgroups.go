@@ -188,6 +188,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 			i.closeAccounts(parent)
 			i.hierarchy.removeParents(parent)
 		}
+		i.protect(parent)
 		for _, id := range ids {
 			g := group{root: root, instance: r.Instance, id: id}
 			if ours[g.path()] {
@@ -229,6 +230,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		err = i.settle(requested)
 	}
 	if err == nil {
+		i.protect(g)
 		err = i.coverOverhead(g.instance)
 	}
 	var class uint32
@@ -301,6 +303,7 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 	if err = i.hierarchy.apply(g, set, false); sdk.CodeOf(err) == sdk.ResourceExhausted {
 		set.memory = unlimited // it has more than its request
 	}
+	defer i.protect(g)
 	i.raiseScores(g, set.oomScoreAdj(memoryOf(r.Resources.NonRevocable()), i.machine))
 	return cmp.Or(err, i.settle(claim{g, memoryOf(r.Resources), set.weight, set.request}))
 }
@@ -406,6 +409,7 @@ func (i *Isolator) remove(ctx context.Context, g group) error {
 				i.closeAccounts(g)
 				i.hierarchy.removeParents(g)
 			}
+			i.protect(g)
 			if i.classes != nil {
 				i.classes.release(g.path())
 			}
