@@ -47,12 +47,12 @@ func TestAWS(t *testing.T) {
 	defer listener.Close()
 	go func() { _ = http.Serve(listener, cloud(folder)) }()
 
-	s.run(`export CLOUD=$2 BUCKET=bucket AMI=ami-1 SUBNET=subnet-1 SECURITY_GROUP=sg-1
+	s.run(`export CLOUD=$2 BUCKET=bucket AMI=ami-1 KEY_NAME=key SUBNET=subnet-1 SECURITY_GROUP=sg-1
 		ip address add 169.254.169.254/32 dev cluster
 		mkfs.ext4 -q -d $MEZZO_DEBIAN $CLOUD/disk 4G
 		printf '%s\n' 'interface cluster' 'start 10.0.0.100' 'end 10.0.0.100' "lease_file $HOME/leases" "pidfile $HOME/dhcp.pid" \
 			'option subnet 255.255.255.0' 'option router 10.0.0.254' \
-			'static_lease 02:00:00:00:00:01 10.0.0.1' 'static_lease 02:00:00:00:00:02 10.0.0.2' >~/dhcp.conf`, folder)
+			'static_lease 02:00:00:00:00:05 10.0.0.5' 'static_lease 02:00:00:00:00:06 10.0.0.6' >~/dhcp.conf`, folder)
 	s.start("busybox udhcpd -f ~/dhcp.conf 2>/dev/null")
 	defer func() {
 		if logs := s.run("kill $(cat $CLOUD/*.pid); grep -ahE 'mezzo|WARNING' $CLOUD/*.log | tail -n 100"); t.Failed() {

@@ -1,0 +1,62 @@
+package structure
+
+import (
+	"net/netip"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// awsStandIns prepare an empty checkout for the guide's commands, and print how those call aws and mezzo.
+const awsStandIns = `set -eu
+BUCKET=bucket AMI=ami-1 KEY_NAME=key SUBNET=subnet-1 SECURITY_GROUP=sg-1
+mkdir -p dist deploy/aws; touch dist/mezzo_1_{amd64,arm64}.deb deploy/aws/{master,agent}.yml
+aws() { echo aws "$@" >&2; }
+bin/mezzo() { echo mezzo "$@" >&2; }
+envsubst() { :; }
+openssl() { :; }
+tar() { :; }
+`
+
+// The stand-in for EC2 in test/deployment accepts any address, and needs no key pair to log in.
+func TestInstancesOnAWS(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(textOf(t, "docs/deployment.md"), "\n## AWS\n")
+	script := awsStandIns
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		script += block[1]
+	}
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
+	cmd.Dir = t.TempDir()
+	cmd.Env = append(os.Environ(), "HOME="+cmd.Dir)
+	out, err := cmd.CombinedOutput()
+	launches := regexp.MustCompile(`(?m)^aws ec2 run-instances .*`).FindAllString(string(out), -1)
+	if err != nil || len(launches) != 2 {
+		t.Fatalf("want a master and an agent: %v\n%s", err, out)
+	}
+	certificates := strings.Fields(strings.ReplaceAll(regexp.MustCompile(`mezzo tls init .*`).FindString(string(out)), ",", " "))
+	for _, launch := range launches {
+		if !strings.Contains(launch, " --key-name key") {
+			t.Errorf("%s: nobody can log in without a key pair", launch)
+		}
+		_, rest, _ := strings.Cut(launch, " --private-ip-address ")
+		text, _, _ := strings.Cut(rest, " ")
+		address, err := netip.ParseAddr(text)
+		if err != nil {
+			t.Fatalf("%s: %v", launch, err)
+		}
+		// AWS reserves the first four addresses of a subnet and the last one. The smallest subnet has 16.
+		if n := address.As4()[3] % 16; n < 4 || n == 15 {
+			t.Errorf("AWS can reserve %s", address)
+		}
+		if !slices.Contains(certificates, text) {
+			t.Errorf("no certificate has %s", address)
+		}
+	}
+	if !regexp.MustCompile(`aws s3 cp .*_amd64.deb s3://bucket/mezzo.deb`).Match(out) {
+		t.Errorf("the package for amd64 isn't uploaded as mezzo.deb:\n%s", out)
+	}
+}
