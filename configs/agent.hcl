@@ -1,4 +1,4 @@
-# An agent of the master on this machine. docs/operators.md connects it to one elsewhere.
+# An agent of the master on this machine. docs/cluster.md connects it to one elsewhere.
 agent {
   masters  = ["127.0.0.1:5050"]
   work_dir = "/var/lib/mezzo/agent"

@@ -1,4 +1,4 @@
-# A master that only this machine can reach. docs/operators.md opens it to other machines.
+# A master that only this machine can reach. docs/cluster.md opens it to other machines.
 master {
   data_dir = "/var/lib/mezzo/master"
 }

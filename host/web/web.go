@@ -2,6 +2,18 @@
 // /ui/live for views, such as one page of a table, and is sent their parts whenever they change. For everything else, it
 // uses the same endpoints as the command line.
 //
+// A component calls useLive('tasks', { state: 'failed' }) to watch one of the views in view.go. A change reaches it in four steps:
+//
+//  1. Ten times a second, census.Index takes the master's changes, and decodes each task once.
+//  2. A census.Sight selects what viewers may see, and keeps sums and sorted lists. Viewers with the same permissions share one.
+//  3. Each view is rendered once for all its viewers. A slow view is rendered less often.
+//  4. /ui/live sends the parts that have changed, as server-sent events. It isn't a stable API.
+//
+// To add a page, add a view, a module in static/pages, a line to pages in app.js, and one to tour in test/web/scene_test.go. A
+// button is an Action that calls the API, and a case in questionOf. The client uses Preact, htm and xterm.js. To upgrade one, run
+// "npm install --save-exact" in test/web, and then scripts/web-libraries. "make web" tests all pages in Chromium, and
+// "make screenshots" takes the pictures for the docs, or with ALL=FOLDER, every page in three sizes and in dark mode.
+//
 // It imports host/web/census for what viewers may see, and host/api/endpoint and events for its routes.
 package web
 

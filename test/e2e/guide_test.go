@@ -165,12 +165,22 @@ func (m *machines) follow(steps []step) {
 	}
 }
 
-// Two machines become a cluster with TLS and authentication, as the operators' guide says. Frameworks can log in, and tasks
+// setUpCluster follows docs/cluster.md on master1 and agent1.
+func (m *machines) setUpCluster() {
+	m.t.Helper()
+	for _, section := range []string{
+		"Install", "Create certificates and a login", "Configure the daemons", "Start it", "Run something", "Give a team access",
+	} {
+		m.follow(steps(m.t, "docs/cluster.md", section, "master1", "agent1"))
+	}
+}
+
+// Two machines become a cluster with TLS and authentication, as docs/cluster.md says. Frameworks can log in, and tasks
 // survive when the master is restored from a backup.
 func TestOperatorsGuide(t *testing.T) {
 	t.Parallel()
 	m := startMachines(t, "master1", "agent1")
-	m.follow(steps(t, "docs/operators.md", "A cluster on two machines", "master1", "agent1"))
+	m.setUpCluster()
 	if got := m.run("agent1", "mezzo agents"); !strings.Contains(got, "agent1") {
 		t.Errorf("agents: %s", got)
 	}
@@ -178,7 +188,7 @@ func TestOperatorsGuide(t *testing.T) {
 		t.Errorf("the example framework: %s", got)
 	}
 	m.run("master1", "mezzo run --name survivor -- 'sleep 1000' >/dev/null 2>&1 & echo $! >/run/survivor; until mezzo ps | grep -q 'survivor.*RUNNING'; do sleep 0.1; done")
-	m.follow(steps(t, "docs/operators.md", "Backup", "master1"))
+	m.follow(steps(t, "docs/backup.md", "Copy a single master", "master1"))
 	if got := m.run("master1", "mezzo wait; mezzo ps"); !strings.Contains(got, "survivor") || !strings.Contains(got, "RUNNING") {
 		t.Errorf("after the master was restored: %s", got)
 	}
@@ -186,11 +196,11 @@ func TestOperatorsGuide(t *testing.T) {
 	m.run("master1", "mezzo kill survivor; tail --pid=$(cat /run/survivor) -f /dev/null")
 }
 
-// One machine becomes a cluster, as the README says. Installing again keeps the operator's files.
+// One machine becomes a cluster, as docs/install.md says. Installing again keeps the operator's files.
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	m := startMachines(t, "here")
-	m.follow(steps(t, "README.md", "A first configuration", "here"))
+	m.follow(steps(t, "docs/install.md", "Install from source", "here"))
 	if got := m.run("here", "mezzo run -- 'echo again'"); !strings.Contains(got, "again") {
 		t.Errorf("after the restart: %s", got)
 	}

@@ -254,11 +254,18 @@ func TestAdvertisedAddresses(t *testing.T) {
 func TestMastersGuide(t *testing.T) {
 	t.Parallel()
 	m := startMachines(t, "master1", "agent1", "master2", "master3")
-	m.follow(steps(t, "docs/operators.md", "A cluster on two machines", "master1", "agent1"))
+	m.setUpCluster()
 	const running = "until mezzo ps | grep -q 'survivor.*RUNNING'; do sleep 0.2; done"
 	m.run("master1", "mezzo run --name survivor -- 'sleep 1000' >/run/survivor.log 2>&1 & echo $! >/run/survivor; "+running)
-	for _, section := range []string{"Grow from one master to three", "Replace a master", "Upgrade", "Back up and restore", "Recover from a lost majority"} {
-		m.follow(steps(t, "docs/masters.md", section))
+	for _, section := range []struct{ page, heading string }{
+		{"masters.md", "Grow from one master to three"},
+		{"masters.md", "Replace a master"},
+		{"upgrade.md", "Masters"},
+		{"backup.md", "Back up the registry"},
+		{"backup.md", "Restore the registry"},
+		{"masters.md", "Recover from a lost majority"},
+	} {
+		m.follow(steps(t, "docs/"+section.page, section.heading))
 		m.run("master1", running)
 	}
 	m.run("master1", "mezzo kill survivor; tail --pid=$(cat /run/survivor) -s 0.1 -f /dev/null")
