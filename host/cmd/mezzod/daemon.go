@@ -49,7 +49,7 @@ func missing(s *config.Settings) string {
 func newMaster(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "master FILE", Short: "Run a master, or change the masters of a cluster", GroupID: cli.DaemonGroup, Args: cli.Args(cobra.ExactArgs(1)),
-		Long:    "Runs a master with the settings in the file's master block. docs/operators.md describes them.",
+		Long:    "Runs a master with the settings in the file's master block. docs/reference/settings.md describes them.",
 		Example: "  mezzo master /etc/mezzo/master.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			settings, err := config.Load(a[0])
@@ -69,7 +69,7 @@ func newMaster(o *cli.Options) *cobra.Command {
 func newAgent(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "agent FILE", Short: "Run an agent, or drain one", GroupID: cli.DaemonGroup, Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `Runs an agent with the settings in the file's agent block. docs/operators.md describes them.
+		Long: `Runs an agent with the settings in the file's agent block. docs/reference/settings.md describes them.
 
 When the agent stops, its tasks keep running, and the next agent recovers them. SIGUSR1 ends the tasks and removes the
 agent from the cluster.`,
