@@ -2,7 +2,8 @@
 
 // Command vm is the first process of the small virtual machine that runs the tests for cgroups of version 2 and for XFS's quotas. It loads
 // the kernel modules in /modules, mounts the necessary file systems, runs every test binary in the folder that the variable tests names, prints
-// the result, and powers off. If the variable version is 1, it mounts all controllers of version 1. scripts/cgroup2 builds the virtual machine.
+// the result, and powers off. If the variable version is 1, it mounts all controllers of version 1. scripts/cgroup2 builds the virtual machine,
+// and scripts/arm64 another one.
 package main
 
 import (
@@ -30,6 +31,9 @@ func main() {
 }
 
 func run() error {
+	if err := leaveInitramfs(); err != nil {
+		return err
+	}
 	mounts := []struct{ source, target, kind string }{
 		{"devtmpfs", "/dev", "devtmpfs"}, {"proc", "/proc", "proc"}, {"sysfs", "/sys", "sysfs"},
 		{"tmpfs", "/dev/shm", "tmpfs"}, {"tmpfs", "/tmp", "tmpfs"}, {"tmpfs", "/root", "tmpfs"},
@@ -59,6 +63,17 @@ func run() error {
 		return err
 	}
 	return runTests(os.Getenv("tests"), "MEZZO_TEST_CGROUP1=1")
+}
+
+// leaveInitramfs makes a copy of the root's mount the root. pivot_root(2), which containers with images need, refuses the original.
+func leaveInitramfs() error {
+	err := errors.Join(
+		syscall.Mount("/", "/mnt", "", syscall.MS_BIND, ""), syscall.Chdir("/mnt"),
+		syscall.Mount(".", "/", "", syscall.MS_MOVE, ""), syscall.Chroot("."))
+	if err != nil {
+		return fmt.Errorf("leave the initramfs: %w", err)
+	}
+	return nil
 }
 
 // loadModules loads the kernel modules in the order of their names.
@@ -102,7 +117,8 @@ func runTests(folder, variable string) error {
 		return fmt.Errorf("no tests in %s: %w", folder, err)
 	}
 	for _, path := range tests {
-		cmd := exec.Command(path, "-test.v", "-test.timeout=10m", "-test.run="+os.Getenv("run"))
+		// The tests of the promises read files in the repository.
+		cmd := exec.Command(path, "-test.v", "-test.timeout=10m", "-test.run="+os.Getenv("run"), "-test.skip=^TestPromised")
 		cmd.Env = []string{"PATH=/bin", "HOME=/root", "TMPDIR=/tmp", variable}
 		cmd.Dir, cmd.Stdout, cmd.Stderr = "/root", os.Stdout, os.Stdout
 		if err := cmd.Run(); err != nil {
