@@ -6,6 +6,14 @@ LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/host/version.version=$(VERSIO
 GOTEST   = $(GO) test -trimpath -vet=off
 SYSTEM  := $(or $(GOOS),$(shell uname -s | tr A-Z a-z))
 BIN      = bin
+# With GOARCH=arm64 on an amd64 machine, or the other way around, programs and packages are built for that architecture.
+CROSS   := $(if $(GOARCH),$(filter-out $(shell $(GO) env GOHOSTARCH),$(GOARCH)))
+ifneq ($(CROSS),)
+BIN      = bin/$(CROSS)
+ifeq ($(origin CC),default)
+export CC = $(subst arm64,aarch64,$(subst amd64,x86_64,$(CROSS)))-linux-gnu-gcc
+endif
+endif
 COMMANDS = mezzo mezzod mezzo-init mezzo-fetch
 PLUGINS  = allocator-drf authorizer-opa oversubscription-slack
 EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
@@ -37,7 +45,7 @@ help: ## list the targets
 build: programs exe ## build every binary into bin/
 
 .PHONY: programs
-programs: ## build only those for this machine
+programs: ## build only those for this machine (GOARCH=arm64 builds into bin/arm64/)
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) ./frameworks/jobs/cmd/... ./examples/... \
 		$(addprefix github.com/mezzo-cluster/mezzo/sdk/examples/,$(EXAMPLES)) $(addprefix ./plugins/,$(PLUGINS))
 ifeq ($(SYSTEM),linux)
@@ -64,10 +72,10 @@ exe: ## cross-compile the programs for Windows into bin/windows/
 .PHONY: libmesos jvm
 libmesos: ## build bin/libmesos.so, for Spark and other frameworks that use Mesos's drivers
 	@if $(HAVE_CC); then \
-		echo "$(GO) build -o bin/libmesos.so ./libmesos"; \
-		CGO_ENABLED=1 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -buildmode c-shared -o bin/libmesos.so ./libmesos && rm -f bin/libmesos.h; \
+		echo "$(GO) build -o $(BIN)/libmesos.so ./libmesos"; \
+		CGO_ENABLED=1 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -buildmode c-shared -o $(BIN)/libmesos.so ./libmesos && rm -f $(BIN)/libmesos.h; \
 	else \
-		rm -f bin/libmesos.so; \
+		rm -f $(BIN)/libmesos.so; \
 		echo "Without a C compiler, libmesos.so is left out."; \
 	fi
 
@@ -75,7 +83,7 @@ jvm: ## test libmesos.so with Flink, and with Spark in every mode (needs root)
 	@scripts/test jvm
 
 install: programs libmesos ## install into PREFIX (/usr/local), with configuration in /etc/mezzo and systemd units (DESTDIR for packages)
-	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' UNITS='$(UNITS)' PLUGINS='$(PLUGINS) $(notdir $(wildcard bin/isolator-gpu))' scripts/install
+	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' UNITS='$(UNITS)' PLUGINS='$(PLUGINS) $(notdir $(wildcard $(BIN)/isolator-gpu))' BIN=$(BIN) scripts/install
 
 uninstall: ## remove everything that install installed, except /etc/mezzo
 	rm -rf '$(DESTDIR)$(PREFIX)/lib/mezzo' '$(DESTDIR)$(PREFIX)/share/mezzo'
@@ -86,8 +94,9 @@ uninstall: ## remove everything that install installed, except /etc/mezzo
 
 .PHONY: packages deployments
 packages: DIST ?= dist
-packages: build libmesos ## build a deb, an rpm, a container image and a zip for Windows, with an SBOM and checksums, into dist/
-	@VERSION='$(VERSION)' DIST='$(DIST)' PLUGINS='$(PLUGINS) $(notdir $(wildcard bin/isolator-gpu))' scripts/packages
+packages: programs libmesos ## build a deb, an rpm, an image, a zip for Windows, an SBOM and checksums into dist/ (GOARCH=arm64 for Arm)
+	$(if $(CROSS),env -u CC $(MAKE) programs GOARCH=,$(MAKE) exe)
+	@VERSION='$(VERSION)' DIST='$(DIST)' PLUGINS='$(PLUGINS) $(notdir $(wildcard $(BIN)/isolator-gpu))' BIN=$(BIN) scripts/packages
 
 deployments: ## test the packages, the Ansible role and the cloud-init files on Debian machines (needs root)
 	@scripts/deployments

@@ -84,6 +84,7 @@ func TestEveryTestIsBuilt(t *testing.T) {
 			dir == "test/driver" && builds(t, file, "linux", "jvm") ||
 			dir == "test/deployment" && builds(t, file, "linux", "deployment") ||
 			strings.Contains(vm, "./"+dir) && builds(t, file, "linux", "cgroups2") ||
+			dir == "test/vm" && builds(t, file, "linux", "packaged") ||
 			strings.HasPrefix(file, "test/windows/") && builds(t, file, "windows")
 		if !built {
 			t.Errorf("no part of scripts/test builds %s", file)

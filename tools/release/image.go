@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"runtime"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -33,7 +32,7 @@ func (r *release) image(w io.Writer) error {
 		return err
 	}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
-		OS: "linux", Architecture: runtime.GOARCH, Created: v1.Time{Time: r.time}, RootFS: v1.RootFS{Type: "layers"},
+		OS: "linux", Architecture: r.arch, Created: v1.Time{Time: r.time}, RootFS: v1.RootFS{Type: "layers"},
 		Config: v1.Config{
 			Entrypoint: []string{"/usr/bin/mezzo"},
 			Cmd:        []string{"master", "/etc/mezzo/master.hcl"},

@@ -1,21 +1,20 @@
 // Command release turns a folder that `make install` has filled into a deb, an rpm, a container image and a software bill of
-// materials, and another one into a zip for Windows. It adds a file of checksums. The same input always gives the same bytes. Run it
-// with `make packages`.
+// materials, and another one into a zip for Windows. The same input always gives the same bytes. Run it with `make packages`.
 //
 // It is a module of its own, so that Mezzo doesn't depend on the packaging libraries.
 package main
 
 import (
-	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
+	"slices"
 	"time"
 )
 
@@ -29,6 +28,7 @@ const (
 // release is what all artifacts are made from.
 type release struct {
 	version string
+	arch    string    // of the programs for Linux, as in GOARCH
 	time    time.Time // replaces every timestamp
 	scripts string    // the folder with the package scripts
 	windows string    // the folder with the files for Windows
@@ -44,13 +44,14 @@ type file struct {
 
 func main() {
 	root := flag.String("root", "", "the DESTDIR of make install PREFIX=/usr")
-	windows := flag.String("windows", "", "the folder with the files for Windows")
+	windows := flag.String("windows", "", "the folder with the files for Windows, if there is one")
+	arch := flag.String("arch", runtime.GOARCH, "the architecture of the programs in the root")
 	out := flag.String("out", "", "the folder for the artifacts")
 	scripts := flag.String("scripts", "", "the folder with the package scripts")
 	version := flag.String("version", "", "the version, such as 1.2.0")
 	epoch := flag.Int64("time", 0, "the release's time, in seconds since 1970")
 	flag.Parse()
-	r := &release{version: *version, time: time.Unix(*epoch, 0).UTC(), scripts: *scripts, windows: *windows}
+	r := &release{version: *version, arch: *arch, time: time.Unix(*epoch, 0).UTC(), scripts: *scripts, windows: *windows}
 	err := r.read(*root)
 	if err == nil {
 		err = r.write(*out)
@@ -80,26 +81,22 @@ func (r *release) read(root string) error {
 }
 
 func (r *release) write(out string) error {
-	const arch = runtime.GOARCH
-	var sums strings.Builder
-	for _, artifact := range []struct {
-		ending string
-		write  func(io.Writer) error
-	}{
-		{arch + ".deb", r.deb}, {arch + ".rpm", r.rpm}, {arch + ".image.tar", r.image}, {arch + ".cdx.json", r.billOfMaterials},
-		{"windows_amd64.zip", r.zip},
-	} {
-		name := fmt.Sprintf("mezzo_%s_%s", r.version, artifact.ending)
+	artifacts := map[string]func(io.Writer) error{
+		r.arch + ".deb": r.deb, r.arch + ".rpm": r.rpm, r.arch + ".image.tar": r.image, r.arch + ".cdx.json": r.billOfMaterials,
+	}
+	if r.windows != "" {
+		artifacts["windows_amd64.zip"] = r.zip
+	}
+	for _, ending := range slices.Sorted(maps.Keys(artifacts)) {
+		name := fmt.Sprintf("mezzo_%s_%s", r.version, ending)
 		fmt.Println("Writing", name)
 		f, err := os.Create(filepath.Join(out, name))
 		if err != nil {
 			return err
 		}
-		sum := sha256.New()
-		if err := errors.Join(artifact.write(io.MultiWriter(f, sum)), f.Close()); err != nil {
+		if err := errors.Join(artifacts[ending](f), f.Close()); err != nil {
 			return errors.Join(fmt.Errorf("write %s: %w", name, err), os.Remove(f.Name()))
 		}
-		fmt.Fprintf(&sums, "%x  %s\n", sum.Sum(nil), name)
 	}
-	return os.WriteFile(filepath.Join(out, "SHA256SUMS"), []byte(sums.String()), 0o644)
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
@@ -18,7 +17,7 @@ func (r *release) rpm(w io.Writer) error { return rpm.DefaultRPM.Package(r.descr
 
 func (r *release) describe() *nfpm.Info {
 	info := &nfpm.Info{
-		Name: "mezzo", Version: r.version, Arch: runtime.GOARCH, Section: "admin", MTime: r.time,
+		Name: "mezzo", Version: r.version, Arch: r.arch, Section: "admin", MTime: r.time,
 		Description: description, Homepage: homepage, License: license, Maintainer: "The Mezzo authors",
 	}
 	info.Depends = []string{"systemd"}
