@@ -176,7 +176,7 @@ type Agent struct {
 	// Resources are what to offer, as in "cpus:4;mem:8192;ports:[31000-32000]", or as Mesos's JSON. By default, the agent offers what
 	// the machine has, minus a reserve. See docs/configure.md.
 	Resources string
-	// Attributes describe the machine to frameworks: a map such as { rack = "r7" }, or Mesos's text. Each value can have up to 1,024
+	// Attributes are facts about the machine, for frameworks: a map such as { rack = "r7" }, or Mesos's text. Each value can have up to 1,024
 	// bytes.
 	Attributes string
 	// DefaultRole is the role of resources that name none.

@@ -31,7 +31,7 @@ type Config struct {
 	PublicKeyFile string        `config:"public_key_file,required" doc:"PEM file with the public key that bundles must be signed for."`
 	Algorithm     string        `config:"algorithm" default:"RS256" enum:"RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512" doc:"The algorithm of the signature."`
 	Scope         string        `config:"scope" doc:"The scope that the signature must name, as in OPA's signing.scope. By default, it must name none."`
-	Interval      time.Duration `config:"interval" default:"30s" min:"100ms" doc:"How often to look for a new bundle."`
+	Interval      time.Duration `config:"interval" default:"30s" min:"100ms" doc:"How often to look for a new bundle. A server can answer If-None-Match with status 304."`
 }
 
 // Source is where bundles come from.

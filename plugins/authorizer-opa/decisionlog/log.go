@@ -19,9 +19,9 @@ import (
 type Config struct {
 	remote.Config
 
-	File       string    `config:"file" doc:"File that gets a line of JSON for each decision. A relative path starts in the plugin's data folder. Set this or url."`
+	File       string    `config:"file" doc:"File that gets a line of JSON for each decision. A relative path starts in the plugin's data folder. Set this or url, which gets POST requests with gzipped JSON arrays, as from OPA."`
 	MaxSize    sdk.Bytes `config:"max_size" default:"256MiB" min:"1MiB" doc:"Size at which the file replaces FILE.1, and a new one begins."`
-	Mask       []string  `config:"mask" doc:"JSON pointers to values to leave out, such as /input/subject/claims/email or /input/object/labels."`
+	Mask       []string  `config:"mask" doc:"JSON pointers to values to leave out, such as /input/subject/claims/email or /input/object/labels. If your reasons quote such values, add /result/reason."`
 	OnlyDenied bool      `config:"only_denied" default:"false" doc:"Leave out what is allowed."`
 }
 

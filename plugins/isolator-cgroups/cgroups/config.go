@@ -25,11 +25,11 @@ type Config struct {
 	PidsLimit               int           `config:"pids_limit" default:"0" min:"0" max:"4194304" doc:"Maximum number of processes and threads in a container. 0 gives each container the same share of the machine's maximum as of its memory limit, but at least 4096."`
 	StrictPids              bool          `config:"strict_pids" default:"false" doc:"Keep tenants from using up process IDs: a container's share follows its memory request and can be as low as 128, all containers together get a quarter of kernel.pid_max, and a principal that is far over its share loses tasks even while it's alone."`
 	StrictTCPBuffers        bool          `config:"strict_tcp_buffers" default:"false" doc:"With version 1, limit a container's TCP buffers to a sixteenth of its memory request, but at least 16 MiB, so that it can't easily stall the connections of others. Otherwise, they can be as large as its memory limit."`
-	Controllers             []string      `config:"controllers" doc:"More controllers in which every container gets a cgroup: blkio, cpuset, hugetlb, net_cls, net_prio, perf_event, or all for those that the machine has."`
+	Controllers             []string      `config:"controllers" doc:"More controllers in which every container gets a cgroup: blkio, cpuset, hugetlb, net_cls, net_prio, perf_event, or all for those that the machine has. Each one makes launches a little slower."`
 	NetClsMajor             string        `config:"net_cls_major" default:"aaaa" doc:"With the controller net_cls, each container has a traffic class of its own. This is the major number of all of them, hexadecimal as in tc. Agents on the same machine need different ones."`
 	PerfEvents              []string      `config:"perf_events" doc:"With the controller perf_event: the events to count for each container, by their names in perf, such as cycles or context-switches."`
-	PerfInterval            time.Duration `config:"perf_interval" default:"1m" min:"1s" doc:"How often to count them."`
-	PerfDuration            time.Duration `config:"perf_duration" default:"10s" min:"100ms" doc:"For how long."`
+	PerfInterval            time.Duration `config:"perf_interval" default:"1m" min:"1s" doc:"How often to count perf_events."`
+	PerfDuration            time.Duration `config:"perf_duration" default:"10s" min:"100ms" doc:"How long to count them each time."`
 	RevocableCPULowPriority bool          `config:"revocable_cpu_low_priority" default:"true" doc:"Give tasks with revocable cpus a hundredth of the normal CPU weight."`
 }
 

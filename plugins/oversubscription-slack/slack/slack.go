@@ -17,7 +17,7 @@ import (
 // Config is the plugin's config block.
 type Config struct {
 	Interval time.Duration `config:"interval" default:"2s" doc:"How often containers are measured."`
-	Window   time.Duration `config:"window" default:"5m" doc:"How long something must be unused before it's lent."`
+	Window   time.Duration `config:"window" default:"5m" doc:"How long something must be unused before it's lent. A peak counts for one to two windows."`
 	Headroom float64       `config:"headroom" default:"0.2" doc:"The share of each container's resources that is kept free above its peak."`
 }
 

@@ -31,12 +31,12 @@ type Config struct {
 // Settings is a driver block.
 type Settings struct {
 	Endpoint       string            `config:"endpoint" doc:"The driver's socket, such as unix:///run/csi/nfs.sock. Leave it out if command starts the driver."`
-	Command        []string          `config:"command" doc:"Starts the driver: a program and its arguments. {endpoint} stands for the socket to listen on; it's in the variable CSI_ENDPOINT, too."`
+	Command        []string          `config:"command" doc:"Starts the driver: a program and its arguments. {endpoint} stands for the socket to listen on; it's in the variable CSI_ENDPOINT, too. Its path changes when the plugin restarts. The driver exits with the plugin, so don't use this if mounts depend on the driver's process, as FUSE mounts do."`
 	AccessMode     string            `config:"access_mode" default:"SINGLE_NODE_WRITER" doc:"CSI's access mode for volumes whose tasks don't name one."`
 	FSType         string            `config:"fs_type" doc:"The file system of volumes whose tasks don't name one."`
-	VolumeContext  map[string]string `config:"volume_context" doc:"What the driver needs to know about every volume, such as a server. {name} stands for the volume's ID."`
-	StageSecrets   map[string]string `config:"stage_secrets,sensitive" doc:"Secrets for NodeStageVolume."`
-	PublishSecrets map[string]string `config:"publish_secrets,sensitive" doc:"Secrets for NodePublishVolume."`
+	VolumeContext  map[string]string `config:"volume_context" doc:"What the driver needs to know about every volume, such as a server. {name} stands for the volume's ID, which then can't contain slashes. Tasks can't change these entries, but can add others."`
+	StageSecrets   map[string]string `config:"stage_secrets,sensitive" doc:"Secrets for NodeStageVolume. A task can supply its own in node_stage_secrets, if policies allow that. While a volume is mounted, only tasks with the same secrets can use it."`
+	PublishSecrets map[string]string `config:"publish_secrets,sensitive" doc:"Secrets for NodePublishVolume. A task can supply its own in node_publish_secrets, in the same way."`
 
 	TargetPathExists bool `config:"target_path_exists" default:"false" doc:"Create the folder at which the driver publishes a volume. The specification leaves that to the driver, but some expect it."`
 	IgnoreReadOnly   bool `config:"ignore_read_only" default:"false" doc:"Have the driver publish volumes for writing, even for tasks that only read them. Those tasks still can't write. Use it if a writer must be able to join a reader, and the driver publishes a volume only once on a machine."`

@@ -22,7 +22,7 @@ import (
 
 // Config is the plugin's config block.
 type Config struct {
-	Mode string `config:"mode" enum:"dvdcli,api" default:"dvdcli" doc:"How to call the drivers: with the program dvdcli, as Mesos does, or directly."`
+	Mode string `config:"mode" enum:"dvdcli,api" default:"dvdcli" doc:"How to call the drivers: with the program dvdcli, as Mesos does, or directly. With dvdcli, the machine's users can read the options, so use api if they contain secrets. It finds drivers as Docker does: by sockets in /run/docker/plugins, or by .spec and .json files in /etc/docker/plugins and /usr/lib/docker/plugins."`
 	CLI  string `config:"dvdcli" default:"dvdcli" doc:"The program dvdcli: a path, or a name to look up in the usual folders."`
 	// Drivers by name.
 	Drivers map[string]Driver `config:"driver" label:"name" doc:"Settings for the volumes of a driver."`
@@ -30,9 +30,9 @@ type Config struct {
 
 // Driver is a driver block.
 type Driver struct {
-	Options         map[string]string `config:"options" doc:"Options for new volumes, which tasks can't change. {name} stands for the volume's name."`
-	AllowSlashes    bool              `config:"allow_slashes" doc:"Let volume names contain slashes. If the driver takes them as paths, a task can use a link in its own volume to reach any folder of the machine."`
-	AllowCharacters string            `config:"allow_characters" doc:"Characters that volume names can contain besides letters, digits and _ . -. If the driver reads options or another name from them, a task can get other teams' volumes."`
+	Options         map[string]string `config:"options" doc:"Options for new volumes, which tasks can't change. They can add others as driver_options, if policies allow that. {name} stands for the volume's name."`
+	AllowSlashes    bool              `config:"allow_slashes" doc:"Let volume names contain slashes, as in server/share, unless the options use {name}. If the driver takes them as paths, a task can use a link in its own volume to reach any folder of the machine."`
+	AllowCharacters string            `config:"allow_characters" doc:"Characters that volume names can contain besides letters, digits and _ . -, unless the options use {name}. If the driver reads options or another name from them, a task can get other teams' volumes."`
 }
 
 // Volumes mounts volumes. Its callers make sure that calls about the same volume don't overlap.
