@@ -176,6 +176,10 @@ fmt: ## format the Go files
 generate: ## generate Go from the .proto files
 	scripts/tool buf generate
 
+.PHONY: reference
+reference: programs ## regenerate docs/reference from the code
+	$(GO) run -trimpath ./test/reference
+
 generate-check: generate ## fail if generated files are outdated
 	git diff --exit-code -- '*.pb.go' '*_gen.go'
 

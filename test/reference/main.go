@@ -1,0 +1,96 @@
+// Command reference rewrites the generated parts of the pages in docs/reference. `make reference` runs it, and its test fails if a
+// page is stale.
+//
+// A part is the text between the lines <!-- generated: NAME --> and <!-- end generated -->. Settings are described by the comments
+// or tags of their fields. Commands and metrics come from the programs in bin/. No shipped program links this one.
+package main
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Where things are, from the top of the repository. The generator finds all other sources through its imports.
+const (
+	module       = "github.com/mezzo-cluster/mezzo"
+	pagesDir     = "docs/reference"
+	binDir       = "bin"
+	pluginsDir   = "plugins"
+	podFileDir   = "host/cli"
+	meaningsFile = "host/api/metrics/meanings.txt"
+)
+
+// parts has the generated text of a page, by the names in its markers.
+type parts map[string]string
+
+// pages has the function that generates each page's parts. It runs at the top of the repository.
+var pages = map[string]func() parts{
+	"settings.md":        settings,
+	"plugin-settings.md": pluginSettings,
+	"job-file.md":        jobFile,
+	"commands.md":        commands,
+	"metrics.md":         metrics,
+}
+
+func main() {
+	for _, name := range slices.Sorted(maps.Keys(pages)) {
+		if err := try(func() { check(os.WriteFile(filepath.Join(pagesDir, name), []byte(generate(name)), 0o644)) }); err != nil {
+			fmt.Fprintf(os.Stderr, "generate %s: %v\n", name, err)
+			os.Exit(1)
+		}
+	}
+}
+
+// generate returns a page as it should be.
+func generate(name string) string { return pages[name]().fill(read(filepath.Join(pagesDir, name))) }
+
+var marked = regexp.MustCompile(`(?s)<!-- generated: (.+?) -->\n.*?<!-- end generated -->`)
+
+// fill puts the parts between their markers. Each part must have a place, and each place a part.
+func (p parts) fill(page string) string {
+	left := maps.Clone(p)
+	page = marked.ReplaceAllStringFunc(page, func(old string) string {
+		name := marked.FindStringSubmatch(old)[1]
+		require(left[name] != "", "there is no part %q, or the page has it twice", name)
+		delete(left, name)
+		return fmt.Sprintf("<!-- generated: %s -->\n\n%s\n\n<!-- end generated -->", name, strings.TrimSpace(p[name]))
+	})
+	require(len(left) == 0, "the page needs markers for the parts %q", slices.Sorted(maps.Keys(left)))
+	return page
+}
+
+// failure ends the work on a page. It's a panic that try turns into an error, because no step can go on after one.
+type failure struct{ error }
+
+func try(work func()) (err error) {
+	defer func() {
+		r := recover()
+		if f, ok := r.(failure); ok {
+			err = f.error
+		} else if r != nil {
+			panic(r)
+		}
+	}()
+	work()
+	return nil
+}
+
+func require(ok bool, format string, args ...any) {
+	if !ok {
+		panic(failure{fmt.Errorf(format, args...)})
+	}
+}
+
+func check(err error) { require(err == nil, "%v", err) }
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func read(path string) string { return string(must(os.ReadFile(path))) }

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// metrics generates the tables of metrics from a cluster that it starts.
+func metrics() parts {
+	snapshots, prometheus := scrape()
+	names := map[string]any{}
+	for _, text := range snapshots {
+		check(json.Unmarshal([]byte(text), &names))
+	}
+	p := explain(read(meaningsFile), slices.Sorted(maps.Keys(names)))
+	p["prometheus"] = prometheusTable(prometheus)
+	return p
+}
+
+// explain returns a table for each section of meaningsFile. It fails if a metric has no line there, or a line no metric.
+func explain(meanings string, names []string) parts {
+	var section string
+	rows, unexplained := map[string][][]string{}, slices.Clone(names)
+	for line := range strings.Lines(meanings) {
+		pattern, meaning, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if pattern == "" || pattern == "#" {
+			continue
+		}
+		if strings.HasPrefix(pattern, "[") {
+			section = strings.Trim(pattern, "[]")
+			continue
+		}
+		pattern, later := strings.CutPrefix(pattern, "?")
+		for _, one := range expand(pattern) {
+			matches := matcher(one).MatchString
+			require(later || slices.ContainsFunc(names, matches), "%s has %s, but no daemon does", meaningsFile, one)
+			unexplained = slices.DeleteFunc(unexplained, matches)
+		}
+		rows[section] = append(rows[section], []string{code(pattern), prose(meaning)})
+	}
+	require(len(unexplained) == 0, "describe these metrics in %s: %q", meaningsFile, unexplained)
+	p := parts{}
+	for section, r := range rows {
+		p[section] = table([]string{"Metric", "Meaning"}, r)
+	}
+	return p
+}
+
+// expand returns the names that a pattern with braces stands for, as a shell does.
+func expand(pattern string) (all []string) {
+	before, rest, found := strings.Cut(pattern, "{")
+	if !found {
+		return []string{pattern}
+	}
+	choices, after, _ := strings.Cut(rest, "}")
+	for choice := range strings.SplitSeq(choices, ",") {
+		all = append(all, expand(before+choice+after)...)
+	}
+	return all
+}
+
+var placeholder = regexp.MustCompile(`[A-Z]+`)
+
+// matcher matches a name in which capitals stand for any text without a slash. For a timer, it matches the statistics, too.
+func matcher(name string) *regexp.Regexp {
+	pattern := placeholder.ReplaceAllString(regexp.QuoteMeta(name), `[^/]+`)
+	if strings.HasSuffix(name, "_ms") {
+		pattern += `(/(count|min|max|p\d+))?`
+	}
+	return regexp.MustCompile("^" + pattern + "$")
+}
+
+var (
+	family = regexp.MustCompile(`(?m)^# HELP (mezzo_\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)
+	label  = regexp.MustCompile(`(\w+)="`)
+)
+
+// prometheusTable lists the metrics that only /metrics has. The copies of those with Mesos's names have no type.
+func prometheusTable(text string) string {
+	var rows [][]string
+	for _, m := range family.FindAllStringSubmatch(text, -1) {
+		var labels []string
+		for _, l := range label.FindAllStringSubmatch(m[4], -1) {
+			if l[1] != "le" {
+				labels = append(labels, code(l[1]))
+			}
+		}
+		if m[3] != "untyped" {
+			rows = append(rows, []string{code(m[1]), m[3], strings.Join(labels, ", "), prose(m[2])})
+		}
+	}
+	slices.SortFunc(rows, slices.Compare)
+	return table([]string{"Metric", "Type", "Labels", "Meaning"}, slices.CompactFunc(rows, slices.Equal))
+}
