@@ -1,6 +1,7 @@
 // Package image keeps the images of containers on disk, and makes root filesystems from them. Layers are stored unpacked, by
 // the digest of their content, and shared between images and containers. Package pull fetches them, in a process of its own.
-// This package may import the SDK's plain types, x/sys, filepath-securejoin, host/fetcher/memory, host/timing, host/trash and internal/jsonhead.
+// This package may import the SDK's plain types, x/sys, x/time, filepath-securejoin, docker-credential-helpers, package endpoint,
+// host/fetcher/memory, host/timing, host/trash, internal/excerpt and internal/jsonhead.
 package image
 
 import (
@@ -18,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 )
 
@@ -84,6 +86,8 @@ type Job struct {
 	Appc *Appc
 	// DockerConfig are the task's own credentials, in the format of Docker's config.json. If it's empty, those in Sources are used.
 	DockerConfig string
+	// Logins are the answers of the agent's credential helpers, by the registry's canonical name.
+	Logins map[string]Login
 	// Environment is added to the process's own.
 	Environment map[string]string
 }
@@ -113,8 +117,14 @@ type Sources struct {
 	OSVersion string
 	// Mirrors are asked first, by the registry that they mirror.
 	Mirrors map[string]string
-	// Insecure registries may be used without TLS.
-	Insecure []string
+	// Insecure, CertsDir and Redirects are those of endpoint.Settings.
+	Insecure  []string
+	CertsDir  string
+	Redirects map[string][]string
+	// Attempts is how often in a row a download may fail. 0 means DefaultAttempts.
+	Attempts int
+	// FirstPause follows the first failure, and doubles with each further one. 0 means a second.
+	FirstPause time.Duration
 	// AppcPrefix is what the addresses of appc images begin with, before their names.
 	AppcPrefix string
 	// DockerConfig has the agent's credentials, in the format of Docker's config.json.
@@ -123,6 +133,14 @@ type Sources struct {
 	StallTimeout time.Duration
 	// MaxBytes and MaxFiles limit what one pull may add to the disk.
 	MaxBytes, MaxFiles int64
+}
+
+// DefaultAttempts makes a pull outlast half a minute of trouble.
+const DefaultAttempts = 6
+
+// Endpoints returns the rules for connections to registries.
+func (s Sources) Endpoints() endpoint.Settings {
+	return endpoint.Settings{Insecure: s.Insecure, CertsDir: s.CertsDir, Redirects: s.Redirects}
 }
 
 // Update is a message from mezzo-fetch. The last one has an Image or an Error.

@@ -145,7 +145,7 @@ func open(t *testing.T, folder string, changes ...func(*image.Config)) *image.St
 	t.Helper()
 	c := image.Config{
 		Folder: folder, Boot: "boot", Log: slog.New(slog.DiscardHandler), Pull: pull.Pull,
-		Sources: image.Sources{StallTimeout: time.Minute, MaxBytes: 1 << 30, MaxFiles: 1 << 20},
+		Sources: image.Sources{StallTimeout: time.Minute, FirstPause: time.Millisecond, MaxBytes: 1 << 30, MaxFiles: 1 << 20},
 	}
 	for _, change := range changes {
 		change(&c)

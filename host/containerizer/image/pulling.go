@@ -98,10 +98,12 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	log, began := s.config.Log.With("image", fmt.Sprintf("%.256s", r.Name)), time.Now()
 	staging, lock, err := NewStaging(s.config.Folder)
 	if p.err = err; err == nil {
-		p.err = s.config.Pull(ctx, Job{
+		job := Job{
 			Folder: s.config.Folder, Staging: staging, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc,
 			DockerConfig: r.DockerConfig, Memory: r.Memory, Digest: r.digest,
-		}, func(line string) {
+		}
+		job.Logins = s.logins(ctx, job)
+		p.err = s.config.Pull(ctx, job, func(line string) {
 			log.Debug("pulling image", "progress", line)
 			p.report(line)
 		}, func(i *Image) error { return s.deliver(p, i) })

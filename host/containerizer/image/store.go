@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/host/timing"
 	"github.com/mezzo-cluster/mezzo/host/trash"
@@ -94,8 +96,9 @@ type Store struct {
 	syncDisk   func(folder string) error
 	lockLayer  func(folder string) (unlock func(), idle bool)
 	decode     func(text []byte, into any) error
-	removed    atomic.Int64 // counts the discarded folders
-	collecting sync.Mutex   // held by discardLayers
+	removed    atomic.Int64   // counts the discarded folders
+	collecting sync.Mutex     // held by discardLayers
+	helperLog  rate.Sometimes // any task can make a broken credential helper run
 
 	choosing        sync.Mutex // held by usesOverlay
 	chosen, overlay bool
@@ -122,7 +125,7 @@ func New(c Config) (*Store, error) {
 		c.Counts = &Counts{}
 	}
 	s := &Store{
-		config: c, syncDisk: syncDisk, lockLayer: tryLock, decode: json.Unmarshal,
+		config: c, syncDisk: syncDisk, lockLayer: tryLock, decode: json.Unmarshal, helperLog: rate.Sometimes{First: 10, Interval: 10 * time.Second},
 		images: map[string]*Image{}, pulls: map[pullKey]*pull{}, users: map[string][]*Image{}, tenants: map[string][]string{},
 		postponed: map[string]time.Time{},
 	}

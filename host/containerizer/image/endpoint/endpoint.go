@@ -26,20 +26,27 @@ type Settings struct {
 }
 
 // Transport returns the transport for requests to host during a pull from registry. Both are a name or an address with an optional port. They
-// differ for token servers and object stores, which get the registry's TLS settings, as in Docker.
+// differ for token servers and object stores, which get the registry's TLS settings, as in Docker. The transport refuses plain HTTP unless
+// the host is insecure, or on this machine.
 func (s Settings) Transport(ctx context.Context, registry, host string) (*http.Transport, error) {
 	config, err := s.tlsConfig(registry)
 	if err != nil {
 		return nil, fmt.Errorf("read the certificates for %s from certs_dir: %w", registry, err)
 	}
 	insecure := s.IsInsecure(ctx, host)
-	config.InsecureSkipVerify = insecure || host != registry && s.IsInsecure(ctx, registry)
+	config.InsecureSkipVerify = insecure || s.names(registry)
 	t := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, Protocols: &http.Protocols{},
+		TLSClientConfig: config, Protocols: &http.Protocols{},
 		TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 10,
 	}
 	t.Protocols.SetHTTP1(true) // HTTP/2 would buffer up to 4 MiB of each layer
-	byRange := insecure && !s.listed(host)
+	t.Proxy = func(r *http.Request) (*url.URL, error) { // the only hook that sees each request before it's sent
+		if r.URL.Scheme != "https" && !insecure && !isLoopback(host) {
+			return nil, fmt.Errorf("%s doesn't use TLS: if that's intended, add it to insecure_registries on the agent", host)
+		}
+		return http.ProxyFromEnvironment(r)
+	}
+	byRange := insecure && !s.names(host)
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		dialer := net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
 		name, port, err := net.SplitHostPort(address)
@@ -56,7 +63,7 @@ func (s Settings) Transport(ctx context.Context, registry, host string) (*http.T
 
 // IsInsecure reports whether Insecure names a host, or has all of its addresses in its ranges.
 func (s Settings) IsInsecure(ctx context.Context, host string) bool {
-	if s.listed(host) {
+	if s.names(host) {
 		return true
 	}
 	if !slices.ContainsFunc(s.Insecure, func(entry string) bool { return strings.Contains(entry, "/") }) {
@@ -66,7 +73,16 @@ func (s Settings) IsInsecure(ctx context.Context, host string) bool {
 	return err == nil && len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !inRanges(s.Insecure, a) })
 }
 
-func (s Settings) listed(host string) bool { return slices.Contains(s.Insecure, host) }
+// names reports whether a host is insecure whatever name servers say.
+func (s Settings) names(host string) bool {
+	a, err := netip.ParseAddr(hostname(host))
+	return slices.Contains(s.Insecure, host) || err == nil && inRanges(s.Insecure, a)
+}
+
+func isLoopback(host string) bool {
+	a, err := netip.ParseAddr(pinLocalhost(hostname(host)))
+	return err == nil && a.IsLoopback()
+}
 
 // stayInRanges refuses a connection if a second lookup of an insecure host leads out of the insecure ranges.
 func (s Settings) stayInRanges(_, address string, _ syscall.RawConn) error {

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -75,7 +74,12 @@ func (p *puller) aci(ctx context.Context, name string, want image.Appc, layers *
 	if p.acis++; p.acis > mostACIs {
 		return nil, fmt.Errorf("it consists of more than %d images, or one depends on itself", mostACIs)
 	}
-	m, id, err := p.fetchACI(ctx, address)
+	var m *aciManifest
+	var id string
+	err = p.newAttempts().do(ctx, func() error { // it starts over, because the content at an address can change
+		m, id, err = p.fetchACI(ctx, address)
+		return err
+	})
 	address = withoutCredentials(address)
 	switch {
 	case err != nil:
@@ -158,14 +162,10 @@ func (p *puller) get(ctx context.Context, address string) (io.ReadCloser, error)
 	if err != nil {
 		return nil, err
 	}
-	client := http.Client{Transport: newWire(p)}
+	client := http.Client{Transport: newWire(p, r.URL.Host)}
 	response, err := client.Do(r)
 	if err != nil {
-		var outer *url.Error
-		if errors.As(err, &outer) {
-			err = outer.Err // the caller adds the address
-		}
-		return nil, err
+		return nil, withoutURL(err) // the caller adds the address
 	}
 	if response.StatusCode != http.StatusOK {
 		return nil, errors.Join(errors.New(response.Status), response.Body.Close())

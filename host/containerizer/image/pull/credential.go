@@ -7,50 +7,90 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
-	"github.com/google/go-containerregistry/pkg/name"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image/endpoint"
 )
 
-// keychain has credentials by registry, or by the beginning of a repository's name. It never runs the credential helpers that
-// Docker's format can name, because a task may have written it.
+// keychain has credentials by registry, or by the beginning of a repository's name.
 type keychain map[string]authn.AuthConfig
 
-// newKeychain returns the credentials for a job. Those of the task replace those of the agent.
+// newKeychain returns the credentials for a job. Those of the task replace those of the agent, and the answer of a credential helper replaces
+// the file's entry for that registry.
 func newKeychain(job image.Job) (keychain, error) {
-	text, whose := job.DockerConfig, "the task's"
-	if text == "" {
-		text, whose = job.Sources.DockerConfig, "the agent's"
-	}
-	if text == "" {
-		return nil, nil
-	}
-	if !strings.HasPrefix(strings.TrimSpace(text), "{") && job.DockerConfig == "" {
-		b, err := os.ReadFile(text)
-		if err != nil {
+	text, whose := []byte(job.DockerConfig), "the task's"
+	if len(text) == 0 {
+		var err error
+		if text, err = job.Sources.ReadDockerConfig(); err != nil {
 			return nil, fmt.Errorf("read the agent's docker_config: %w", err)
 		}
-		text = string(b)
+		whose = "the agent's"
 	}
-	var file struct {
-		Auths map[string]authn.AuthConfig `json:"auths"`
+	if job.DockerConfig == "" && job.Sources.DockerConfig == "" {
+		return nil, nil
 	}
-	if err := json.Unmarshal([]byte(text), &file); err != nil {
+	auths, err := parseAuths(text)
+	if err != nil {
 		// The error could quote a part of the text.
 		return nil, fmt.Errorf("read %s credentials: they are not in the format of Docker's config.json", whose)
 	}
 	keys := keychain{}
-	for registry, c := range file.Auths {
+	for registry, c := range auths {
 		if err := decodeAuth(&c); err != nil {
 			return nil, fmt.Errorf("read %s credentials for %q: %w", whose, registry, err)
 		}
-		keys[bareRegistry(registry)] = c
+		keys[endpoint.Canonical(registry)] = c
+	}
+	for registry, l := range job.Logins {
+		if l.Password != "" || l.IdentityToken != "" {
+			keys[registry] = authn.AuthConfig{Username: l.Username, Password: l.Password, IdentityToken: l.IdentityToken}
+		}
 	}
 	return keys, nil
+}
+
+// parseAuths returns the entries of a config.json, or of the older .dockercfg, which has them at its top level.
+func parseAuths(text []byte) (map[string]authn.AuthConfig, error) {
+	var file struct {
+		Auths map[string]authn.AuthConfig `json:"auths"`
+	}
+	if err := json.Unmarshal(text, &file); err != nil || file.Auths != nil {
+		return file.Auths, err
+	}
+	var top map[string]json.RawMessage
+	if err := json.Unmarshal(text, &top); err != nil {
+		return nil, err
+	}
+	auths := map[string]authn.AuthConfig{}
+	for key, value := range top {
+		var entry struct{ Auth, Username string }
+		if json.Unmarshal(value, &entry) != nil || entry.Auth+entry.Username == "" {
+			continue // another setting of a config.json
+		}
+		var c authn.AuthConfig
+		if err := json.Unmarshal(value, &c); err != nil {
+			return nil, err
+		}
+		auths[key] = c
+	}
+	return auths, nil
+}
+
+// loginAdvice says what to do if a registry refuses a pull.
+func loginAdvice(job image.Job) string {
+	if strings.Contains(job.DockerConfig, `"credsStore"`) || strings.Contains(job.DockerConfig, `"credHelpers"`) {
+		return "a task's credentials can't use credsStore or credHelpers, so put them under auths, or set docker_config on the agent"
+	}
+	if job.DockerConfig != "" {
+		return "check the task's credentials, which replace the agent's docker_config"
+	}
+	if job.Sources.DockerConfig != "" {
+		return "check that the agent's docker_config has credentials for it, or give the task its own"
+	}
+	return "give the task credentials for it, or set docker_config on the agent"
 }
 
 // decodeAuth replaces the attribute auth, which is user:password in Base64.
@@ -70,7 +110,7 @@ func decodeAuth(c *authn.AuthConfig) error {
 // Resolve implements authn.Keychain. The longest match counts.
 func (k keychain) Resolve(r authn.Resource) (authn.Authenticator, error) {
 	best, found := "", authn.AuthConfig{}
-	target := bareRegistry(r.String())
+	target := endpoint.Canonical(r.String())
 	for of, c := range k {
 		if len(of) > len(best) && (target == of || strings.HasPrefix(target, of+"/")) {
 			best, found = of, c
@@ -81,21 +121,3 @@ func (k keychain) Resolve(r authn.Resource) (authn.Authenticator, error) {
 	}
 	return authn.FromConfig(found), nil
 }
-
-// bareRegistry returns a registry's name, or that of a repository, as credentials are compared: Docker writes them in many ways.
-func bareRegistry(s string) string {
-	s = strings.TrimPrefix(strings.TrimPrefix(s, "https://"), "http://")
-	for _, ending := range []string{"/", "/v1", "/v2"} {
-		s = strings.TrimSuffix(s, ending)
-	}
-	host, rest, nested := strings.Cut(s, "/")
-	if host == "docker.io" || host == "registry-1.docker.io" {
-		host = name.DefaultRegistry
-	}
-	if nested {
-		return host + "/" + rest
-	}
-	return host
-}
-
-func sameRegistry(a, b string) bool { return bareRegistry(a) == bareRegistry(b) }

@@ -3,28 +3,31 @@
 package pull
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"path/filepath"
-	"runtime"
-	"slices"
 	"strings"
 
+	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/google/go-containerregistry/pkg/v1/types"
-)
 
-var platform = v1.Platform{OS: runtime.GOOS, Architecture: runtime.GOARCH}
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/containerizer/image/endpoint"
+)
 
 // find finds an image by its name.
 func (p *puller) find(ctx context.Context) (*source, error) {
 	registry := p.job.Sources.Registry
-	if filepath.IsAbs(registry) && !namesHost(p.job.Name) {
+	if filepath.IsAbs(registry) && !image.NamesHost(p.job.Name) {
 		return p.findInFolder(registry)
 	}
 	var options []name.Option
@@ -38,14 +41,14 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 	if p.job.Digest != "" {
 		ref = ref.Context().Digest(p.job.Digest)
 	}
-	if mirror := p.mirror(ref.Context().RegistryStr()); mirror != "" {
+	if mirror := p.job.Sources.Mirror(ref.Context().RegistryStr()); mirror != "" {
 		found, err := p.findAtMirror(ctx, ref, mirror)
 		if err == nil || ctx.Err() != nil {
 			return found, err
 		}
 		p.report(fmt.Sprintf("The mirror %s doesn't have image %s, so it's pulled from its registry: %v", mirror, p.job.Name, err))
 	}
-	return p.findAt(ctx, ref)
+	return p.findAt(ctx, ref, p.job.Digest != "") // a launch can do without a renewed description
 }
 
 // parseName parses an image's name. Each part of it must begin as Docker demands: with .. in it, the name could lead to other images than those
@@ -63,21 +66,6 @@ func parseName(image string, options ...name.Option) (name.Reference, error) {
 	return ref, nil
 }
 
-// namesHost reports whether an image's name begins with a registry's host, as in example.com/team/app.
-func namesHost(image string) bool {
-	host, _, ok := strings.Cut(image, "/")
-	return ok && (strings.ContainsAny(host, ".:") || host == "localhost")
-}
-
-func (p *puller) mirror(registry string) string {
-	for of, mirror := range p.job.Sources.Mirrors {
-		if sameRegistry(of, registry) {
-			return mirror
-		}
-	}
-	return ""
-}
-
 // findAtMirror looks for the image under the same repository name on another registry.
 func (p *puller) findAtMirror(ctx context.Context, ref name.Reference, mirror string) (*source, error) {
 	separator := ":"
@@ -88,13 +76,13 @@ func (p *puller) findAtMirror(ctx context.Context, ref name.Reference, mirror st
 	if err != nil {
 		return nil, err
 	}
-	return p.findAt(ctx, there)
+	return p.findAt(ctx, there, true)
 }
 
-func (p *puller) findAt(ctx context.Context, ref name.Reference) (*source, error) {
+// findAt looks for an image in its registry. Each attempt signs in anew. If the lookup is optional, there are fewer attempts.
+func (p *puller) findAt(ctx context.Context, ref name.Reference, optional bool) (found *source, err error) {
 	registry := ref.Context().RegistryStr()
-	if slices.Contains(p.job.Sources.Insecure, registry) {
-		var err error
+	if p.job.Sources.Endpoints().IsInsecure(ctx, registry) {
 		if ref, err = name.ParseReference(ref.Name(), name.Insecure); err != nil {
 			return nil, err
 		}
@@ -103,30 +91,55 @@ func (p *puller) findAt(ctx context.Context, ref name.Reference) (*source, error
 	if err != nil {
 		return nil, err
 	}
-	found, err := remote.Get(ref, remote.WithContext(ctx), remote.WithPlatform(platform), remote.WithAuthFromKeychain(keys),
-		remote.WithTransport(newWire(p)), remote.WithUserAgent("mezzo"))
+	auth, err := keys.Resolve(ref.Context())
 	if err != nil {
-		return nil, explain(registry, err)
+		return nil, err
+	}
+	if failure := p.job.Logins[endpoint.Canonical(registry)].Error; failure != "" {
+		p.report(fmt.Sprintf("Pulling image %s, although %s", p.job.Name, failure))
+	}
+	tries := p.newAttempts()
+	if optional {
+		tries.most = min(tries.most, 3)
+	}
+	err = tries.do(ctx, func() error {
+		found, err = p.fetchManifest(ctx, ref, auth)
+		return err
+	})
+	if err != nil {
+		return nil, p.explain(registry, err)
+	}
+	return found, nil
+}
+
+func (p *puller) fetchManifest(ctx context.Context, ref name.Reference, auth authn.Authenticator) (*source, error) {
+	session, err := p.signIn(ctx, ref.Context(), auth)
+	if err != nil {
+		return nil, err
+	}
+	found, err := remote.Get(ref, remote.WithContext(ctx), remote.WithTransport(session))
+	if err != nil {
+		return nil, err
 	}
 	if found.MediaType == types.DockerManifestSchema1 || found.MediaType == types.DockerManifestSchema1Signed {
 		return nil, errors.New("its manifest has the format that Docker replaced in 2016 (schema 1): push the image again with a newer docker")
 	}
-	image, err := p.choose(found)
+	chosen, err := p.imageOf(found)
 	if err != nil {
-		return nil, explain(registry, err)
+		return nil, err
 	}
-	if _, err := image.Manifest(); err != nil {
-		return nil, fmt.Errorf("registry %s: its answer is not a manifest (check the address, and proxies on the way): %w", registry, err)
+	if _, err := chosen.Manifest(); err != nil {
+		return nil, fmt.Errorf("its answer is not a manifest (check the address, and proxies on the way): %w", err)
 	}
-	digest, err := image.Digest()
+	digest, err := chosen.Digest()
 	if err != nil {
-		return nil, explain(registry, err)
+		return nil, err
 	}
-	return &source{Image: image, origin: registry, repository: ref.Context().Name(), digest: digest.String(), remote: true}, nil
+	return &source{Image: chosen, origin: ref.Context().RegistryStr(), repository: ref.Context().Name(), digest: digest.String(), remote: true}, nil
 }
 
-// choose returns the image for this machine. Of those for several builds of Windows, it prefers the one for this build.
-func (p *puller) choose(found *remote.Descriptor) (v1.Image, error) {
+// imageOf returns the image that a manifest describes, or the one for this machine from an index.
+func (p *puller) imageOf(found *remote.Descriptor) (v1.Image, error) {
 	if !found.MediaType.IsIndex() {
 		return found.Image()
 	}
@@ -134,43 +147,41 @@ func (p *puller) choose(found *remote.Descriptor) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	manifest, err := index.IndexManifest()
-	if err != nil {
-		return nil, err
-	}
-	for _, d := range manifest.Manifests {
-		if of := d.Platform; of != nil && of.OS == "windows" && of.Satisfies(platform) && strings.HasPrefix(of.OSVersion+".", p.job.Sources.OSVersion+".") {
-			return index.Image(d.Digest)
-		}
-	}
-	return found.Image()
+	return inIndex(index, "", p.machine())
 }
 
 // explain says in an error what can be done about it.
-func explain(registry string, err error) error {
+func (p *puller) explain(registry string, err error) error {
 	advice := ""
-	var answer *transport.Error
-	if errors.As(err, &answer) {
+	folder := cmp.Or(p.job.Sources.Endpoints().CertsFolder(registry), "its folder") + " (images.certs_dir)"
+	// Errors of TLS come first, because the library may also have tried plain HTTP.
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		err, advice = untrusted, "on the agent, put its CA as ca.crt into "+folder+", or add it to insecure_registries"
+	} else if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
+		err, advice = alert, "if it wants a client certificate, the agent needs client.cert and client.key in "+folder
+	} else if answer, ok := errors.AsType[*transport.Error](err); ok {
 		switch answer.StatusCode {
 		case http.StatusUnauthorized, http.StatusForbidden:
-			advice = " (the image doesn't exist, or is private: give the task credentials for it, or set docker_config on the agent)"
+			advice = "the image doesn't exist, or is private: " + loginAdvice(p.job)
 		case http.StatusNotFound:
-			advice = " (check the image's name and tag)"
-		case http.StatusTooManyRequests:
-			advice = " (the registry limits how often images are pulled: set docker_config, or a mirror, on the agent)"
+			advice = "check the image's name and tag"
 		}
-		err = fmt.Errorf("%d %s%s", answer.StatusCode, http.StatusText(answer.StatusCode), firstMessage(answer))
+		err, advice = errors.New(statusText(answer)), cmp.Or(p.job.Logins[endpoint.Canonical(registry)].Error, advice)
 	}
-	return fmt.Errorf("registry %s: %w%s", registry, err, advice)
+	if advice != "" {
+		return fmt.Errorf("registry %s: %w (%s)", registry, err, advice)
+	}
+	return fmt.Errorf("registry %s: %w", registry, err)
 }
 
-// firstMessage returns what the registry says about an error.
-func firstMessage(e *transport.Error) string {
+// statusText returns the status of a response, with what the registry says about it.
+func statusText(e *transport.Error) string {
 	const longest = 200
+	text := fmt.Sprintf("%d %s", e.StatusCode, http.StatusText(e.StatusCode))
 	for _, d := range e.Errors {
 		if d.Message != "" {
-			return fmt.Sprintf(": %.*s", longest, d.Message)
+			return fmt.Sprintf("%s: %.*s", text, longest, d.Message)
 		}
 	}
-	return ""
+	return text
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
@@ -40,7 +39,7 @@ func (p *puller) findInFolder(folder string) (*source, error) {
 	if _, err := os.Stat(filepath.Join(index, "index.json")); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("there is neither the archive %s nor the OCI layout %s", archive, index)
 	}
-	return findInLayout(index, tag.TagStr())
+	return p.findInLayout(index, tag.TagStr())
 }
 
 func findInArchive(archive string, info fs.FileInfo) (*source, error) {
@@ -58,12 +57,12 @@ func findInArchive(archive string, info fs.FileInfo) (*source, error) {
 }
 
 // findInLayout returns the image with the tag from an OCI layout, or its only image.
-func findInLayout(folder, tag string) (*source, error) {
+func (p *puller) findInLayout(folder, tag string) (*source, error) {
 	index, err := layout.ImageIndexFromPath(folder)
 	if err != nil {
 		return nil, fmt.Errorf("read the OCI layout %s: %w", folder, err)
 	}
-	image, err := inIndex(index, tag)
+	image, err := inIndex(index, tag, p.machine())
 	if err != nil {
 		return nil, fmt.Errorf("read the OCI layout %s: %w", folder, err)
 	}
@@ -72,35 +71,4 @@ func findInLayout(folder, tag string) (*source, error) {
 		return nil, fmt.Errorf("read the OCI layout %s: %w", folder, err)
 	}
 	return &source{Image: image, origin: folder, repository: folder, digest: digest.String()}, nil
-}
-
-// inIndex returns the image for this machine from an index. If tag isn't empty, it's one of the images with that tag.
-func inIndex(index v1.ImageIndex, tag string) (v1.Image, error) {
-	const tagAnnotation, deepest = "org.opencontainers.image.ref.name", 4
-	for range deepest {
-		manifest, err := index.IndexManifest()
-		if err != nil {
-			return nil, err
-		}
-		var match *v1.Descriptor
-		for i, d := range manifest.Manifests {
-			tagged := d.Annotations[tagAnnotation]
-			right := tag == "" || tagged == tag || tagged == "" && len(manifest.Manifests) == 1
-			if right && (d.Platform == nil || d.Platform.Satisfies(platform)) {
-				match = &manifest.Manifests[i]
-				break
-			}
-		}
-		switch {
-		case match == nil:
-			return nil, fmt.Errorf("it has no image with the tag %q for %s", tag, platform)
-		case !match.MediaType.IsIndex():
-			return index.Image(match.Digest)
-		}
-		if index, err = index.ImageIndex(match.Digest); err != nil {
-			return nil, err
-		}
-		tag = ""
-	}
-	return nil, errors.New("its indexes are nested too deeply")
 }

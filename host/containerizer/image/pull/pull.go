@@ -6,6 +6,7 @@ package pull
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/containerd/platforms"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sync/errgroup"
 
@@ -96,6 +98,8 @@ type puller struct {
 	total      atomic.Int64 // bytes to download; 0 if that's unknown
 	describing atomic.Bool  // responses are JSON, such as manifests, and are kept in memory
 
+	answered sync.Map // the servers that have answered, by scheme and host
+
 	acis int // appc images that were fetched
 
 	mu   sync.Mutex
@@ -154,7 +158,7 @@ func describe(name string, found *source) (*image.Image, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the image's configuration from %s: %w", found.origin, err)
 	}
-	if c.OS != "" && c.OS != runtime.GOOS || c.Architecture != "" && c.Architecture != runtime.GOARCH {
+	if !sameArchitecture(platforms.DefaultSpec(), &v1.Platform{OS: cmp.Or(c.OS, runtime.GOOS), Architecture: cmp.Or(c.Architecture, runtime.GOARCH)}) {
 		return nil, fmt.Errorf("the image is for %s/%s, and this agent is %s/%s", c.OS, c.Architecture, runtime.GOOS, runtime.GOARCH)
 	}
 	if c.RootFS.Type != "" && c.RootFS.Type != "layers" || len(c.RootFS.DiffIDs) == 0 {

@@ -25,14 +25,12 @@ func TestPlainHTTP(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if (&wire{p}).mayBeOpen(r.URL) != allowed {
-			t.Errorf("%s: allowed is %v", url, !allowed)
-		}
-		if allowed {
-			continue
+		transport, err := p.job.Sources.Endpoints().Transport(t.Context(), r.URL.Host, r.URL.Host)
+		if err != nil {
+			t.Fatal(err)
 		}
 		// Nothing is sent.
-		if _, err := newWire(p).RoundTrip(r); err == nil || !strings.Contains(err.Error(), "insecure_registries") {
+		if _, err := transport.Proxy(r); (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "insecure_registries") {
 			t.Errorf("%s: %v", url, err)
 		}
 	}
@@ -50,7 +48,7 @@ func TestLocalhostIsNotLookedUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := newWire(&puller{job: image.Job{Sources: image.Sources{StallTimeout: time.Hour}}}).RoundTrip(r)
+	response, err := newWire(&puller{job: image.Job{Sources: image.Sources{StallTimeout: time.Hour}}}, "").RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,95 @@
+//go:build linux || windows
+
+package pull
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+)
+
+// headway is how many new bytes make an attempt count as a success, even if it's cut off. Some proxies end every long download.
+const headway = 1 << 20
+
+// blob is the content of a layer or a configuration. If the connection breaks, it goes on where it was, so the reader notices nothing. The
+// library checks the digest of the whole.
+type blob struct {
+	session *session
+	request *http.Request
+	tries   *attempts
+	body    io.ReadCloser
+	offset  int64 // bytes that the reader has got
+	began   int64 // the offset at which body took over
+	noRange bool  // the server has answered a Range wrongly
+	err     error // final
+}
+
+// Read implements io.Reader.
+func (b *blob) Read(p []byte) (int, error) {
+	for b.err == nil {
+		n, err := b.body.Read(p)
+		b.offset += int64(n)
+		if _, transient := errors.AsType[*transientError](err); !transient {
+			return n, err
+		}
+		if b.err = b.resume(err); n > 0 {
+			return n, nil
+		}
+	}
+	return 0, b.err
+}
+
+// resume replaces the body after a failure.
+func (b *blob) resume(failure error) error {
+	_ = b.body.Close()
+	if b.offset-b.began >= headway {
+		b.tries.failed = 0
+	}
+	b.began = b.offset
+	if err := b.tries.pause(b.request.Context(), failure); err != nil {
+		return err
+	}
+	return b.tries.do(b.request.Context(), b.reopen)
+}
+
+func (b *blob) reopen() error {
+	from := b.offset
+	if b.noRange {
+		from = 0
+	}
+	response, err := b.session.send(b.request, from)
+	if err != nil {
+		return err
+	}
+	if err := b.seek(response); err != nil {
+		_ = response.Body.Close()
+		return err
+	}
+	b.body = response.Body
+	return nil
+}
+
+// seek skips the part of a response that the reader already has. That's all up to the offset if the server ignores Range.
+func (b *blob) seek(r *http.Response) error {
+	if err := transport.CheckError(r, http.StatusOK, http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable); err != nil {
+		return err
+	}
+	var start int64
+	if r.StatusCode != http.StatusOK {
+		if _, err := fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-", &start); err != nil || start < 0 || start > b.offset {
+			b.noRange = true
+			return &transientError{text: fmt.Sprintf("the server can't resume the download at byte %d", b.offset)}
+		}
+	}
+	_, err := io.CopyN(io.Discard, r.Body, b.offset-start)
+	if errors.Is(err, io.EOF) {
+		return &transientError{text: "the server sent less than before"}
+	}
+	return err
+}
+
+// Close implements io.Closer.
+func (b *blob) Close() error { return b.body.Close() }

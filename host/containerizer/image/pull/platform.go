@@ -1,0 +1,93 @@
+//go:build linux || windows
+
+package pull
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/containerd/platforms"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+)
+
+// machine returns the platform of this machine.
+func (p *puller) machine() platforms.Platform {
+	machine := platforms.DefaultSpec()
+	if machine.OS == "windows" {
+		machine.OSVersion = cmp.Or(p.job.Sources.OSVersion, machine.OSVersion)
+	}
+	return machine
+}
+
+// inIndex returns the image for a machine from an index. If tag isn't empty, it's one of the images with that tag.
+func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Image, error) {
+	const tagAnnotation, deepest = "org.opencontainers.image.ref.name", 4
+	for range deepest {
+		manifest, err := index.IndexManifest()
+		if err != nil {
+			return nil, err
+		}
+		only := len(manifest.Manifests) == 1
+		match := choose(machine, slices.DeleteFunc(slices.Clone(manifest.Manifests), func(d v1.Descriptor) bool {
+			tagged := d.Annotations[tagAnnotation]
+			return tag != "" && tagged != tag && (tagged != "" || !only)
+		}))
+		switch {
+		case match == nil && tag != "":
+			return nil, fmt.Errorf("it has no image with the tag %q for %s", tag, platforms.Format(machine))
+		case match == nil:
+			return nil, fmt.Errorf("it has no image for %s", platforms.Format(machine))
+		case !match.MediaType.IsIndex():
+			return index.Image(match.Digest)
+		}
+		if index, err = index.ImageIndex(match.Digest); err != nil {
+			return nil, err
+		}
+		tag = ""
+	}
+	return nil, errors.New("its indexes are nested too deeply")
+}
+
+// choose returns the best entry of an index for a machine, or nil. Those that containerd would run come first. But any entry for the
+// machine's system and architecture is worth a try: the CPU may have more than its variant says, and Hyper-V runs other builds of Windows.
+func choose(machine platforms.Platform, entries []v1.Descriptor) *v1.Descriptor {
+	runs := platforms.Only(machine)
+	var best, unlabeled *v1.Descriptor
+	for i, d := range entries {
+		switch {
+		case d.Platform == nil:
+			unlabeled = cmp.Or(unlabeled, &entries[i])
+		case !sameArchitecture(machine, d.Platform):
+		case best == nil || better(runs, machine, spec(d.Platform), spec(best.Platform)):
+			best = &entries[i]
+		}
+	}
+	return cmp.Or(best, unlabeled)
+}
+
+// better reports whether a suits a machine better than b. Of two builds of Windows, it prefers the newest that isn't newer than the machine.
+func better(runs platforms.MatchComparer, machine, a, b platforms.Platform) bool {
+	if runs.Less(a, b) || runs.Less(b, a) || machine.OS != "windows" {
+		return runs.Less(a, b)
+	}
+	own, ofA, ofB := windowsBuild(machine), windowsBuild(a), windowsBuild(b)
+	return ofA <= own && (ofA > ofB || ofB > own)
+}
+
+// windowsBuild returns the third number of a version such as 10.0.20348.2700, or 0.
+func windowsBuild(p platforms.Platform) (build int) {
+	_, _ = fmt.Sscanf(p.OSVersion, "%d.%d.%d", new(int), new(int), &build)
+	return build
+}
+
+// sameArchitecture reports whether an image is for a machine's system and architecture, however it spells them.
+func sameArchitecture(machine platforms.Platform, image *v1.Platform) bool {
+	normal := platforms.Normalize(spec(image))
+	return image.OS != "" && normal.OS == machine.OS && normal.Architecture == machine.Architecture
+}
+
+func spec(p *v1.Platform) platforms.Platform {
+	return platforms.Platform{OS: p.OS, Architecture: p.Architecture, Variant: p.Variant, OSVersion: p.OSVersion, OSFeatures: p.OSFeatures}
+}
