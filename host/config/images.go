@@ -19,11 +19,22 @@ type Images struct {
 	AppcPrefix string
 	// Mirrors maps registries to their mirrors. An image that the mirror doesn't have comes from its registry.
 	Mirrors map[string]string
-	// InsecureRegistries are the registries, as host:port, that may be used without TLS. Those at localhost or a loopback address never
-	// need TLS, so protect their ports.
+	// InsecureRegistries are the registries, as host:port or as CIDR ranges, that may use plain HTTP or a certificate that can't be
+	// verified. A name is in a range if all of its addresses are. Those at localhost or a loopback address never need TLS, so protect their
+	// ports.
 	InsecureRegistries []string
-	// DockerConfig is the absolute path of a config.json as `docker login` writes it, or its content. Tasks can bring their own
-	// credentials instead.
+	// CertsDir is a folder like Docker's certs.d, with a folder for each registry, such as "registry.example.com:5000". In it, each
+	// NAME.crt is a CA, and each NAME.cert with its NAME.key is a client certificate, which the pulls of all tasks use. There is no default on
+	// Windows, where the folders' names lack the colon.
+	CertsDir string
+	// AllowedRedirects lists, for each registry, the private IP addresses that it may redirect to or name as its token server. Each is an
+	// address, an address with a port, or a CIDR range. Host names need no entry.
+	AllowedRedirects map[string][]string
+	// DownloadAttempts is how often in a row a download from a registry may fail before the task does. The pauses start at a second and
+	// double. A layer resumes where it was cut off, and the count starts over after an attempt that got 1 MiB further.
+	DownloadAttempts int
+	// DockerConfig is the absolute path of a config.json as `docker login` writes it, or of an old .dockercfg, or its content. The agent
+	// runs the credential helpers that it names. Tasks can bring their own credentials instead, but no helpers.
 	DockerConfig DockerConfig
 	// MaxSize is how much one pull may add to the disk, unpacked. Each file counts as its size plus 4 KiB. Layers that the agent already
 	// has don't count.
@@ -59,7 +70,10 @@ func (c DockerConfig) String() string {
 }
 
 func newImages() Images {
-	return Images{Registry: "docker.io", AppcPrefix: "https://", MaxSize: 64 << 30, MaxFiles: 2_000_000, DiskHeadroom: 0.1}
+	return Images{
+		Registry: "docker.io", AppcPrefix: "https://", MaxSize: 64 << 30, MaxFiles: 2_000_000, DiskHeadroom: 0.1,
+		CertsDir: defaultCertsDir(), DownloadAttempts: 6,
+	}
 }
 
 func (i *Images) fields() []field {
@@ -74,7 +88,10 @@ func (i *Images) fields() []field {
 			}
 			return nil
 		}),
-		texts("insecure_registries", &i.InsecureRegistries).and(func() error { return checkHosts(i.InsecureRegistries...) }),
+		texts("insecure_registries", &i.InsecureRegistries).and(i.checkInsecure),
+		path("certs_dir", &i.CertsDir),
+		redirects("allowed_redirects", &i.AllowedRedirects),
+		count("download_attempts", &i.DownloadAttempts, 1),
 		text("docker_config", (*string)(&i.DockerConfig)).and(func() error {
 			if s := strings.TrimSpace(string(i.DockerConfig)); !strings.HasPrefix(s, "{") && !filepath.IsAbs(s) {
 				return fmt.Errorf("must be the absolute path of a file such as \"/root/.docker/config.json\", or its content")

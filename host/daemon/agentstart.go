@@ -159,6 +159,7 @@ func (a *agentDaemon) images() *image.Config {
 		Counts: &a.imageStore, Folder: filepath.Join(a.conf.WorkDir, "images"), Backend: i.Backend, Fsync: i.Fsync, Headroom: i.DiskHeadroom, Keep: i.Keep,
 		Sources: image.Sources{
 			OSVersion: osVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, Insecure: i.InsecureRegistries, DockerConfig: string(i.DockerConfig),
+			CertsDir: i.CertsDir, Redirects: i.AllowedRedirects, Attempts: i.DownloadAttempts,
 			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: i.MaxSize, MaxFiles: int64(i.MaxFiles),
 		},
 	}
