@@ -12,6 +12,7 @@ import (
 
 	"github.com/Microsoft/hcsshim/osversion"
 
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-hcs/compat"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -65,11 +66,7 @@ func (c Config) hyperV(s isolator.Spec) (bool, error) {
 	if wanted == hyperVIsolation {
 		return true, nil
 	}
-	var image osversion.OSVersion
-	version := s.RootFS[0].Source
-	// If the image doesn't say what it's for, Windows finds out when the container starts.
-	if _, err := fmt.Sscanf(version, "%d.%d.%d", &image.MajorVersion, &image.MinorVersion, &image.Build); err == nil &&
-		!osversion.CheckHostAndContainerCompat(osversion.Get(), image) {
+	if version := s.RootFS[0].Source; !compat.Runs(osversion.Get().String(), version) {
 		return false, sdk.Errorf(sdk.FailedPrecondition, "%s", wrongBuild(s.Image.Name, version, false))
 	}
 	return false, nil
