@@ -29,14 +29,16 @@ const major = 195
 type Driver struct {
 	t    *testing.T
 	Root string
+
+	version string // of the libraries, whose names end with it
 }
 
 // GPU is a GPU of the stand-in. Its device file is dev/nvidiaMINOR.
 type GPU struct {
 	UUID  string
 	Minor int
-	// Condition is ok, lost, hung, reset for a GPU that must be reset, or xidN for one with an old driver that reports the error
-	// N. Empty means ok.
+	// Condition is ok, lost, hung, reset for a GPU that must be reset, reboot for one that wants the system restarted, shared for one
+	// without memory of its own, or xidN for one with an old driver that reports the error N. Empty means ok.
 	Condition string
 	// Utilization is in percent, and Used memory in MB.
 	Utilization, Used int
@@ -46,10 +48,10 @@ type GPU struct {
 	MIG []string
 }
 
-// Install installs a driver with these GPUs into a folder of the test.
+// Install installs a driver for CUDA 12.4 with these GPUs into a folder of the test.
 func Install(t *testing.T, gpus ...GPU) *Driver {
 	t.Helper()
-	d := &Driver{t: t, Root: t.TempDir()}
+	d := &Driver{t: t, Root: t.TempDir(), version: "999.1"}
 	if err := os.Chmod(filepath.Dir(d.Root), 0o755); err != nil { // tasks of all users may use the GPUs
 		t.Fatal(err)
 	}
@@ -68,12 +70,10 @@ func Install(t *testing.T, gpus ...GPU) *Driver {
 	for _, g := range gpus {
 		d.device(fmt.Sprint("nvidia", g.Minor), g.Minor)
 	}
+	d.load(major)
 	d.Set(gpus...)
 	return d
 }
-
-// version is the driver's version. Names of its libraries end with it.
-const version = ".999.1"
 
 // build compiles a library. The header of NVML comes with go-nvml.
 func (d *Driver) build(name, folder string, source []byte) {
@@ -82,8 +82,8 @@ func (d *Driver) build(name, folder string, source []byte) {
 	if err != nil {
 		d.t.Fatalf("find go-nvml: %v", err)
 	}
-	file := strings.TrimSuffix(name, ".1") + version
-	cmd := exec.Command("cc", "-shared", "-fPIC", "-DNVML_NO_UNVERSIONED_FUNC_DEFS", fmt.Sprintf("-DSTATE=%q", d.state()),
+	file := strings.TrimSuffix(name, "1") + d.version
+	cmd := exec.Command("cc", "-shared", "-fPIC", "-DNVML_NO_UNVERSIONED_FUNC_DEFS", fmt.Sprintf("-DROOT=%q", d.Root),
 		"-I", strings.TrimSpace(string(header)), "-Wl,-soname,"+name, "-o", filepath.Join(folder, file), "-x", "c", "-")
 	cmd.Stdin = bytes.NewReader(source)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -113,8 +113,6 @@ func (d *Driver) device(name string, minor int) {
 	}
 }
 
-func (d *Driver) state() string { return filepath.Join(d.Root, "gpus") }
-
 // Set changes the GPUs. Those that are missing have fallen off the bus.
 func (d *Driver) Set(gpus ...GPU) {
 	d.t.Helper()
@@ -128,39 +126,5 @@ func (d *Driver) Set(gpus ...GPU) {
 			fmt.Fprintln(&text, "mig", uuid, i+1, 0)
 		}
 	}
-	next := d.state() + ".new"
-	if err := os.WriteFile(next, []byte(text.String()), 0o644); err != nil {
-		d.t.Fatal(err)
-	}
-	if err := os.Rename(next, d.state()); err != nil {
-		d.t.Fatal(err)
-	}
-}
-
-// DivideGPUs makes the device files of MIG devices, and the kernel's list of them. It covers a part of /proc, so the test must have
-// mounts of its own.
-func DivideGPUs(t *testing.T, d *Driver, gpus ...GPU) {
-	t.Helper()
-	const proc = "/proc/driver"
-	if err := unix.Mount("none", proc, "tmpfs", 0, ""); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = unix.Unmount(proc, 0) })
-	if err := errors.Join(os.Mkdir(proc+"/nvidia-caps", 0o755), os.Mkdir(filepath.Join(d.Root, "dev", "nvidia-caps"), 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	var list strings.Builder
-	minor := 0
-	for _, g := range gpus {
-		for i := range g.MIG {
-			for _, part := range []string{"", "/ci0"} {
-				minor++
-				fmt.Fprintf(&list, "gpu%d/gi%d%s/access %d\n", g.Minor, i+1, part, minor)
-				d.device(fmt.Sprint("nvidia-caps/nvidia-cap", minor), minor)
-			}
-		}
-	}
-	if err := os.WriteFile(proc+"/nvidia-caps/mig-minors", []byte(list.String()), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	d.write("gpus", text.String())
 }

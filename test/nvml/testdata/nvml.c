@@ -1,12 +1,13 @@
 /*
- * A stand-in for NVIDIA's libnvidia-ml.so.1, for tests on machines without a GPU. It reads the file STATE at each call, one GPU
+ * A stand-in for NVIDIA's libnvidia-ml.so.1, for tests on machines without a GPU. It reads the file ROOT/gpus at each call, one GPU
  * or MIG device a line:
  *
  *     gpu UUID MINOR CONDITION UTILIZATION MEGABYTES COMPUTING-PID DRAWING-PID
  *     mig UUID GPU-INSTANCE COMPUTE-INSTANCE
  *
- * A MIG device belongs to the GPU above it. CONDITION is ok, lost, hung, reset for one that has to be reset, or xidN for one that
- * reports the error N to an old driver. The header comes with go-nvml.
+ * A MIG device belongs to the GPU above it. CONDITION is ok, lost, hung, reset for one that has to be reset, reboot for one that
+ * wants the system restarted, shared for one without memory of its own, or xidN for one that reports the error N to an old driver.
+ * The header comes with go-nvml.
  */
 #include <pthread.h>
 #include <stdio.h>
@@ -48,7 +49,7 @@ static int look(void)
 	unsigned a, b, c, p, q;
 	struct nvmlDevice_st *gpu = NULL;
 	int n = 0;
-	FILE *f = fopen(STATE, "r");
+	FILE *f = fopen(ROOT "/gpus", "r");
 
 	pthread_mutex_lock(&lock);
 	while (f && n < MOST && fgets(line, sizeof line, f)) {
@@ -93,16 +94,42 @@ static nvmlReturn_t check(nvmlDevice_t d)
 			return r;                 \
 	} while (0)
 
-EXPORT nvmlReturn_t nvmlInit_v2(void) { return NVML_SUCCESS; }
+EXPORT nvmlReturn_t nvmlSystemGetDriverVersion(char *version, unsigned int length)
+{
+	char loaded[32] = "";
+	FILE *f = fopen(ROOT "/proc/driver/nvidia/version", "r");
+	int found = f && fscanf(f, "NVRM version: NVIDIA UNIX %*s Kernel Module %31s", loaded) == 1;
+
+	if (f)
+		fclose(f);
+	snprintf(version, length, "%s", loaded);
+	return found ? NVML_SUCCESS : NVML_ERROR_DRIVER_NOT_LOADED;
+}
+
+EXPORT nvmlReturn_t nvmlSystemGetCudaDriverVersion(int *version)
+{
+	*version = 12040;
+	return NVML_SUCCESS;
+}
+
+/* A program can only start to use a kernel module whose libraries are installed. */
+EXPORT nvmlReturn_t nvmlInit_v2(void)
+{
+	static int started;
+	char loaded[32], library[4096];
+	nvmlReturn_t r = nvmlSystemGetDriverVersion(loaded, sizeof loaded);
+
+	snprintf(library, sizeof library, ROOT "/usr/lib64/libnvidia-ml.so.%s", loaded);
+	if (r == NVML_SUCCESS && !started && access(library, F_OK) != 0)
+		return NVML_ERROR_LIB_RM_VERSION_MISMATCH;
+	started |= r == NVML_SUCCESS;
+	return r;
+}
+
 EXPORT nvmlReturn_t nvmlShutdown(void) { return NVML_SUCCESS; }
 EXPORT const char *nvmlErrorString(nvmlReturn_t r)
 {
 	return r == NVML_ERROR_GPU_IS_LOST ? "GPU is lost" : r == NVML_ERROR_NOT_FOUND ? "Not Found" : "an error of the stand-in";
-}
-EXPORT nvmlReturn_t nvmlSystemGetDriverVersion(char *version, unsigned int length)
-{
-	snprintf(version, length, "999.1");
-	return NVML_SUCCESS;
 }
 
 EXPORT nvmlReturn_t nvmlDeviceGetCount_v2(unsigned int *count)
@@ -172,6 +199,8 @@ EXPORT nvmlReturn_t nvmlDeviceGetPciInfo_v3(nvmlDevice_t d, nvmlPciInfo_t *pci)
 EXPORT nvmlReturn_t nvmlDeviceGetMemoryInfo(nvmlDevice_t d, nvmlMemory_t *memory)
 {
 	CHECK(d);
+	if (strcmp(d.handle->condition, "shared") == 0)
+		return NVML_ERROR_NOT_SUPPORTED;
 	memory->total = 80ull << 30;
 	memory->used = (unsigned long long)(d.handle->parent ? d.handle->parent : d.handle)->used << 20;
 	memory->free = memory->total - memory->used;
@@ -197,6 +226,8 @@ EXPORT nvmlReturn_t nvmlDeviceGetFieldValues(nvmlDevice_t d, int count, nvmlFiel
 			values[i].nvmlReturn = NVML_SUCCESS;
 			values[i].valueType = NVML_VALUE_TYPE_UNSIGNED_INT;
 			values[i].value.uiVal = strcmp(d.handle->condition, "reset") == 0 ? NVML_GPU_RECOVERY_ACTION_GPU_RESET : NVML_GPU_RECOVERY_ACTION_NONE;
+			if (strcmp(d.handle->condition, "reboot") == 0)
+				values[i].value.uiVal = NVML_GPU_RECOVERY_ACTION_SYSTEM_REBOOT;
 		}
 	}
 	return NVML_SUCCESS;
