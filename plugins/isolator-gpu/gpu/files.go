@@ -5,6 +5,7 @@ package gpu
 import (
 	"cmp"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -27,6 +28,23 @@ const (
 	libraries = "/usr/local/nvidia/lib64"
 	programs  = "/usr/local/nvidia/bin"
 )
+
+// compatible is where CUDA images have libraries that let them run on older drivers.
+const compatible = "/usr/local/cuda/compat"
+
+// places returns the paths of a file in a container.
+//
+// A script or a login shell can replace the search paths, so files also appear where loaders and shells look by default. That stands
+// in for NVIDIA's update of the loader's cache, for which root would have to read and write the image's files.
+func (f File) places() []string {
+	switch {
+	case path.IsAbs(f.Path):
+		return []string{f.Path}
+	case f.Program:
+		return []string{path.Join(programs, f.Path), path.Join("/usr/bin", f.Path)}
+	}
+	return []string{path.Join(libraries, f.Path), path.Join("/usr/lib", f.Path), path.Join("/usr/lib64", f.Path)} // Debian's way and Red Hat's
+}
 
 // variables are environment variables by name.
 type variables map[string]string
@@ -63,35 +81,55 @@ func (i *Isolator) addDriver(p *isolator.Plan, s isolator.Spec) error {
 		return nil
 	}
 	files, err := i.driver.Files()
+	if err != nil && len(p.Devices) == 0 { // images ask for the driver whether their tasks need it or not
+		i.log.Warn("a container without GPUs starts without the driver's files", "container", s.Container.ID, "error", err)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
 	wanted := capabilitiesIn(env["NVIDIA_DRIVER_CAPABILITIES"], files)
 	for _, f := range files {
-		if !wanted[f.Capability] && !wanted["all"] {
+		if !wanted.include(f) {
 			continue
 		}
-		at := f.Path
-		switch {
-		case path.IsAbs(at):
-		case f.Program:
-			at = path.Join(programs, at)
-		default:
-			at = path.Join(libraries, at)
+		for _, at := range f.places() {
+			p.Mounts = append(p.Mounts, isolator.Mount{Destination: at, Type: "bind", Source: f.Source, Options: []string{"ro", "nosuid", "nodev"}})
 		}
-		p.Mounts = append(p.Mounts, isolator.Mount{Destination: at, Type: "bind", Source: f.Source, Options: []string{"ro", "nosuid", "nodev"}})
 	}
-	p.Env = append(p.Env, "PATH="+prepend(programs, env["PATH"], defaultPath), "LD_LIBRARY_PATH="+prepend(libraries, env["LD_LIBRARY_PATH"], ""))
+	i.addSearchPaths(p, variablesOf(image))
 	return nil
 }
 
-// capabilitiesIn reports which of the files' capabilities a list names, and whether it names "all". A task's list can have millions of
-// entries, so it isn't split into a slice.
-func capabilitiesIn(list string, files []File) map[string]bool {
+// addSearchPaths puts the driver's folders before those of the image. If the task has its own lists, they come after the task's.
+func (i *Isolator) addSearchPaths(p *isolator.Plan, image variables) {
+	list := prepend(libraries, image["LD_LIBRARY_PATH"], "")
+	// A driver runs all minor versions of its CUDA. The image's libraries only work with some GPUs, so they're the last resort.
+	major, _, _ := strings.Cut(image["CUDA_VERSION"], ".")
+	if needed, err := strconv.Atoi(major); err == nil && i.driver.CUDA() > 0 && needed > i.driver.CUDA() {
+		list = compatible + ":" + list
+		p.SearchPaths = append(p.SearchPaths, "LD_LIBRARY_PATH="+compatible)
+	}
+	p.Env = append(p.Env, "PATH="+prepend(programs, image["PATH"], defaultPath), "LD_LIBRARY_PATH="+list)
+	p.SearchPaths = append(p.SearchPaths, "PATH="+programs, "LD_LIBRARY_PATH="+libraries)
+}
+
+// capabilities says which entries NVIDIA_DRIVER_CAPABILITIES has.
+type capabilities map[string]bool
+
+// include reports whether they select a file. As in NVIDIA's toolkit, some select the files of others.
+func (c capabilities) include(f File) bool {
+	return c["all"] || c[f.Capability] ||
+		c["video"] && f.Capability == "compute" && !f.Program || c["display"] && f.Capability == "graphics"
+}
+
+// capabilitiesIn reports which of the known capabilities a list names. A task's list can have millions of entries, so it isn't split into
+// a slice.
+func capabilitiesIn(list string, files []File) capabilities {
 	if list == "" || list[0] == ',' {
 		list = "compute,utility"
 	}
-	named := map[string]bool{"all": false}
+	named := capabilities{"all": false, "video": false, "display": false}
 	for _, f := range files {
 		named[f.Capability] = false
 	}

@@ -31,7 +31,8 @@ type Config struct {
 // GPU is a GPU, or a MIG device: a part of a GPU that works like one.
 type GPU struct {
 	UUID string
-	// Devices are the device files that a container needs to use it, where the driver expects them, such as /dev/nvidia0.
+	// Devices are the device files that a container needs to use it, where the driver expects them, such as /dev/nvidia0. They're
+	// empty until a check has found them.
 	Devices []isolator.Device
 }
 
@@ -42,6 +43,8 @@ type Users struct{ Computing, Drawing []int }
 type Driver interface {
 	// Find returns the GPUs with these UUIDs or indexes, or all if there are none, and the names that it doesn't know.
 	Find(names []string) (found []GPU, unknown []string, err error)
+	// Devices returns a GPU's device files. It makes missing ones, also those of Shared, and returns an error if it can't.
+	Devices(uuid string) ([]isolator.Device, error)
 	// Check measures a GPU. It returns an error if the GPU doesn't work.
 	Check(uuid string) (isolator.GPUUsage, error)
 	// Users returns the processes that use a GPU, as far as the driver knows.
@@ -50,6 +53,8 @@ type Driver interface {
 	Shared() ([]isolator.Device, error)
 	// Files returns the driver's libraries and programs.
 	Files() ([]File, error)
+	// CUDA returns the major version of CUDA that the driver is made for, or 0.
+	CUDA() int
 }
 
 // Isolator gives GPUs to containers.
@@ -86,11 +91,11 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 	case <-ctx.Done():
 		return nil, sdk.Errorf(sdk.Unavailable, "NVIDIA's driver hasn't answered for %v", startTimeout)
 	}
-	if a.err != nil {
-		return nil, a.err
-	}
 	i := &Isolator{driver: driver, root: c.DriverRoot, log: host.Logger, memory: recall(host.DataDir, c.Devices), ledger: newLedger(a.found)}
 	missing := i.memory.missing(a.found)
+	if a.err != nil && len(missing) == 0 { // an agent that has had GPUs starts without them, so that it can recover its tasks
+		return nil, a.err
+	}
 	if len(a.unknown) > 0 && len(missing) < len(a.unknown) {
 		return nil, sdk.ConfigError(sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPU %s; `nvidia-smi -L` lists them", strings.Join(a.unknown, ", ")), "devices")
 	}
@@ -98,13 +103,18 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPUs; remove this plugin from the configuration")
 	}
 	i.monitor = newMonitor(ctx, i.check, a.found, missing)
+	i.monitor.cause = a.err
 	return i, nil
 }
 
 // check measures a GPU. It returns an error if no task should get it.
 func (i *Isolator) check(uuid string, search bool) (isolator.GPUUsage, error) {
+	devices, lacking := i.driver.Devices(uuid)
+	if lacking == nil {
+		i.ledger.setDevices(uuid, devices)
+	}
 	usage, err := i.driver.Check(uuid)
-	return usage, cmp.Or(err, i.evict(uuid, search))
+	return usage, cmp.Or(err, lacking, i.evict(uuid, search))
 }
 
 // handleVersion is the version of the handle's format.

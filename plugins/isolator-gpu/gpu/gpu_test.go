@@ -43,6 +43,12 @@ func (f *fake) Check(uuid string) (isolator.GPUUsage, error) {
 	return isolator.GPUUsage{}, nil
 }
 
+func (f *fake) Devices(uuid string) ([]isolator.Device, error) {
+	return f.gpus[slices.IndexFunc(f.gpus, func(g GPU) bool { return g.UUID == uuid })].Devices, nil
+}
+
+func (f *fake) CUDA() int { return 12 }
+
 func (f *fake) Users(string) Users { return Users{} }
 
 func (f *fake) Shared() ([]isolator.Device, error) { return nil, errors.New("there is no nvidia-uvm") }
@@ -142,7 +148,9 @@ func TestDriverFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const both = "/usr/local/nvidia/lib64/libcuda.so.1 /usr/local/nvidia/bin/nvidia-smi"
+	const cuda = "/usr/local/nvidia/lib64/libcuda.so.1 /usr/lib/libcuda.so.1 /usr/lib64/libcuda.so.1"
+	const both = cuda + " /usr/local/nvidia/bin/nvidia-smi /usr/bin/nvidia-smi"
+	const all = "NVIDIA_VISIBLE_DEVICES=all"
 	for name, c := range map[string]struct {
 		image *isolator.Image
 		env   []string
@@ -155,9 +163,13 @@ func TestDriverFiles(t *testing.T) {
 		"variable":        {&isolator.Image{Env: []string{"NVIDIA_VISIBLE_DEVICES=all", "PATH=/x"}}, nil, both, "PATH=/usr/local/nvidia/bin:/x"},
 		"task's variable": {&isolator.Image{}, []string{"NVIDIA_VISIBLE_DEVICES=all"}, both, "PATH=/usr/local/nvidia/bin:" + defaultPath},
 		"label":           {&isolator.Image{Labels: map[string]string{"com.nvidia.volumes.needed": "nvidia_driver"}, Env: []string{"PATH=/x:" + programs}}, nil, both, "PATH=/x:" + programs},
+		"video":           {&isolator.Image{}, []string{all, "NVIDIA_DRIVER_CAPABILITIES=video"}, cuda, ""},
+		"display":         {&isolator.Image{}, []string{all, "NVIDIA_DRIVER_CAPABILITIES=display"}, "/etc/nvidia.json", ""},
+		"same CUDA":       {&isolator.Image{Env: []string{all, "CUDA_VERSION=12.9.1"}}, nil, both, "LD_LIBRARY_PATH=" + libraries},
+		"newer CUDA":      {&isolator.Image{Env: []string{all, "CUDA_VERSION=13.0.0"}}, nil, both, "LD_LIBRARY_PATH=" + compatible + ":" + libraries},
 		"some": {
 			&isolator.Image{Env: []string{"NVIDIA_VISIBLE_DEVICES=all", "NVIDIA_DRIVER_CAPABILITIES=utility"}},
-			[]string{"NVIDIA_DRIVER_CAPABILITIES=graphics,compute"}, "/usr/local/nvidia/lib64/libcuda.so.1 /etc/nvidia.json", "PATH=" + programs + ":" + defaultPath,
+			[]string{"NVIDIA_DRIVER_CAPABILITIES=graphics,compute"}, cuda + " /etc/nvidia.json", "PATH=" + programs + ":" + defaultPath,
 		},
 	} {
 		plan, err := i.Prepare(t.Context(), isolator.Spec{Container: isolator.Container{ID: name}, Image: c.image, Env: c.env})
@@ -181,7 +193,7 @@ func TestLongListsTakeLittleMemory(t *testing.T) {
 	for _, variable := range []string{"NVIDIA_DRIVER_CAPABILITIES=x" + strings.Repeat(",", size), "PATH=" + strings.Repeat(":", size), "LD_LIBRARY_PATH=" + strings.Repeat("x:", size/2)} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := i.addDriver(&isolator.Plan{}, isolator.Spec{Image: &isolator.Image{}, Env: []string{"NVIDIA_VISIBLE_DEVICES=all", variable}})
+		err := i.addDriver(&isolator.Plan{}, isolator.Spec{Image: &isolator.Image{Env: []string{variable}}, Env: []string{"NVIDIA_VISIBLE_DEVICES=all", variable}})
 		runtime.ReadMemStats(&after)
 		if used := after.TotalAlloc - before.TotalAlloc; used > 4*size || err != nil {
 			t.Errorf("%.30s: %d MiB allocated, error %v", variable, used>>20, err)

@@ -81,6 +81,8 @@ func isAdministrator(process string) bool {
 
 // ownDevices returns the devices that belong to a GPU alone. MIG devices share some.
 func (l *ledger) ownDevices(uuid string) []isolator.Device {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var own, others []isolator.Device
 	for _, g := range l.gpus {
 		if g.UUID == uuid {

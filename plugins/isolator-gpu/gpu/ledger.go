@@ -7,22 +7,37 @@ import (
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // ledger knows which container has which GPUs. It lives in memory: the agent's handles say the same.
 type ledger struct {
-	gpus []GPU
-
 	mu       sync.Mutex
+	gpus     []GPU
 	held     map[string][]string // UUIDs by container, including containers that have none
 	ended    map[string]bool     // containers that had ended or been killed before restore, until they're released
 	restored bool
 }
 
-func newLedger(gpus []GPU) *ledger { return &ledger{gpus: gpus, held: map[string][]string{}} }
+func newLedger(gpus []GPU) *ledger {
+	return &ledger{gpus: slices.Clone(gpus), held: map[string][]string{}}
+}
+
+// setDevices replaces a GPU's device files.
+func (l *ledger) setDevices(uuid string, devices []isolator.Device) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for n := range l.gpus {
+		if l.gpus[n].UUID == uuid {
+			l.gpus[n].Devices = devices
+		}
+	}
+}
 
 // all returns the UUIDs of all GPUs.
 func (l *ledger) all() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var out []string
 	for _, g := range l.gpus {
 		out = append(out, g.UUID)

@@ -31,6 +31,7 @@ type monitor struct {
 	check   checker
 	gpus    []GPU
 	missing []string
+	cause   error // why GPUs are missing, if the driver has said so
 
 	mu    sync.Mutex
 	state map[string]*state // by UUID
@@ -186,6 +187,9 @@ func (m *monitor) contribution(abandoned map[string]string) (isolator.Contributi
 		return isolator.Contribution{}, err
 	}
 	broken, err := gpus(len(problems))
+	if m.cause != nil {
+		problems = []string{m.cause.Error()}
+	}
 	return isolator.Contribution{Resources: all, Unhealthy: broken, Message: strings.Join(problems, "; ")}, err
 }
 

@@ -5,16 +5,19 @@
 package nvidia
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 	"github.com/NVIDIA/nvidia-container-toolkit/pkg/lookup"
 	"github.com/NVIDIA/nvidia-container-toolkit/pkg/nvcdi"
-	"tags.cncf.io/container-device-interface/specs-go"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -22,85 +25,131 @@ import (
 
 // Driver is a gpu.Driver.
 type Driver struct {
-	root   string
-	log    *slog.Logger
-	nvml   nvml.Interface
-	cdi    nvcdi.Interface
-	faults faults
+	root      string
+	log       *slog.Logger
+	libraries lookup.Locator
+	nvml      nvml.Interface
+	down      error // why NVML hasn't started
+	cuda      int
+	faults    faults
+	modprobes singleflight.Group  // by arguments
+	drm       map[string][]string // the paths in /dev/dri, by UUID; only Find writes it
 
-	filesMu sync.Mutex
-	files   []gpu.File // nil before they're needed
+	mu        sync.Mutex
+	cdi       nvcdi.Interface
+	described string // the file of NVML for which cdi was made
 }
 
-// Open loads the driver's library from the folder in which the driver is installed.
+// library is NVML.
+const library = "libnvidia-ml.so.1"
+
+// Open loads the driver's library from the folder in which the driver is installed. If the library can't reach the kernel module,
+// Find says so.
 func Open(root string, log *slog.Logger) (*Driver, error) {
 	if !filepath.IsAbs(root) {
 		return nil, sdk.ConfigError(fmt.Errorf("%q isn't an absolute path", root), "driver_root")
 	}
-	const library = "libnvidia-ml.so.1"
-	quiet := logger{log}
-	found, err := lookup.NewLibraryLocator(lookup.WithLogger(quiet), lookup.WithRoot(root)).Locate(library)
-	if err != nil || len(found) == 0 {
-		return nil, sdk.ConfigError(fmt.Errorf("there is no %s in %s: install NVIDIA's driver, or say where it is", library, root), "driver_root")
-	}
-	d := &Driver{root: root, log: log, nvml: nvml.New(nvml.WithLibraryPath(found[0]))}
-	if ret := d.nvml.Init(); ret != nvml.SUCCESS {
-		return nil, sdk.Errorf(sdk.FailedPrecondition, "start NVIDIA's driver with %s: %w", found[0], ret)
-	}
-	byUUID, err := nvcdi.NewDeviceNamer(nvcdi.DeviceNameStrategyUUID)
+	d := &Driver{root: filepath.Clean(root), log: log, drm: map[string][]string{}}
+	d.libraries = lookup.NewLibraryLocator(lookup.WithLogger(logger{log}), lookup.WithRoot(d.root))
+	file, err := d.installed()
 	if err != nil {
+		return nil, sdk.ConfigError(err, "driver_root")
+	}
+	d.nvml = nvml.New(nvml.WithLibraryPath(file))
+	switch ret := d.nvml.Init(); ret {
+	case nvml.SUCCESS:
+		version, _ := d.nvml.SystemGetCudaDriverVersion() // such as 12040, or 0
+		d.cuda = version / 1000
+		d.faults.follow(d.nvml, log)
+	case nvml.ERROR_LIB_RM_VERSION_MISMATCH:
+		d.down = mismatch(file)
+	default:
+		d.down = sdk.Errorf(sdk.FailedPrecondition, "start NVIDIA's driver with %s: %w; restart the agent when `nvidia-smi` works", file, ret)
+	}
+	return d, nil
+}
+
+// CUDA implements gpu.Driver.
+func (d *Driver) CUDA() int { return d.cuda }
+
+// installed returns the file of NVML. Its name usually ends with the driver's version.
+func (d *Driver) installed() (string, error) {
+	found, err := d.libraries.Locate(library)
+	if err != nil || len(found) == 0 {
+		return "", fmt.Errorf("there is no %s in %s: install NVIDIA's driver, or say where it is", library, d.root)
+	}
+	return found[0], nil
+}
+
+func mismatch(file string) error {
+	return sdk.Errorf(sdk.FailedPrecondition, "NVIDIA's kernel module has another version than %s: reboot the machine to finish the driver's upgrade", file)
+}
+
+// describer returns NVIDIA's description of the installed driver. It fails if an upgrade has replaced the libraries but not the kernel
+// module, because no program can start to use a GPU then.
+func (d *Driver) describer() (nvcdi.Interface, error) {
+	file, err := d.installed()
+	if err = cmp.Or(d.down, err); err != nil {
 		return nil, err
 	}
-	d.cdi, err = nvcdi.New(nvcdi.WithLogger(quiet), nvcdi.WithMode(nvcdi.ModeNvml), nvcdi.WithNvmlLib(d.nvml), nvcdi.WithDriverRoot(root),
-		nvcdi.WithDeviceNamers(byUUID), nvcdi.WithDisabledHooks(nvcdi.AllHooks), nvcdi.WithFeatureFlags(nvcdi.FeatureDisableNvsandboxUtils, nvcdi.FeatureDisableIPCDiscoverer))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if file == d.described {
+		return d.cdi, nil
+	}
+	loaded, ret := d.nvml.SystemGetDriverVersion()
+	if ret != nvml.SUCCESS {
+		return nil, fmt.Errorf("ask for the version of NVIDIA's driver: %w", ret)
+	}
+	if filepath.Base(file) != library && !strings.HasSuffix(file, ".so."+loaded) {
+		return nil, mismatch(file)
+	}
+	cdi, err := nvcdi.New(nvcdi.WithLogger(logger{d.log}), nvcdi.WithMode(nvcdi.ModeNvml), nvcdi.WithNvmlLib(d.nvml), nvcdi.WithDriverRoot(d.root),
+		nvcdi.WithDisabledHooks(nvcdi.AllHooks), nvcdi.WithFeatureFlags(nvcdi.FeatureDisableNvsandboxUtils, nvcdi.FeatureDisableIPCDiscoverer))
 	if err != nil {
 		return nil, fmt.Errorf("prepare to describe GPUs: %w", err)
 	}
-	d.faults.follow(d.nvml, log)
-	return d, nil
+	d.cdi, d.described = cdi, file
+	return cdi, nil
 }
 
 // Find implements gpu.Driver. It leaves out GPUs that don't answer.
 func (d *Driver) Find(names []string) (found []gpu.GPU, unknown []string, err error) {
-	wanted := map[string]bool{}
-	for _, n := range names {
-		wanted[n] = true
-	}
-	indexes, err := d.indexes()
+	cdi, err := d.describer()
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, index := range indexes {
-		described, err := d.cdi.GetDeviceSpecsByID(index)
-		if err != nil || len(described) == 0 {
-			d.log.Warn("GPU left out", "index", index, "error", err)
+	all, err := d.list()
+	if err != nil {
+		return nil, nil, err
+	}
+	known := map[string]bool{}
+	for _, g := range all {
+		uuid, ret := g.device.GetUUID()
+		if ret != nvml.SUCCESS {
+			d.log.Warn("GPU left out", "index", g.index, "error", ret)
 			continue
 		}
-		g, err := d.describe(described[0])
-		if err != nil {
-			return nil, nil, err
-		}
-		if len(names) == 0 || wanted[index] || wanted[g.UUID] {
-			found = append(found, g)
-		}
-		delete(wanted, index)
-		delete(wanted, g.UUID)
-	}
-	for _, n := range names {
-		if wanted[n] {
-			unknown = append(unknown, n)
+		known[g.index], known[uuid] = true, true
+		if len(names) == 0 || slices.Contains(names, g.index) || slices.Contains(names, uuid) {
+			found, d.drm[uuid] = append(found, gpu.GPU{UUID: uuid}), d.drmPaths(cdi, g.index)
 		}
 	}
-	return found, unknown, nil
+	return found, slices.DeleteFunc(slices.Clone(names), func(n string) bool { return known[n] }), nil
 }
 
-// indexes returns the indexes of GPUs, such as 0, and those of the MIG devices of divided GPUs, such as 1:0.
-func (d *Driver) indexes() ([]string, error) {
+// indexed is a GPU with its index, such as 0, or a MIG device of a divided GPU, such as 1:0.
+type indexed struct {
+	index  string
+	device nvml.Device
+}
+
+func (d *Driver) list() ([]indexed, error) {
 	n, ret := d.nvml.DeviceGetCount()
 	if ret != nvml.SUCCESS {
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "count the GPUs: %w", ret)
 	}
-	var out []string
+	var out []indexed
 	for i := range n {
 		index := strconv.Itoa(i)
 		device, ret := d.nvml.DeviceGetHandleByIndex(i)
@@ -108,28 +157,37 @@ func (d *Driver) indexes() ([]string, error) {
 			d.log.Warn("GPU left out", "index", index, "error", ret)
 			continue
 		}
-		if mode, _, ret := device.GetMigMode(); ret != nvml.SUCCESS || mode != nvml.DEVICE_MIG_ENABLE {
-			out = append(out, index)
+		if !divided(device) {
+			out = append(out, indexed{index, device})
 			continue
 		}
 		parts, _ := device.GetMaxMigDeviceCount()
-		for part := range parts {
-			if _, ret := device.GetMigDeviceHandleByIndex(part); ret == nvml.SUCCESS {
-				out = append(out, index+":"+strconv.Itoa(part))
+		for n := range parts {
+			if part, ret := device.GetMigDeviceHandleByIndex(n); ret == nvml.SUCCESS {
+				out = append(out, indexed{index + ":" + strconv.Itoa(n), part})
 			}
 		}
 	}
 	return out, nil
 }
 
-func (d *Driver) describe(s specs.Device) (gpu.GPU, error) {
-	g := gpu.GPU{UUID: s.Name}
-	for _, n := range s.ContainerEdits.DeviceNodes {
-		device, err := d.device(n.Path)
-		if err != nil {
-			return g, err
-		}
-		g.Devices = append(g.Devices, device)
+func divided(device nvml.Device) bool {
+	mode, _, ret := device.GetMigMode()
+	return ret == nvml.SUCCESS && mode == nvml.DEVICE_MIG_ENABLE
+}
+
+// drmPaths returns a GPU's files in /dev/dri, which only some programs that draw need. The other files in NVIDIA's description aren't
+// used, because it leaves out those that are missing.
+func (d *Driver) drmPaths(cdi nvcdi.Interface, index string) (paths []string) {
+	described, err := cdi.GetDeviceSpecsByID(index)
+	if err != nil || len(described) == 0 {
+		d.log.Warn("can't look for a GPU's files in /dev/dri", "index", index, "error", err)
+		return nil
 	}
-	return g, nil
+	for _, n := range described[0].ContainerEdits.DeviceNodes {
+		if !strings.HasPrefix(n.Path, "/dev/nvidia") {
+			paths = append(paths, n.Path)
+		}
+	}
+	return paths
 }

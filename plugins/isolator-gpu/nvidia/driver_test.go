@@ -43,8 +43,12 @@ func TestDriver(t *testing.T) {
 		}
 		var got []string
 		for _, g := range found {
+			own, err := d.Devices(g.UUID)
+			if err != nil {
+				t.Fatal(err)
+			}
 			var devices []string
-			for _, f := range g.Devices {
+			for _, f := range own {
 				devices = append(devices, filepath.Base(f.Path))
 			}
 			got = append(got, fmt.Sprintf("%s(%s)", g.UUID, strings.Join(devices, ",")))

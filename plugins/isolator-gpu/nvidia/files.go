@@ -18,7 +18,7 @@ var capabilities = []struct {
 	name  string
 	files []string
 }{
-	{"utility", []string{"libnvidia-ml.", "libnvidia-cfg.", "nvidia-smi", "nvidia-debugdump", "nvidia-persistenced"}},
+	{"utility", []string{"libnvidia-ml.", "libnvidia-cfg.", "libnvidia-nscq.", "nvidia-smi", "nvidia-debugdump", "nvidia-persistenced"}},
 	{"compute", []string{
 		"libcuda.", "libcudadebugger.", "libnvidia-opencl.", "libnvidia-gpucomp.", "libnvidia-ptxjitcompiler.", "libnvidia-fatbinaryloader.",
 		"libnvidia-allocator.", "libnvidia-compiler.", "libnvidia-pkcs11", "libnvidia-nvvm", "libnvidia-tileiras.", "nvidia-cuda-mps-",
@@ -36,14 +36,13 @@ func capabilityOf(file string) string {
 	return "graphics"
 }
 
-// Files implements gpu.Driver. It looks for the files at the first call.
-func (d *Driver) Files() ([]gpu.File, error) {
-	d.filesMu.Lock()
-	defer d.filesMu.Unlock()
-	if d.files != nil {
-		return d.files, nil
+// Files implements gpu.Driver. It looks for the files at each call, because packages come and go.
+func (d *Driver) Files() (files []gpu.File, err error) {
+	cdi, err := d.describer()
+	if err != nil {
+		return nil, err
 	}
-	edits, err := d.cdi.GetCommonEdits()
+	edits, err := cdi.GetCommonEdits()
 	if err != nil {
 		return nil, fmt.Errorf("look for the files of NVIDIA's driver: %w", err)
 	}
@@ -54,7 +53,7 @@ func (d *Driver) Files() ([]gpu.File, error) {
 		case strings.Contains(name, ".so"):
 			for _, link := range linksTo(m.HostPath) {
 				f.Path = link
-				d.files = append(d.files, f)
+				files = append(files, f)
 			}
 			f.Path = name
 		case folder == "bin" || folder == "sbin":
@@ -62,9 +61,14 @@ func (d *Driver) Files() ([]gpu.File, error) {
 		default:
 			f.Path = m.ContainerPath
 		}
-		d.files = append(d.files, f)
+		files = append(files, f)
 	}
-	return d.files, nil
+	return files, nil
+}
+
+// aliases are names by which programs load libraries, besides those that the libraries declare.
+var aliases = map[string]string{
+	"libcuda.so.1": "libcuda.so", "libGLX_nvidia.so.0": "libGLX_indirect.so.0", "libnvidia-opticalflow.so.1": "libnvidia-opticalflow.so",
 }
 
 // linksTo returns the other names by which programs look for a library. On the machine, these are symbolic links.
@@ -75,8 +79,8 @@ func linksTo(library string) []string {
 	}
 	defer file.Close() //nolint:errcheck // nothing was written
 	names, _ := file.DynString(elf.DT_SONAME)
-	if slices.Contains(names, "libcuda.so.1") {
-		names = append(names, "libcuda.so") // many programs load it by this name
+	if len(names) > 0 && aliases[names[0]] != "" {
+		names = append(names, aliases[names[0]])
 	}
 	return slices.DeleteFunc(names, func(n string) bool { return n == filepath.Base(library) })
 }

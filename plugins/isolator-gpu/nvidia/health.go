@@ -3,10 +3,13 @@
 package nvidia
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,20 +22,38 @@ import (
 // Check implements gpu.Driver. Newer drivers say whether a GPU has to be reset. With older ones, a GPU counts as broken after
 // an error of the hardware, until the plugin is restarted.
 func (d *Driver) Check(uuid string) (isolator.GPUUsage, error) {
-	device, ret := d.nvml.DeviceGetHandleByUUID(uuid)
-	if ret != nvml.SUCCESS {
-		return isolator.GPUUsage{}, ret
+	device, err := d.handle(uuid)
+	if err != nil {
+		return isolator.GPUUsage{}, err
 	}
-	memory, ret := device.GetMemoryInfo()
-	if ret != nvml.SUCCESS {
-		return isolator.GPUUsage{}, ret
+	var usage isolator.GPUUsage
+	switch memory, ret := device.GetMemoryInfo(); {
+	case ret == nvml.SUCCESS:
+		usage.MemUsedBytes, usage.MemTotalBytes = &memory.Used, &memory.Total
+	case ret != nvml.ERROR_NOT_SUPPORTED: // which means that it shares the machine's memory
+		return usage, ret
 	}
-	usage := isolator.GPUUsage{MemUsedBytes: &memory.Used, MemTotalBytes: &memory.Total}
 	if rates, ret := device.GetUtilizationRates(); ret == nvml.SUCCESS { // not for MIG devices
 		share := float64(rates.Gpu) / 100
 		usage.Utilization = &share
 	}
-	return usage, d.problem(device, uuid)
+	_, mismatch := d.describer()
+	return usage, cmp.Or(mismatch, d.problem(device, uuid))
+}
+
+// handle finds a GPU, unless it has been repartitioned since the plugin's start.
+func (d *Driver) handle(uuid string) (nvml.Device, error) {
+	device, ret := d.nvml.DeviceGetHandleByUUID(uuid)
+	part := strings.HasPrefix(uuid, "MIG-")
+	switch {
+	case ret == nvml.ERROR_NOT_FOUND && part:
+		return nil, errors.New("it no longer exists: restart the agent if its GPU was repartitioned")
+	case ret != nvml.SUCCESS:
+		return nil, ret
+	case !part && divided(device):
+		return nil, errors.New("it was divided into MIG devices: restart the agent to offer those")
+	}
+	return device, nil
 }
 
 // Users implements gpu.Driver. Not all GPUs can list their processes.
@@ -60,18 +81,26 @@ func (d *Driver) problem(device nvml.Device, uuid string) error {
 			return ret
 		}
 	}
-	if action, known := recovery(device); known {
-		return recoveryErrors[action]
+	action, known := recovery(device)
+	if !known {
+		return d.faults.of(uuid)
 	}
-	return d.faults.of(uuid)
+	if err, listed := recoveryErrors[action]; listed {
+		return err
+	}
+	return fmt.Errorf("it needs the recovery action %d: `nvidia-smi -q` names it", action)
 }
 
-// recoveryErrors say what the driver wants to be done.
+// recoveryErrors say what the driver wants to be done. Actions that only concern traffic between GPUs leave a GPU usable.
 var recoveryErrors = map[nvml.DeviceGpuRecoveryAction]error{
-	nvml.GPU_RECOVERY_ACTION_GPU_RESET:       fmt.Errorf("it must be reset: stop the agent, then run `nvidia-smi --gpu-reset`"),
-	nvml.GPU_RECOVERY_ACTION_NODE_REBOOT:     fmt.Errorf("the machine must be restarted"),
-	nvml.GPU_RECOVERY_ACTION_DRAIN_AND_RESET: fmt.Errorf("it must be reset when no task uses it any more"),
-	nvml.GPU_RECOVERY_ACTION_BUS_RESET:       fmt.Errorf("its PCIe bus must be reset"),
+	nvml.GPU_RECOVERY_ACTION_GPU_RESET:           fmt.Errorf("it must be reset: stop the agent, then run `nvidia-smi --gpu-reset`"),
+	nvml.GPU_RECOVERY_ACTION_NODE_REBOOT:         fmt.Errorf("the machine must be restarted"),
+	nvml.GPU_RECOVERY_ACTION_DRAIN_AND_RESET:     fmt.Errorf("it must be reset when no task uses it any more"),
+	nvml.GPU_RECOVERY_ACTION_BUS_RESET:           fmt.Errorf("its PCIe bus must be reset"),
+	nvml.GPU_RECOVERY_ACTION_SYSTEM_REBOOT:       errors.New("the whole system must be restarted"),
+	nvml.GPU_RECOVERY_ACTION_NONE:                nil,
+	nvml.GPU_RECOVERY_ACTION_DRAIN_P2P:           nil,
+	nvml.GPU_RECOVERY_ACTION_RECOVER_IMEX_DOMAIN: nil,
 }
 
 // recovery returns what must be done about a GPU, unless the driver is too old to know.

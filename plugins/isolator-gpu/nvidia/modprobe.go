@@ -1,0 +1,72 @@
+//go:build linux && cgo
+
+package nvidia
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// modprobeTimeout is how long nvidia-modprobe may take. It's less than a check of a GPU may take, so that the check can name the cause.
+const modprobeTimeout = 10 * time.Second
+
+// programFolders are where a driver can have nvidia-modprobe.
+var programFolders = []string{"/usr/bin", "/usr/sbin", "/bin", "/sbin", "/usr/local/bin"}
+
+// modprobeCommand returns what an operator would type to do the same as modprobe.
+func (d *Driver) modprobeCommand(args string) string {
+	if d.root == "/" {
+		return "nvidia-modprobe " + args
+	}
+	return "chroot " + d.root + " nvidia-modprobe " + args
+}
+
+// modprobe runs nvidia-modprobe, which loads a kernel module and makes its device files with the owner and mode that the driver is
+// configured for. A call joins a running one with the same arguments.
+func (d *Driver) modprobe(args string) error {
+	_, err, _ := d.modprobes.Do(args, func() (any, error) { return nil, d.runModprobe(strings.Fields(args)) })
+	return err
+}
+
+func (d *Driver) runModprobe(args []string) error {
+	n := slices.IndexFunc(programFolders, func(folder string) bool {
+		_, err := os.Lstat(filepath.Join(d.root, folder, "nvidia-modprobe")) // a link may only resolve in the driver's folder
+		return err == nil
+	})
+	if n < 0 {
+		return errors.New("the program isn't installed")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), modprobeTimeout)
+	defer cancel()
+	var output firstBytes
+	cmd := exec.CommandContext(ctx, filepath.Join(programFolders[n], "nvidia-modprobe"), args...) //nolint:gosec // it's part of the driver
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", &output, &output, time.Second
+	if d.root != "/" { // it always makes its files in /dev
+		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: d.root}
+	}
+	err := cmd.Run()
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("it didn't finish in %v", modprobeTimeout)
+	case err != nil && len(output) > 0:
+		return fmt.Errorf("%w: %q", err, strings.TrimSpace(string(output)))
+	}
+	return err
+}
+
+// firstBytes keeps as much of a program's output as fits into a message.
+type firstBytes []byte
+
+func (b *firstBytes) Write(p []byte) (int, error) {
+	const most = 200
+	*b = append(*b, p[:min(len(p), most-len(*b))]...)
+	return len(p), nil
+}
