@@ -135,6 +135,9 @@ type Image struct {
 	Labels     map[string]string
 	// The host that the agent pulls from if a name has none. It's empty if the agent uses a folder, or Docker Hub by default.
 	DefaultRegistry string
+	// For Windows: the first item of Entrypoint, or else of Cmd, is part of a command line and must not be quoted.
+	// That is how Docker stores the shell form of ENTRYPOINT and CMD. It means nothing on other systems.
+	ArgsEscaped bool
 }
 
 // Terminal is the terminal that the command runs in.

@@ -42,6 +42,9 @@ type Image struct {
 	Labels     map[string]string `json:"labels,omitempty"`
 	Volumes    []string          `json:"volumes,omitempty"`
 
+	// ArgsEscaped says that on Windows, the first item of Entrypoint, or else of Cmd, is already a command line.
+	ArgsEscaped bool `json:"args_escaped,omitempty"`
+
 	StopSignal  string       `json:"stop_signal,omitempty"` // as the image spells it
 	HealthCheck *HealthCheck `json:"health_check,omitempty"`
 }

@@ -2,7 +2,7 @@ package image
 
 import "time"
 
-// descriptionVersion grows when agents keep more of an image's configuration. Version 0 lacks Volumes, StopSignal and HealthCheck.
+// descriptionVersion grows when agents keep more of an image's configuration. Version 0 lacks Volumes, StopSignal, HealthCheck and ArgsEscaped.
 const descriptionVersion = 1
 
 func (i *Image) outdated() bool { return i.Version < descriptionVersion }

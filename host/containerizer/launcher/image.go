@@ -71,7 +71,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	}
 	plan.image = &isolator.Image{
 		Name: want.Name, Digest: found.Digest, User: found.User, Env: found.Env, Entrypoint: found.Entrypoint, Cmd: found.Cmd,
-		WorkingDir: found.WorkingDir, Labels: found.Labels,
+		WorkingDir: found.WorkingDir, Labels: found.Labels, ArgsEscaped: found.ArgsEscaped,
 	}
 	for _, folder := range found.Volumes {
 		plan.imageFolders = append(plan.imageFolders, filepath.Join("/", folder))
@@ -126,7 +126,11 @@ func (l *Launcher) renewImage(ctx context.Context, c *container, want image.Requ
 	}
 	if ctx.Err() == nil {
 		l.images.Postpone(renewal)
-		_, _ = fmt.Fprintf(log, "The cached image is used without its STOPSIGNAL, HEALTHCHECK and VOLUME, which an older agent didn't keep: %v\n", err)
+		lost := "STOPSIGNAL, HEALTHCHECK and VOLUME"
+		if onWindows {
+			lost = "ArgsEscaped (the shell form of CMD and ENTRYPOINT needs it)"
+		}
+		_, _ = fmt.Fprintf(log, "The cached image is used without its %s, which an older agent didn't keep: %v\n", lost, err)
 	}
 	return cached
 }
@@ -165,7 +169,7 @@ func (l *Launcher) awaitPull(ctx context.Context, c *container, want image.Reque
 func ofTask(i *image.Image, want *containerizer.Image) *image.Image {
 	own := *i
 	if want.Entrypoint != nil {
-		own.Entrypoint, own.Cmd = nil, nil
+		own.Entrypoint, own.Cmd, own.ArgsEscaped = nil, nil, false
 		if *want.Entrypoint != "" {
 			own.Entrypoint = []string{*want.Entrypoint}
 		}

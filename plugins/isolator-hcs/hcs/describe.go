@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"math"
+	"path/filepath"
 	"strings"
 
 	"github.com/Microsoft/hcsshim"
@@ -40,16 +41,37 @@ func (config Config) describe(c container, r isolator.LaunchRequest) (*holder, e
 		TerminateOnLastHandleClosed: true, // without its holder, nobody would read its output
 	}
 	limitsOf(s.Resources, s.Limits).addTo(&h.System)
-	args := []string{s.Path}
-	if len(s.Args) > 0 {
-		args = append(args, s.Args[1:]...) // Windows finds the program by the first argument
-	}
 	h.Command = hcsshim.ProcessConfig{
-		CommandLine: isolator.CommandLine(args), User: cmp.Or(s.User, s.Image.User), WorkingDirectory: r.Confinement.Cwd,
+		CommandLine: commandLine(s), User: cmp.Or(s.User, s.Image.User), WorkingDirectory: r.Confinement.Cwd,
 		Environment: withVariables(nil, s.Env), CreateStdInPipe: s.Input, CreateStdOutPipe: true,
 	}
 	setTerminal(&h.Command, s.Terminal)
 	return h, nil
+}
+
+// commandLine joins the program and its arguments. Windows finds the program by the line's first word.
+func commandLine(s isolator.Spec) string {
+	line, args := s.Path, s.Args[min(1, len(s.Args)):]
+	if windows.EscapeArg(s.Path) == s.Path || !isEscaped(s.Path, s.Image) { // a shell's "cmd" can be the image's program, too
+		return isolator.CommandLine(append([]string{s.Path}, args...))
+	}
+	for _, arg := range args {
+		line += " " + windows.EscapeArg(arg)
+	}
+	return line
+}
+
+// isEscaped reports whether a command's program comes from the image, and is already a command line there.
+func isEscaped(program string, i *isolator.Image) bool {
+	own := i.Entrypoint
+	if len(own) == 0 {
+		own = i.Cmd
+	}
+	if !i.ArgsEscaped || len(own) == 0 || own[0] != program {
+		return false
+	}
+	// BuildKit also sets ArgsEscaped for ["C:\Program Files\app.exe", "argument"]. The shell form never has a second item.
+	return len(own) == 1 || !filepath.IsAbs(program) || strings.Contains(program, `"`)
 }
 
 // setTerminal gives a command a terminal, or none. In a terminal, there is only one stream of output.

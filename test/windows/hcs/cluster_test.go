@@ -36,13 +36,18 @@ import (
 // publish puts an image with versions for some builds into a new registry, and returns its name.
 func publish(t *testing.T, builds ...int) string {
 	t.Helper()
+	return publishWith(t, v1.Config{User: "ContainerUser", Env: []string{"FROM_IMAGE=image"}}, builds...)
+}
+
+func publishWith(t *testing.T, c v1.Config, builds ...int) string {
+	t.Helper()
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	t.Cleanup(server.Close)
 	var index v1.ImageIndex = empty.Index
 	for _, b := range builds {
 		config := &v1.ConfigFile{
 			OS: "windows", Architecture: runtime.GOARCH, OSVersion: version(b), RootFS: v1.RootFS{Type: "layers"},
-			Config: v1.Config{User: "ContainerUser", Env: []string{"FROM_IMAGE=image"}},
+			Config: c,
 		}
 		image, err := mutate.ConfigFile(empty.Image, config)
 		check(t, err)

@@ -46,6 +46,8 @@ func TestMain(m *testing.M) {
 
 func act(what string) {
 	switch what {
+	case "args":
+		fmt.Printf("%q\n", os.Args[3:])
 	case "cat":
 		_, _ = io.Copy(os.Stdout, os.Stdin)
 		fmt.Fprint(os.Stderr, os.Getenv("FROM_TASK"), os.Getenv("FROM_CLIENT"))

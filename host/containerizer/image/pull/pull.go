@@ -182,7 +182,7 @@ func describe(name string, found *source) (*image.Image, error) {
 		Cmd: c.Config.Cmd, WorkingDir: c.Config.WorkingDir, Labels: c.Config.Labels, OSVersion: c.OSVersion,
 	}
 	out.Volumes = slices.Sorted(maps.Keys(c.Config.Volumes))
-	out.StopSignal, out.HealthCheck = c.Config.StopSignal, healthCheck(&c.Config)
+	out.StopSignal, out.HealthCheck, out.ArgsEscaped = c.Config.StopSignal, healthCheck(&c.Config), c.Config.ArgsEscaped
 	if err := out.CheckSize(); err != nil {
 		return nil, err
 	}

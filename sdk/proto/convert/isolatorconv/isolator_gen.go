@@ -198,6 +198,7 @@ func ImageToProto(x isolator.Image) *v1.Image {
 		WorkingDir:      x.WorkingDir,
 		Labels:          x.Labels,
 		DefaultRegistry: x.DefaultRegistry,
+		ArgsEscaped:     x.ArgsEscaped,
 	}
 }
 
@@ -213,6 +214,7 @@ func ImageFromProto(p *v1.Image) isolator.Image {
 		WorkingDir:      p.GetWorkingDir(),
 		Labels:          p.GetLabels(),
 		DefaultRegistry: p.GetDefaultRegistry(),
+		ArgsEscaped:     p.GetArgsEscaped(),
 	}
 }
 

@@ -690,8 +690,11 @@ type Image struct {
 	Labels     map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The host that the agent pulls from if a name has none. It's empty if the agent uses a folder, or Docker Hub by default.
 	DefaultRegistry string `protobuf:"bytes,9,opt,name=default_registry,json=defaultRegistry,proto3" json:"default_registry,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For Windows: the first item of `entrypoint`, or else of `cmd`, is part of a command line and must not be quoted.
+	// That is how Docker stores the shell form of ENTRYPOINT and CMD. It means nothing on other systems.
+	ArgsEscaped   bool `protobuf:"varint,10,opt,name=args_escaped,json=argsEscaped,proto3" json:"args_escaped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Image) Reset() {
@@ -785,6 +788,13 @@ func (x *Image) GetDefaultRegistry() string {
 		return x.DefaultRegistry
 	}
 	return ""
+}
+
+func (x *Image) GetArgsEscaped() bool {
+	if x != nil {
+		return x.ArgsEscaped
+	}
+	return false
 }
 
 // Terminal is the terminal that the command runs in.
@@ -4587,7 +4597,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"whole_disk\x18\t \x01(\bR\twholeDisk\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd0\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x02\n" +
 	"\x05Image\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x12\n" +
@@ -4600,7 +4610,9 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\vworking_dir\x18\a \x01(\tR\n" +
 	"workingDir\x12<\n" +
 	"\x06labels\x18\b \x03(\v2$.mezzo.isolator.v1.Image.LabelsEntryR\x06labels\x12)\n" +
-	"\x10default_registry\x18\t \x01(\tR\x0fdefaultRegistry\x1a9\n" +
+	"\x10default_registry\x18\t \x01(\tR\x0fdefaultRegistry\x12!\n" +
+	"\fargs_escaped\x18\n" +
+	" \x01(\bR\vargsEscaped\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
