@@ -36,7 +36,7 @@ func main() {
 // keep waits for the command, ends what it leaves behind, and records its exit code.
 func keep(sandbox string, k initproto.Keep) error {
 	var pumps sync.WaitGroup
-	if k.Size > 0 {
+	if k.Stdout != 0 {
 		root, err := os.OpenRoot(sandbox)
 		if err != nil {
 			return err
@@ -65,14 +65,22 @@ type rotator struct {
 	size    int64
 }
 
+// open opens the file for appending. With O_TRUNC, Go would ask for a handle that writes at its own position, over what others have added.
 func (r *rotator) open(flags int) {
 	r.file, _ = r.sandbox.OpenFile(r.name, os.O_WRONLY|os.O_CREATE|os.O_APPEND|flags, 0o644)
-	r.size, _ = r.file.Seek(0, io.SeekEnd)
+	r.size = 0
 }
 
 // Write drops what can't be written, so that a full disk doesn't stop the command.
 func (r *rotator) Write(b []byte) (int, error) {
+	if r.limit.Size == 0 {
+		_, _ = r.file.Write(b)
+		return len(b), nil
+	}
 	for rest := b; len(rest) > 0; {
+		if size, err := r.file.Seek(0, io.SeekEnd); err == nil { // others write to the file, too
+			r.size = size
+		}
 		part := r.fitting(rest, r.size)
 		if len(part) == 0 {
 			r.next()
@@ -90,5 +98,11 @@ func (r *rotator) next() {
 	for n := r.limit.Files; n > 0; n-- {
 		_ = r.sandbox.Rename(r.numbered(n-1), r.numbered(n)) // it may not exist yet
 	}
-	r.open(os.O_TRUNC)
+	if r.open(os.O_EXCL); r.file != nil {
+		return
+	}
+	if old, err := r.sandbox.OpenFile(r.name, os.O_WRONLY|os.O_TRUNC, 0); err == nil {
+		_ = old.Close()
+		r.open(0)
+	}
 }

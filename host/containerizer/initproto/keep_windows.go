@@ -1,7 +1,7 @@
 package initproto
 
-// On Windows the agent starts the command itself. mezzo-init only holds the container's handles while no agent does, rotates the
-// output, and records the exit code. Later agents copy handles out of it, so it needs neither a plan nor a control socket.
+// On Windows the agent starts the command itself. mezzo-init only holds the container's handles while no agent does, writes the
+// output to files, and records the exit code. Later agents copy handles out of it, so it needs neither a plan nor a control socket.
 
 // The first argument of mezzo-init on Windows.
 const (
@@ -14,7 +14,7 @@ const (
 // Keep has the handles that mezzo-init works with.
 type Keep struct {
 	Job, Command, Status uint64
-	// Stdout and Stderr are pipes, if the output is rotated. Size and Files are those of Rotation.
+	// Stdout and Stderr are pipes, or 0 if the agent reads the output. Size and Files are those of Rotation.
 	Stdout, Stderr, Size, Files uint64
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -192,13 +193,15 @@ func (l *Launcher) probeCommand(ctx context.Context, c *container, p containeriz
 		return 0, fmt.Errorf("%w: %w", errNoProbe, err)
 	}
 	defer job.Close() // which ends whatever is left of the command
-	output := handleOf(l.null)
-	if f, err := openRegular(filepath.Join(c.recorded().Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND); err == nil {
-		defer f.Close()
-		output = handleOf(f)
+	output, err := pipeToStderr(c)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", errNoProbe, err)
 	}
+	defer output.Close()
+	desktop := l.openDesktop(c)
+	defer desktop.Close()
 	plan := &initproto.Plan{Path: command.Path, Args: command.Args, Env: command.Env, Dir: n.Dir}
-	started, err := l.startIn(c, job, plan, []windows.Handle{handleOf(l.null), output, output})
+	started, err := l.startIn(c, job, desktop, plan, []windows.Handle{handleOf(l.null), handleOf(output), handleOf(output)})
 	if err != nil {
 		return 0, err
 	}
@@ -208,4 +211,19 @@ func (l *Launcher) probeCommand(ctx context.Context, c *container, p containeriz
 	}
 	code, err := started.Wait(ctx)
 	return int(code) << 8, err
+}
+
+// pipeToStderr returns a pipe whose content is appended to the container's stderr. What can't be written there is dropped.
+func pipeToStderr(c *container) (*os.File, error) {
+	from, to, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	stderr, _ := openRegular(filepath.Join(c.recorded().Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
+	go func() {
+		defer closeFiles(from, stderr)
+		_, _ = io.Copy(stderr, from)
+		_, _ = io.Copy(io.Discard, from)
+	}()
+	return to, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strconv"
@@ -101,9 +102,10 @@ func (l *initRuntime) jobPlan(c *container, m *merged) (*initproto.Plan, error) 
 // jobStart starts a container's processes.
 type jobStart struct {
 	*initRuntime
-	c    *container
-	plan *merged
-	keep initproto.Keep
+	c       *container
+	plan    *merged
+	keep    initproto.Keep
+	desktop winjob.Desktop
 	// mezzo-init inherits kept, and the command given. The agent closes its copies.
 	kept, given []*os.File
 	err         error // of the first pipe that couldn't be made
@@ -121,8 +123,10 @@ func (s *jobStart) start(p *jobProcess, start *initproto.Plan) error {
 		from, to := s.pipe(&s.given, &s.kept)
 		streams[0], r.Input = from, uintptr(to)
 	}
-	if limit := start.Rotation; limit.Size > 0 {
-		s.keep.Size, s.keep.Files = limit.Size, uint64(limit.Files)
+	// A command never gets a file. Programs of Cygwin and MSYS refuse a handle that can only append, and any other kind would overwrite
+	// what checks add. A debug container already has pipes.
+	if !c.record.Debug {
+		s.keep.Size, s.keep.Files = start.Rotation.Size, uint64(start.Rotation.Files)
 		for i, kept := range []*uint64{&s.keep.Stdout, &s.keep.Stderr} {
 			from, to := s.pipe(&s.kept, &s.given)
 			*kept, streams[1+i] = uint64(from), to
@@ -136,7 +140,9 @@ func (s *jobStart) start(p *jobProcess, start *initproto.Plan) error {
 	if r.Nested {
 		around = c.parent
 	}
-	command, err := s.startIn(around, p.job, start, streams)
+	s.desktop = s.openDesktop(c)
+	defer s.desktop.Close()
+	command, err := s.startIn(around, p.job, s.desktop, start, streams)
 	if err != nil {
 		return err
 	}
@@ -167,13 +173,25 @@ func (s *jobStart) startInit(job winjob.Job, command *winjob.Process) (*winjob.P
 	for _, f := range s.kept {
 		keeper.Handles = append(keeper.Handles, handleOf(f))
 	}
+	if s.desktop.Handle != 0 { // without it, the desktop could be gone when the command starts a child
+		keeper.Desktop, keeper.Handles = s.desktop.Name, append(keeper.Handles, s.desktop.Handle)
+	}
 	p, err := keeper.Start()
 	return p, os.NewSyscallError("start mezzo-init", err)
 }
 
+// openDesktop returns the desktop that all commands share. If Windows refuses that, they run on the agent's.
+func (l *Launcher) openDesktop(c *container) winjob.Desktop {
+	d, err := winjob.OpenDesktop("mezzo-" + l.config.Instance)
+	if err != nil {
+		l.complain(c, "using the desktop of services, which has room for about 100 tasks", slog.Any("error", err))
+	}
+	return d
+}
+
 // startIn starts a suspended command in a job of its own, which is inside that of the container around, if there is one. The command
 // gets its own console, so that Ctrl-C reaches nothing else.
-func (l *Launcher) startIn(around *container, own winjob.Job, p *initproto.Plan, streams []windows.Handle) (*winjob.Process, error) {
+func (l *Launcher) startIn(around *container, own winjob.Job, on winjob.Desktop, p *initproto.Plan, streams []windows.Handle) (*winjob.Process, error) {
 	jobs := []winjob.Job{own}
 	for ; around != nil; around = around.parent {
 		job, err := winjob.Open(l.jobName(around.id))
@@ -190,7 +208,7 @@ func (l *Launcher) startIn(around *container, own winjob.Job, p *initproto.Plan,
 	if err == nil {
 		started, err = winjob.Command{
 			Path: path, Line: isolator.CommandLine(p.Args), Dir: p.Dir, Env: p.Env, Handles: streams, Jobs: jobs,
-			Flags: windows.CREATE_SUSPENDED | windows.CREATE_NO_WINDOW,
+			Flags: windows.CREATE_SUSPENDED | windows.CREATE_NO_WINDOW, Desktop: on.Name,
 		}.Start()
 	}
 	if err != nil {

@@ -23,6 +23,8 @@ type Command struct {
 	Jobs []Job
 	// Flags are those of CreateProcess.
 	Flags uint32
+	// Desktop is the Name of the process's Desktop, which its console and its children are on, too.
+	Desktop string
 }
 
 // Process is a process that was started or found. Only a started one has its first Thread.
@@ -53,6 +55,9 @@ func (c Command) Start() (*Process, error) {
 	start := &windows.StartupInfoEx{ProcThreadAttributeList: attributes.List()}
 	start.Cb, start.Flags = uint32(unsafe.Sizeof(*start)), windows.STARTF_USESTDHANDLES
 	start.StdInput, start.StdOutput, start.StdErr = c.Handles[0], c.Handles[1], c.Handles[2]
+	if c.Desktop != "" {
+		start.Desktop = windows.StringToUTF16Ptr(c.Desktop)
+	}
 	var made windows.ProcessInformation
 	err = windows.CreateProcess(windows.StringToUTF16Ptr(c.Path), windows.StringToUTF16Ptr(c.Line), nil, nil, true,
 		c.Flags|windows.CREATE_UNICODE_ENVIRONMENT|windows.EXTENDED_STARTUPINFO_PRESENT,

@@ -70,6 +70,14 @@ func act(what string, args []string) {
 		_ = http.ListenAndServe(args[0], http.FileServer(http.Dir(".")))
 	case "greed":
 		cluster.Greed()
+	case "msys":
+		printLikeMSYS(args[0])
+	case "relay":
+		relay(args[0])
+	case "heap": // and then what follows
+		if printHeap(); len(args) > 0 {
+			act(args[0], args[1:])
+		}
 	case "limits":
 		printLimits()
 	}

@@ -6,6 +6,7 @@
  *   - As root, it ignores permissions. Here a file that allows nothing can be deleted only with the restore privilege.
  *   - It forgets or refuses the limits of job objects. Here they can be read back, also from inside, but nothing enforces them.
  *   - It gives a process in a pseudoconsole no standard handles.
+ *   - Its desktops have no heaps, and user32.dll has no CreateDesktopExW. Here a heap's size can be read back, but nothing fills it.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -178,20 +179,77 @@ static NTSTATUS WINAPI our_query_job(HANDLE job, int class, void *info, ULONG si
 	return 0;
 }
 
+/* Finds a function as Wine's GetProcAddress does. */
+static void *wine_function(HMODULE module, const char *name)
+{
+	NTSTATUS WINAPI LdrGetProcedureAddress(HMODULE, ANSI_STRING *, ULONG, void **);
+	ANSI_STRING text;
+	void *found = NULL;
+	BOOL named = !IS_INTRESOURCE(name);
+	RtlInitAnsiString(&text, named ? name : "");
+	NTSTATUS status = LdrGetProcedureAddress(module ? module : GetModuleHandleW(NULL), named ? &text : NULL, named ? 0 : (ULONG_PTR)name, &found);
+	if (status)
+		SetLastError(RtlNtStatusToDosError(status));
+	return found;
+}
+
+/* Only programs that have loaded user32.dll get here. Linking it would connect all others to a desktop, too. */
+#define USER32(name) ((__typeof__(name) *)wine_function(GetModuleHandleW(L"user32.dll"), #name))
+
+static HDESK WINAPI our_create_desktop(WCHAR *name, WCHAR *device, DEVMODEW *mode, DWORD flags, ACCESS_MASK access, SECURITY_ATTRIBUTES *a,
+				       ULONG heap, void *reserved)
+{
+	if (device || mode || reserved || !(access & DESKTOP_CREATEWINDOW)) {
+		SetLastError(ERROR_INVALID_PARAMETER);
+		return NULL;
+	}
+	RegSetKeyValueW(HKEY_LOCAL_MACHINE, L"Software\\DesktopHeaps", name, REG_DWORD, &heap, sizeof heap);
+	return USER32(CreateDesktopW)(name, NULL, NULL, flags, access, a);
+}
+
+/* A desktop that was made without a size has that of a service's. */
+static BOOL WINAPI our_describe_object(HANDLE object, int what, void *info, DWORD size, DWORD *needed)
+{
+	enum { HEAP_SIZE = 5 };
+	WCHAR name[MAX_PATH];
+	if (what != HEAP_SIZE)
+		return USER32(GetUserObjectInformationW)(object, what, info, size, needed);
+	if (!USER32(GetUserObjectInformationW)(object, UOI_NAME, name, sizeof name, NULL))
+		return FALSE;
+	if (RegGetValueW(HKEY_LOCAL_MACHINE, L"Software\\DesktopHeaps", name, RRF_RT_REG_DWORD, NULL, info, &size))
+		*(ULONG *)info = 768;
+	return TRUE;
+}
+
+static void *WINAPI our_find_function(HMODULE module, const char *name)
+{
+	if (!IS_INTRESOURCE(name) && strcmp(name, "CreateDesktopExW") == 0)
+		return our_create_desktop;
+	if (!IS_INTRESOURCE(name) && strcmp(name, "GetUserObjectInformationW") == 0)
+		return our_describe_object;
+	return wine_function(module, name);
+}
+
+/* Overwrites the start of a function with a jump to ours. */
+static void replace(void *theirs, void *ours)
+{
+	BYTE jump[] = {0x48, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xe0}; /* mov rax, ours; jmp rax */
+	DWORD protection;
+	memcpy(jump + 2, &ours, sizeof ours);
+	VirtualProtect(theirs, sizeof jump, PAGE_EXECUTE_READWRITE, &protection);
+	memcpy(theirs, jump, sizeof jump);
+	VirtualProtect(theirs, sizeof jump, protection, &protection);
+}
+
 /* Redirects a system call, and returns a copy of the original. In Wine, each is 32 bytes that work at any address. */
 static void *redirect(const char *name, void *ours)
 {
 	enum { SIZE = 32 };
 	static BYTE *copies;
-	BYTE jump[] = {0x48, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xe0}; /* mov rax, ours; jmp rax */
 	void *theirs = GetProcAddress(GetModuleHandleW(L"ntdll.dll"), name);
-	DWORD protection;
 	copies = copies ? copies + SIZE : VirtualAlloc(NULL, 4096, MEM_COMMIT | MEM_RESERVE, PAGE_EXECUTE_READWRITE);
 	memcpy(copies, theirs, SIZE);
-	memcpy(jump + 2, &ours, sizeof ours);
-	VirtualProtect(theirs, SIZE, PAGE_EXECUTE_READWRITE, &protection);
-	memcpy(theirs, jump, sizeof jump);
-	VirtualProtect(theirs, SIZE, protection, &protection);
+	replace(theirs, ours);
 	return copies;
 }
 
@@ -213,6 +271,7 @@ BOOL WINAPI DllMain(HINSTANCE self, DWORD reason, void *unused)
 		control_file = redirect("NtFsControlFile", our_control_file);
 		set_job = redirect("NtSetInformationJobObject", our_set_job);
 		query_job = redirect("NtQueryInformationJobObject", our_query_job);
+		replace(GetProcAddress(GetModuleHandleW(L"kernel32.dll"), "GetProcAddress"), our_find_function);
 		open_console(STD_INPUT_HANDLE, L"CONIN$");
 		open_console(STD_OUTPUT_HANDLE, L"CONOUT$");
 	}
