@@ -173,7 +173,7 @@ func TestBadRegistries(t *testing.T) {
 		"manifest": {serveBehind(t, image, latest.only("/manifests/")) + "@sha256:" + zeros, "does not match requested digest"},
 		"layer":    {push(t, serveRegistry(t, nil)+"/app", forged), "its content has the digest"},
 	}
-	c := cluster.Start(t, cluster.Site{})
+	c := cluster.Start(t, cluster.Site{Agent: "images { download_attempts = 2 }"})
 	f := cluster.Subscribe(t, c)
 	var tasks []*mesos.TaskInfo
 	for id, one := range cases {
@@ -191,7 +191,7 @@ func TestStalledRegistry(t *testing.T) {
 	t.Parallel()
 	var stall front = func(_ http.ResponseWriter, r *http.Request, _ http.Handler) { <-r.Context().Done() }
 	name := serveBehind(t, busybox(t, v1.Config{}), stall.only("/blobs/"))
-	f := cluster.Subscribe(t, cluster.Start(t, cluster.Site{Agent: `fetcher_stall_timeout = "1s"`}))
+	f := cluster.Subscribe(t, cluster.Start(t, cluster.Site{Agent: "fetcher_stall_timeout = \"1s\"\nimages { download_attempts = 2 }"}))
 	f.Launch(cluster.Shell("task", "true", inImage(name)))
 	mustNotStart(f, "task", name, "nothing for 1s")
 }

@@ -5,6 +5,7 @@ package pull
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -34,7 +35,11 @@ type session struct {
 // signIn returns the transport for a repository.
 func (p *puller) signIn(ctx context.Context, repository name.Repository, auth authn.Authenticator) (http.RoundTripper, error) {
 	s := &session{puller: p, registry: repository.RegistryStr()}
-	wire := transport.NewUserAgent(guarded{newWire(p, s.registry)}, "mezzo")
+	bare := newWire(p, s.registry)
+	if _, err := bare.transport(ctx, s.registry); err != nil { // the library would report a bad certs_dir once for each scheme
+		return nil, err
+	}
+	wire := transport.NewUserAgent(guarded{bare}, "mezzo")
 	scopes := []string{repository.Scope(transport.PullScope)}
 	err := s.usePrivateRealm(ctx, repository.Registry, &tokens{auth: auth, wire: wire, scopes: scopes})
 	if err == nil && s.signedIn == nil {
@@ -114,6 +119,9 @@ func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error
 		response, err = s.send(r, 0) //nolint:bodyclose // the caller does
 		return err
 	})
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return nil, fmt.Errorf("reach the object store of %w", s.explain(s.registry, err))
+	}
 	if err != nil || r.Method != http.MethodGet || response.StatusCode != http.StatusOK {
 		return response, err
 	}
