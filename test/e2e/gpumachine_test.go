@@ -145,6 +145,11 @@ func TestMIGRepartitioned(t *testing.T) {
 	mustOffer(f, 2)
 	mustPrintWithGPU(f, a, "task", "echo $NVIDIA_VISIBLE_DEVICES; "+strings.Replace(openAll(d), "nvidia[0-9]", "nvidia-caps/*", 1),
 		"MIG-first\nusable\nusable\ndenied\ndenied\n")
+	a.Kill()
+	d.Repartition(whole)
+	c.Restart(a)
+	mustOffer(f, 1)
+	mustBlame(t, a, "MIG-second has disappeared (to go on with fewer")
 }
 
 // cudaProgram returns the files of /bin/cuda, with the machine's loader and C library. It prints from where it loads libcuda.so.1.
@@ -200,7 +205,9 @@ func TestGPUSearchPaths(t *testing.T) {
 			{Name: new("PATH"), Value: new("/bin")}, {Name: new("LD_LIBRARY_PATH"), Value: new("/own")},
 		}}
 	}
-	same, newer := forCUDA("12.9.1"), forCUDA("13.0.0")
+	same := forCUDA("12.9.1")
+	files = append(files, file{name: "usr/lib64", content: "lib", mode: -1}) // as in Arch Linux
+	newer := forCUDA("13.0.0")
 	mustPrintWithGPU(f, a, "task", "cuda; nvidia-smi; echo $LD_LIBRARY_PATH", "/usr/local/nvidia/lib64\nthe driver works\n/own:/usr/local/nvidia/lib64\n", same, own)
 	mustPrintWithGPU(f, a, "script", "export LD_LIBRARY_PATH=/own PATH=/usr/bin:/bin; cuda | grep -c ^/usr/lib; nvidia-smi", "1\nthe driver works\n", same)
 	mustPrintWithGPU(f, a, "newer", "cuda", "/usr/local/cuda/compat\n", newer, own)

@@ -103,7 +103,7 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPUs; remove this plugin from the configuration")
 	}
 	i.monitor = newMonitor(ctx, i.check, a.found, missing)
-	i.monitor.cause = a.err
+	i.monitor.absence = i.memory.explain(missing, a.err)
 	return i, nil
 }
 

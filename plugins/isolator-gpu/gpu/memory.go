@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // memory is the list of GPUs that an agent had when it last started. A broken GPU can disappear from the machine. Without this
@@ -38,6 +39,14 @@ func (m memory) missing(found []GPU) []string {
 		}
 	}
 	return gone[:min(len(gone), max(0, len(m.GPUs)-len(found)))]
+}
+
+// explain says why GPUs are missing. cause is the driver's error, if it has one.
+func (m memory) explain(missing []string, cause error) string {
+	if cause != nil {
+		return cause.Error()
+	}
+	return strings.Join(missing, " has disappeared; ") + " has disappeared (to go on with fewer GPUs or MIG devices, remove the agent from the cluster and delete " + m.file + ")"
 }
 
 // save writes the list, unless GPUs are missing.

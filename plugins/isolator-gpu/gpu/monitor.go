@@ -31,7 +31,7 @@ type monitor struct {
 	check   checker
 	gpus    []GPU
 	missing []string
-	cause   error // why GPUs are missing, if the driver has said so
+	absence string // what the health says about the missing ones
 
 	mu    sync.Mutex
 	state map[string]*state // by UUID
@@ -172,9 +172,6 @@ func (m *monitor) problem(uuid string) error {
 // contribution returns all GPUs, and which of them tasks can't get. abandoned is the result of ledger.abandoned.
 func (m *monitor) contribution(abandoned map[string]string) (isolator.Contribution, error) {
 	var problems []string
-	for _, uuid := range m.missing {
-		problems = append(problems, uuid+" has disappeared")
-	}
 	for _, g := range m.gpus {
 		if err := m.problem(g.UUID); err != nil {
 			problems = append(problems, g.UUID+": "+err.Error())
@@ -186,9 +183,9 @@ func (m *monitor) contribution(abandoned map[string]string) (isolator.Contributi
 	if err != nil {
 		return isolator.Contribution{}, err
 	}
-	broken, err := gpus(len(problems))
-	if m.cause != nil {
-		problems = []string{m.cause.Error()}
+	broken, err := gpus(len(problems) + len(m.missing))
+	if len(m.missing) > 0 {
+		problems = append(problems, m.absence)
 	}
 	return isolator.Contribution{Resources: all, Unhealthy: broken, Message: strings.Join(problems, "; ")}, err
 }
