@@ -47,11 +47,11 @@ func (p Principal) String() string {
 	return "ANY"
 }
 
-// Limits on a principal, in bytes. It's copied into every question to the authorizer, and a token with all of it must fit
-// into a header.
+// Limits on a principal, in bytes. It's copied into every question to the authorizer, and into a header of each request that
+// the master passes to an agent. Microsoft Entra ID sends up to 200 groups, which take 7,800 bytes without a prefix.
 const (
 	maxName      = 255
-	maxPrincipal = 8 << 10
+	maxPrincipal = 16 << 10
 )
 
 // check returns an error if clients can't sign in as the principal.

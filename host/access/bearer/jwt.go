@@ -40,8 +40,8 @@ type JWT struct {
 // clockSkew is how far the issuer's clock may be ahead.
 const clockSkew = time.Minute
 
-// maxClaimParts limits the fields and list items in a token's claims, because some are decoded before the signature is checked. Few
-// more would fit into a principal.
+// maxClaimParts limits the fields and list items in a token's claims, because some are decoded before the signature is checked. A
+// header has no room for that many groups with names of a usual length.
 const maxClaimParts = 1000
 
 var errMalformed = errors.New("the token is malformed")
@@ -168,6 +168,10 @@ func (j *JWT) principal(all claims) (access.Principal, error) {
 	if j.PrincipalClaim == "email" && all.text("email_verified") != "true" {
 		return access.Anonymous, errors.New("the token's e-mail address isn't verified (claim email_verified)")
 	}
+	if all.leftOut(j.GroupsClaim) { // a policy may deny something to a group
+		return access.Anonymous, fmt.Errorf("the identity provider has left the groups out of the token (claim %s), probably because there "+
+			"are too many: have it send only the application's groups, or use roles with groups_claim", j.GroupsClaim)
+	}
 	if groups := all.find(j.GroupsClaim); groups != nil && json.Unmarshal(groups, &who.Groups) != nil {
 		if who.Groups = []string{""}; json.Unmarshal(groups, &who.Groups[0]) != nil {
 			return access.Anonymous, fmt.Errorf("the token's groups aren't strings (claim %s)", j.GroupsClaim)
@@ -191,6 +195,18 @@ func (c claims) find(path string) json.RawMessage {
 		return inner.find(rest)
 	}
 	return c[path]
+}
+
+// leftOut reports whether the holder has a claim that isn't in the token. OpenID Connect lists those in _claim_names. In tokens that
+// have to fit into a URL, Microsoft Entra ID sets hasgroups instead.
+func (c claims) leftOut(path string) bool {
+	if c.find(path) != nil {
+		return false
+	}
+	var elsewhere claims
+	_ = json.Unmarshal(c["_claim_names"], &elsewhere) // most tokens have none
+	first, _, _ := strings.Cut(path, ".")
+	return elsewhere[path] != nil || elsewhere[first] != nil || path == "groups" && c.text("hasgroups") == "true"
 }
 
 // text returns a claim that is a string, and the JSON of any other.
