@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/user"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -200,7 +200,7 @@ func (f *runFlags) effectiveUser() string {
 	if f.user != "" {
 		return f.user
 	}
-	if u, err := user.Current(); err == nil {
+	if u, err := nss.Current(); err == nil {
 		return u.Username[strings.LastIndexByte(u.Username, '\\')+1:] // Windows puts the domain first
 	}
 	return "root"

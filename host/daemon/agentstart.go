@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -31,6 +30,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/runas"
 	"github.com/mezzo-cluster/mezzo/host/version"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -221,7 +221,7 @@ func taskUser(switchUser bool) (string, error) {
 	if isRoot() {
 		return runas.Root, nil
 	}
-	own, err := user.Current()
+	own, err := nss.Current()
 	if err != nil {
 		return "", fmt.Errorf("find the agent's own user: %w", err)
 	}

@@ -1,11 +1,11 @@
 package framework
 
 import (
-	"os/user"
 	"slices"
 	"time"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -16,7 +16,7 @@ func Info(name string, roles ...string) *mesos.FrameworkInfo {
 		roles = []string{resource.DefaultRole}
 	}
 	login := "nobody"
-	if u, err := user.Current(); err == nil {
+	if u, err := nss.Current(); err == nil {
 		login = u.Username
 	}
 	return &mesos.FrameworkInfo{

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // Command is a [Runner] that runs a command as a plain process. The holder is the container's first process. Output is appended
@@ -105,14 +105,14 @@ func credential(name string, groups []uint32) (*syscall.Credential, error) {
 	if name == "" && len(groups) == 0 {
 		return nil, nil //nolint:nilnil // keep the current user
 	}
-	u, err := user.Current()
+	u, err := nss.Current()
 	if name != "" {
-		u, err = user.Lookup(name)
+		u, err = nss.Lookup(context.Background(), name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	own, err := u.GroupIds()
+	own, err := nss.GroupIDs(context.Background(), u)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // describe finds no owners on this system.
-func (owners) describe(info fs.FileInfo) file {
+func (*owners) describe(info fs.FileInfo) file {
 	kind := uint32(syscall.S_IFREG)
 	if info.IsDir() {
 		kind = syscall.S_IFDIR

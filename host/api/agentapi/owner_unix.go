@@ -3,13 +3,18 @@
 package agentapi
 
 import (
+	"context"
+	"errors"
 	"io/fs"
 	"os/user"
 	"strconv"
 	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-func (o owners) describe(info fs.FileInfo) file {
+func (o *owners) describe(info fs.FileInfo) file {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
 		return file{mode: uint32(info.Mode().Perm())}
@@ -20,25 +25,50 @@ func (o owners) describe(info fs.FileInfo) file {
 	}
 }
 
-func (o owners) name(kind string, id uint32) string {
+// ownersPatience is how long a listing waits for the names of all its owners together. After that, it shows numbers.
+const ownersPatience = 2 * time.Second
+
+func (o *owners) name(kind string, id uint32) string {
 	number := strconv.FormatUint(uint64(id), 10)
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	if name, ok := o.names[kind+number]; ok {
+	name, ok := o.names[kind+number]
+	o.mu.Unlock()
+	if ok {
 		return name
 	}
-	name := number
-	if kind == "u" {
-		if u, err := user.LookupId(number); err == nil {
-			name = u.Username
-		}
-	} else if g, err := user.LookupGroupId(number); err == nil {
-		name = g.Name
+	began := time.Now()
+	ctx, stop := context.WithTimeout(context.Background(), ownersPatience-o.waited)
+	defer stop()
+	name, err := lookUpOwner(ctx, kind, number)
+	if o.waited += time.Since(began); err != nil {
+		return number
 	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	const maxNames = 10_000 // tasks that run as root can give their files to any number of users
 	if len(o.names) >= maxNames {
 		clear(o.names)
 	}
 	o.names[kind+number] = name
 	return name
+}
+
+// lookUpOwner returns the name of a user or a group, or its number if it has none.
+func lookUpOwner(ctx context.Context, kind, number string) (string, error) {
+	var err error
+	if kind == "u" {
+		var u *user.User
+		if u, err = nss.LookupID(ctx, number); err == nil {
+			return u.Username, nil
+		}
+	} else {
+		var g *user.Group
+		if g, err = nss.LookupGroupID(ctx, number); err == nil {
+			return g.Name, nil
+		}
+	}
+	if errors.As(err, new(user.UnknownUserIdError)) || errors.As(err, new(user.UnknownGroupIdError)) {
+		return number, nil
+	}
+	return "", err
 }

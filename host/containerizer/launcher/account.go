@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // Limits on an image's /etc/passwd and /etc/group, which the agent reads for every launch.
@@ -84,12 +85,12 @@ func (lists userLists) withHome(ids *fetcher.Owner) account {
 }
 
 // findAccount resolves the user of a command in an image.
-func (l *Launcher) findAccount(name string, trust containerizer.Trust, lists userLists) (account, error) {
+func (l *Launcher) findAccount(ctx context.Context, name string, trust containerizer.Trust, lists userLists) (account, error) {
 	if !l.config.SwitchUser {
 		return lists.withHome(nil), nil
 	}
 	if trust == containerizer.AsUser {
-		return l.findUntrusted(name, lists)
+		return l.findUntrusted(ctx, name, lists)
 	}
 	found, err := lists.lookUp(name, 0)
 	switch {
@@ -99,8 +100,12 @@ func (l *Launcher) findAccount(name string, trust containerizer.Trust, lists use
 	case name == "" || name == runas.Root: // an image needs no accounts for that
 		return account{&fetcher.Owner{Groups: []uint32{0}}, "/"}, nil
 	case trust == containerizer.AsRoot:
-		if ids, unknown := l.resolve(name); unknown == nil {
+		ids, here := l.resolve(ctx, name)
+		if here == nil {
 			return lists.withHome(ids), nil
+		}
+		if !isUnknownUser(here) {
+			err = fmt.Errorf("%w; on this machine: %w", err, here)
 		}
 	}
 	return account{}, fmt.Errorf("user %.100q: %w", name, err)
@@ -109,8 +114,8 @@ func (l *Launcher) findAccount(name string, trust containerizer.Trust, lists use
 // findUntrusted resolves a user that policy has allowed by its name alone. If the machine has no account with that name, the image may
 // only choose IDs that mean nothing on the machine: a container reaches the machine's files through volumes, and through descriptors
 // that other tasks send it.
-func (l *Launcher) findUntrusted(name string, lists userLists) (account, error) {
-	ids, err := l.resolve(name)
+func (l *Launcher) findUntrusted(ctx context.Context, name string, lists userLists) (account, error) {
+	ids, err := l.resolve(ctx, name)
 	if !isUnknownUser(err) {
 		return lists.withHome(ids), err
 	}
@@ -121,7 +126,7 @@ func (l *Launcher) findUntrusted(name string, lists userLists) (account, error) 
 	if err != nil {
 		return account{}, fmt.Errorf("user %.100q: %w", name, err)
 	}
-	if err := l.checkUnused(found.ids); err != nil {
+	if err := l.checkUnused(ctx, found.ids); err != nil {
 		return account{}, fmt.Errorf("user %.100q is only in the image, which %w; make an account for the user here", name, err)
 	}
 	return found, nil
@@ -129,8 +134,8 @@ func (l *Launcher) findUntrusted(name string, lists userLists) (account, error) 
 
 func isUnknownUser(err error) bool { return errors.As(err, new(user.UnknownUserError)) }
 
-// machineAccounts returns the names of the machine's users and groups, by ID.
-func machineAccounts() (userNames, groupNames map[int]string, err error) {
+// localAccounts returns the names of the users and groups in the machine's files, by ID.
+func localAccounts() (userNames, groupNames map[int]string, err error) {
 	users, err1 := passwd.ParsePasswdFile("/etc/passwd")
 	groups, err2 := passwd.ParseGroupFile("/etc/group")
 	if err := errors.Join(err1, err2); err != nil {
@@ -146,9 +151,24 @@ func machineAccounts() (userNames, groupNames map[int]string, err error) {
 	return userNames, groupNames, nil
 }
 
+// addAccounts adds what NSS has for some IDs, or all that it lists if there are none.
+func addAccounts(ctx context.Context, names map[int]string, from nss.Database, ids ...uint32) error {
+	found, err := nss.Names(ctx, from, ids...)
+	for id, name := range found {
+		names[int(id)] = cmp.Or(names[int(id)], name)
+	}
+	return err
+}
+
 // checkUnused returns an error for IDs that mean somebody else on the machine.
-func (l *Launcher) checkUnused(ids *fetcher.Owner) error {
-	userNames, groupNames, err := machineAccounts()
+func (l *Launcher) checkUnused(ctx context.Context, ids *fetcher.Owner) error {
+	userNames, groupNames, err := localAccounts()
+	if err == nil {
+		err = addAccounts(ctx, userNames, nss.Users, ids.UID)
+	}
+	if err == nil {
+		err = addAccounts(ctx, groupNames, nss.Groups, ids.Groups...)
+	}
 	if err != nil {
 		return fmt.Errorf("gives it IDs that can't be checked: %w", err)
 	}
@@ -181,12 +201,12 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 
 // firstOwner returns who owns a new sandbox and fetches its files, or nil for the agent's own user. The fetcher sees the machine's files,
 // so it never has IDs that come from an image.
-func (l *Launcher) firstOwner(s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
+func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
 	if s.Trust == containerizer.InNamespace {
 		last := firstID + initproto.UserIDs - 1 // images avoid 65535, so it owns no team's files in host paths
 		return &fetcher.Owner{UID: last, GID: last}, nil
 	}
-	owner, err := l.resolve(s.User)
+	owner, err := l.resolve(ctx, s.User)
 	if (s.Image != nil || s.Idle) && (isUnknownUser(err) || err != nil && s.Trust == containerizer.AsRoot) {
 		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // the image, or that of a nested container, may know the user
 	}
@@ -224,7 +244,7 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 		s.User = cmp.Or(plan.image.User, runas.Root)
 	}
 	lists := readUserLists(func(path string) ([]byte, error) { return l.images.ReadFile(c.record.Image, path, maxUserList) })
-	found, err := l.findAccount(s.User, s.Trust, lists)
+	found, err := l.findAccount(ctx, s.User, s.Trust, lists)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // giveSandbox gives everything in a sandbox to another user. It only has what the former one has fetched, and no process runs in it yet.
@@ -79,7 +79,7 @@ func (l *Launcher) machineHome(ctx context.Context, c *container, owner *fetcher
 	if owner != nil {
 		uid = int(owner.UID)
 	}
-	u, err := user.LookupId(strconv.Itoa(uid))
+	u, err := nss.LookupID(ctx, strconv.Itoa(uid))
 	if err != nil || !filepath.IsAbs(u.HomeDir) {
 		return ""
 	}

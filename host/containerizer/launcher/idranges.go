@@ -2,6 +2,7 @@ package launcher
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -11,9 +12,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // idRanges has the machine's IDs for user namespaces. The kernel tells users apart only by ID, as for SO_REUSEPORT and for limits,
@@ -110,14 +113,21 @@ func (r *idRanges) load(folder string, start, end uint32) error {
 
 // rangesOfAccounts returns the ranges in which the machine has a user or a group.
 func rangesOfAccounts() (map[uint32]bool, error) {
-	users, groups, err := machineAccounts()
+	users, groups, err := localAccounts()
+	if err != nil {
+		return nil, err
+	}
+	// Many directories list nothing, or take minutes. That mustn't stop images from running, and other launches wait meanwhile.
+	ctx, stop := context.WithTimeout(context.Background(), time.Second)
+	defer stop()
+	_, _ = addAccounts(ctx, users, nss.Users), addAccounts(ctx, groups, nss.Groups)
 	used := map[uint32]bool{}
 	for _, accounts := range []map[int]string{users, groups} {
 		for id := range accounts {
 			used[uint32(id)/initproto.UserIDs*initproto.UserIDs] = true //nolint:gosec // an ID
 		}
 	}
-	return used, err
+	return used, nil
 }
 
 // writeDurably writes a file that is whole or missing after a crash, in a folder that may be new.

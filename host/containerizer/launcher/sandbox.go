@@ -11,13 +11,14 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // nobody is the user and the group that own nothing, on all Linux systems.
 const nobody = 65534
 
 // prepareSandbox looks up the container's user, makes the sandbox for them, and opens stdout and stderr there.
-func (l *Launcher) prepareSandbox(_ context.Context, c *container, plan *merged) (err error) {
+func (l *Launcher) prepareSandbox(ctx context.Context, c *container, plan *merged) (err error) {
 	if c.spec.Image != nil {
 		plan.trust = c.spec.Trust
 	}
@@ -27,7 +28,7 @@ func (l *Launcher) prepareSandbox(_ context.Context, c *container, plan *merged)
 	if plan.firstID, err = l.firstID(&c.spec); err != nil {
 		return err
 	}
-	if plan.owner, err = l.firstOwner(&c.spec, plan.firstID); err != nil {
+	if plan.owner, err = l.firstOwner(ctx, &c.spec, plan.firstID); err != nil {
 		return err
 	}
 	path := c.spec.Sandbox
@@ -65,11 +66,11 @@ func (m *merged) closeOutput() {
 }
 
 // resolve looks up the user that a command runs as. It returns nil if that's the agent's own user.
-func (l *Launcher) resolve(name string) (*fetcher.Owner, error) {
+func (l *Launcher) resolve(ctx context.Context, name string) (*fetcher.Owner, error) {
 	if name == "" || !l.config.SwitchUser {
 		return nil, nil //nolint:nilnil // see above
 	}
-	u, err := user.Lookup(name)
+	u, err := nss.Lookup(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("user %q: %w", name, err)
 	}
@@ -90,7 +91,7 @@ func (l *Launcher) resolve(name string) (*fetcher.Owner, error) {
 	if err != nil {
 		return nil, fmt.Errorf("user %q: %w", name, err)
 	}
-	groups, err := u.GroupIds()
+	groups, err := nss.GroupIDs(ctx, u)
 	if err != nil {
 		return nil, fmt.Errorf("groups of user %q: %w", name, err)
 	}

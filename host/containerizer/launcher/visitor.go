@@ -113,9 +113,9 @@ func (h heldVisitor) encodePlan(ctx context.Context) ([]byte, error) {
 // findVisitor resolves the user of another command in a container.
 func (l *Launcher) findVisitor(ctx context.Context, c *container, n *note, name string) (account, error) {
 	if n.OwnRoot {
-		return l.findAccount(name, n.Trust, l.currentUserLists(ctx, c))
+		return l.findAccount(ctx, name, n.Trust, l.currentUserLists(ctx, c))
 	}
-	owner, err := l.resolve(name)
+	owner, err := l.resolve(ctx, name)
 	if err != nil {
 		return account{}, err
 	}

@@ -1,11 +1,14 @@
 package process
 
 import (
+	"context"
 	"hash/fnv"
 	"iter"
 	"os"
-	"os/user"
 	"strconv"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // The range of dynamic user IDs. Linux distributions and systemd don't assign them to accounts.
@@ -24,9 +27,11 @@ func DynamicIDs(seed string) iter.Seq[int] {
 	_, _ = h.Write([]byte(seed)) // never fails
 	const count = lastDynamic - firstDynamic + 1
 	return func(yield func(int) bool) {
+		ctx, stop := context.WithTimeout(context.Background(), 2*time.Second) // plugins start even if a directory server is down
+		defer stop()
 		for i := range uint32(count) {
 			id := firstDynamic + int((h.Sum32()%count+i)%count)
-			if _, err := user.LookupId(strconv.Itoa(id)); err != nil && !yield(id) {
+			if _, err := nss.LookupID(ctx, strconv.Itoa(id)); err != nil && !yield(id) {
 				return
 			}
 		}

@@ -3,14 +3,16 @@
 package process
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 const (
@@ -47,11 +49,12 @@ func (s Spec) credentials() (*credentials, error) {
 }
 
 func lookupCredentials(userName, groupName string) (*credentials, error) {
+	ctx := context.Background() // package nss has a timeout
 	c := &credentials{uid: os.Geteuid(), gid: os.Getegid()}
 	if userName != "" {
-		u, err := user.Lookup(userName)
+		u, err := nss.Lookup(ctx, userName)
 		if _, number := strconv.Atoi(userName); err != nil && number == nil {
-			u, err = user.LookupId(userName)
+			u, err = nss.LookupID(ctx, userName)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("look up user %q: %w", userName, err)
@@ -60,9 +63,9 @@ func lookupCredentials(userName, groupName string) (*credentials, error) {
 		c.gid, _ = strconv.Atoi(u.Gid)
 	}
 	if groupName != "" {
-		g, err := user.LookupGroup(groupName)
+		g, err := nss.LookupGroup(ctx, groupName)
 		if _, number := strconv.Atoi(groupName); err != nil && number == nil {
-			g, err = user.LookupGroupId(groupName)
+			g, err = nss.LookupGroupID(ctx, groupName)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("look up group %q: %w", groupName, err)

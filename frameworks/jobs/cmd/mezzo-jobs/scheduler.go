@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"os/user"
 	"path/filepath"
 	"syscall"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/journal"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 const recoverHelp = `Continue after most schedulers are lost for good. Run it on one that is left, while it's stopped.
@@ -58,7 +58,7 @@ func (a *app) configuration(args []string, data string) (*daemon.Config, error) 
 		return daemon.Load(args[0])
 	}
 	team := daemon.Team{Name: "default", DNS: true, Principal: a.login.Principal, SecretFile: a.login.SecretFile}
-	if u, err := user.Current(); err == nil {
+	if u, err := nss.Current(); err == nil {
 		team.LocalUser = u.Username // as with `mezzo run`: an agent that isn't root can't switch users
 	}
 	c := &daemon.Config{DataDir: data, Masters: a.login.Masters, CAFile: a.login.CAFile, Listen: a.schedulers, DNSListen: "127.0.0.1:5057", Teams: []daemon.Team{team}}
