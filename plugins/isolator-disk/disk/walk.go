@@ -68,7 +68,7 @@ func size(s *unix.Stat_t) uint64 {
 	const block = 512
 	n := max(uint64(s.Blocks)*block, leastFileSize) //nolint:gosec // never negative
 	if s.Mode&unix.S_IFMT != unix.S_IFDIR && s.Nlink > 1 {
-		n /= s.Nlink
+		n /= uint64(s.Nlink) //nolint:unconvert // it has 32 bits on arm64
 	}
 	return n
 }
