@@ -1,0 +1,158 @@
+package structure
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	codeBlock  = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	inlineCode = regexp.MustCompile("`[^`\n]*`")
+	link       = regexp.MustCompile(`\[([^\]]*)\]\(([^)\s]+)\)`)
+	heading    = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notInSlug  = regexp.MustCompile(`[^\pL\pN _-]`)
+	// mention matches a page that a program or a configuration names.
+	mention   = regexp.MustCompile(`\b(docs/[\w/-]+|[A-Z]{6,})\.md(#[\w-]+)?`)
+	generated = regexp.MustCompile(`(?s)\A<!-- Generated .*|<!-- generated: .*?<!-- end generated -->`)
+	tableRow  = regexp.MustCompile(`(?m)^\|.*$`)
+)
+
+// repositoryFiles returns the files that people wrote.
+func repositoryFiles(t *testing.T) (files []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS("../.."), ".", func(file string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case e.IsDir() && (slices.Contains([]string{"bin", "data", "dist"}, file) || slices.Contains([]string{".git", "testdata", "node_modules", "__pycache__"}, e.Name())):
+			return fs.SkipDir
+		case e.Type().IsRegular():
+			files = append(files, file)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func pages(t *testing.T) []string {
+	t.Helper()
+	return slices.DeleteFunc(repositoryFiles(t), func(file string) bool { return path.Ext(file) != ".md" })
+}
+
+// linksOf returns the targets of a page's links within the repository, as paths from its top.
+func linksOf(t *testing.T, page string) (targets []string) {
+	t.Helper()
+	text := inlineCode.ReplaceAllString(codeBlock.ReplaceAllString(textOf(t, page), ""), "")
+	for _, m := range link.FindAllStringSubmatch(text, -1) {
+		if strings.Contains(m[2], "://") {
+			continue
+		}
+		file, anchor, anchored := strings.Cut(m[2], "#")
+		target := path.Join(path.Dir(page), cmp.Or(file, path.Base(page)))
+		if anchored {
+			target += "#" + anchor
+		}
+		targets = append(targets, target)
+	}
+	return targets
+}
+
+// anchorsOf returns the anchors that GitHub gives a page's headings.
+func anchorsOf(t *testing.T, page string) (anchors []string) {
+	t.Helper()
+	seen := map[string]int{}
+	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(textOf(t, page), ""), -1) {
+		slug := strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(link.ReplaceAllString(m[1], "$1")), ""), " ", "-")
+		if seen[slug]++; seen[slug] > 1 {
+			slug += fmt.Sprint("-", seen[slug]-1)
+		}
+		anchors = append(anchors, slug)
+	}
+	return anchors
+}
+
+func checkTarget(t *testing.T, from, target string) {
+	t.Helper()
+	file, anchor, anchored := strings.Cut(target, "#")
+	if _, err := fs.Stat(os.DirFS("../.."), file); err != nil {
+		t.Errorf("%s points to %s, which doesn't exist", from, file)
+	} else if anchored && !slices.Contains(anchorsOf(t, file), anchor) {
+		t.Errorf("%s points to %s, which has no heading for #%s", from, file, anchor)
+	}
+}
+
+func TestLinks(t *testing.T) {
+	t.Parallel()
+	for _, page := range pages(t) {
+		for _, target := range linksOf(t, page) {
+			checkTarget(t, page, target)
+		}
+	}
+}
+
+// Help, errors, comments and example files name pages that exist.
+func TestMentionedPagesExist(t *testing.T) {
+	t.Parallel()
+	for _, file := range repositoryFiles(t) {
+		for _, target := range mention.FindAllString(textOf(t, file), -1) {
+			checkTarget(t, file, target)
+		}
+	}
+}
+
+// The README links to each page, and to what people look for most.
+func TestReadmeLeadsEverywhere(t *testing.T) {
+	t.Parallel()
+	first := linksOf(t, "README.md")
+	for _, want := range []string{
+		"docs/reference/policy-input.md#input", "docs/docker.md#run-postgresql-redis-and-nginx", "docs/masters.md#replace-a-master",
+		"docs/plugins.md#ship-a-plugin", "docs/troubleshooting.md#a-task-doesnt-start",
+	} {
+		if !slices.Contains(first, want) {
+			t.Errorf("the README has no link to %s", want)
+		}
+	}
+	design := linksOf(t, "docs/architecture.md")
+	for _, page := range pages(t) {
+		linked := slices.Contains(first, page) || path.Dir(page) == "docs/design" && slices.Contains(design, page)
+		if strings.HasPrefix(page, "docs/") && !linked {
+			t.Errorf("the README has no link to %s", page)
+		}
+	}
+}
+
+// The manual stays short enough to read. Words are counted as by wc. Generated text and the compatibility tables don't count.
+func TestManualIsShort(t *testing.T) {
+	t.Parallel()
+	const maxPage, maxGuides, maxOthers = 2_500, 35_000, 30_000
+	var guides, others int
+	for _, page := range pages(t) {
+		text := generated.ReplaceAllString(textOf(t, page), "")
+		if page == "docs/reference/compatibility.md" {
+			text = tableRow.ReplaceAllString(text, "")
+		}
+		switch words := len(strings.Fields(text)); {
+		case !strings.HasPrefix(page, "docs/"):
+		case path.Dir(page) != "docs", page == "docs/architecture.md", page == "docs/benchmarks.md":
+			others += words
+		default:
+			if guides += words; words > maxPage {
+				t.Errorf("%s has %d words; a guide may have %d", page, words, maxPage)
+			}
+		}
+	}
+	t.Logf("guides: %d words; reference and design: %d words", guides, others)
+	if guides > maxGuides || others > maxOthers {
+		t.Errorf("the guides may have %d words, and the reference and design pages %d", maxGuides, maxOthers)
+	}
+}
