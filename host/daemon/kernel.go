@@ -18,21 +18,41 @@ var sharedLimits = []struct {
 	{"net.ipv4.neigh.default.gc_thresh3", 1 << 17}, {"net.ipv6.neigh.default.gc_thresh3", 1 << 17},
 }
 
-// warnOfLowLimits logs a warning for each of them that is too low. settings is Linux's /proc/sys; other systems have none.
-func warnOfLowLimits(settings fs.FS, log *slog.Logger) {
+// LowLimit is one of those limits that is too low.
+type LowLimit struct {
+	Name           string
+	Value, Minimum uint64
+}
+
+// LowLimits returns the limits that are too low. settings is Linux's /proc/sys; other systems have none.
+func LowLimits(settings fs.FS) (low []LowLimit) {
 	for _, l := range sharedLimits {
 		text, _ := fs.ReadFile(settings, strings.ReplaceAll(l.name, ".", "/"))
 		if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil && n < l.least {
-			log.Warn("low kernel limit, which a few tasks can use up: raise it with sysctl, as Mezzo's sysctl.d/60-mezzo.conf does",
-				"setting", l.name, "limit", n, "minimum", l.least)
+			low = append(low, LowLimit{l.name, n, l.least})
 		}
+	}
+	return low
+}
+
+// CoreHandler returns kernel.core_pattern if it sends core dumps to a program or a socket. RLIMIT_CORE doesn't limit those.
+func CoreHandler(settings fs.FS) string {
+	text, _ := fs.ReadFile(settings, "kernel/core_pattern")
+	if pattern := strings.TrimSpace(string(text)); strings.HasPrefix(pattern, "|") || strings.HasPrefix(pattern, "@") {
+		return pattern
+	}
+	return ""
+}
+
+func warnOfLowLimits(settings fs.FS, log *slog.Logger) {
+	for _, l := range LowLimits(settings) {
+		log.Warn("low kernel limit, which a few tasks can use up: raise it with sysctl, as Mezzo's sysctl.d/60-mezzo.conf does",
+			"setting", l.Name, "limit", l.Value, "minimum", l.Minimum)
 	}
 }
 
-// warnOfCoreHandler logs a warning if the kernel sends core dumps to a program or a socket. RLIMIT_CORE doesn't limit those.
 func warnOfCoreHandler(settings fs.FS, log *slog.Logger) {
-	text, _ := fs.ReadFile(settings, "kernel/core_pattern")
-	if pattern := strings.TrimSpace(string(text)); strings.HasPrefix(pattern, "|") || strings.HasPrefix(pattern, "@") {
+	if pattern := CoreHandler(settings); pattern != "" {
 		log.Warn("core dumps go to a program outside of the tasks' limits, so a task can fill the disk: set kernel.core_pattern to core",
 			"pattern", pattern)
 	}

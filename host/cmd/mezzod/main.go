@@ -14,6 +14,6 @@ func newRoot() *cobra.Command {
 	return cli.NewRoot(
 		newPod, newStatus, newWait,
 		newLocal, newMaster, newRegistry, newAgent,
-		newConfig, newTLS, newPlugin, newPolicy, newLogLevel, newProfile, newMigrate,
+		newConfig, newDoctor, newTLS, newPlugin, newPolicy, newLogLevel, newProfile, newMigrate,
 	)
 }

@@ -1,0 +1,74 @@
+package doctor
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+type cniSettings struct {
+	ConfigDir  string   `json:"config_dir"`
+	PluginDirs []string `json:"plugin_dirs"`
+}
+
+// cniPlugin is a CNI network configuration, or one plugin in its list.
+type cniPlugin struct {
+	Name    string      `json:"name"`
+	Type    string      `json:"type"`
+	IPMasq  bool        `json:"ipMasq"`
+	IPAM    *cniPlugin  `json:"ipam"`
+	Plugins []cniPlugin `json:"plugins"`
+}
+
+// all returns the plugin and those that it runs.
+func (p cniPlugin) all() (all []cniPlugin) {
+	if p.Type != "" {
+		all = append(all, p)
+	}
+	if p.IPAM != nil {
+		all = append(all, p.IPAM.all()...)
+	}
+	for _, listed := range p.Plugins {
+		all = append(all, listed.all()...)
+	}
+	return all
+}
+
+// checkCNI looks for the programs that the networks need. isolator-cni reports invalid files itself, in checkConfiguration.
+func (m machine) checkCNI(c *cniSettings) (found []Finding) {
+	if c == nil {
+		return []Finding{fine("isolator-cni isn't configured, so tasks use the machine's network")}
+	}
+	files, _ := os.ReadDir(m.path(c.ConfigDir))
+	var networks []string
+	for _, file := range files {
+		var network cniPlugin
+		if json.Unmarshal([]byte(m.read(filepath.Join(c.ConfigDir, file.Name()))), &network) == nil && network.Name != "" {
+			networks, found = append(networks, network.Name), append(found, m.checkNetwork(network, c.PluginDirs)...)
+		}
+	}
+	if len(networks) == 0 {
+		return []Finding{warning("", "%s has no networks; docs/networks.md has one to start with", c.ConfigDir)}
+	}
+	return orOK(found, "networks: %s", strings.Join(networks, ", "))
+}
+
+func (m machine) checkNetwork(network cniPlugin, folders []string) (found []Finding) {
+	var missing []string
+	firewall := false
+	for _, p := range network.all() {
+		if !m.hasProgram(p.Type, folders...) {
+			missing = append(missing, p.Type)
+		}
+		firewall = firewall || p.IPMasq || p.Type == "portmap" || p.Type == "firewall"
+	}
+	if len(missing) > 0 {
+		found = append(found, failure(m.install("containernetworking-plugins"), "network %q needs CNI plugins that aren't in plugin_dirs (%s): %s",
+			network.Name, strings.Join(folders, ", "), strings.Join(missing, ", ")))
+	}
+	if firewall && !m.hasProgram("iptables", usualPath...) {
+		found = append(found, failure(m.install("iptables"), "network %q needs iptables", network.Name))
+	}
+	return found
+}
