@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/containerizer/image/endpoint"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // The agent runs credential helpers itself, and only those that its own docker_config names. mezzo-fetch, which reads a task's credentials,
@@ -156,7 +156,7 @@ func (h *helper) Output() ([]byte, error) {
 	h.cmd.Stdout, h.cmd.Stderr = &h.stdout, &h.stderr
 	h.cmd.WaitDelay = time.Second             // it may leave a daemon behind that holds the pipes
 	if _, set := os.LookupEnv("HOME"); !set { // as under systemd
-		if u, err := user.Current(); err == nil {
+		if u, err := nss.Current(); err == nil {
 			h.cmd.Env = append(os.Environ(), "HOME="+u.HomeDir)
 		}
 	}

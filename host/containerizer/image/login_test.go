@@ -71,6 +71,19 @@ func TestCredentialHelpers(t *testing.T) {
 		})
 		mustFail(t, "hangs", err, "docker-credential-hangs", "didn't answer within 500ms", "fetcher_stall_timeout")
 	})
+	t.Run("no HOME", func(t *testing.T) {
+		folder := t.TempDir()
+		script := "#!/bin/sh\n[ -d \"$HOME\" ] && HOME=" + folder + " exec docker-credential-password get\n"
+		if err := os.WriteFile(filepath.Join(folder, "docker-credential-script"), []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("PATH", folder+":"+os.Getenv("PATH"))
+		t.Setenv("HOME", "") // restores it in the end
+		_ = os.Unsetenv("HOME")
+		if _, _, err := pullFrom(t, private, func(s *image.Sources) { s.DockerConfig = `{"credsStore": "script"}` }); err != nil {
+			t.Error(err)
+		}
+	})
 	t.Run("mirror", func(t *testing.T) {
 		t.Setenv("HOME", t.TempDir())
 		origin := newHub(t)
