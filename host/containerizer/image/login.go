@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +33,8 @@ type Login struct {
 	Username, Password, IdentityToken string
 	// Error says why the helper gave no answer. The pull goes on without it, because the image may be public.
 	Error string
+	// Skipped means that credsStore wasn't asked, because the operator doesn't name the registry.
+	Skipped bool
 }
 
 // ReadDockerConfig returns the content of the agent's docker_config.
@@ -74,12 +78,44 @@ func (j Job) registries() []string {
 	return []string{endpoint.Canonical(registry)}
 }
 
+// helperConfig is what a config.json says about helpers.
+type helperConfig struct {
+	Store   string            `json:"credsStore"`
+	Helpers map[string]string `json:"credHelpers"`
+	Auths   map[string]any    `json:"auths"`
+}
+
+// ecrHost matches Amazon's registries. The region is strict, because anybody can name an S3 bucket under amazonaws.com.
+var ecrHost = regexp.MustCompile(`^(public\.ecr\.aws|\d{12}\.dkr[.-]ecr(-fips)?\.[a-z]+(-[a-z]+)+-\d+\.(amazonaws\.com(\.cn)?|on\.aws))$`)
+
+// helperFor returns the name of a registry's helper, or "". Some helpers give the machine's token for any host, and tasks choose their
+// registries. So credsStore is skipped unless the operator names the registry.
+func (c helperConfig) helperFor(registry string, s Sources) (name string, skipped bool) {
+	for of, own := range c.Helpers {
+		if endpoint.Canonical(of) == registry {
+			return own, false
+		}
+	}
+	named := slices.Collect(maps.Keys(c.Auths))
+	if registry != endpoint.DockerHub { // it's the default of Registry, so only a login counts
+		named = append(named, s.Registry)
+		for of, mirror := range s.Mirrors {
+			named = append(named, of, mirror)
+		}
+	}
+	listed := slices.ContainsFunc(named, func(entry string) bool {
+		host, _, _ := strings.Cut(endpoint.Canonical(entry), "/")
+		return host == registry
+	})
+	if listed || c.Store == "ecr-login" && ecrHost.MatchString(registry) {
+		return c.Store, false
+	}
+	return "", c.Store != ""
+}
+
 // logins asks the agent's credential helpers for a job, unless the task has its own credentials.
 func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
-	var config struct {
-		Store   string            `json:"credsStore"`
-		Helpers map[string]string `json:"credHelpers"`
-	}
+	var config helperConfig
 	if job.DockerConfig != "" {
 		return nil
 	}
@@ -88,13 +124,9 @@ func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
 	}
 	logins := map[string]Login{}
 	for _, registry := range job.registries() {
-		name := config.Store
-		for of, own := range config.Helpers {
-			if endpoint.Canonical(of) == registry {
-				name = own
-			}
-		}
+		name, skipped := config.helperFor(registry, job.Sources)
 		if name == "" {
+			logins[registry] = Login{Skipped: skipped}
 			continue
 		}
 		h := &helper{program: "docker-credential-" + name, timeout: job.Sources.StallTimeout}

@@ -30,16 +30,18 @@ func TestCredentialHelpers(t *testing.T) {
 		"credsStore":           {private, `"auths": {"HOST": {}}, "credsStore": "password"`, "", "password", ""},
 		"credHelpers":          {private, `"credsStore": "broken", "credHelpers": {"HOST": "password"}, ` + wrong, "", "password", ""},
 		"another's helper":     {private, `"credHelpers": {"127.0.0.1:1": "password"}`, "", "", "401"},
+		"unlisted":             {private, `"auths": {"127.0.0.1:1": {}}, "credsStore": "password"`, "", "", "add it to credHelpers"},
+		"unlisted, but public": {public, `"credsStore": "password"`, "", "", ""},
 		"exempt":               {private, `"credsStore": "broken", "credHelpers": {"HOST": ""}, ` + right, "", "", ""},
-		"identity token":       {azure, `"credsStore": "token"`, "", "token", ""},
-		"not found":            {private, `"credsStore": "empty"`, "", "empty", "check that the agent's docker_config has credentials"},
+		"identity token":       {azure, `"auths": {"HOST": {}}, "credsStore": "token"`, "", "token", ""},
+		"not found":            {private, `"auths": {"HOST": {}}, "credsStore": "empty"`, "", "empty", "check that the agent's docker_config has credentials"},
 		"not found, but auths": {private, `"credsStore": "empty", ` + right, "", "empty", ""},
 		"missing, but auths":   {private, `"credsStore": "desktop", ` + right, "", "", ""},
-		"broken, but public":   {public, `"credsStore": "broken"`, "", "broken", ""},
-		"missing":              {private, `"credsStore": "absent"`, "", "", "docker-credential-absent in the agent's docker_config isn't in the agent's PATH"},
-		"broken":               {private, `"credsStore": "broken"`, "", "broken", "docker-credential-broken in the agent's docker_config failed: exit status 1"},
-		"garbage":              {private, `"credsStore": "garbage"`, "", "garbage", "docker_config printed something other than credentials"},
-		"endless":              {private, `"credsStore": "endless"`, "", "endless", "docker_config printed something other than credentials"},
+		"broken, but public":   {public, `"auths": {"HOST": {}}, "credsStore": "broken"`, "", "broken", ""},
+		"missing":              {private, `"auths": {"HOST": {}}, "credsStore": "absent"`, "", "", "docker-credential-absent in the agent's docker_config isn't in the agent's PATH"},
+		"broken":               {private, `"auths": {"HOST": {}}, "credsStore": "broken"`, "", "broken", "docker-credential-broken in the agent's docker_config failed: exit status 1"},
+		"garbage":              {private, `"auths": {"HOST": {}}, "credsStore": "garbage"`, "", "garbage", "docker_config printed something other than credentials"},
+		"endless":              {private, `"auths": {"HOST": {}}, "credsStore": "endless"`, "", "endless", "docker_config printed something other than credentials"},
 		"a task's credsStore":  {private, `"credsStore": "password"`, `{"credsStore": "password"}`, "", "can't use credsStore or credHelpers"},
 		"a task's credHelpers": {private, "", `{"credHelpers": {"HOST": "password"}}`, "", "can't use credsStore or credHelpers"},
 		"a task's auths":       {private, "", `{"credsStore": "broken", ` + right + "}", "", ""},
@@ -67,7 +69,7 @@ func TestCredentialHelpers(t *testing.T) {
 	t.Run("hangs", func(t *testing.T) {
 		t.Setenv("HOME", t.TempDir())
 		_, _, err := pullFrom(t, private, func(s *image.Sources) {
-			s.DockerConfig, s.StallTimeout = `{"credsStore": "hangs"}`, 500*time.Millisecond
+			s.Registry, s.DockerConfig, s.StallTimeout = private.Host, `{"credsStore": "hangs"}`, 500*time.Millisecond
 		})
 		mustFail(t, "hangs", err, "docker-credential-hangs", "didn't answer within 500ms", "fetcher_stall_timeout")
 	})
@@ -80,7 +82,7 @@ func TestCredentialHelpers(t *testing.T) {
 		t.Setenv("PATH", folder+":"+os.Getenv("PATH"))
 		t.Setenv("HOME", "") // restores it in the end
 		_ = os.Unsetenv("HOME")
-		if _, _, err := pullFrom(t, private, func(s *image.Sources) { s.DockerConfig = `{"credsStore": "script"}` }); err != nil {
+		if _, _, err := pullFrom(t, private, func(s *image.Sources) { s.Registry, s.DockerConfig = private.Host, `{"credsStore": "script"}` }); err != nil {
 			t.Error(err)
 		}
 	})

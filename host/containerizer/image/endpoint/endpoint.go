@@ -102,7 +102,7 @@ func inRanges(entries []string, a netip.Addr) bool {
 
 // Allows reports whether Redirects lets a registry send the agent to a URL.
 func (s Settings) Allows(registry string, to *url.URL) bool {
-	a, err := netip.ParseAddr(to.Hostname())
+	a, err := netip.ParseAddr(Host(to))
 	if err != nil {
 		return false
 	}
@@ -122,7 +122,7 @@ func (s Settings) Allows(registry string, to *url.URL) bool {
 // IsPrivate reports whether a URL's host is written as a private, loopback or link-local address. So is any number that isn't a regular
 // address, such as 0x7f.1, because proxies and resolvers may read it as one.
 func IsPrivate(u *url.URL) bool {
-	host := u.Hostname()
+	host := Host(u)
 	if a, err := netip.ParseAddr(host); err == nil {
 		a = a.WithZone("").Unmap()
 		return a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || a.IsLinkLocalMulticast() || a.IsUnspecified()
@@ -134,6 +134,14 @@ func IsPrivate(u *url.URL) bool {
 		last, digits = hex, digits+"abcdef"
 	}
 	return strings.Trim(last, digits) == "" || strings.ContainsAny(host, ":%")
+}
+
+// Host returns a URL's host without the port. Every spelling of localhost becomes 127.0.0.1.
+func Host(u *url.URL) string {
+	if strings.HasSuffix("."+strings.TrimSuffix(strings.ToLower(u.Hostname()), "."), ".localhost") {
+		return "127.0.0.1"
+	}
+	return u.Hostname()
 }
 
 // Canonical returns the name of a registry or repository in the form in which names are compared. Docker writes them in many ways.

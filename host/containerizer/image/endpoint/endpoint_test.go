@@ -10,9 +10,9 @@ func TestIsPrivate(t *testing.T) {
 	for want, hosts := range map[bool][]string{
 		true: {
 			"10.1.2.3:9000", "127.0.0.2", "169.254.1.1", "0.0.0.0", "[::1]", "[::ffff:10.1.2.3]", "[fd00::1]:80", "[fe80::1%eth0]",
-			"127.1", "2130706433", "0X7F000001", "0177.0.0.1", "127.0.0.1.",
+			"127.1", "2130706433", "0X7F000001", "0177.0.0.1", "127.0.0.1.", "localhost:80", "LocalHost.", "a.localhost",
 		},
-		false: {"192.0.2.1", "[2001:db8::1]:443", "minio", "s3.example.com:9000", "10.1.2.3.example.com", "cafe"},
+		false: {"192.0.2.1", "[2001:db8::1]:443", "minio", "s3.example.com:9000", "10.1.2.3.example.com", "cafe", "notlocalhost", "localhost.example"},
 	} {
 		for _, host := range hosts {
 			if IsPrivate(&url.URL{Host: host}) != want {

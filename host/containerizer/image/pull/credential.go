@@ -80,7 +80,10 @@ func parseAuths(text []byte) (map[string]authn.AuthConfig, error) {
 }
 
 // loginAdvice says what to do if a registry refuses a pull.
-func loginAdvice(job image.Job) string {
+func loginAdvice(job image.Job, registry string) string {
+	if job.Logins[endpoint.Canonical(registry)].Skipped {
+		return "credsStore wasn't asked for this registry, so add it to credHelpers in the agent's docker_config, or give the task its own credentials"
+	}
 	if strings.Contains(job.DockerConfig, `"credsStore"`) || strings.Contains(job.DockerConfig, `"credHelpers"`) {
 		return "a task's credentials can't use credsStore or credHelpers, so put them under auths, or set docker_config on the agent"
 	}

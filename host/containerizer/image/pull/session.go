@@ -149,9 +149,9 @@ type guarded struct{ *wire }
 
 // RoundTrip implements http.RoundTripper.
 func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {
-	elsewhere := r.Response != nil && r.URL.Hostname() != (&url.URL{Host: g.registry}).Hostname()
+	elsewhere := endpoint.Host(r.URL) != endpoint.Host(&url.URL{Host: g.registry}) // after a redirect, or for a token
 	if elsewhere && endpoint.IsPrivate(r.URL) && !g.job.Sources.Endpoints().Allows(g.registry, r.URL) {
-		return nil, fmt.Errorf("it redirects to the private address %.100s: %s", r.URL.Host, redirectAdvice)
+		return nil, fmt.Errorf("it sends the agent to the private address %.100s: %s", r.URL.Host, redirectAdvice)
 	}
 	return g.wire.RoundTrip(r)
 }
