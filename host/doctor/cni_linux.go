@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -35,6 +37,9 @@ func (p cniPlugin) all() (all []cniPlugin) {
 	return all
 }
 
+// setAside matches hidden files, and copies such as web.conf.bak. isolator-cni skips them unless they end like a configuration.
+var setAside = regexp.MustCompile(`^\.|\.(conflist|conf|json)[^a-z]`)
+
 // checkCNI looks for the programs that the networks need. isolator-cni reports invalid files itself, in checkConfiguration.
 func (m machine) checkCNI(c *cniSettings) (found []Finding) {
 	if c == nil {
@@ -43,6 +48,9 @@ func (m machine) checkCNI(c *cniSettings) (found []Finding) {
 	files, _ := os.ReadDir(m.path(c.ConfigDir))
 	var networks []string
 	for _, file := range files {
+		if name := file.Name(); setAside.MatchString(name) && !slices.Contains([]string{".conflist", ".conf", ".json"}, filepath.Ext(name)) {
+			continue
+		}
 		var network cniPlugin
 		if json.Unmarshal([]byte(m.read(filepath.Join(c.ConfigDir, file.Name()))), &network) == nil && network.Name != "" {
 			networks, found = append(networks, network.Name), append(found, m.checkNetwork(network, c.PluginDirs)...)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -72,8 +73,19 @@ func checkFolders(s *config.Settings) (found []Finding) {
 		folders = append(folders, s.Agent.WorkDir)
 	}
 	for _, folder := range folders {
-		if err := ownfolder.Check(folder); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			found = append(found, failure(fmt.Sprintf("chown root %s && chmod 711 %[1]s && ls -lA %[1]s", quote(folder)), "%v", err))
+		if err := ownfolder.Check(folder); err == nil || errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		switch info, err := os.Stat(folder); {
+		case err != nil:
+			found = append(found, failure("ls -ld "+quote(folder), "%v", err))
+		case info.Mode()&0o002 != 0:
+			found = append(found, failure(fmt.Sprintf("chmod 711 %s && ls -lA %[1]s", quote(folder)),
+				"all users can write to %s, so they could take over Mezzo; use another folder, or if only Mezzo uses this one, "+
+					"change its mode and remove what they have put there", folder))
+		default:
+			found = append(found, warning("ls -ld "+quote(folder),
+				"%s belongs to another user; that's fine if the daemon runs as that user, and otherwise it won't start", folder))
 		}
 	}
 	return orOK(found, "other users can't write to %s", strings.Join(folders, " or "))

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/config"
 )
 
 // machineWith returns a machine with these files. A text that starts with -> is a link, and one that starts with #! a program.
@@ -67,7 +69,10 @@ func TestMachine(t *testing.T) {
 		"cgroups v1": {map[string]string{
 			"/sys/fs/cgroup/cgroup.controllers": gone, "/sys/fs/cgroup/cpu/cgroup.procs": "", "/sys/fs/cgroup/cpuacct": "->cpu", "/sys/fs/cgroup/memory/cgroup.procs": "",
 		}, "error: pids controller $ mount -t cgroup -o pids"},
-		"no networks":     {map[string]string{"/etc/cni/net.d/a.conflist": gone}, "warning: has no networks $ "},
+		"no networks": {map[string]string{"/etc/cni/net.d/a.conflist": gone}, "warning: has no networks $ "},
+		"set aside": {map[string]string{
+			"/etc/cni/net.d/web.conf.bak": `{"name": "web", "type": "absent"}`, "/etc/cni/net.d/.old": `{"name": "old", "type": "absent"}`,
+		}, ""},
 		"no IPAM plugin":  {map[string]string{"/usr/lib/cni/host-local": "not executable"}, "error: host-local $ apt-get install containernetworking-plugins"},
 		"no iptables":     {map[string]string{"/usr/sbin/iptables": gone}, "error: needs iptables $ apt-get install iptables"},
 		"no GPU driver":   {map[string]string{"/proc/driver/nvidia/version": gone}, "error: isn't loaded $ modprobe nvidia"},
@@ -94,4 +99,22 @@ func TestPluginsThatArentConfigured(t *testing.T) {
 	expect(t, `warning: plugin "isolator" "gpu" $ `, withSettings(nil, m.checkGPUs))
 	expect(t, `warning: plugin "isolator" "cgroups" $ `, withSettings(nil, m.checkCgroups))
 	expect(t, "", withSettings(nil, m.checkCNI), machineWith(t, nil).checkGPUs(nil))
+}
+
+func TestFolderOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := &config.Settings{Master: &config.Master{DataDir: folder}}
+	if err := os.Chown(folder, 12345, 12345); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, "warning: fine if the daemon runs as that user $ ls -ld", checkFolders(s))
+	if err := os.Chmod(folder, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	found := checkFolders(s)
+	expect(t, "error: all users can write $ chmod 711", found)
+	if strings.Contains(found[0].Fix, "chown") {
+		t.Errorf("the fix changes the owner: %s", found[0].Fix)
+	}
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -75,6 +77,18 @@ func TestPlainRegistries(t *testing.T) {
 	expect(t, "warning: status 404 $ ", checkRegistries(t.Context(), images, nil))
 	server.Close()
 	expect(t, "error: refused $ ", checkRegistries(t.Context(), images, nil))
+}
+
+// The first connection, which is for HTTPS, gets no answer at all.
+func TestInsecureRegistryWithoutHTTPS(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	var first sync.Once
+	server.Config.ConnState = func(c net.Conn, _ http.ConnState) { first.Do(func() { _ = c.Close() }) }
+	server.Start()
+	defer server.Close()
+	host := server.Listener.Addr().String()
+	expect(t, "", checkRegistries(t.Context(), &config.Images{Registry: host, InsecureRegistries: []string{host}}, nil))
 }
 
 func TestClockOfMaster(t *testing.T) {

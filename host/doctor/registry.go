@@ -68,9 +68,17 @@ func checkRegistry(ctx context.Context, s endpoint.Settings, registry string) Fi
 		return failure("ls -l "+quote(s.CertsFolder(registry)), "%v", err)
 	}
 	defer transport.CloseIdleConnections()
-	status, connection, err := ping(ctx, transport, "https://"+host)
-	if errors.As(err, &tls.RecordHeaderError{}) {
-		status, connection, err = ping(ctx, transport, "http://"+host)
+	first, insecure := ctx, s.IsInsecure(ctx, host)
+	if end, ok := ctx.Deadline(); ok && insecure { // leave time for HTTP, in case a firewall drops HTTPS
+		var cancel context.CancelFunc
+		first, cancel = context.WithTimeout(ctx, time.Until(end)/2)
+		defer cancel()
+	}
+	status, connection, err := ping(first, transport, "https://"+host)
+	if noTLS := errors.As(err, &tls.RecordHeaderError{}); noTLS || err != nil && insecure {
+		if plain, _, plainErr := ping(ctx, transport, "http://"+host); plainErr == nil || noTLS {
+			status, err = plain, plainErr
+		}
 	}
 	show := "openssl s_client -connect " + quote(withPort(host)) + " </dev/null | openssl x509 -noout -subject -issuer -dates -ext subjectAltName"
 	var invalid *tls.CertificateVerificationError
