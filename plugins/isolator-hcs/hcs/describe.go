@@ -9,6 +9,7 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/Microsoft/hcsshim"
@@ -70,9 +71,15 @@ func isEscaped(program string, i *isolator.Image) bool {
 	if !i.ArgsEscaped || len(own) == 0 || own[0] != program {
 		return false
 	}
-	// BuildKit also sets ArgsEscaped for ["C:\Program Files\app.exe", "argument"]. The shell form never has a second item.
-	return len(own) == 1 || !filepath.IsAbs(program) || strings.Contains(program, `"`)
+	if !filepath.IsAbs(program) || strings.Contains(program, `"`) {
+		return true
+	}
+	// BuildKit also sets ArgsEscaped for ["C:\Program Files\app.exe"]. The shell form has no second item, and goes on after its program.
+	first := programEnding.FindStringIndex(program)
+	return len(own) == 1 && (first == nil || first[1] < len(program))
 }
+
+var programEnding = regexp.MustCompile(`(?i)\.(exe|bat|cmd)\b`)
 
 // setTerminal gives a command a terminal, or none. In a terminal, there is only one stream of output.
 func setTerminal(command *hcsshim.ProcessConfig, t *isolator.Terminal) {

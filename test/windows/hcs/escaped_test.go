@@ -76,6 +76,9 @@ func TestProgramWithSpaces(t *testing.T) {
 	image := publishWith(t, v1.Config{ArgsEscaped: true, Cmd: []string{path, actArg, "args", "a b"}}, build)
 	r.run("exec-form", image, nil, `["a b"]`)
 	r.run("own", image, []string{actArg, "args", "c"}, `["c"]`, &mesos.Parameter{Key: new("entrypoint"), Value: new(path)})
+
+	alone := publishWith(t, v1.Config{ArgsEscaped: true, Entrypoint: []string{path}}, build)
+	r.run("one-item", alone, []string{actArg, "args", "d"}, `["d"]`)
 }
 
 // The agent gets ArgsEscaped for an image that was stored without it.
