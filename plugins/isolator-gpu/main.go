@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"os"
 
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/nvidia"
@@ -24,5 +25,15 @@ func open(ctx context.Context, host sdk.Host, c gpu.Config) (*gpu.Isolator, erro
 	if err != nil {
 		return nil, err
 	}
-	return gpu.New(ctx, host, c, driver)
+	i, err := gpu.New(ctx, host, c, driver)
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		if driver.AwaitStart(context.WithoutCancel(ctx)) { // GPUs are only found at the start
+			host.Logger.Info("NVIDIA's driver has become available; exiting so that the agent restarts the plugin")
+			os.Exit(0)
+		}
+	}()
+	return i, nil
 }

@@ -121,6 +121,27 @@ func TestGPUDriverUpgrade(t *testing.T) {
 	mustOffer(f, 0)
 }
 
+// The kernel module loads after the agent has started.
+func TestGPUDriverIsLate(t *testing.T) {
+	t.Parallel()
+	s, d := withGPUs(t, twoGPUs...)
+	s.Allocator = quickOffers
+	d.Modprobe("works")
+	c := cluster.Start(t, s)
+	a, f := c.Agents[0], gpuUser(t, c)
+	mustOffer(f, 2)
+	a.Kill()
+	if err := os.Remove(d.Root + "/proc/driver/nvidia/version"); err != nil {
+		t.Fatal(err)
+	}
+	c.Restart(a)
+	mustBlame(t, a, "start NVIDIA's driver")
+	mustOffer(f, 0)
+	d.Reload()
+	mustOffer(f, 2)
+	mustPrintWithGPU(f, a, "task", "echo $NVIDIA_VISIBLE_DEVICES | cut -c-4", "GPU-\n")
+}
+
 // New MIG devices have no device files. The test covers a part of /proc, so it runs alone.
 func TestMIGRepartitioned(t *testing.T) {
 	whole, divided := nvml.GPU{UUID: "GPU-aaaa"}, nvml.GPU{UUID: "GPU-bbbb", Minor: 1, MIG: []string{"MIG-old"}}

@@ -6,6 +6,7 @@ package nvidia
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 	"github.com/NVIDIA/nvidia-container-toolkit/pkg/lookup"
@@ -21,6 +23,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // Driver is a gpu.Driver.
@@ -29,7 +32,8 @@ type Driver struct {
 	log       *slog.Logger
 	libraries lookup.Locator
 	nvml      nvml.Interface
-	down      error // why NVML hasn't started
+	file      string // of nvml
+	down      error  // why NVML hasn't started
 	cuda      int
 	faults    faults
 	modprobes singleflight.Group  // by arguments
@@ -55,7 +59,7 @@ func Open(root string, log *slog.Logger) (*Driver, error) {
 	if err != nil {
 		return nil, sdk.ConfigError(err, "driver_root")
 	}
-	d.nvml = nvml.New(nvml.WithLibraryPath(file))
+	d.nvml, d.file = nvml.New(nvml.WithLibraryPath(file)), file
 	switch ret := d.nvml.Init(); ret {
 	case nvml.SUCCESS:
 		version, _ := d.nvml.SystemGetCudaDriverVersion() // such as 12040, or 0
@@ -64,9 +68,21 @@ func Open(root string, log *slog.Logger) (*Driver, error) {
 	case nvml.ERROR_LIB_RM_VERSION_MISMATCH:
 		d.down = mismatch(file)
 	default:
-		d.down = sdk.Errorf(sdk.FailedPrecondition, "start NVIDIA's driver with %s: %w; restart the agent when `nvidia-smi` works", file, ret)
+		d.down = sdk.Errorf(sdk.FailedPrecondition, "start NVIDIA's driver with %s: %w; check that `nvidia-smi` works", file, ret)
 	}
 	return d, nil
+}
+
+// AwaitStart returns false at once if NVML has started. Otherwise, it keeps trying, and returns true when a new process has a chance:
+// NVML starts, or another version of it is installed. d itself stays down.
+func (d *Driver) AwaitStart(ctx context.Context) bool {
+	pause := backoff.Backoff{First: time.Second, Last: 15 * time.Second}
+	for d.down != nil && pause.Wait(ctx) == nil {
+		if file, err := d.installed(); err == nil && (file != d.file || d.nvml.Init() == nvml.SUCCESS) {
+			return true
+		}
+	}
+	return false
 }
 
 // CUDA implements gpu.Driver.
