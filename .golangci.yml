@@ -34,19 +34,19 @@ linters:
     depguard:
       rules:
         go-plugin-stays-in-the-plugin-host:
-          files: ["**/host/**", "!**/host/pluginhost/**"]
+          files: ["**/host/**", "!**/host/internal/plugin/**"]
           deny:
             - pkg: github.com/hashicorp/go-plugin
-              desc: only host/pluginhost speaks go-plugin
+              desc: only host/internal/plugin speaks go-plugin
         state-machines-do-no-io:
-          files: ["**/host/master/**", "**/host/agent/*.go", "!**/*_test.go"]
+          files: ["**/host/internal/master/**", "**/host/internal/agent/*.go", "!**/*_test.go"]
           deny:
             - pkg: google.golang.org/grpc
-              desc: effects go out through host/effect
+              desc: effects go out through host/internal/loop/effect
             - pkg: net/http
-              desc: effects go out through host/effect
+              desc: effects go out through host/internal/loop/effect
             - pkg: github.com/hashicorp/hcl/v2
-              desc: configuration is read by host/config
+              desc: configuration is read by host/internal/config
   exclusions:
     generated: strict
     presets: [std-error-handling]

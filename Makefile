@@ -2,7 +2,7 @@
 
 GO      ?= go
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo devel)
-LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/host/version.version=$(VERSION)
+LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/internal/version.version=$(VERSION)
 GOTEST   = $(GO) test -trimpath -vet=off
 SYSTEM  := $(or $(GOOS),$(shell uname -s | tr A-Z a-z))
 BIN      = bin

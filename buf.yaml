@@ -15,7 +15,7 @@ modules:
   # The plugin contracts, beside their generated Go.
   - path: sdk/proto
   # The messages between agents and masters.
-  - path: host/link/proto
+  - path: host/internal/link/proto
     lint:
       use:
         - STANDARD

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/protofield"
+	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 

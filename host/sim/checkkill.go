@@ -3,10 +3,10 @@ package sim
 import (
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/host/agent"
-	"github.com/mezzo-cluster/mezzo/host/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

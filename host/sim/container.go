@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/agent"
-	"github.com/mezzo-cluster/mezzo/host/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 )
 
 type containerState uint8

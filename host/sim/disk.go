@@ -4,8 +4,8 @@ import (
 	"maps"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/agent"
-	"github.com/mezzo-cluster/mezzo/host/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 )
 
 // disk is an agent's disk. Later processes can read all writes. After a crash of the machine, a write is only

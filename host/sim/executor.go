@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/agent"
-	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/effect"
-	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"google.golang.org/protobuf/proto"
 )

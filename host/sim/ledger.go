@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

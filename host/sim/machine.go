@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"google.golang.org/protobuf/proto"

@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/master"
-	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/master"
-	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/agent"
-	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
 )
 
 // plan holds the parameters of a run. It is drawn first, so that seeds differ in general and not just in details.

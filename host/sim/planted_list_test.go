@@ -17,7 +17,7 @@ var plantedBugs = []planted{
 		"append([]Effect{Append{Ops: a.ops}}, effects...)", "append(effects, Append{Ops: a.ops})",
 	},
 	{
-		"a failed write is ignored", "effect/agent.go",
+		"a failed write is ignored", "loop/effect/agent.go",
 		`return fmt.Errorf("write to the run store: %w", err)`, `return nil`,
 	},
 	{
@@ -69,7 +69,7 @@ var plantedBugs = []planted{
 		"a.reserved = reserved\n", "_ = reserved\n",
 	},
 	{
-		"an agent forgets its volumes", "conversion/conversion.go",
+		"an agent forgets its volumes", "../../internal/conversion/conversion.go",
 		"r.IsDynamicallyReserved() || r.IsPersistentVolume()", "r.IsDynamicallyReserved() && !r.IsPersistentVolume()",
 	},
 	{

@@ -74,7 +74,7 @@ func (b planted) build(ctx context.Context, t *testing.T) (binary string) {
 // source returns the path of the file that has the bug, and its text with the bug.
 func (b planted) source(t *testing.T) (path, text string) {
 	t.Helper()
-	path, err := filepath.Abs(filepath.Join("..", b.file))
+	path, err := filepath.Abs(filepath.Join("..", "internal", b.file))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

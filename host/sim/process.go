@@ -4,9 +4,9 @@ import (
 	"maps"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/agent"
-	"github.com/mezzo-cluster/mezzo/host/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/effect"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 )
 
 // process is an agent's process.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/master"
-	"github.com/mezzo-cluster/mezzo/host/quota"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/master"
-	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
 // raft holds the registry changes that a majority of masters hasn't committed yet. They are committed one after

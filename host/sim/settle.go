@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/conversion"
-	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )

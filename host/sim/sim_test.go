@@ -92,7 +92,7 @@ func expected(t *testing.T) []string {
 			if machine == "master" && kind == "event" {
 				method = "handle"
 			}
-			types := sealed(t, filepath.Join("..", machine), method)
+			types := sealed(t, filepath.Join("..", "internal", machine), method)
 			if len(types) < 10 {
 				t.Errorf("found only %d types of %s in package %s; did they move?", len(types), kind, machine)
 			}

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/conversion"
-	"github.com/mezzo-cluster/mezzo/host/persistent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/persistent"
+	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"

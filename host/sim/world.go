@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/clock"
-	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
 // Options configure a run.

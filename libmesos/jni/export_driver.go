@@ -5,7 +5,7 @@ import "C"
 import (
 	"fmt"
 
-	"github.com/mezzo-cluster/mezzo/host/version"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/libmesos/driver"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )

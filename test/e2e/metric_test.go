@@ -24,7 +24,7 @@ func TestMetrics(t *testing.T) {
 		}
 		return m
 	}
-	data, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "host/api/testdata/shapes.json"))
+	data, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "host/internal/api/testdata/shapes.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestMigrateEveryFlag(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, daemon := range []string{"master", "agent"} {
-		flags, _ := os.ReadFile(filepath.Join(cluster.Suite.Root, "host/migrate/testdata", daemon+".flags"))
+		flags, _ := os.ReadFile(filepath.Join(cluster.Suite.Root, "cli/migrate/testdata", daemon+".flags"))
 		migrationStep(t, slices.Concat([]string{"migrate", daemon, dir, "--root", dir, "--"}, strings.Fields(string(flags)))...)
 		migrationStep(t, "plugin", "lock", dir+"/"+daemon+".hcl")
 		migrationStep(t, "config", "validate", fmt.Sprint("--offline=", daemon == "agent"), dir+"/"+daemon+".hcl")

@@ -17,7 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/oauth2-proxy/mockoidc"
 
-	"github.com/mezzo-cluster/mezzo/host/certificate"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -225,7 +225,7 @@ func TestClientCertificates(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for ca, name := range map[string]string{"machines": "127.0.0.1", "people": "operator", "strangers": "operator"} {
-		if _, err := certificate.Init(dir+"/"+ca, []certificate.Machine{{name}, {"revoked"}}, time.Now()); err != nil {
+		if _, err := hosttest.InitCA(dir+"/"+ca, []hosttest.CertificateMachine{{name}, {"revoked"}}, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -13,43 +13,42 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/link"
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
 // rogue is an agent that was taken over: the master accepts it, and it says what it likes.
 type rogue struct {
-	client     *link.Client
+	client     *hosttest.LinkClient
 	conn       string
 	registered chan string // the agent's id
-	register   *linkv1.Register
+	register   *hosttest.Register
 }
 
-// Hello implements link.Agent.
-func (r *rogue) Hello() *linkv1.Hello { return &linkv1.Hello{Version: "rogue"} }
+// Hello implements hosttest.LinkAgent.
+func (r *rogue) Hello() *hosttest.Hello { return &hosttest.Hello{Version: "rogue"} }
 
-// Welcomed implements link.Agent.
-func (r *rogue) Welcomed(conn, _ string, _ uint64, _ *linkv1.Welcome) {
+// Welcomed implements hosttest.LinkAgent.
+func (r *rogue) Welcomed(conn, _ string, _ uint64, _ *hosttest.Welcome) {
 	r.conn = conn
-	r.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: r.register}})
+	r.send(&hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: r.register}})
 }
 
-// Received implements link.Agent.
-func (r *rogue) Received(_ string, msg *linkv1.ToAgent) {
+// Received implements hosttest.LinkAgent.
+func (r *rogue) Received(_ string, msg *hosttest.ToAgent) {
 	switch body := msg.GetBody().(type) {
-	case *linkv1.ToAgent_Registered:
+	case *hosttest.ToAgent_Registered:
 		r.registered <- body.Registered.GetAgentId()
-	case *linkv1.ToAgent_Ping:
-		r.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Pong{Pong: &linkv1.Pong{Number: body.Ping.GetNumber()}}})
+	case *hosttest.ToAgent_Ping:
+		r.send(&hosttest.ToMaster{Body: &hosttest.ToMaster_Pong{Pong: &hosttest.Pong{Number: body.Ping.GetNumber()}}})
 	}
 }
 
-// Gone implements link.Agent.
+// Gone implements hosttest.LinkAgent.
 func (r *rogue) Gone(string) {}
 
-func (r *rogue) send(msg *linkv1.ToMaster) { r.client.Send(r.conn, msg) }
+func (r *rogue) send(msg *hosttest.ToMaster) { r.client.Send(r.conn, msg) }
 
 // newRogue registers a rogue agent, which claims to run tasks of the bystander's framework.
 func newRogue(t *testing.T, b *bystander) *rogue {
@@ -57,14 +56,14 @@ func newRogue(t *testing.T, b *bystander) *rogue {
 	info := &mesos.AgentInfo{Hostname: proto.String("rogue"), Resources: []*mesos.Resource{cluster.Scalar("cpus", 1)}}
 	framework := proto.CloneOf(b.framework.Info)
 	framework.Id = b.framework.ID
-	r := &rogue{registered: make(chan string, 1), register: &linkv1.Register{
+	r := &rogue{registered: make(chan string, 1), register: &hosttest.Register{
 		AgentInfo: encoded(t, info), Version: "rogue", HttpAddress: "127.0.0.1:1", Last: true,
 		FrameworkInfos: [][]byte{encoded(t, framework)},
 	}}
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", b.c.MasterRuntime()+".agents/socket")
 	}
-	r.client = link.NewClient([]string{"master"}, dial, r, slog.New(slog.DiscardHandler))
+	r.client = hosttest.NewLinkClient([]string{"master"}, dial, r, slog.New(slog.DiscardHandler))
 	ctx, stop := context.WithCancel(context.Background())
 	over := make(chan struct{})
 	go func() {
@@ -101,11 +100,11 @@ func TestFloodFromAgent(t *testing.T) {
 	for i := range 50_000 {
 		resources = append(resources, encoded(t, cluster.Scalar(fmt.Sprintf("resource-%060d", i), 1)))
 	}
-	for name, msg := range map[string]*linkv1.ToMaster{
-		"messages": {Body: &linkv1.ToMaster_Message{Message: &linkv1.FrameworkMessage{FrameworkId: id, Data: []byte(long)}}},
-		"exits":    {Body: &linkv1.ToMaster_ExecutorExited{ExecutorExited: &linkv1.ExecutorExited{FrameworkId: id, ExecutorId: long}}},
-		"totals":   {Body: &linkv1.ToMaster_ResourcesChanged{ResourcesChanged: &linkv1.ResourcesChanged{Resources: resources}}},
-		"updates":  {Body: &linkv1.ToMaster_Update{Update: &linkv1.StatusUpdate{FrameworkId: id, Status: encoded(t, status), Uuid: make([]byte, 16)}}},
+	for name, msg := range map[string]*hosttest.ToMaster{
+		"messages": {Body: &hosttest.ToMaster_Message{Message: &hosttest.FrameworkMessage{FrameworkId: id, Data: []byte(long)}}},
+		"exits":    {Body: &hosttest.ToMaster_ExecutorExited{ExecutorExited: &hosttest.ExecutorExited{FrameworkId: id, ExecutorId: long}}},
+		"totals":   {Body: &hosttest.ToMaster_ResourcesChanged{ResourcesChanged: &hosttest.ResourcesChanged{Resources: resources}}},
+		"updates":  {Body: &hosttest.ToMaster_Update{Update: &hosttest.StatusUpdate{FrameworkId: id, Status: encoded(t, status), Uuid: make([]byte, 16)}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b.t = t
@@ -123,7 +122,7 @@ func TestFloodFromAgent(t *testing.T) {
 func TestLongHello(t *testing.T) {
 	c := start(t, cluster.Site{})
 	b := newBystander(t, c)
-	long := append([]byte(preface), frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{Instance: strings.Repeat("x", 7<<20)}}})...)
+	long := append([]byte(preface), frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Hello{Hello: &hosttest.Hello{Instance: strings.Repeat("x", 7<<20)}}})...)
 	b.endures(func() {
 		for range 80 {
 			conn, err := net.Dial("unix", c.MasterRuntime()+".agents/socket")
@@ -143,13 +142,13 @@ func TestLongHello(t *testing.T) {
 func TestAgentsShareAPrincipalsRate(t *testing.T) {
 	b := newBystander(t, start(t, cluster.Site{}))
 	agents := []*rogue{newRogue(t, b), newRogue(t, b)}
-	message := &linkv1.FrameworkMessage{FrameworkId: "none", Principal: []byte(mallory.Principal), Data: make([]byte, 4<<20)}
+	message := &hosttest.FrameworkMessage{FrameworkId: "none", Principal: []byte(mallory.Principal), Data: make([]byte, 4<<20)}
 	ctx, cancel := context.WithTimeout(t.Context(), cluster.Timeout)
 	defer cancel()
 	began := time.Now()
 	for range 6 {
 		for _, r := range agents {
-			r.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Message{Message: message}})
+			r.send(&hosttest.ToMaster{Body: &hosttest.ToMaster_Message{Message: message}})
 		}
 		for _, r := range agents { // as executors do, or the agents would drop messages
 			if err := r.client.AwaitRoom(ctx, mallory.Principal); err != nil {

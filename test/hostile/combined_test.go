@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -50,16 +50,16 @@ func fill(t *testing.T, address string, task *mesos.TaskInfo, sent *int, chunks 
 		return false
 	}
 	framework := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &name}, Name: &name, User: new("nobody"), Checkpoint: new(true)}
-	err = a.register(&linkv1.Register{AgentInfo: encoded(t, &mesos.AgentInfo{Hostname: &name}), FrameworkInfos: [][]byte{encoded(t, framework)}})
+	err = a.register(&hosttest.Register{AgentInfo: encoded(t, &mesos.AgentInfo{Hostname: &name}), FrameworkInfos: [][]byte{encoded(t, framework)}})
 	task.Name, task.AgentId = &name, &mesos.AgentID{Value: &name}
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &name}, State: mesos.TaskState_TASK_RUNNING.Enum(), Message: new(strings.Repeat("x", 3000))}
 	statuses := [][]byte{encoded(t, status)}
 	for n := 0; n < chunks && err == nil; n++ {
 		*sent++
-		chunk := &linkv1.Register{Last: finish && n == chunks-1}
+		chunk := &hosttest.Register{Last: finish && n == chunks-1}
 		for i := range max(1, 100-len(task.Resources)) {
 			task.TaskId = &mesos.TaskID{Value: new(fmt.Sprint(n, "-", i))}
-			chunk.Tasks = append(chunk.Tasks, &linkv1.Task{
+			chunk.Tasks = append(chunk.Tasks, &hosttest.Task{
 				FrameworkId: name, TaskInfo: encoded(t, task), LatestState: int32(status.GetState()), Statuses: statuses,
 			})
 		}
@@ -81,13 +81,13 @@ func floods(t *testing.T) (plain, withLong []byte) {
 	t.Helper()
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_RUNNING.Enum()}
 	status.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: slices.Repeat([]*mesos.NetworkInfo{{}}, 4000)}
-	update := &linkv1.StatusUpdate{FrameworkId: "none", Status: encoded(t, status), Uuid: make([]byte, 16)}
-	short := bytes.Repeat(frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Update{Update: update}}), 10)
-	long := &linkv1.Register{Tasks: append(slices.Repeat([]*linkv1.Task{{}}, 50_000), &linkv1.Task{Proof: make([]byte, 7<<20)})}
-	endless := append(binary.BigEndian.AppendUint32(nil, linkv1.MaxPrompt), make([]byte, linkv1.MaxPrompt-1)...)
+	update := &hosttest.StatusUpdate{FrameworkId: "none", Status: encoded(t, status), Uuid: make([]byte, 16)}
+	short := bytes.Repeat(frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Update{Update: update}}), 10)
+	long := &hosttest.Register{Tasks: append(slices.Repeat([]*hosttest.Task{{}}, 50_000), &hosttest.Task{Proof: make([]byte, 7<<20)})}
+	endless := append(binary.BigEndian.AppendUint32(nil, hosttest.MaxPrompt), make([]byte, hosttest.MaxPrompt-1)...)
 	// The master refuses an empty registration, once it has handled all earlier messages.
-	last := frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{Last: true}}})
-	first := frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: long}})
+	last := frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: &hosttest.Register{Last: true}}})
+	first := frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: long}})
 	return slices.Concat(short, last, endless), slices.Concat(short, first, last, endless)
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -69,8 +69,8 @@ func TestLongestFrameworkSurvivesFailover(t *testing.T) {
 		f := cluster.NewFramework(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 		f.ID, f.Info = info.GetId(), info
 		cluster.Capable(mesos.FrameworkInfo_Capability_MULTI_ROLE)(f)
-		for proto.Size(info) < linkv1.MaxFramework {
-			*long += strings.Repeat("x", (linkv1.MaxFramework-proto.Size(info)+1)/2)
+		for proto.Size(info) < hosttest.MaxFramework {
+			*long += strings.Repeat("x", (hosttest.MaxFramework-proto.Size(info)+1)/2)
 		}
 		f.MustSubscribe()
 		return f

@@ -17,7 +17,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -57,8 +57,8 @@ func TestAgentWithManyConnections(t *testing.T) {
 	}
 	// Decoded, each of these takes a hundred times its length.
 	task := encoded(t, &mesos.TaskInfo{Resources: slices.Repeat([]*mesos.Resource{{}}, 100_000)})
-	tasks := &linkv1.Register{Tasks: []*linkv1.Task{{TaskInfo: bytes.Repeat(task, 10)}}}
-	parts := &linkv1.Register{Tasks: slices.Repeat([]*linkv1.Task{{}}, 50_000)}
+	tasks := &hosttest.Register{Tasks: []*hosttest.Task{{TaskInfo: bytes.Repeat(task, 10)}}}
+	parts := &hosttest.Register{Tasks: slices.Repeat([]*hosttest.Task{{}}, 50_000)}
 	address := cluster.FreeAddress(t)
 	c := start(t, cluster.Site{Master: fmt.Sprintf("insecure = true\n agent_listen = %q\n", address), Agent: "insecure = true\n"})
 	b := newBystander(t, c)
@@ -66,9 +66,9 @@ func TestAgentWithManyConnections(t *testing.T) {
 		name string
 		data []byte
 	}{
-		{"unfinished messages", unfinished(linkv1.MaxMessage)},
-		{"tasks with many parts", frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: tasks}})},
-		{"messages with many parts", frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: parts}})},
+		{"unfinished messages", unfinished(hosttest.MaxMessage)},
+		{"tasks with many parts", frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: tasks}})},
+		{"messages with many parts", frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: parts}})},
 	} {
 		t.Run(attack.name, func(t *testing.T) {
 			b.t = t
@@ -95,8 +95,8 @@ func sendOnAll(t *testing.T, from net.IP, address string, data []byte) {
 	all.Wait()
 	honest, err := dialMaster(t, address, from.String())
 	if err == nil {
-		long := &linkv1.Task{TaskInfo: make([]byte, 2*linkv1.MaxPrompt)}
-		err = honest.register(&linkv1.Register{AgentInfo: description(t, from.String()), Tasks: []*linkv1.Task{long}, Last: true})
+		long := &hosttest.Task{TaskInfo: make([]byte, 2*hosttest.MaxPrompt)}
+		err = honest.register(&hosttest.Register{AgentInfo: description(t, from.String()), Tasks: []*hosttest.Task{long}, Last: true})
 	}
 	if err == nil {
 		err = honest.answer()
@@ -115,7 +115,7 @@ type fakeAgent struct {
 // preface is what an agent says first.
 const preface = "MEZZO/1\x14"
 
-func frame(t *testing.T, msg *linkv1.ToMaster) []byte {
+func frame(t *testing.T, msg *hosttest.ToMaster) []byte {
 	t.Helper()
 	data := encoded(t, msg)
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...)
@@ -135,8 +135,8 @@ func dialMasterFrom(t *testing.T, from net.IP, address, instance string) (*fakeA
 	}
 	a := &fakeAgent{t, conn}
 	t.Cleanup(a.close)
-	hello := &linkv1.Hello{Instance: instance, Capabilities: []string{linkv1.Executors}}
-	_, _ = conn.Write(append([]byte(preface), frame(t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: hello}})...)) // reading returns the cause
+	hello := &hosttest.Hello{Instance: instance, Capabilities: []string{hosttest.Executors}}
+	_, _ = conn.Write(append([]byte(preface), frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Hello{Hello: hello}})...)) // reading returns the cause
 	const greeting = 9
 	if _, err := io.CopyN(io.Discard, conn, greeting); err != nil {
 		return nil, err
@@ -148,13 +148,13 @@ func dialMasterFrom(t *testing.T, from net.IP, address, instance string) (*fakeA
 func (a *fakeAgent) close() { _ = a.conn.Close() }
 
 // receive returns the next message, which is empty for a heartbeat.
-func (a *fakeAgent) receive() (*linkv1.ToAgent, error) {
+func (a *fakeAgent) receive() (*hosttest.ToAgent, error) {
 	_ = a.conn.SetReadDeadline(time.Now().Add(cluster.Timeout))
 	var header uint32
 	if err := binary.Read(a.conn, binary.BigEndian, &header); err != nil {
 		return nil, err
 	}
-	data, msg := make([]byte, header&(1<<24-1)), &linkv1.ToAgent{}
+	data, msg := make([]byte, header&(1<<24-1)), &hosttest.ToAgent{}
 	if _, err := io.ReadFull(a.conn, data); err != nil {
 		return nil, err
 	}
@@ -166,8 +166,8 @@ func (a *fakeAgent) receive() (*linkv1.ToAgent, error) {
 }
 
 // register sends a chunk of a registration.
-func (a *fakeAgent) register(r *linkv1.Register) error {
-	_, err := a.conn.Write(frame(a.t, &linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: r}}))
+func (a *fakeAgent) register(r *hosttest.Register) error {
+	_, err := a.conn.Write(frame(a.t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: r}}))
 	return err
 }
 
@@ -212,13 +212,13 @@ func endlessRegistration(t *testing.T, address string) {
 		}
 		refused := make(chan error, 1)
 		go func() { refused <- a.answer() }()
-		chunk := &linkv1.Register{AgentInfo: description(t, "endless")}
+		chunk := &hosttest.Register{AgentInfo: description(t, "endless")}
 		for sent := 0; len(refused) == 0; sent++ {
 			if err := a.register(chunk); err != nil || sent > 1000 {
 				t.Errorf("the master took %d MB: %v", sent, err)
 				return
 			}
-			chunk = &linkv1.Register{Tasks: []*linkv1.Task{{FrameworkId: "fake", TaskInfo: task}}}
+			chunk = &hosttest.Register{Tasks: []*hosttest.Task{{FrameworkId: "fake", TaskInfo: task}}}
 		}
 		if err := <-refused; !strings.Contains(err.Error(), "max_agents_per_certificate") {
 			t.Errorf("refused: %v", err)
@@ -235,7 +235,7 @@ func newAgents(t *testing.T, address string) {
 			t.Errorf("connection %d: %v", n, err)
 			return
 		}
-		if err := a.register(&linkv1.Register{AgentInfo: description(t, fmt.Sprint("new-", n)), Last: true}); err != nil {
+		if err := a.register(&hosttest.Register{AgentInfo: description(t, fmt.Sprint("new-", n)), Last: true}); err != nil {
 			t.Errorf("registration %d: %v", n, err)
 		}
 		err = a.answer()

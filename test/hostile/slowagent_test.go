@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	simulated "github.com/mezzo-cluster/mezzo/host/crowd"
+	simulated "github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"

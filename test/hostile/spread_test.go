@@ -17,8 +17,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	simulated "github.com/mezzo-cluster/mezzo/host/crowd"
-	"github.com/mezzo-cluster/mezzo/host/link"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
+	simulated "github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -138,7 +138,7 @@ func simulate(address, count string) {
 }
 
 // dialAs gives the nth agent its own address. It then has its own limits in the master, like an agent with its own certificate.
-func dialAs(n int) link.Dial {
+func dialAs(n int) hosttest.LinkDial {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 2, byte(n/250), byte(n%250+1))}}).DialContext(ctx, "tcp", address)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -95,7 +95,7 @@ func (r *registers) read(ctx context.Context, address string) {
 		return
 	}
 	defer resp.Body.Close()
-	var backup registry.Snapshot
+	var backup hosttest.RegistrySnapshot
 	if resp.StatusCode != http.StatusOK || json.NewDecoder(resp.Body).Decode(&backup) != nil {
 		return
 	}

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -135,7 +135,7 @@ const requestTime = 5 * time.Second
 func (w *world) change(verb string, machine int) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), requestTime)
 	defer cancel()
-	return w.operator.PostJSON(ctx, nil, "/masters/"+verb+"?master="+raftAddress(machine), &raftstore.Plan{})
+	return w.operator.PostJSON(ctx, nil, "/masters/"+verb+"?master="+raftAddress(machine), &hosttest.RaftPlan{})
 }
 
 // restart starts the daemons that have ended.
@@ -156,7 +156,7 @@ func (w *world) restart() {
 func (w *world) whole() error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), requestTime)
 	defer cancel()
-	var before, after []raftstore.Member
+	var before, after []hosttest.RaftMember
 	if err := w.operator.GetJSON(ctx, nil, "/masters", &before); err != nil {
 		return err
 	}
@@ -170,11 +170,11 @@ func (w *world) whole() error {
 	}
 	w.members = nil
 	for _, m := range after {
-		if !m.Healthy || slices.ContainsFunc(before, func(b raftstore.Member) bool { return b.Applied > m.Applied }) {
+		if !m.Healthy || slices.ContainsFunc(before, func(b hosttest.RaftMember) bool { return b.Applied > m.Applied }) {
 			return fmt.Errorf("a master is behind or unhealthy: %+v", after)
 		}
 		machine := slices.Index(allMasters(), m.HTTP) + 1
-		if m.Role == raftstore.Joining {
+		if m.Role == hosttest.RaftJoining {
 			return errors.Join(w.change("join", machine), errors.New("a join was interrupted"))
 		}
 		w.members = append(w.members, machine)

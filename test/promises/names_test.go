@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
-	"github.com/mezzo-cluster/mezzo/host/config"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
@@ -99,11 +99,11 @@ func configBlocks() [][]string {
 func TestDaemonSettings(t *testing.T) {
 	t.Parallel()
 	names, dir := recorded.Names{}, t.TempDir()
-	words := slices.Compact(slices.Sorted(slices.Values(matches(`"([a-z][a-z0-9_]+)"`, sources(t, "host/config/*.go")))))
+	words := slices.Compact(slices.Sorted(slices.Values(matches(`"([a-z][a-z0-9_]+)"`, sources(t, "host/internal/config/*.go")))))
 	for _, block := range configBlocks() {
 		known := func(name string) bool {
 			text := strings.Join(block, " {\n") + " {\n" + name + " = null\n" + strings.Repeat("}\n", len(block))
-			_, err := config.LoadUnlocked(cluster.Write(t, dir, "probe.hcl", text))
+			_, err := hosttest.LoadUnlockedConfig(cluster.Write(t, dir, "probe.hcl", text))
 			return err == nil || !strings.Contains(err.Error(), "Unsupported")
 		}
 		if known("no_such_setting") {

@@ -10,10 +10,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/host/agent/durable"
-	"github.com/mezzo-cluster/mezzo/host/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/agent/runstore"
-	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
@@ -30,7 +27,7 @@ func encoded(t *testing.T, value any) []byte {
 func TestRegistry(t *testing.T) {
 	t.Parallel()
 	recorded.Each(t, "registry.tar.gz", func(t *testing.T, d recorded.Data) {
-		s, err := raftstore.Open(raftstore.Options{Dir: d.Unpack(t, t.TempDir()), Log: slog.New(slog.DiscardHandler)})
+		s, err := hosttest.OpenRaft(hosttest.RaftOptions{Dir: d.Unpack(t, t.TempDir()), Log: slog.New(slog.DiscardHandler)})
 		recorded.Must(t, err)
 		defer s.Close()
 		want := object(t, d.JSON(t))
@@ -65,14 +62,14 @@ func patience(t *testing.T) context.Context {
 func TestAgentDB(t *testing.T) {
 	t.Parallel()
 	recorded.Each(t, "agent-db.tar.gz", func(t *testing.T, d recorded.Data) {
-		s, err := durable.Open(d.Unpack(t, t.TempDir()))
+		s, err := hosttest.OpenAgentDB(d.Unpack(t, t.TempDir()))
 		recorded.Must(t, err)
 		defer s.Close()
 		got := map[string]any{"instance": s.Instance(), "agent": s.Agent(), "isolators": s.Isolators(), "guarded": s.Guarded()}
 		if a := s.Agent(); a.Reserved != nil {
-			got["reserved"], err = record.ReadReserved(a.Reserved)
+			got["reserved"], err = hosttest.ReadReserved(a.Reserved)
 			recorded.Must(t, err)
-			got["operation"], err = record.ReadOperation(a.Operations["uuid"])
+			got["operation"], err = hosttest.ReadOperation(a.Operations["uuid"])
 			recorded.Must(t, err)
 		}
 		recorded.Contains(t, got, d.JSON(t))
@@ -103,7 +100,7 @@ func TestTaskRecords(t *testing.T) {
 		checkRecords(t, values, []byte(firstRecords))
 	})
 	recorded.Each(t, "task-records.tar.gz", func(t *testing.T, d recorded.Data) {
-		s, found, err := runstore.Open(d.Unpack(t, t.TempDir()), runstore.Options{Instance: "instance", Boot: "boot", Strict: true})
+		s, found, err := hosttest.OpenRunStore(d.Unpack(t, t.TempDir()), hosttest.RunStoreOptions{Instance: "instance", Boot: "boot", Strict: true})
 		recorded.Must(t, err)
 		defer s.Close()
 		want := d.JSON(t)
@@ -116,14 +113,14 @@ func TestTaskRecords(t *testing.T) {
 
 func checkRecords(t *testing.T, values map[string][]byte, want []byte) {
 	t.Helper()
-	contents, errs := record.Read(values)
+	contents, errs := hosttest.ReadRecords(values)
 	if recorded.Must(t, errs...); len(contents.Frameworks) != 1 || len(contents.Unread) > 0 {
 		t.Errorf("the frameworks are %v, and %q weren't read", contents.Frameworks, contents.Unread)
 	}
 	got := struct {
-		record.Contents
-		Executors map[string]record.Executor // JSON needs texts as keys
-	}{contents, map[string]record.Executor{}}
+		hosttest.RecordContents
+		Executors map[string]hosttest.RecordExecutor // JSON needs texts as keys
+	}{contents, map[string]hosttest.RecordExecutor{}}
 	for id, e := range contents.Executors {
 		got.Executors[id.Framework+"/"+id.ID] = e
 	}

@@ -21,8 +21,8 @@ const (
 	pagesDir     = "docs/reference"
 	binDir       = "bin"
 	pluginsDir   = "plugins"
-	podFileDir   = "host/cli"
-	meaningsFile = "host/api/metrics/meanings.txt"
+	podFileDir   = "cli"
+	meaningsFile = "host/internal/api/metrics/meanings.txt"
 )
 
 // parts has the generated text of a page, by the names in its markers.

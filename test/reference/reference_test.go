@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
-	"github.com/mezzo-cluster/mezzo/host/config"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 )
 
 // The generator works at the top of the repository.
@@ -57,10 +57,10 @@ func TestGaps(t *testing.T) {
 			settingsTable("master", []setting{{name: "port", doc: field{name: "Port", comment: "Other is not about it."}.description(nil)}})
 		},
 		"doesn't say where it's stored": func() {
-			daemonBlock(config.Block{Defaults: &config.TLS{}, Attributes: []config.Attribute{{Name: "port"}}})
+			daemonBlock(hosttest.ConfigBlock{Defaults: &hosttest.ConfigTLS{}, Attributes: []hosttest.ConfigAttribute{{Name: "port"}}})
 		},
 		"other has no description": func() {
-			daemonBlock(config.Block{Defaults: &config.TLS{}, Attributes: []config.Attribute{{Name: "other", Value: &bare.Port}}})
+			daemonBlock(hosttest.ConfigBlock{Defaults: &hosttest.ConfigTLS{}, Attributes: []hosttest.ConfigAttribute{{Name: "other", Value: &bare.Port}}})
 		},
 		`"master/new"`:               func() { explain("master/{a,b} Two.", []string{"master/a", "master/b", "master/new"}) },
 		"master/b, but no daemon":    func() { explain("master/{a,b} Two.", []string{"master/a"}) },
@@ -79,7 +79,7 @@ var hclExample = regexp.MustCompile("(?s)```hcl\n(.*?)```")
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	known := map[string]bool{}
-	for _, b := range config.Blocks() {
+	for _, b := range hosttest.ConfigBlocks() {
 		for _, a := range b.Attributes {
 			known[strings.Fields(b.Name)[0]+"."+a.Name], known[strings.Fields(b.Name)[0]] = true, true
 		}
@@ -118,7 +118,7 @@ func TestFirstExamplesLoad(t *testing.T) {
 		check(os.WriteFile(path, []byte(hclExample.FindStringSubmatch(read(page))[1]), 0o600))
 		return path
 	}
-	if _, err := config.LoadUnlocked(first("docs/configure.md")); err != nil {
+	if _, err := hosttest.LoadUnlockedConfig(first("docs/configure.md")); err != nil {
 		t.Error(err)
 	}
 	if _, err := must(jobfile.Open(first(filepath.Join(pagesDir, "job-file.md")))).Jobs(nil); err != nil {

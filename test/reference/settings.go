@@ -9,21 +9,21 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
-	"github.com/mezzo-cluster/mezzo/host/config"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
 // settings generates the blocks of masters, agents and job schedulers.
 func settings() parts {
 	p := parts{"kinds": kinds()}
-	for _, b := range config.Blocks() {
+	for _, b := range hosttest.ConfigBlocks() {
 		p[b.Name] = daemonBlock(b)
 	}
 	p.addHCL(dirOf(reflect.TypeFor[daemon.Config]()), "daemon.Config", &daemon.Config{Teams: []daemon.Team{{Name: "sample"}}})
 	return p
 }
 
-func daemonBlock(b config.Block) string {
+func daemonBlock(b hosttest.ConfigBlock) string {
 	v := reflect.ValueOf(b.Defaults).Elem()
 	s, names, fields := readSource(dirOf(v.Type())), map[string]string{}, map[string]field{}
 	for _, a := range b.Attributes {

@@ -10,11 +10,12 @@ import (
 
 // folders has the folders of the tests that docs/reference/compatibility.md names by a short name.
 var folders = map[string][]string{
-	"e2e": {"test/e2e"}, "containers": {"host/containerizer/linux", "host/containerizer/posix"},
+	"e2e": {"test/e2e"}, "containers": {"host/internal/agent/containerizer/linux", "host/internal/agent/containerizer/posix"},
 	"network": {"test/network"}, "cni": {"plugins/isolator-cni/cni"}, "cgroups": {"plugins/isolator-cgroups/cgroups"}, "disk": {"plugins/isolator-disk/disk"},
 	"gpu": {"plugins/isolator-gpu/gpu", "plugins/isolator-gpu/nvidia"}, "drf": {"plugins/allocator-drf/drf"}, "opa": {"plugins/authorizer-opa/opa"},
 	"thirdparty": {"test/thirdparty"}, "windows": {"test/windows/agent"}, "hcs": {"test/windows/hcs"},
 	"csi": {"plugins/volume-csi/csi"}, "oci": {"plugins/isolator-oci/oci"}, "nemesis": {"test/nemesis"}, "vm": {"test/vm"}, "web": {"test/web"},
+	"sim": {"host/sim"}, "migrate": {"cli/migrate"}, "conversion": {"internal/conversion"},
 	"hostile": {"test/hostile"}, "driver": {"test/driver"}, "jobs": {"test/jobs"}, "frameworks": {"test/frameworks"},
 }
 
@@ -53,7 +54,7 @@ func testsIn(t *testing.T, where string) string {
 	case strings.HasPrefix(where, "sdk/"):
 		dirs = []string{where}
 	default:
-		dirs = []string{"host/" + where}
+		dirs = []string{"host/internal/" + where}
 	}
 	var all strings.Builder
 	for _, dir := range dirs {

@@ -21,7 +21,7 @@ const (
 
 // TestSizes checks handwritten Go files for all platforms. Functions in tests may be longer.
 func TestSizes(t *testing.T) {
-	for _, dir := range []string{"examples", "frameworks", "host", "internal", "libmesos", "plugins", "sdk", "test", "tools"} {
+	for _, dir := range []string{"cli", "examples", "frameworks", "host", "internal", "libmesos", "plugins", "sdk", "test", "tools"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") {
 				checkSizes(t, path)
@@ -60,7 +60,7 @@ func checkSizes(t *testing.T, path string) {
 // TestWindowsShare checks that the agent stays one program for all systems: files for Windows are less than a tenth of it. Of the
 // daemon's package, which the master uses too, it counts only those.
 func TestWindowsShare(t *testing.T) {
-	agent := regexp.MustCompile(`^(adhoc|agent|api/agentapi|api/executorapi|cmd/mezzo-fetch|cmd/mezzo-init|containerizer|fetcher|logship|persistent|pluginhost|provider|trash)/`)
+	agent := regexp.MustCompile(`^(internal/(agent|api/agentapi|api/executorapi|plugin)|cmd/mezzo-fetch|cmd/mezzo-init)/`)
 	var all, windows int
 	host := os.DirFS("../../host")
 	err := fs.WalkDir(host, ".", func(path string, _ fs.DirEntry, err error) error {

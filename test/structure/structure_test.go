@@ -103,15 +103,15 @@ func TestContractsImportOnlyResources(t *testing.T) {
 
 func TestStateMachinesDoNoIO(t *testing.T) {
 	t.Parallel()
-	forbid(t, list(t, "../..", "./host/master", "./host/agent", "./host/effect"),
+	forbid(t, list(t, "../..", "./host/internal/master", "./host/internal/agent", "./host/internal/loop/effect"),
 		"google.golang.org/grpc", "net/http", "github.com/hashicorp/hcl", "github.com/hashicorp/go-plugin",
-		module+"/host/api", module+"/host/pluginhost", module+"/host/daemon", module+"/host/config")
+		module+"/host/internal/api", module+"/host/internal/plugin", module+"/host/internal/daemon", module+"/host/internal/config")
 }
 
 func TestOnlyPluginHostUsesGoPlugin(t *testing.T) {
 	t.Parallel()
 	for _, p := range list(t, "../..", "./host/...") {
-		if below(p.ImportPath, module+"/host/pluginhost") {
+		if below(p.ImportPath, module+"/host/internal/plugin") {
 			continue
 		}
 		for _, i := range p.Imports {
@@ -124,7 +124,7 @@ func TestOnlyPluginHostUsesGoPlugin(t *testing.T) {
 
 func TestAPIDoesntImportDaemon(t *testing.T) {
 	t.Parallel()
-	forbid(t, list(t, "../..", "./host/api/...", "./host/access/..."), module+"/host/daemon", module+"/host/pluginhost", module+"/host/containerizer/linux")
+	forbid(t, list(t, "../..", "./host/internal/api/...", "./host/internal/auth/..."), module+"/host/internal/daemon", module+"/host/internal/plugin", module+"/host/internal/agent/containerizer/linux")
 }
 
 // Only commands import the daemon. Only simulations and benchmarks import plugins, to run them in the same process.
@@ -132,7 +132,7 @@ func TestWiring(t *testing.T) {
 	t.Parallel()
 	for _, p := range list(t, "../..", "./host/...") {
 		for _, i := range p.Imports {
-			if i == module+"/host/daemon" && !below(p.ImportPath, module+"/host/cmd") {
+			if i == module+"/host/internal/daemon" && !below(p.ImportPath, module+"/host/cmd") {
 				t.Errorf("%s imports %s", p.ImportPath, i)
 			}
 			if below(i, module+"/plugins") && !below(p.ImportPath, module+"/host/sim", module+"/host/cmd/mezzo-bench") {
@@ -147,10 +147,10 @@ func TestWiring(t *testing.T) {
 func TestScaffoldStandsAlone(t *testing.T) {
 	t.Parallel()
 	for _, p := range list(t, "../..", "./host/...") {
-		if slices.Contains(p.Imports, module+"/host/scaffold") && p.ImportPath != module+"/host/cmd/mezzod" {
-			t.Errorf("%s imports host/scaffold", p.ImportPath)
+		if slices.Contains(p.Imports, module+"/cli/scaffold") && p.ImportPath != module+"/host/cmd/mezzod" {
+			t.Errorf("%s imports cli/scaffold", p.ImportPath)
 		}
-		if p.ImportPath == module+"/host/scaffold" {
+		if p.ImportPath == module+"/cli/scaffold" {
 			forbid(t, []pkg{p}, module)
 		}
 	}
@@ -165,7 +165,7 @@ func TestHostLinksNoPlugins(t *testing.T) {
 // Every command pays for the packages that mezzo links, because they initialize themselves.
 func TestClientIsSmall(t *testing.T) {
 	t.Parallel()
-	forbid(t, list(t, "../..", "./host/cmd/mezzo"), module+"/host/master", module+"/host/agent", module+"/host/config",
+	forbid(t, list(t, "../..", "./host/cmd/mezzo"), module+"/host/internal/master", module+"/host/internal/agent", module+"/host/internal/config",
 		"google.golang.org/grpc", "github.com/hashicorp/raft", "github.com/hashicorp/hcl", "github.com/prometheus")
 }
 

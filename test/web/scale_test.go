@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/procfs"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/crowd"
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
+	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -27,14 +27,14 @@ var (
 	measure   = flag.Duration("measure", 0, "print the figures of docs/benchmarks.md, and measure CPU time for this long")
 )
 
-func registration(t *testing.T, id string, n int) *linkv1.Register {
+func registration(t *testing.T, id string, n int) *hosttest.Register {
 	encode := func(m proto.Message) []byte {
 		data, err := proto.Marshal(m)
 		must(t, err)
 		return data
 	}
 	agent := &mesos.AgentID{Value: &id}
-	r := &linkv1.Register{Version: "test", HttpAddress: fmt.Sprintf("127.1.%d.%d:5051", n/250, n%250), Last: true, AgentInfo: encode(&mesos.AgentInfo{
+	r := &hosttest.Register{Version: "test", HttpAddress: fmt.Sprintf("127.1.%d.%d:5051", n/250, n%250), Last: true, AgentInfo: encode(&mesos.AgentInfo{
 		// Its tasks use everything, so nothing of it is offered.
 		Id: agent, Hostname: new(fmt.Sprint("host-", n)), Resources: []*mesos.Resource{cluster.Scalar("cpus", 10), cluster.Scalar("mem", 10240), cluster.Scalar("disk", 40960)},
 		Attributes: []*mesos.Attribute{{Name: new("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new(fmt.Sprint("r", n/100))}}},
@@ -52,7 +52,7 @@ func registration(t *testing.T, id string, n int) *linkv1.Register {
 			has.AllocationInfo = &mesos.Resource_AllocationInfo{Role: &owner}
 		}
 		status := &mesos.TaskStatus{TaskId: info.TaskId, State: mesos.TaskState_TASK_RUNNING.Enum(), Timestamp: new(float64(time.Now().Unix()))}
-		r.Tasks = append(r.Tasks, &linkv1.Task{
+		r.Tasks = append(r.Tasks, &hosttest.Task{
 			FrameworkId: owner, TaskInfo: encode(info), ExecutorId: info.GetName(), LatestState: int32(status.GetState()), Statuses: [][]byte{encode(status)},
 		})
 	}

@@ -21,11 +21,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost/authorizer"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost/cgroup"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost/process"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost/supervise"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -90,23 +86,23 @@ func (l *logs) String() string {
 	return l.buffer.String()
 }
 
-func options(dir string, log io.Writer) pluginhost.Options {
-	return pluginhost.Options{
+func options(dir string, log io.Writer) hosttest.PluginOptions {
+	return hosttest.PluginOptions{
 		RuntimeDir: filepath.Join(dir, "run"), DataDir: filepath.Join(dir, "data"), Logger: slog.New(slog.NewTextHandler(log, nil)),
 		StartTimeout: 20 * time.Second, StopTimeout: 2 * time.Second, HealthInterval: 200 * time.Millisecond,
 	}
 }
 
-func newSpec(binary string) pluginhost.Spec {
-	return pluginhost.Spec{Kind: "authorizer", Name: "test", Binary: binary}
+func newSpec(binary string) hosttest.PluginSpec {
+	return hosttest.PluginSpec{Kind: "authorizer", Name: "test", Binary: binary}
 }
 
 // start starts a host with one plugin. Both end with the test.
-func start(t *testing.T, mode string) (*pluginhost.Host, *pluginhost.Plugin, *logs) {
+func start(t *testing.T, mode string) (*hosttest.PluginHost, *hosttest.Plugin, *logs) {
 	t.Helper()
 	l := &logs{}
-	h := pluginhost.New(options(newDir(t), l))
-	if err := h.Start(t.Context(), []pluginhost.Spec{newSpec(as(t, mode))}, pluginhost.Strict); err != nil {
+	h := hosttest.NewPluginHost(options(newDir(t), l))
+	if err := h.Start(t.Context(), []hosttest.PluginSpec{newSpec(as(t, mode))}, hosttest.PluginStrict); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(h.Stop)
@@ -154,12 +150,12 @@ func (w watched) kill(t *testing.T) {
 // TestStartCallStop calls a plugin, which sees only what it is meant to, and stops it.
 func TestStartCallStop(t *testing.T) {
 	h, p, _ := start(t, "good")
-	answer, err := authorizer.New(p).Authorize(t.Context(), contract.Request{Subject: contract.Subject{Principal: "alice"}, Action: "run_task"})
+	answer, err := hosttest.NewAuthorizer(p).Authorize(t.Context(), contract.Request{Subject: contract.Subject{Principal: "alice"}, Action: "run_task"})
 	if err != nil || len(answer.Decisions) != 1 || !answer.Decisions[0].Allowed {
 		t.Fatalf("%+v, %v", answer, err)
 	}
 	s := p.Status()
-	if s.State != supervise.Ready || len(s.SHA256) != 64 || s.PID == 0 {
+	if s.State != hosttest.PluginReady || len(s.SHA256) != 64 || s.PID == 0 {
 		t.Errorf("status %+v", s)
 	}
 	process := watch(t, s.PID)
@@ -179,7 +175,7 @@ func TestKilledIsRestarted(t *testing.T) {
 	child := watch(t, grandchild(t, l))
 	first := p.Status().PID
 	watch(t, first).kill(t)
-	eventually(t, "it is restarted", func() bool { s := p.Status(); return s.State == supervise.Ready && s.PID != first })
+	eventually(t, "it is restarted", func() bool { s := p.Status(); return s.State == hosttest.PluginReady && s.PID != first })
 	if child.alive() {
 		t.Error("the grandchild is there")
 	}
@@ -204,8 +200,8 @@ func grandchild(t *testing.T, l *logs) (pid int) {
 // runHost is a host in a process of its own, to be killed.
 func runHost(dir, binary string) {
 	l := &logs{}
-	h := pluginhost.New(options(dir, io.MultiWriter(l, os.Stderr)))
-	if err := h.Start(context.Background(), []pluginhost.Spec{newSpec(binary)}, pluginhost.Strict); err != nil {
+	h := hosttest.NewPluginHost(options(dir, io.MultiWriter(l, os.Stderr)))
+	if err := h.Start(context.Background(), []hosttest.PluginSpec{newSpec(binary)}, hosttest.PluginStrict); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}
@@ -240,8 +236,8 @@ func TestHostIsKilled(t *testing.T) {
 			if mode == "grandchild" {
 				family = append(family, watch(t, grandchild(t, l)))
 			}
-			other := pluginhost.New(options(dir, l))
-			if err := other.Start(t.Context(), nil, pluginhost.Strict); err == nil || !strings.Contains(err.Error(), "another mezzo") {
+			other := hosttest.NewPluginHost(options(dir, l))
+			if err := other.Start(t.Context(), nil, hosttest.PluginStrict); err == nil || !strings.Contains(err.Error(), "another mezzo") {
 				t.Errorf("a second host in the same folder: %v", err)
 			}
 			for _, w := range family {
@@ -256,8 +252,8 @@ func TestHostIsKilled(t *testing.T) {
 			for _, w := range family {
 				eventually(t, "it ends", func() bool { return !w.alive() })
 			}
-			next := pluginhost.New(options(dir, l))
-			if err := next.Start(t.Context(), nil, pluginhost.Strict); err != nil {
+			next := hosttest.NewPluginHost(options(dir, l))
+			if err := next.Start(t.Context(), nil, hosttest.PluginStrict); err != nil {
 				t.Fatal(err)
 			}
 			next.Stop()
@@ -274,7 +270,7 @@ func TestMuteIsKilled(t *testing.T) {
 	o := options(newDir(t), l)
 	o.StartTimeout = 2 * time.Second
 	binary := as(t, "mute")
-	err := pluginhost.New(o).Start(t.Context(), []pluginhost.Spec{newSpec(binary)}, pluginhost.Strict)
+	err := hosttest.NewPluginHost(o).Start(t.Context(), []hosttest.PluginSpec{newSpec(binary)}, hosttest.PluginStrict)
 	if err == nil || !strings.Contains(err.Error(), "was not ready in time") && !strings.Contains(err.Error(), "timeout") {
 		t.Fatalf("got %v", err)
 	}
@@ -288,7 +284,7 @@ func TestMuteIsKilled(t *testing.T) {
 func TestCannotBeReplaced(t *testing.T) {
 	path := as(t, "good")
 	other := as(t, "old")
-	b, err := process.OpenBinary(path, "")
+	b, err := hosttest.OpenBinary(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,19 +309,19 @@ func TestCannotBeReplaced(t *testing.T) {
 // TestNotHere: what Windows does not have is refused, by name.
 func TestNotHere(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*pluginhost.Spec)
+		change func(*hosttest.PluginSpec)
 		want   string
 	}{
-		"user":   {func(s *pluginhost.Spec) { s.User = "nobody" }, `run as user "nobody", group "": not possible on Windows`},
-		"group":  {func(s *pluginhost.Spec) { s.Group = "nogroup" }, `group "nogroup": not possible on Windows`},
-		"cgroup": {func(s *pluginhost.Spec) { s.Cgroup = &cgroup.Limits{} }, "windows has no cgroups"},
-		"tls":    {func(s *pluginhost.Spec) { s.Plain = true }, "which requires TLS"},
-		"sum":    {func(s *pluginhost.Spec) { s.SHA256 = strings.Repeat("0", 64) }, process.ErrChecksum.Error()},
+		"user":   {func(s *hosttest.PluginSpec) { s.User = "nobody" }, `run as user "nobody", group "": not possible on Windows`},
+		"group":  {func(s *hosttest.PluginSpec) { s.Group = "nogroup" }, `group "nogroup": not possible on Windows`},
+		"cgroup": {func(s *hosttest.PluginSpec) { s.Cgroup = &hosttest.CgroupLimits{} }, "windows has no cgroups"},
+		"tls":    {func(s *hosttest.PluginSpec) { s.Plain = true }, "which requires TLS"},
+		"sum":    {func(s *hosttest.PluginSpec) { s.SHA256 = strings.Repeat("0", 64) }, hosttest.ErrChecksum.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSpec(as(t, "good"))
 			c.change(&s)
-			err := pluginhost.New(options(newDir(t), io.Discard)).Start(t.Context(), []pluginhost.Spec{s}, pluginhost.Strict)
+			err := hosttest.NewPluginHost(options(newDir(t), io.Discard)).Start(t.Context(), []hosttest.PluginSpec{s}, hosttest.PluginStrict)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v", err)
 			}
@@ -335,12 +331,12 @@ func TestNotHere(t *testing.T) {
 
 // TestOnlyOwnPorts: a plugin cannot have its host connect to another machine, or to what a machine on Linux has.
 func TestOnlyOwnPorts(t *testing.T) {
-	b, err := process.OpenBinary(as(t, "good"), "")
+	b, err := hosttest.OpenBinary(as(t, "good"), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	p, err := process.New(process.Spec{Binary: b, SocketDir: newDir(t)})
+	p, err := hosttest.NewProcess(hosttest.ProcessSpec{Binary: b, SocketDir: newDir(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

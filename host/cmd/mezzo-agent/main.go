@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 )
 
 const usage = `Usage: mezzo-agent [--service] FILE

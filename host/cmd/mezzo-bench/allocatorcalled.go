@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )

@@ -10,16 +10,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
-	pluginallocator "github.com/mezzo-cluster/mezzo/host/pluginhost/allocator"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	pluginallocator "github.com/mezzo-cluster/mezzo/host/internal/plugin/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
 // pluginProcess is a shipped plugin in a process of its own.
 type pluginProcess struct {
 	dir  string
-	host *pluginhost.Host
+	host *plugin.Host
 	log  *slog.Logger
 }
 
@@ -42,29 +42,29 @@ func newPluginProcess(ctx context.Context, bin, block string) (_ *pluginProcess,
 	if err != nil {
 		return nil, err
 	}
-	p.host = pluginhost.New(pluginhost.Options{RuntimeDir: filepath.Join(p.dir, "run"), DataDir: filepath.Join(p.dir, "data"), Logger: p.log})
-	return p, p.host.Start(ctx, []pluginhost.Spec{spec}, pluginhost.Strict)
+	p.host = plugin.New(plugin.Options{RuntimeDir: filepath.Join(p.dir, "run"), DataDir: filepath.Join(p.dir, "data"), Logger: p.log})
+	return p, p.host.Start(ctx, []plugin.Spec{spec}, plugin.Strict)
 }
 
 // benchInterval is so short an allocation_interval that what is given back is offered again at once.
 const benchInterval = time.Microsecond
 
-func (p *pluginProcess) spec(bin, block string) (pluginhost.Spec, error) {
+func (p *pluginProcess) spec(bin, block string) (plugin.Spec, error) {
 	bin, err := filepath.Abs(bin)
 	if err != nil {
-		return pluginhost.Spec{}, err
+		return plugin.Spec{}, err
 	}
 	file := filepath.Join(p.dir, "bench.hcl")
 	text := fmt.Sprintf("master {\n  data_dir = %q\n}\n", p.dir) + block
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		return pluginhost.Spec{}, err
+		return plugin.Spec{}, err
 	}
 	settings, err := config.Load(file)
 	if err != nil {
-		return pluginhost.Spec{}, err
+		return plugin.Spec{}, err
 	}
-	plugin := settings.Plugins[0]
-	return pluginhost.Spec{Kind: plugin.Kind, Name: plugin.Name, Binary: plugin.Path(bin), Config: plugin}, nil
+	first := settings.Plugins[0]
+	return plugin.Spec{Kind: first.Kind, Name: first.Name, Binary: first.Path(bin), Config: first}, nil
 }
 
 // driver has the process work for a master, while it works for no other.

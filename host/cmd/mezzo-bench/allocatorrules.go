@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/quota"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/access"
-	"github.com/mezzo-cluster/mezzo/host/api/view"
-	"github.com/mezzo-cluster/mezzo/host/master"
-	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/pluginhost/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
 )
 
 // Rules that are added to the shipped policies. Both let a guest see every tenth task. Only the first can become a predicate.
@@ -73,9 +73,9 @@ func filterTime(ctx context.Context, bin, rule string, s *master.State, want int
 		return 0, err
 	}
 	defer p.close()
-	control := access.NewControl(pluginauthorizer.New(p.host.Of("authorizer")[0]))
+	control := auth.NewControl(pluginauthorizer.New(p.host.Of("authorizer")[0]))
 	return medianOf5(func() error {
-		v, err := view.New(ctx, control, access.Principal{Name: "guest"}, s)
+		v, err := view.New(ctx, control, auth.Principal{Name: "guest"}, s)
 		if err != nil {
 			return err
 		}

@@ -25,12 +25,12 @@ import (
 	"github.com/prometheus/procfs"
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/certificate"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/crowd"
-	"github.com/mezzo-cluster/mezzo/host/daemon"
-	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )

@@ -7,11 +7,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/clock"
-	"github.com/mezzo-cluster/mezzo/host/crowd"
-	"github.com/mezzo-cluster/mezzo/host/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/master"
-	"github.com/mezzo-cluster/mezzo/host/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net"
 	"sync"
 
-	"github.com/mezzo-cluster/mezzo/host/crowd"
-	"github.com/mezzo-cluster/mezzo/host/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 )
 
 // overflow holds the agents that don't fit into the limit on open files. They register with each leader, and then disconnect, so that

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/crowd"
+	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

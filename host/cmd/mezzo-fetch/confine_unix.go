@@ -6,7 +6,7 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/host/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 )
 
 // confine gives up what fetching doesn't need. It needs root, so call it before become.

@@ -9,11 +9,11 @@ import (
 	"os"
 	"sync"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer/image"
-	"github.com/mezzo-cluster/mezzo/host/containerizer/image/pull"
-	"github.com/mezzo-cluster/mezzo/host/containerizer/image/unpack"
-	"github.com/mezzo-cluster/mezzo/host/fetcher"
-	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image/pull"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image/unpack"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
 )
 
 // serveImage does one job about an image, and reports to the agent. A process that has pulled an image runs until the agent ends it.

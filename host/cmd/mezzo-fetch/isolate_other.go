@@ -2,7 +2,7 @@
 
 package main
 
-import "github.com/mezzo-cluster/mezzo/host/fetcher"
+import "github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 
 // isolate does nothing: this system has no namespaces.
 func isolate(*fetcher.Job) error { return nil }

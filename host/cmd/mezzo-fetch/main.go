@@ -13,8 +13,8 @@ import (
 	"os"
 	"sync"
 
-	"github.com/mezzo-cluster/mezzo/host/fetcher"
-	"github.com/mezzo-cluster/mezzo/host/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 

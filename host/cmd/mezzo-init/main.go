@@ -19,7 +19,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
 // failedStatus is the exit status if the command can't be executed, as in Mesos.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/host/containerizer/winjob"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 )
 
 func main() {

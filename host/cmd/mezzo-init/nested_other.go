@@ -7,7 +7,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
 var errNeedsLinux = errors.New("that needs Linux")

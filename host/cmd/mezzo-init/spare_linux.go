@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
 // awaitContainer makes a spare wait for the argument and the descriptors that mezzo-init normally gets at startup. If this process isn't a

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/containerizer/drain"
-	"github.com/mezzo-cluster/mezzo/host/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/drain"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
 // streams are a command's standard input and output. Usually the command writes to pipes that lead to the sandbox's files; see logs.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
+	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 )
 

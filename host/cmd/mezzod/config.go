@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/daemon"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 )
 
 func newConfig(o *cli.Options) *cobra.Command {

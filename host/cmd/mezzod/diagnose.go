@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/logging"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
 )
 
 // verbosities names the levels of package logging.

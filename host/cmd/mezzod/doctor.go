@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/doctor"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
 func newDoctor(o *cli.Options) *cobra.Command {

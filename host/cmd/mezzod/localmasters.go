@@ -20,10 +20,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/daemon"
-	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )

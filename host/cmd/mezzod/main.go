@@ -5,7 +5,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
+	"github.com/mezzo-cluster/mezzo/cli"
 )
 
 func main() { cli.Main(newRoot()) }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/scaffold"
-	"github.com/mezzo-cluster/mezzo/host/version"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/cli/scaffold"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 const newHelp = `Writes a small, working plugin to start from: a Go module with tests, a README, and a configuration to try it with. Its

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
+	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 )
 
 func newPlugin(o *cli.Options) *cobra.Command {
@@ -39,13 +39,13 @@ func newPluginList(o *cli.Options) *cobra.Command {
 		if err != nil {
 			return cli.Rows{}, err
 		}
-		var list []pluginhost.Status
+		var list []plugin.Status
 		err = c.GetJSON(ctx, at, "/plugins", &list)
 		return pluginRows(list), err
 	})
 }
 
-func pluginRows(list []pluginhost.Status) cli.Rows {
+func pluginRows(list []plugin.Status) cli.Rows {
 	r := cli.Rows{
 		Header:  []string{"kind", "name", "version", "state", "uptime", "restarts", "calls", "p99", "mem (MiB)", "pid", "p50"},
 		Details: 2, Empty: "This daemon has no plugins.", Value: list,
@@ -65,7 +65,7 @@ func pluginRows(list []pluginhost.Status) cli.Rows {
 
 // problems returns a plugin's error. If it has none, problems returns its warnings and why it last restarted; the log
 // has the plugin's output from before the restart.
-func problems(p pluginhost.Status) []string {
+func problems(p plugin.Status) []string {
 	if p.Error != "" {
 		return []string{p.Error}
 	}
@@ -83,7 +83,7 @@ func problems(p pluginhost.Status) []string {
 }
 
 // busiest returns the number of all calls to a plugin, and the latencies of its most frequent call.
-func busiest(p pluginhost.Status) (calls, p50, p99 string) {
+func busiest(p plugin.Status) (calls, p50, p99 string) {
 	var sum, most uint64
 	p50, p99 = "-", "-"
 	for _, c := range p.RPCs {
@@ -106,7 +106,7 @@ func newPluginInspect(o *cli.Options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			d, err := pluginhost.Inspect(cmd.Context(), pluginhost.Options{Logger: slog.New(slog.DiscardHandler)}, pluginhost.Spec{Binary: binary, Name: a[0], Plain: plain})
+			d, err := plugin.Inspect(cmd.Context(), plugin.Options{Logger: slog.New(slog.DiscardHandler)}, plugin.Spec{Binary: binary, Name: a[0], Plain: plain})
 			if err != nil {
 				return err
 			}
@@ -127,12 +127,12 @@ func newPluginInspect(o *cli.Options) *cobra.Command {
 
 // described is the output of `mezzo plugin inspect -o json`. The schema has the same format as in the lock file.
 type described struct {
-	*pluginhost.Description
+	*plugin.Description
 	Schema json.RawMessage `json:"schema"`
 }
 
 // describe returns a plugin's description as HCL with comments.
-func describe(d *pluginhost.Description) string {
+func describe(d *plugin.Description) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s %s: %s\n", d.Name, d.Version, strings.Join(d.Kinds, ", "))
 	if d.Doc != "" {
@@ -168,7 +168,7 @@ Tasks aren't affected.`,
 				return err
 			}
 			q := url.Values{"kind": {a[0]}, "name": {a[1]}}
-			var now pluginhost.Status
+			var now plugin.Status
 			if err := c.PostJSON(cmd.Context(), at, "/plugins/reload?"+q.Encode(), &now); err != nil {
 				return err
 			}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 )
 
 // A plugin's trouble, however long, stands below the table.
@@ -13,7 +13,7 @@ func TestPluginRows(t *testing.T) {
 	t.Parallel()
 	long := "policies/authz.rego:7: rego_parse_error: " + strings.Repeat("unexpected token ", 20) + "\n\tallow if {"
 	var b strings.Builder
-	_ = new(cli.Options).Print(&b, pluginRows([]pluginhost.Status{
+	_ = new(cli.Options).Print(&b, pluginRows([]plugin.Status{
 		{Kind: "authorizer", Name: "opa", State: "failed", Error: long}, {Kind: "allocator", Name: "drf", State: "ready", Warnings: []string{"a warning"}},
 	}))
 	out := b.String()

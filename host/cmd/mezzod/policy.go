@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/daemon"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost/authorizer"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
 )
 
 // policies has the flags that all policy commands share.
@@ -57,20 +57,20 @@ func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(
 }
 
 // authorizer returns the authorizer in --config, or authorizer-opa.
-func (p *policies) authorizer(paths []string) (pluginhost.Spec, error) {
+func (p *policies) authorizer(paths []string) (plugin.Spec, error) {
 	settings := &config.Settings{Plugins: []config.Plugin{{Kind: "authorizer", Name: "opa"}}}
 	if p.config == "" && len(paths) == 0 {
-		return pluginhost.Spec{}, cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, or --config FILE")}
+		return plugin.Spec{}, cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, or --config FILE")}
 	}
 	if p.config != "" {
 		var err error
 		if settings, err = config.Load(p.config); err != nil {
-			return pluginhost.Spec{}, err
+			return plugin.Spec{}, err
 		}
 	}
 	specs, err := daemon.PluginSpecs(settings)
 	if err != nil {
-		return pluginhost.Spec{}, err
+		return plugin.Spec{}, err
 	}
 	for _, s := range specs {
 		if s.Kind != "authorizer" {
@@ -81,7 +81,7 @@ func (p *policies) authorizer(paths []string) (pluginhost.Spec, error) {
 		}
 		return s, nil
 	}
-	return pluginhost.Spec{}, fmt.Errorf("%s has no authorizer", p.config)
+	return plugin.Spec{}, fmt.Errorf("%s has no authorizer", p.config)
 }
 
 // short makes the paths in a text relative to the current folder.

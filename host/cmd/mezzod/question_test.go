@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
+	"github.com/mezzo-cluster/mezzo/cli"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/quota"
-	"github.com/mezzo-cluster/mezzo/host/registry"
-	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
+	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost/supervise"
-	"github.com/mezzo-cluster/mezzo/host/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -80,7 +80,7 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 	var version struct {
 		Mezzo string `json:"mezzo_version"`
 	}
-	var plugins []pluginhost.Status
+	var plugins []plugin.Status
 	var masters []raftstore.Member
 	for path, into := range map[string]any{"/version": &version, "/plugins": &plugins, "/masters": &masters} {
 		if err := c.GetJSON(ctx, nil, path, into); err != nil && !leader.IsStatus(err, http.StatusForbidden) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/certificate"
-	"github.com/mezzo-cluster/mezzo/host/cli"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 )
 
 func newTLS(o *cli.Options) *cobra.Command {

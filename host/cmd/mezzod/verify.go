@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/cli"
-	"github.com/mezzo-cluster/mezzo/host/config"
-	"github.com/mezzo-cluster/mezzo/host/daemon"
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/plugintest"
 )
 
@@ -82,7 +82,7 @@ func verification(ctx context.Context, binary, kind, file string, plain bool) (p
 		return plugintest.Options{}, err
 	}
 	block.Plain = block.Plain || plain
-	d, err := pluginhost.Inspect(ctx, pluginhost.Options{Logger: slog.New(slog.DiscardHandler)}, pluginhost.Spec{
+	d, err := plugin.Inspect(ctx, plugin.Options{Logger: slog.New(slog.DiscardHandler)}, plugin.Spec{
 		Name: filepath.Base(binary), Binary: binary, Plain: block.Plain,
 	})
 	if err != nil {
@@ -104,17 +104,17 @@ func verification(ctx context.Context, binary, kind, file string, plain bool) (p
 }
 
 // blockOf returns the plugin's block in a configuration file. If file is empty, so is the block.
-func blockOf(binary, file string) (pluginhost.Spec, error) {
+func blockOf(binary, file string) (plugin.Spec, error) {
 	if file == "" {
-		return pluginhost.Spec{}, nil
+		return plugin.Spec{}, nil
 	}
 	settings, err := config.Load(file)
 	if err != nil {
-		return pluginhost.Spec{}, err
+		return plugin.Spec{}, err
 	}
 	specs, err := daemon.PluginSpecs(settings)
 	if err != nil {
-		return pluginhost.Spec{}, err
+		return plugin.Spec{}, err
 	}
 	var others []string
 	for _, s := range specs {
@@ -123,7 +123,7 @@ func blockOf(binary, file string) (pluginhost.Spec, error) {
 			return s, nil
 		}
 	}
-	return pluginhost.Spec{}, fmt.Errorf("%s has no plugin block for %s; a block's program is its binary, or KIND-NAME in plugin_dir. It has: %s",
+	return plugin.Spec{}, fmt.Errorf("%s has no plugin block for %s; a block's program is its binary, or KIND-NAME in plugin_dir. It has: %s",
 		file, binary, strings.Join(others, "; "))
 }
 

@@ -17,7 +17,7 @@ import (
 var aclCases = flag.Int("acl-cases", 3000, "number of random requests in TestMesosACLs")
 
 // aclPolicies is what `mezzo migrate` writes.
-const aclPolicies = "../../../host/migrate/policies"
+const aclPolicies = "../../../cli/migrate/policies"
 
 type aclCheck struct{ List, Entity, Field string }
 

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/trash"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -128,7 +128,7 @@ func TestDeepSandbox(t *testing.T) {
 	for range 170 {
 		err = errors.Join(err, os.Mkdir(next, 0o755), os.Rename(box, filepath.Join(next, name)), os.Rename(next, box))
 	}
-	if err = errors.Join(err, trash.Remove(root, box)); err != nil || cluster.Exists(box) {
+	if err = errors.Join(err, hosttest.RemoveThroughTrash(root, box)); err != nil || cluster.Exists(box) {
 		t.Errorf("the sandbox wasn't removed: %.200v", err)
 	}
 }
@@ -142,8 +142,8 @@ func TestLockedSandbox(t *testing.T) {
 	}
 	list, _, _ := nobody.DACL()
 	for name, remove := range map[string]func(root, box string) error{
-		"Remove": trash.Remove,
-		"Empty":  func(_, box string) error { return trash.Empty(box) },
+		"Remove": hosttest.RemoveThroughTrash,
+		"Empty":  func(_, box string) error { return hosttest.EmptyTrash(box) },
 	} {
 		root := cluster.Folder(t)
 		box := filepath.Join(root, "box")

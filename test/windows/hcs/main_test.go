@@ -22,8 +22,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/pluginhost"
-	client "github.com/mezzo-cluster/mezzo/host/pluginhost/isolator"
+	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
@@ -165,9 +164,9 @@ func (s standIn) checkEmpty(data string) {
 
 // rig is the plugin's process with the agent's client for it.
 type rig struct {
-	*client.Isolator
+	*hosttest.IsolatorIsolator
 	standIn
-	plugin   *pluginhost.Plugin
+	plugin   *hosttest.Plugin
 	instance string
 	data     string
 	image    isolator.Mount
@@ -203,19 +202,19 @@ func start(t *testing.T, config settings) *rig {
 func tryStart(t *testing.T, config settings, withHCS bool) (*rig, error) {
 	t.Helper()
 	r := &rig{standIn: newStandIn(t), instance: rand.Text()[:8]}
-	spec := pluginhost.Spec{Kind: "isolator", Name: "hcs", Binary: cluster.Path(t, "isolator-hcs"), Config: config}
+	spec := hosttest.PluginSpec{Kind: "isolator", Name: "hcs", Binary: cluster.Path(t, "isolator-hcs"), Config: config}
 	if withHCS {
 		spec.Env = []string{"HCS_STAND_IN_" + r.instance}
 		_ = os.Setenv(spec.Env[0], r.dir) //nolint:usetesting // each test has its own
 	}
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
-	h := pluginhost.New(pluginhost.Options{RuntimeDir: r.path("run"), DataDir: r.path("data"), Logger: log, HealthTimeout: cluster.Timeout})
+	h := hosttest.NewPluginHost(hosttest.PluginOptions{RuntimeDir: r.path("run"), DataDir: r.path("data"), Logger: log, HealthTimeout: cluster.Timeout})
 	t.Cleanup(h.Stop)
-	if err := h.Start(t.Context(), []pluginhost.Spec{spec}, pluginhost.Strict); err != nil {
+	if err := h.Start(t.Context(), []hosttest.PluginSpec{spec}, hosttest.PluginStrict); err != nil {
 		return nil, err
 	}
 	r.plugin, _ = h.Plugin("isolator", "hcs")
-	r.Isolator, r.data, r.image = client.New(r.plugin, log), r.path("data", "isolator-hcs"), r.store(version(build), layers(build)...)
+	r.Isolator, r.data, r.image = hosttest.NewIsolator(r.plugin, log), r.path("data", "isolator-hcs"), r.store(version(build), layers(build)...)
 	_, err := r.Recover(t.Context(), isolator.RecoverRequest{Instance: r.instance})
 	return r, err
 }

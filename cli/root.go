@@ -1,0 +1,186 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/mitchellh/go-wordwrap"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/version"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+const rootHelp = `Mezzo is a cluster manager. It runs tasks in containers on a group of machines, and divides their CPUs and
+memory among frameworks, the programs that start the tasks. Frameworks use the v1 HTTP API of Apache Mesos. The
+documentation is at https://github.com/mezzo-cluster/mezzo.
+
+To try it out on one machine, in a checkout of Mezzo:
+
+  mezzo local configs/local.hcl &
+  mezzo wait
+  mezzo run -- 'echo hello from a container'
+
+Commands connect to the master at 127.0.0.1:5050. To use another cluster, set these variables:
+
+  export MEZZO_MASTER=master1:5050 MEZZO_CA_FILE=ca.pem
+  export MEZZO_PRINCIPAL=alice MEZZO_SECRET_FILE=~/.mezzo-secret
+
+Exit codes: 0 success, 1 failure, 2 invalid usage, 130 interrupted, 141 output closed. 'mezzo run' exits with the exit
+code of its task.`
+
+// DaemonGroup is the help group of the commands that run daemons.
+const DaemonGroup = "daemon"
+
+// Options are the flags that all commands share.
+type Options struct {
+	Login  *leader.Login
+	Output string
+	byID   bool
+}
+
+// NewEveryday returns the command `mezzo` with the everyday commands. It leaves out help and completion, which take time to set
+// up: a request for help calls help instead. With onlyExec, it also leaves out all commands except `exec`.
+func NewEveryday(help func(), onlyExec bool) *cobra.Command {
+	commands := everyday()
+	if onlyExec {
+		commands = []func(*Options) *cobra.Command{newExec}
+	}
+	root, _ := newRoot(commands)
+	root.SetHelpFunc(func(*cobra.Command, []string) { help() })
+	return root
+}
+
+func everyday() []func(*Options) *cobra.Command {
+	return []func(*Options) *cobra.Command{
+		newRun, newMpirun, newKill, newExec, newAttach, newCp, newMaintenance, newMetrics, newPs, newLogs, newTail, newTop, newEvents,
+		newInspect, newAgents, newReserve, newUnreserve, newReservations, newVolumes, newProviders, newQuota, newWeights,
+		newFrameworks, newExplain, newTeardown, newWhoami, newVersion,
+		func(*Options) *cobra.Command {
+			return jobCommand("job", "Run services, batch jobs and cron jobs", "  mezzo job run web.hcl")
+		},
+		func(*Options) *cobra.Command {
+			return jobCommand("install", "Run a packaged job from a catalog", "  mezzo install hello")
+		},
+	}
+}
+
+// NewRoot returns the command `mezzo` with the everyday commands and those that more returns, with help and completion.
+func NewRoot(more ...func(*Options) *cobra.Command) *cobra.Command {
+	root, o := newRoot(append(everyday(), more...))
+	root.SetVersionTemplate("mezzo {{.Version}} (API of Mesos " + version.Mesos + ")\n")
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", tableWidth)))
+	wrapHelp(root)
+	o.addCompletion(root)
+	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "wide", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	return root
+}
+
+func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options) {
+	o := &Options{Login: leader.FromEnvironment()}
+	root := &cobra.Command{
+		Use: "mezzo", Short: "A cluster manager that speaks Apache Mesos's API", Long: rootHelp,
+		Version: version.Mezzo(), SilenceErrors: true, SilenceUsage: true,
+		PersistentPreRunE: func(*cobra.Command, []string) error { return o.check() },
+	}
+	root.SetFlagErrorFunc(flagError)
+	f := root.PersistentFlags()
+	o.Login.AddFlags(f)
+	f.StringVarP(&o.Output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide (more columns, full IDs) or json (env MEZZO_OUTPUT)")
+	f.BoolVar(&o.byID, "by-id", false, "find tasks, frameworks and agents only by their whole ID")
+	root.AddGroup(&cobra.Group{ID: "work", Title: "Use a cluster:"}, &cobra.Group{ID: DaemonGroup, Title: "Run a cluster:"}, &cobra.Group{ID: "check", Title: "Prepare and check:"})
+	for _, command := range commands {
+		root.AddCommand(command(o))
+	}
+	for _, c := range append(root.Commands(), root) {
+		if c.HasSubCommands() && c.RunE == nil {
+			onlySubcommands(c)
+		}
+	}
+	addProgress(root)
+	return root, o
+}
+
+// wrapHelp wraps the descriptions of a command and its subcommands. Paragraphs that are indented stay as they are.
+func wrapHelp(c *cobra.Command) {
+	paragraphs := strings.Split(c.Long, "\n\n")
+	for i, p := range paragraphs {
+		if !strings.HasPrefix(p, " ") {
+			paragraphs[i] = wordwrap.WrapString(strings.ReplaceAll(p, "\n", " "), tableWidth)
+		}
+	}
+	c.Long = strings.Join(paragraphs, "\n\n")
+	for _, sub := range c.Commands() {
+		wrapHelp(sub)
+	}
+}
+
+// onlySubcommands makes a command that only groups others print its help, and return an error for an unknown
+// subcommand.
+func onlySubcommands(c *cobra.Command) {
+	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	c.Args = func(cmd *cobra.Command, a []string) error {
+		if len(a) == 0 {
+			return nil
+		}
+		var names []string
+		for _, sub := range cmd.Commands() {
+			names = append(names, sub.Name())
+		}
+		return UsageError{fmt.Errorf("unknown command %[2]q for %[1]s%[3]s", cmd.CommandPath(), a[0], suggest.Meant(a[0], names))}
+	}
+}
+
+func (o *Options) check() error {
+	if !slices.Contains([]string{"table", "wide", "json"}, o.Output) {
+		return UsageError{fmt.Errorf("--output must be table, wide or json, not %q", o.Output)}
+	}
+	return nil
+}
+
+// Client returns a client for the cluster that the flags select.
+func (o *Options) Client() (*client.Client, error) {
+	log.SetOutput(io.Discard) // net/http logs unexpected responses, which our errors describe already
+	c, err := o.Login.Client()
+	if errors.As(err, &leader.UsageError{}) {
+		return nil, UsageError{err}
+	}
+	return &client.Client{Client: c, ByID: o.byID}, err
+}
+
+// Args returns a usage error with the command's syntax if check rejects the number of arguments. If the command has
+// ValidArgs, the first argument must be one of them.
+func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if check(cmd, args) != nil {
+			return UsageError{fmt.Errorf("wrong number of arguments; usage: %s", cmd.UseLine())}
+		}
+		if len(args) > 0 && len(cmd.ValidArgs) > 0 && !slices.Contains(cmd.ValidArgs, args[0]) {
+			return UsageError{fmt.Errorf("%q is not one of %s", args[0], strings.Join(cmd.ValidArgs, ", "))}
+		}
+		return nil
+	}
+}
+
+// flagError returns a usage error, with advice about common mistakes.
+func flagError(cmd *cobra.Command, err error) error {
+	var invalid *pflag.InvalidValueError
+	switch {
+	case errors.As(err, &invalid):
+		if f := invalid.GetFlag(); strings.HasSuffix(f.Usage, " in MB") {
+			err = fmt.Errorf("--%s must be a number of MB, such as 1024 for 1 GB, not %q", f.Name, invalid.GetValue())
+		}
+	case strings.Contains(cmd.Use, "-- ") && cmd.Flags().NArg() > 0:
+		err = fmt.Errorf("%w; flags that aren't for mezzo go after --, as in: mezzo %s", err, cmd.Use)
+	}
+	return UsageError{err}
+}

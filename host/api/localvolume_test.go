@@ -1,6 +1,0 @@
-package api_test
-
-import "github.com/mezzo-cluster/mezzo/host/containerizer"
-
-// LocalVolumes implements agentapi.Agent.
-func (m *machine) LocalVolumes() containerizer.ManagedVolumes { return nil }

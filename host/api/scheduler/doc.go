@@ -1,5 +1,0 @@
-// Package scheduler serves the master's scheduler API at /api/v1/scheduler. It validates and authorizes calls, passes
-// them to the state machine, and sends the state machine's events to the frameworks' streams.
-//
-// It imports host/master for its events and its published state, and host/api/endpoint and host/api/stream.
-package scheduler

@@ -1,0 +1,129 @@
+// Package doctor checks whether a machine can run a configuration, and says how to fix what's wrong. It changes nothing on the
+// machine. Only the command line imports it.
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+)
+
+// State says how bad a finding is.
+type State string
+
+// The states. With a warning, the daemon runs, but something is slower, less safe or unavailable.
+const (
+	OK      State = "ok"
+	Warning State = "warning"
+	Error   State = "error"
+)
+
+// Finding is one result of a check.
+type Finding struct {
+	Check  string `json:"check"`
+	State  State  `json:"state"`
+	Detail string `json:"detail"`
+	// Fix is a line of shell for root. Where no command can fix the problem, it's one that shows the cause, and Detail says what to do.
+	Fix string `json:"fix,omitempty"`
+}
+
+// Run checks this machine with the configuration in a file. It contacts only the masters and registries that the configuration
+// names, and the registries in more.
+func Run(ctx context.Context, file string, s *config.Settings, more []string) []Finding {
+	all := slices.Concat(named("configuration", checkConfiguration(ctx, file, s)), named("folders", checkFolders(s)), checkMachine(ctx, file, s))
+	if s.Agent != nil {
+		all = append(all, named("registries", checkRegistries(ctx, &s.Agent.Images, more))...)
+		all = append(all, checkMasters(ctx, s.Agent)...)
+	}
+	return all
+}
+
+func checkConfiguration(ctx context.Context, file string, s *config.Settings) []Finding {
+	warnings, plugins, err := daemon.Validate(ctx, s)
+	validate := "mezzo config validate " + quote(file)
+	var found []Finding
+	for _, w := range slices.Concat(s.Warnings, warnings) {
+		found = append(found, warning(validate, "%s", w))
+	}
+	if err != nil {
+		if lock := "mezzo plugin lock"; strings.Contains(err.Error(), lock) {
+			validate = lock + " " + quote(file)
+		}
+		found = append(found, failure(validate, "%v", err))
+	}
+	return orOK(found, "%s is valid; plugins checked: %d", file, plugins)
+}
+
+// checkFolders looks for the folders that a daemon would refuse, because others can write to them.
+func checkFolders(s *config.Settings) (found []Finding) {
+	var folders []string
+	if s.Master != nil {
+		folders = append(folders, s.Master.DataDir)
+	}
+	if s.Agent != nil {
+		folders = append(folders, s.Agent.WorkDir)
+	}
+	for _, folder := range folders {
+		if err := ownfolder.Check(folder); err == nil || errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		switch info, err := os.Stat(folder); {
+		case err != nil:
+			found = append(found, failure("ls -ld "+quote(folder), "%v", err))
+		case info.Mode()&0o002 != 0:
+			found = append(found, failure(fmt.Sprintf("chmod 711 %s && ls -lA %[1]s", quote(folder)),
+				"all users can write to %s, so they could take over Mezzo; use another folder, or if only Mezzo uses this one, "+
+					"change its mode and remove what they have put there", folder))
+		default:
+			found = append(found, warning("ls -ld "+quote(folder),
+				"%s belongs to another user; that's fine if the daemon runs as that user, and otherwise it won't start", folder))
+		}
+	}
+	return orOK(found, "other users can't write to %s", strings.Join(folders, " or "))
+}
+
+func named(check string, found []Finding) []Finding {
+	for i := range found {
+		found[i].Check = check
+	}
+	return found
+}
+
+// orOK returns the findings, or one that says that all is well if there are none.
+func orOK(found []Finding, format string, args ...any) []Finding {
+	if len(found) > 0 {
+		return found
+	}
+	return []Finding{fine(format, args...)}
+}
+
+func fine(format string, args ...any) Finding {
+	return Finding{State: OK, Detail: fmt.Sprintf(format, args...)}
+}
+
+func warning(fix, format string, args ...any) Finding {
+	return Finding{State: Warning, Detail: fmt.Sprintf(format, args...), Fix: fix}
+}
+
+func failure(fix, format string, args ...any) Finding {
+	return Finding{State: Error, Detail: fmt.Sprintf(format, args...), Fix: fix}
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// quote makes a text one word for the shell.
+func quote(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

@@ -1,0 +1,155 @@
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+)
+
+// kernelNeeds are the versions of Linux that features need, oldest first.
+var kernelNeeds = []struct {
+	version []int
+	state   State
+	feature string
+}{
+	{[]int{5, 4}, Error, "containers"},
+	{[]int{5, 12}, Error, "images and volumes"},
+	{[]int{5, 19}, Warning, "user namespaces, in which teams run images"},
+}
+
+func (m machine) checkKernel(userNamespaces bool) (found []Finding) {
+	release := m.read("/proc/sys/kernel/osrelease")
+	version := make([]int, 2)
+	_, _ = fmt.Sscanf(release, "%d.%d", &version[0], &version[1]) // an unknown version counts as old
+	upgrade := "dnf upgrade kernel && reboot"
+	if m.has("/etc/debian_version") {
+		upgrade = "apt-get update && apt-get full-upgrade && reboot"
+	}
+	for _, need := range kernelNeeds {
+		if slices.Compare(version, need.version) < 0 {
+			found = append(found, Finding{State: need.state, Fix: upgrade, Detail: fmt.Sprintf(
+				"Linux %s is too old for %s: they need %d.%d, which may take a newer distribution", release, need.feature, need.version[0], need.version[1])})
+			break
+		}
+	}
+	for _, kind := range []string{"mnt", "pid", "ipc", "uts", "net"} {
+		if !m.has("/proc/self/ns/" + kind) {
+			found = append(found, failure(upgrade, "the kernel was built without %s namespaces", kind))
+		}
+	}
+	if !strings.Contains(m.read("/proc/self/status"), "\nSeccomp:") {
+		found = append(found, warning(upgrade, "the kernel was built without seccomp, so tasks can make any system call"))
+	}
+	if userNamespaces && m.read("/proc/sys/user/max_user_namespaces") == "0" {
+		found = append(found, failure(sysctl("user.max_user_namespaces=63000"), "user namespaces are turned off, so teams can't run images"))
+	}
+	return orOK(found, "Linux %s", release)
+}
+
+// sysctl returns the command that changes the kernel's settings, also after a reboot.
+func sysctl(settings ...string) string {
+	const file = "/etc/sysctl.d/90-mezzo.conf"
+	return fmt.Sprintf(`printf '%%s\n' %s >>%s && sysctl -p %[2]s`, strings.Join(settings, " "), file)
+}
+
+func (m machine) checkSysctls() (found []Finding) {
+	settings := os.DirFS(m.path("/proc/sys"))
+	var names, changes []string
+	for _, l := range daemon.LowLimits(settings) {
+		names, changes = append(names, l.Name), append(changes, fmt.Sprintf("%s=%d", l.Name, l.Minimum))
+	}
+	if len(names) > 0 {
+		found = append(found, warning(sysctl(changes...), "a few tasks can use up these limits, which all share: %s", strings.Join(names, ", ")))
+	}
+	if handler := daemon.CoreHandler(settings); handler != "" {
+		found = append(found, warning(sysctl("kernel.core_pattern=core"), "core dumps go to %q, outside of the tasks' disk limits", handler))
+	}
+	return orOK(found, "the limits that tasks share are high enough")
+}
+
+type cgroupSettings struct {
+	Hierarchy string `json:"hierarchy"`
+}
+
+func (m machine) checkCgroups(c *cgroupSettings) (found []Finding) {
+	if c == nil {
+		return []Finding{warning("", `tasks have no limits: add plugin "isolator" "cgroups" {} to the configuration, and run mezzo plugin lock`)}
+	}
+	if m.has(c.Hierarchy + "/cgroup.controllers") {
+		available := strings.Fields(m.read(c.Hierarchy + "/cgroup.controllers"))
+		for _, name := range []string{"cpu", "memory", "pids"} {
+			if !slices.Contains(available, name) {
+				found = append(found, failure("cat /proc/cmdline /proc/cgroups",
+					"%s has no %s controller: boot with cgroup_enable=%[2]s and without cgroup_disable, or delegate it to this container", c.Hierarchy, name))
+			}
+		}
+		return orOK(append(found, m.checkWritable(c.Hierarchy)...), "version 2 at %s", c.Hierarchy)
+	}
+	needed := []string{"cpu", "cpuacct", "memory", "pids"}
+	var missing []string
+	for _, name := range needed {
+		at := filepath.Join(c.Hierarchy, name)
+		if m.has(at + "/cgroup.procs") {
+			found = append(found, m.checkWritable(at)...)
+			continue
+		}
+		missing = append(missing, name)
+		found = append(found, failure(fmt.Sprintf("mkdir -p %s && mount -t cgroup -o %s cgroup %[1]s", quote(at), name), "the %s controller isn't mounted at %s", name, at))
+	}
+	if len(missing) == len(needed) {
+		return []Finding{failure("mount -t cgroup2 cgroup2 "+quote(c.Hierarchy), "no cgroups are mounted at %s", c.Hierarchy)}
+	}
+	return orOK(found, "version 1 at %s", c.Hierarchy)
+}
+
+func (m machine) checkWritable(folder string) []Finding {
+	if errors.Is(unix.Access(m.path(folder), unix.W_OK), unix.EROFS) {
+		return []Finding{failure(remount("rw", folder), "%s is read-only", folder)}
+	}
+	return nil
+}
+
+// remount returns the command that changes an option of the mount that has a folder.
+func remount(option, folder string) string {
+	return fmt.Sprintf(`mount -o remount,%s "$(findmnt -no TARGET -T %s | tail -n 1)"`, option, quote(folder))
+}
+
+// checkOverlay checks the file system on which the agent has its work folder, or will create it.
+func (m machine) checkOverlay(workDir, backend string) []Finding {
+	folder := workDir
+	for !m.has(folder) {
+		folder = filepath.Dir(folder)
+	}
+	found := m.checkWritable(folder)
+	if len(found) > 0 {
+		return found
+	}
+	var mount unix.Statfs_t
+	if unix.Statfs(m.path(folder), &mount) == nil && mount.Flags&unix.ST_NOEXEC != 0 {
+		found = append(found, failure(remount("exec", folder), "%s is mounted with noexec, so programs in images and sandboxes can't run", folder))
+	}
+	if backend == "copy" {
+		return orOK(found, "not needed: containers get copies of their images")
+	}
+	if err := image.TryOverlay(m.path(folder)); err != nil {
+		f := warning("findmnt -T "+quote(folder), "overlays don't work in %s (%v): put work_dir on ext4 or XFS", folder, err)
+		if errors.Is(err, unix.ENODEV) {
+			f = warning("modprobe overlay", "the kernel has no overlayfs")
+		}
+		if backend == "overlay" {
+			f.State = Error
+		} else {
+			f.Detail += "; until then, each container gets a copy of its image"
+		}
+		found = append(found, f)
+	}
+	return orOK(found, "works in %s", folder)
+}

@@ -1,0 +1,114 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+)
+
+// syncClock is the command that keeps the clock right.
+const syncClock = "timedatectl set-ntp true"
+
+// machine is the folder with a machine's /proc, /sys, /dev and /etc: the root, except in tests.
+type machine string
+
+func (m machine) path(name string) string { return filepath.Join(string(m), name) }
+
+// read returns a file's text without the space around it, or nothing.
+func (m machine) read(name string) string {
+	text, _ := os.ReadFile(m.path(name))
+	return strings.TrimSpace(string(text))
+}
+
+func (m machine) has(name string) bool {
+	_, err := os.Stat(m.path(name))
+	return err == nil
+}
+
+// hasProgram reports whether one of the folders has a program.
+func (m machine) hasProgram(name string, folders ...string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool {
+		info, err := os.Stat(m.path(filepath.Join(folder, name)))
+		return err == nil && !info.IsDir() && info.Mode()&0o111 != 0
+	})
+}
+
+// usualPath is where the plugins look for the machine's programs.
+var usualPath = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
+
+// install returns the command that installs a package that has the same name in Debian and Fedora.
+func (m machine) install(name string) string {
+	if m.has("/etc/debian_version") {
+		return "apt-get install " + name
+	}
+	return "dnf install " + name
+}
+
+func checkMachine(ctx context.Context, file string, s *config.Settings) []Finding {
+	clock := named("clock", checkClock())
+	if s.Agent == nil || s.Agent.Launcher == "posix" {
+		return clock
+	}
+	const m = machine("/")
+	isolators := isolatorsOf(ctx, s)
+	storage := []Finding{warning("sudo mezzo doctor "+quote(file), "only root can try to mount an overlay, and run an agent with containers")}
+	if os.Geteuid() == 0 {
+		storage = m.checkOverlay(s.Agent.WorkDir, s.Agent.Images.Backend)
+	}
+	return slices.Concat(
+		named("kernel", m.checkKernel(s.Agent.UserNamespaces)),
+		named("cgroups", withSettings(isolators["cgroups"], m.checkCgroups)),
+		named("sysctls", m.checkSysctls()),
+		named("overlay", storage),
+		named("cni", withSettings(isolators["cni"], m.checkCNI)),
+		named("gpus", withSettings(isolators["gpu"], m.checkGPUs)),
+		clock)
+}
+
+// isolatorsOf returns the settings of the configured isolators, with their defaults, by the names that the plugins give themselves.
+// The settings are empty if the plugin or its block has errors, which checkConfiguration reports.
+func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMessage {
+	all := map[string]json.RawMessage{}
+	specs, _ := daemon.PluginSpecs(s)
+	for _, spec := range specs {
+		if spec.Kind != "isolator" {
+			continue
+		}
+		all[spec.Name] = json.RawMessage{}
+		if d, err := plugin.Inspect(ctx, plugin.Options{RequireChecksum: s.Master == nil}, spec); err == nil {
+			delete(all, spec.Name)
+			settings, _ := spec.Config.JSON(d.Schema)
+			all[d.Name] = append(json.RawMessage{}, settings...)
+		}
+	}
+	return all
+}
+
+// withSettings runs a check with a plugin's settings, or with nil if the plugin isn't configured. It skips the check if the settings
+// are unknown.
+func withSettings[T any](text json.RawMessage, check func(*T) []Finding) []Finding {
+	if text == nil {
+		return check(nil)
+	}
+	settings := new(T)
+	if json.Unmarshal(text, settings) != nil {
+		return nil
+	}
+	return check(settings)
+}
+
+func checkClock() []Finding {
+	if state, err := unix.Adjtimex(&unix.Timex{}); err == nil && state == unix.TIME_ERROR {
+		return []Finding{warning(syncClock, "nothing keeps the clock right; if it drifts, certificates and tokens are refused")}
+	}
+	return []Finding{fine("synchronized")}
+}

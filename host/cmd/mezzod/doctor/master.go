@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+)
+
+const (
+	// patience is how long a master or a registry may take to answer.
+	patience = 10 * time.Second
+	// maxSkew is how far the clock may be from a master's. The Date header counts whole seconds, and the answer takes time.
+	maxSkew = 15 * time.Second
+)
+
+// each runs a check of several addresses at the same time, and returns the findings in their order.
+func each(ctx context.Context, addresses []string, check func(context.Context, string) []Finding) []Finding {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	found := make([][]Finding, len(addresses))
+	var running sync.WaitGroup
+	for i, address := range addresses {
+		running.Go(func() { found[i] = check(ctx, address) })
+	}
+	running.Wait()
+	return slices.Concat(found...)
+}
+
+// checkMasters connects to each master as the agent would, and compares the clocks.
+func checkMasters(ctx context.Context, a *config.Agent) []Finding {
+	return each(ctx, a.Masters, func(ctx context.Context, master string) []Finding {
+		skew, err := daemon.ReachMaster(ctx, a, master)
+		found := []Finding{fine("%s accepts this agent's connection", master)}
+		if err != nil {
+			found = []Finding{unreachable(master, err, "systemctl start mezzo-master    # on that machine")}
+		}
+		found = named("masters", found)
+		if skew.Abs() > maxSkew {
+			off := failure(syncClock, "the clock is %s off from that of %s", skew.Abs().Round(time.Second), master)
+			found = append(found, named("clock", []Finding{off})...)
+		}
+		return found
+	})
+}
+
+// unreachable describes a failed connection. start is the fix if nothing listens at the address.
+func unreachable(address string, err error, start string) Finding {
+	var dns *net.DNSError
+	var dial *net.OpError
+	switch {
+	case errors.As(err, &dns):
+		return failure("getent hosts "+quote(dns.Name), "%s: %v; correct the name, or add it to DNS or /etc/hosts", address, err)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return failure(start, "%s: %v", address, err)
+	case errors.As(err, &dial) && dial.Op == "dial" && dial.Addr != nil && dial.Net != "unix":
+		host, _, _ := net.SplitHostPort(dial.Addr.String())
+		return failure("ip route get "+host, "%s: %v; check the route and the firewalls", address, err)
+	}
+	return failure("", "%s: %v", address, err)
+}

@@ -1,0 +1,46 @@
+package hosttest
+
+import (
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+)
+
+// The link, for tests that pose as agents.
+type (
+	LinkAgent                 = link.Agent
+	LinkClient                = link.Client
+	LinkDial                  = link.Dial
+	ExecutorExited            = linkv1.ExecutorExited
+	FrameworkMessage          = linkv1.FrameworkMessage
+	Hello                     = linkv1.Hello
+	Pong                      = linkv1.Pong
+	Register                  = linkv1.Register
+	ResourcesChanged          = linkv1.ResourcesChanged
+	StatusUpdate              = linkv1.StatusUpdate
+	Task                      = linkv1.Task
+	ToAgent                   = linkv1.ToAgent
+	ToAgent_Ping              = linkv1.ToAgent_Ping
+	ToAgent_Registered        = linkv1.ToAgent_Registered
+	ToMaster                  = linkv1.ToMaster
+	ToMaster_ExecutorExited   = linkv1.ToMaster_ExecutorExited
+	ToMaster_Hello            = linkv1.ToMaster_Hello
+	ToMaster_Message          = linkv1.ToMaster_Message
+	ToMaster_Pong             = linkv1.ToMaster_Pong
+	ToMaster_Register         = linkv1.ToMaster_Register
+	ToMaster_ResourcesChanged = linkv1.ToMaster_ResourcesChanged
+	ToMaster_Update           = linkv1.ToMaster_Update
+	Welcome                   = linkv1.Welcome
+)
+
+// The link, for tests that pose as agents.
+const (
+	MaxFramework = linkv1.MaxFramework
+	MaxMessage   = linkv1.MaxMessage
+	MaxPrompt    = linkv1.MaxPrompt
+)
+
+// The link, for tests that pose as agents.
+var (
+	NewLinkClient = link.NewClient
+	Executors     = linkv1.Executors
+)

@@ -1,0 +1,38 @@
+package hosttest
+
+import (
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/durable"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/runstore"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/trash"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+)
+
+// What the daemons store.
+type (
+	RecordContents   = record.Contents
+	RecordExecutor   = record.Executor
+	RunStoreOptions  = runstore.Options
+	RegistrySnapshot = registry.Snapshot
+	RaftMember       = raftstore.Member
+	RaftOptions      = raftstore.Options
+	RaftPlan         = raftstore.Plan
+)
+
+// What the daemons store.
+const (
+	RaftJoining = raftstore.Joining
+)
+
+// What the daemons store.
+var (
+	OpenAgentDB        = durable.Open
+	ReadRecords        = record.Read
+	ReadOperation      = record.ReadOperation
+	ReadReserved       = record.ReadReserved
+	OpenRunStore       = runstore.Open
+	EmptyTrash         = trash.Empty
+	RemoveThroughTrash = trash.Remove
+	OpenRaft           = raftstore.Open
+)

@@ -1,0 +1,221 @@
+package agent
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// If the results of a task's checks keep changing, it gets reportBurst updates at once, and then one per reportEvery.
+const (
+	reportBurst = 10
+	reportEvery = 10 * time.Second
+)
+
+// health is the verdict of a health check.
+type health uint8
+
+const (
+	healthUnknown health = iota
+	healthGood
+	healthBad
+)
+
+// results are what a task's checks have found.
+type results struct {
+	health health
+	check  *mesos.CheckStatusInfo // nil without a check; replaced, never changed
+}
+
+// checking is the state of a running task's checks. It has no record: the next agent takes the results from the task's
+// last update, and counts failures from zero.
+type checking struct {
+	latest, reported results
+	started          time.Duration // when the task did, on the monotonic clock
+	failures         uint32        // of the health check, in a row
+	why              string        // the health check failed last time; empty if it passed
+	skipping         bool          // the last probe was skipped
+	spent            time.Duration // when the updates so far would be over at one per reportEvery
+}
+
+// startChecks starts the checks of a task that has been reported as running, by this agent or an earlier one.
+func (a *Agent) startChecks(t *task) {
+	if len(t.facts.checks) == 0 {
+		return
+	}
+	age := max(a.now.Wall.Sub(t.runningSince()), 0)
+	last, _ := decode[mesos.TaskStatus]("status of task", t.id, t.stream.statuses[len(t.stream.statuses)-1]) // it was read before
+	found := results{check: last.GetCheckStatus()}
+	if last.GetHealthy() {
+		found.health = healthGood
+	} else if last != nil && last.Healthy != nil {
+		found.health = healthBad
+	}
+	t.checking = &checking{latest: found, reported: found, started: a.now.Mono - age}
+	for _, c := range t.facts.checks {
+		a.setTimer(t.timer(c.timer), c.delay-age)
+	}
+}
+
+// stopChecks ends a task's checks for good. The results of probes that are under way are ignored.
+func (a *Agent) stopChecks(t *task) {
+	if t.checking == nil {
+		return
+	}
+	t.checking = nil
+	for _, kind := range []TimerKind{TimerCheck, TimerHealth, TimerReport} {
+		a.cancelTimer(t.timer(kind))
+	}
+}
+
+// probe starts the probe that a timer stands for. Only its result sets the timer again, so probes never pile up.
+func (a *Agent) probe(t *task, timer TimerKind) {
+	for _, c := range t.facts.checks {
+		if c.timer == timer {
+			a.emit(Probe{Container: t.container().id, Probe: c.probe})
+		}
+	}
+}
+
+func (a *Agent) probed(t *task, e containerizer.Probed) {
+	state := t.checking
+	if state == nil {
+		return
+	}
+	c := &t.facts.checks[e.Index]
+	known := state.latest.health
+	if failure(c.probe.Kind, e) == "" {
+		known = healthGood
+	}
+	a.setTimer(t.timer(c.timer), c.pause(known, a.now.Mono-state.started))
+	skipped := e.Outcome == containerizer.ProbeSkipped
+	switch {
+	case skipped && !state.skipping:
+		a.complain(slog.LevelInfo, t.framework().principal, "check skipped", slog.String("container", e.ID), slog.String("reason", e.Message))
+	case skipped:
+	case c.timer == TimerCheck:
+		state.latest.check = checkStatus(c.probe.Kind, e)
+	default:
+		a.judge(t, c, failure(c.probe.Kind, e))
+	}
+	state.skipping = skipped
+	a.reportChecks(t)
+}
+
+// judge counts a result of the health check, and kills the task after too many failures. why is empty if it passed.
+func (a *Agent) judge(t *task, c *check, why string) {
+	state := t.checking
+	if why == "" {
+		state.latest.health, state.failures, state.why = healthGood, 0, ""
+		return
+	}
+	if state.latest.health == healthUnknown && a.now.Mono-state.started < c.grace {
+		return
+	}
+	if c.ofImage && state.latest.health == healthUnknown { // its grace period includes the retries
+		state.failures = c.maxFailures - 1
+	}
+	state.latest.health, state.why = healthBad, why
+	if state.failures++; state.failures < c.maxFailures {
+		return
+	}
+	if state.reported.health != healthBad {
+		a.updateChecks(t) // it's the last one, so it needn't wait
+	}
+	a.log(slog.LevelInfo, "killing an unhealthy task", slog.String("framework", t.framework().id), slog.String("task", t.id),
+		slog.String("reason", why))
+	a.endTask(t, kill{cause: causeUnhealthy, by: "its health check (" + why + ")"}, a.killGrace(t, nil))
+}
+
+// failure returns why a result is unhealthy, or nothing if it's healthy.
+func failure(kind containerizer.ProbeKind, e containerizer.Probed) string {
+	switch {
+	case e.Outcome != containerizer.ProbeAnswered:
+		return cmp.Or(e.Message, "no answer")
+	case kind == containerizer.ProbeCommand && e.Status != 0:
+		return "command " + describeWait(e.Status)
+	case kind == containerizer.ProbeHTTP && (e.Status < 200 || e.Status > 399):
+		return fmt.Sprintf("HTTP status %d", e.Status)
+	}
+	return ""
+}
+
+// checkStatus converts the result of a check. Without an answer, the status has only a type.
+func checkStatus(kind containerizer.ProbeKind, e containerizer.Probed) *mesos.CheckStatusInfo {
+	s, answered := &mesos.CheckStatusInfo{}, e.Outcome == containerizer.ProbeAnswered
+	switch kind {
+	case containerizer.ProbeCommand:
+		s.Type, s.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckStatusInfo_Command{}
+		if answered && e.Status&waitSignal == 0 {
+			s.Command.ExitCode = proto.Int32(int32(e.Status >> 8)) //nolint:gosec // an exit status
+		}
+	case containerizer.ProbeHTTP:
+		s.Type, s.Http = mesos.CheckInfo_HTTP.Enum(), &mesos.CheckStatusInfo_Http{}
+		if answered {
+			s.Http.StatusCode = proto.Uint32(uint32(e.Status)) //nolint:gosec // three digits
+		}
+	case containerizer.ProbeTCP:
+		s.Type, s.Tcp = mesos.CheckInfo_TCP.Enum(), &mesos.CheckStatusInfo_Tcp{}
+		if answered || e.Outcome == containerizer.ProbeFailed {
+			s.Tcp.Succeeded = &answered
+		}
+	}
+	return s
+}
+
+// reportChecks makes an update if the results have changed. It waits until all earlier updates are acknowledged, so a
+// framework that was away gets the latest results and not all of them.
+func (a *Agent) reportChecks(t *task) {
+	state := t.checking
+	if state == nil || t.stream.first() != nil ||
+		state.latest.health == state.reported.health && proto.Equal(state.latest.check, state.reported.check) {
+		return
+	}
+	if wait := state.spent - (reportBurst-1)*reportEvery - a.now.Mono; wait > 0 {
+		a.setTimer(t.timer(TimerReport), wait)
+		return
+	}
+	state.spent = max(state.spent, a.now.Mono) + reportEvery
+	// After TASK_STARTING and TASK_RUNNING, each of these updates takes the place of the one before, also on disk.
+	if n := len(t.stream.statuses); n > 2 {
+		t.stream.statuses = t.stream.statuses[:n-1]
+		a.writeAcknowledged(t)
+	}
+	a.updateChecks(t)
+}
+
+// updateChecks makes an update with one result that has changed, because an update has one reason.
+func (a *Agent) updateChecks(t *task) {
+	state := t.checking
+	reason, message := mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED, ""
+	if state.reported.health != state.latest.health {
+		state.reported.health, reason = state.latest.health, mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
+	} else {
+		state.reported.check = state.latest.check
+	}
+	if state.why != "" {
+		message = "Health check failed: " + state.why
+	}
+	s := a.executorStatus(t, mesos.TaskState_TASK_RUNNING, message)
+	s.Reason, s.CheckStatus = &reason, state.reported.check
+	if state.reported.health != healthUnknown {
+		s.Healthy = proto.Bool(state.reported.health == healthGood)
+	}
+	a.update(t, s)
+}
+
+// emptyCheckStatus returns what the updates that change a task's state say about its check, or nil if it has none.
+func (t *task) emptyCheckStatus() *mesos.CheckStatusInfo {
+	for _, c := range t.facts.checks {
+		if c.timer == TimerCheck {
+			return checkStatus(c.probe.Kind, containerizer.Probed{Outcome: containerizer.ProbeSkipped})
+		}
+	}
+	return nil
+}

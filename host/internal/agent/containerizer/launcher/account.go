@@ -1,0 +1,275 @@
+package launcher
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os/user"
+	"slices"
+	"strings"
+
+	passwd "github.com/moby/sys/user"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
+)
+
+// Limits on an image's /etc/passwd and /etc/group, which the agent reads for every launch.
+const (
+	maxUserList = 1 << 20
+	maxGroups   = 1000
+)
+
+// userLists are the files /etc/passwd and /etc/group of an image. A missing file is empty.
+type userLists struct {
+	users, groups []byte
+	err           error // why they couldn't be read; it only matters for a user that has to come from them
+}
+
+func readUserLists(read func(path string) ([]byte, error)) (lists userLists) {
+	for path, text := range map[string]*[]byte{"/etc/passwd": &lists.users, "/etc/group": &lists.groups} {
+		var err error
+		if *text, err = read(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return userLists{err: fmt.Errorf("read the image's users: %w", err)}
+		}
+	}
+	return lists
+}
+
+// account is a user in a container with an image.
+type account struct {
+	ids  *fetcher.Owner // nil for those of the agent
+	home string         // empty if the image has no entry for the user
+}
+
+// lookUp resolves USER or USER:GROUP, by name or number, as Docker does. A number without an entry gets the group otherwise.
+func (lists userLists) lookUp(name string, otherwise int) (account, error) {
+	if lists.err != nil {
+		return account{}, lists.err
+	}
+	u, err := passwd.GetExecUser(name, &passwd.ExecUser{Gid: otherwise}, bytes.NewReader(lists.users), bytes.NewReader(lists.groups))
+	if err != nil {
+		return account{}, fmt.Errorf("look in the image: %w", err)
+	}
+	if u.Gid == sameAsUser {
+		u.Gid = u.Uid
+	}
+	if len(u.Sgids) > maxGroups {
+		return account{}, fmt.Errorf("it is in more than %d groups in the image's /etc/group", maxGroups)
+	}
+	var ids []uint32
+	for _, id := range append([]int{u.Uid, u.Gid}, u.Sgids...) {
+		if id < 0 || id > math.MaxInt32 {
+			return account{}, fmt.Errorf("the image gives it the invalid ID %d", id)
+		}
+		ids = append(ids, uint32(id))
+	}
+	groups := slices.Compact(slices.Sorted(slices.Values(ids[1:])))
+	return account{&fetcher.Owner{UID: ids[0], GID: ids[1], Groups: groups}, u.Home}, nil
+}
+
+// sameAsUser stands for the group with the user's own number.
+const sameAsUser = math.MinInt32
+
+// withHome returns an account with these IDs, and with the home that the image has for them.
+func (lists userLists) withHome(ids *fetcher.Owner) account {
+	found, _ := lists.lookUp(fmt.Sprint(cmp.Or(ids, &fetcher.Owner{}).UID), 0) // without an entry, there's no home
+	return account{ids, found.home}
+}
+
+// findAccount resolves the user of a command in an image.
+func (l *Launcher) findAccount(ctx context.Context, name string, trust containerizer.Trust, lists userLists) (account, error) {
+	if !l.config.SwitchUser {
+		return lists.withHome(nil), nil
+	}
+	if trust == containerizer.AsUser {
+		return l.findUntrusted(ctx, name, lists)
+	}
+	found, err := lists.lookUp(name, 0)
+	switch {
+	case err == nil:
+		found.home = cmp.Or(found.home, "/")
+		return found, nil
+	case name == "" || name == runas.Root: // an image needs no accounts for that
+		return account{&fetcher.Owner{Groups: []uint32{0}}, "/"}, nil
+	case trust == containerizer.AsRoot:
+		ids, here := l.resolve(ctx, name)
+		if here == nil {
+			return lists.withHome(ids), nil
+		}
+		if !isUnknownUser(here) {
+			err = fmt.Errorf("%w; on this machine: %w", err, here)
+		}
+	}
+	return account{}, fmt.Errorf("user %.100q: %w", name, err)
+}
+
+// findUntrusted resolves a user that policy has allowed by its name alone. If the machine has no account with that name, the image may
+// only choose IDs that mean nothing on the machine: a container reaches the machine's files through volumes, and through descriptors
+// that other tasks send it.
+func (l *Launcher) findUntrusted(ctx context.Context, name string, lists userLists) (account, error) {
+	ids, err := l.resolve(ctx, name)
+	if !isUnknownUser(err) {
+		return lists.withHome(ids), err
+	}
+	found, err := lists.lookUp(name, sameAsUser)
+	if errors.Is(err, passwd.ErrNoPasswdEntries) {
+		return account{}, fmt.Errorf("user %.100q is neither in the image nor on this machine", name)
+	}
+	if err != nil {
+		return account{}, fmt.Errorf("user %.100q: %w", name, err)
+	}
+	if err := l.checkUnused(ctx, found.ids); err != nil {
+		return account{}, fmt.Errorf("user %.100q is only in the image, which %w; make an account for the user here", name, err)
+	}
+	return found, nil
+}
+
+func isUnknownUser(err error) bool { return errors.As(err, new(user.UnknownUserError)) }
+
+// localAccounts returns the names of the users and groups in the machine's files, by ID.
+func localAccounts() (userNames, groupNames map[int]string, err error) {
+	users, err1 := passwd.ParsePasswdFile("/etc/passwd")
+	groups, err2 := passwd.ParseGroupFile("/etc/group")
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, nil, err
+	}
+	userNames, groupNames = map[int]string{0: runas.Root}, map[int]string{0: runas.Root}
+	for _, u := range slices.Backward(users) {
+		userNames[u.Uid] = u.Name
+	}
+	for _, g := range slices.Backward(groups) {
+		groupNames[g.Gid] = g.Name
+	}
+	return userNames, groupNames, nil
+}
+
+// addAccounts adds what NSS has for some IDs, or all that it lists if there are none.
+func addAccounts(ctx context.Context, names map[int]string, from nss.Database, ids ...uint32) error {
+	found, err := nss.Names(ctx, from, ids...)
+	for id, name := range found {
+		names[int(id)] = cmp.Or(names[int(id)], name)
+	}
+	return err
+}
+
+// checkUnused returns an error for IDs that mean somebody else on the machine.
+func (l *Launcher) checkUnused(ctx context.Context, ids *fetcher.Owner) error {
+	userNames, groupNames, err := localAccounts()
+	if err == nil {
+		err = addAccounts(ctx, userNames, nss.Users, ids.UID)
+	}
+	if err == nil {
+		err = addAccounts(ctx, groupNames, nss.Groups, ids.Groups...)
+	}
+	if err != nil {
+		return fmt.Errorf("gives it IDs that can't be checked: %w", err)
+	}
+	if holder := l.holderOf(ids.UID, userNames); holder != "" {
+		return fmt.Errorf("gives it the user ID %d of %s on this machine", ids.UID, holder)
+	}
+	for _, gid := range ids.Groups {
+		if holder := l.holderOf(gid, groupNames); holder != "" {
+			return fmt.Errorf("gives it the group ID %d of %s on this machine", gid, holder)
+		}
+	}
+	return nil
+}
+
+// holderOf returns who owns an ID on the machine, or "" if nobody does.
+func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
+	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use them without an account
+	first := l.config.Privileges.FirstID
+	_, end := principalIDs(first)
+	switch name, ok := accounts[int(id)]; {
+	case ok:
+		return cmp.Or(name, "an account")
+	case id >= firstDynamic && id <= lastDynamic:
+		return "a service"
+	case first != 0 && id >= first && id < max(end, first+initproto.UserIDs): // tasks in those namespaces would mistake it for one of their users
+		return "a user namespace"
+	}
+	return ""
+}
+
+// firstOwner returns who owns a new sandbox and fetches its files, or nil for the agent's own user. The fetcher sees the machine's files,
+// so it never has IDs that come from an image.
+func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
+	if s.Trust == containerizer.InNamespace {
+		last := firstID + initproto.UserIDs - 1 // images avoid 65535, so it owns no team's files in host paths
+		return &fetcher.Owner{UID: last, GID: last}, nil
+	}
+	owner, err := l.resolve(ctx, s.User)
+	if (s.Image != nil || s.Idle) && (isUnknownUser(err) || err != nil && s.Trust == containerizer.AsRoot) {
+		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // the image, or that of a nested container, may know the user
+	}
+	return owner, err
+}
+
+// checkTrust returns an error if a container can't run as its Trust says.
+func (c *Config) checkTrust(s *containerizer.Spec) error {
+	switch {
+	case s.ImageUser && (s.Image == nil || s.Trust == containerizer.AsUser):
+		return errors.New("the task can't run as its image's user: that needs an image, and a policy that allows it")
+	case s.Trust == containerizer.AsUser, s.Trust == containerizer.AsRoot:
+		return nil
+	case s.Trust != containerizer.InNamespace:
+		return fmt.Errorf("this agent doesn't know the way to run the task (%d): upgrade it", s.Trust)
+	case s.Image == nil || s.Idle:
+		return errors.New(onlyInNamespace + ", which needs an image and a command")
+	case !c.Namespaces || c.Privileges.FirstID == 0:
+		return errors.New(onlyInNamespace + ", which needs an agent that runs as root on Linux, with the linux launcher")
+	}
+	return nil
+}
+
+// findUser decides the command's IDs and its home, once the image is there. It gives the sandbox to that user.
+func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) error {
+	s := &c.spec
+	plan.volumeOwner = plan.owner
+	switch {
+	case onWindows, s.Idle:
+		return nil
+	case plan.image == nil:
+		plan.home = l.machineHome(ctx, c, plan.owner)
+		return nil
+	case s.ImageUser:
+		s.User = cmp.Or(plan.image.User, runas.Root)
+	}
+	lists := readUserLists(func(path string) ([]byte, error) { return l.images.ReadFile(c.record.Image, path, maxUserList) })
+	found, err := l.findAccount(ctx, s.User, s.Trust, lists)
+	if err != nil {
+		return err
+	}
+	former := cmp.Or(plan.owner, &fetcher.Owner{})
+	plan.owner, plan.home = found.ids, found.home
+	if found.ids != nil && found.ids.UID == 0 {
+		plan.owner, plan.rootIDs = nil, found.ids
+	}
+	if s.Trust == containerizer.AsRoot {
+		plan.volumeOwner = plan.owner
+	} else if s.Trust == containerizer.InNamespace {
+		plan.volumeOwner = &fetcher.Owner{UID: nobody, GID: nobody}
+	}
+	// An entrypoint may switch from root to any other user. Nobody else can reach the sandbox.
+	open := plan.owner == nil && s.Trust != containerizer.AsUser && onlyRootReaches(s.Sandbox)
+	if err := giveSandbox(s.Sandbox, *former, *cmp.Or(found.ids, &fetcher.Owner{}), open); err != nil {
+		return fmt.Errorf("give the sandbox to user %.100q: %w", s.User, err)
+	}
+	return nil
+}
+
+// withHome returns an environment that has HOME.
+func withHome(env []string, home string) []string {
+	if onWindows || slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "HOME=") }) {
+		return env
+	}
+	return append(env, "HOME="+home)
+}

@@ -1,0 +1,63 @@
+package launcher
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+)
+
+// wantsDockerDefaults reports whether a container has asked for Docker's rule for users, whatever policy has made of that. Such a
+// container also gets Docker's working directory and HOSTNAME.
+func wantsDockerDefaults(s *containerizer.Spec) bool {
+	if s.Image == nil || onWindows {
+		return false
+	}
+	label := s.Labels[runas.Label]
+	return s.Trust != containerizer.AsUser || label == "true" || s.Image.LikeDocker && label != "false"
+}
+
+// startsInRoot reports whether a command starts in /, instead of in the sandbox. Without a WORKDIR, an image's own program expects
+// that, as in ENTRYPOINT ["./start"]. A task that has its own program, or puts files into the sandbox, expects the sandbox.
+func startsInRoot(s *containerizer.Spec, i *image.Image) bool {
+	own := slices.Concat(i.Entrypoint, i.Cmd)
+	return i.WorkingDir == "" && len(own) > 0 && !s.Command.Shell && s.Command.Value == own[0] && wantsDockerDefaults(s) && !fillsSandbox(s)
+}
+
+func fillsSandbox(s *containerizer.Spec) bool {
+	return len(s.URIs) > 0 || !s.Resources.PersistentVolumes().IsEmpty() ||
+		slices.ContainsFunc(s.Volumes, func(v containerizer.Volume) bool { return !filepath.IsAbs(v.Path) }) ||
+		slices.ContainsFunc(s.LocalVolumes, func(v containerizer.LocalVolume) bool { return !filepath.IsAbs(v.Path) }) ||
+		slices.ContainsFunc(s.ImageVolumes, func(v containerizer.ImageVolume) bool { return !filepath.IsAbs(v.Path) })
+}
+
+// imageEnvironment returns the variables that come with the container's image.
+func (m *merged) imageEnvironment(s *containerizer.Spec) []string {
+	if m.image == nil {
+		return nil
+	}
+	if !wantsDockerDefaults(s) {
+		return m.image.Env
+	}
+	return append([]string{"HOSTNAME=" + m.seenHostname()}, m.image.Env...)
+}
+
+// seenHostname returns the host name that the command sees: its own, its parent's, or the machine's.
+func (m *merged) seenHostname() string {
+	if m.Hostname != "" {
+		return m.Hostname
+	}
+	for _, file := range m.parent.NetworkFiles {
+		if file.Destination == "/etc/hostname" {
+			if name, err := os.ReadFile(file.Source); err == nil {
+				return strings.TrimSpace(string(name))
+			}
+		}
+	}
+	name, _ := os.Hostname() // it can't fail on Linux
+	return name
+}

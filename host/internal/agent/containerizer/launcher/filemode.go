@@ -1,0 +1,58 @@
+package launcher
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// fileModeLabel, followed by the container_path of a secret, is the label that has the file's mode. Mesos's API has no field for that.
+const fileModeLabel = "file_mode:"
+
+// secretFile is a volume that is a secret. The mode 0 means that only the command's user can read it.
+type secretFile struct {
+	content string
+	mode    uint32
+}
+
+// fileModes returns the modes in a task's labels, by path. They have only permissions: no file can be setuid.
+func fileModes(labels map[string]string) (map[string]uint32, error) {
+	modes := map[string]uint32{}
+	for key, value := range labels {
+		path, found := strings.CutPrefix(key, fileModeLabel)
+		if !found {
+			continue
+		}
+		mode, err := strconv.ParseUint(value, 8, 9)
+		if err != nil || mode == 0 {
+			return nil, fmt.Errorf("the label %.200q must be an octal number from 0001 to 0777, not %.40q", key, value)
+		}
+		modes[filepath.Clean(path)] = uint32(mode)
+	}
+	return modes, nil
+}
+
+// addSecretFiles adds the mounts of the volumes that are secrets.
+func (m *merged) addSecretFiles(s *containerizer.Spec) error {
+	modes, err := fileModes(s.Labels)
+	if err != nil {
+		return err
+	}
+	for _, v := range s.LocalVolumes {
+		if v.Secret == nil {
+			continue
+		}
+		options := []string{"ro", "nosuid", "nodev"}
+		if modes[v.Path]&0o111 == 0 {
+			options = append(options, "noexec")
+		}
+		m.volumes = append(m.volumes, isolator.Mount{Type: initproto.SecretFile, Source: strconv.Itoa(len(m.secrets)), Destination: v.Path, Options: options})
+		m.secrets = append(m.secrets, secretFile{string(v.Secret), modes[v.Path]})
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package launcher
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
+)
+
+// idRanges has the machine's IDs for user namespaces. The kernel tells users apart only by ID, as for SO_REUSEPORT and for limits,
+// so each principal has a range of its own. A range is named by its first ID.
+type idRanges struct {
+	mu       sync.Mutex
+	owners   map[uint32]string   // the principals, by range; nil until they're read
+	ranges   map[string]uint32   // the same by principal, if they're within principalIDs
+	mappings map[uint32]*os.File // see userMapping
+}
+
+// principalIDs returns the IDs for the ranges of principals, without end. They follow the shared range, and begin at multiples of their
+// size, so two ranges never overlap in part, even if the shared one moves.
+func principalIDs(shared uint32) (start, end uint32) {
+	const size, most, ceiling = initproto.UserIDs, 4095, 1 << 31 // some programs take higher IDs for negative ones
+	start = min((shared+2*size-1)/size*size, ceiling)
+	return start, min(start+most*size, ceiling)
+}
+
+// firstID returns the machine's ID for root in a container's user namespace, if it gets one.
+func (l *Launcher) firstID(s *containerizer.Spec) (uint32, error) {
+	if s.Trust != containerizer.InNamespace || s.Principal == "" {
+		return l.config.Privileges.FirstID, nil
+	}
+	folder := filepath.Join(cmp.Or(l.config.WorkDir, l.config.RuntimeDir), "users")
+	first, err := l.ids.of(s.Principal, folder, l.config.Privileges.FirstID)
+	if err != nil {
+		return 0, fmt.Errorf("find the IDs for the user namespace of principal %.100q: %w", s.Principal, err)
+	}
+	return first, nil
+}
+
+// of returns a principal's range. The search for a new one starts at a hash of the name, so that most agents choose the same.
+func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	start, end := principalIDs(shared)
+	if err := r.load(folder, start, end); err != nil {
+		return 0, err
+	}
+	if first, ok := r.ranges[principal]; ok {
+		return first, nil
+	}
+	used, err := rangesOfAccounts()
+	if err != nil {
+		return 0, err
+	}
+	sum, count := sha256.Sum256([]byte(principal)), (end-start)/initproto.UserIDs
+	for i := range count {
+		first := start + (binary.BigEndian.Uint32(sum[:])%count+i)%count*initproto.UserIDs
+		if _, taken := r.owners[first]; taken || used[first] {
+			continue
+		}
+		if err := writeDurably(filepath.Join(folder, fmt.Sprint(first)), principal+"\n"); err != nil {
+			r.owners = nil // the file may be there
+			return 0, err
+		}
+		r.owners[first], r.ranges[principal] = principal, first
+		return first, nil
+	}
+	return 0, fmt.Errorf("no range of IDs is left (an operator can remove former principals from %s, or lower user_namespace_first_id)", folder)
+}
+
+// load reads the folder once. It has a file for each range, with the name of its principal.
+func (r *idRanges) load(folder string, start, end uint32) error {
+	if r.owners != nil {
+		return nil
+	}
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return err
+	}
+	owners, ranges := map[uint32]string{}, map[string]uint32{}
+	for _, e := range entries {
+		id, err := strconv.ParseUint(e.Name(), 10, 32)
+		if err != nil || id%initproto.UserIDs != 0 {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(folder, e.Name()))
+		if err != nil {
+			return err
+		}
+		first, principal := uint32(id), strings.TrimSuffix(string(text), "\n")
+		if owners[first] = principal; first >= start && first < end {
+			ranges[principal] = cmp.Or(ranges[principal], first)
+		}
+	}
+	r.owners, r.ranges = owners, ranges
+	return nil
+}
+
+// rangesOfAccounts returns the ranges in which the machine has a user or a group.
+func rangesOfAccounts() (map[uint32]bool, error) {
+	users, groups, err := localAccounts()
+	if err != nil {
+		return nil, err
+	}
+	// Many directories list nothing, or take minutes. That mustn't stop images from running, and other launches wait meanwhile.
+	ctx, stop := context.WithTimeout(context.Background(), time.Second)
+	defer stop()
+	_, _ = addAccounts(ctx, users, nss.Users), addAccounts(ctx, groups, nss.Groups)
+	used := map[uint32]bool{}
+	for _, accounts := range []map[int]string{users, groups} {
+		for id := range accounts {
+			used[uint32(id)/initproto.UserIDs*initproto.UserIDs] = true //nolint:gosec // an ID
+		}
+	}
+	return used, nil
+}
+
+// writeDurably writes a file that is whole or missing after a crash, in a folder that may be new.
+func writeDurably(path, text string) error {
+	flush := func(path string) error {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		return errors.Join(f.Sync(), f.Close())
+	}
+	draft, folder := path+".new", filepath.Dir(path)
+	if err := cmp.Or(os.WriteFile(draft, []byte(text), 0o600), flush(draft)); err != nil {
+		return err
+	}
+	return cmp.Or(os.Rename(draft, path), flush(folder), flush(filepath.Dir(folder)))
+}
+
+// userMapping returns a user namespace with a range of IDs, for ID-mapped mounts. The first call makes it.
+func (l *Launcher) userMapping(first uint32) (*os.File, error) {
+	l.ids.mu.Lock()
+	defer l.ids.mu.Unlock()
+	if f := l.ids.mappings[first]; f != nil {
+		return f, nil
+	}
+	f, err := l.newUserNamespace(first)
+	if err != nil {
+		return nil, fmt.Errorf("make a user namespace (check the sysctl user.max_user_namespaces): %w", err)
+	}
+	if l.ids.mappings == nil {
+		l.ids.mappings = map[uint32]*os.File{}
+	}
+	l.ids.mappings[first] = f
+	return f, nil
+}
+
+func (r *idRanges) close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range r.mappings {
+		_ = f.Close() // it only names the namespace
+	}
+}

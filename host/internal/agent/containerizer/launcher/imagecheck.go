@@ -1,0 +1,36 @@
+package launcher
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+)
+
+// addImageCheck adds the probe for the image's HEALTHCHECK to a plan that has its capabilities. The task didn't ask for this very check,
+// so it runs without it if it can't have it.
+func (l *Launcher) addImageCheck(p *initproto.Plan, c *container, m *merged) error {
+	h := m.healthCheck
+	if h == nil {
+		return nil
+	}
+	if m.traces(p) {
+		m.skipImageCheck("the container has CAP_SYS_PTRACE")
+		return nil
+	}
+	c.spec.Probes = append(slices.Clone(c.spec.Probes), containerizer.Probe{
+		Index: len(c.spec.Probes), Kind: containerizer.ProbeCommand, Command: containerizer.Command{Value: h.Command[0], Arguments: h.Command},
+	})
+	c.mu.Lock()
+	c.record.ImageCheck = &containerizer.ImageCheck{Interval: h.Interval, Timeout: h.Timeout, StartPeriod: h.StartPeriod, Retries: h.Retries}
+	c.mu.Unlock()
+	return m.addProbes(p, l.config.Agent, c.spec)
+}
+
+// skipImageCheck tells the task why the image's HEALTHCHECK doesn't run, if it should have.
+func (m *merged) skipImageCheck(why string) {
+	if m.healthCheck != nil {
+		_, _ = fmt.Fprintln(m.stderr, "The image's HEALTHCHECK doesn't run, because "+why)
+	}
+}

@@ -1,0 +1,175 @@
+package launcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+)
+
+// usersLabel is the label with which a task asks for a user namespace. Mesos has no field for that.
+const usersLabel = "user_namespace"
+
+// onlyInNamespace begins the errors about a container that can't have the user namespace that it needs.
+const onlyInNamespace = "policy lets the task have its user only in a user namespace"
+
+// ownUsers reports whether a container gets a user namespace. It returns an error if it should get one but can't.
+func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
+	value, asked := s.Labels[usersLabel]
+	who := "the task asks for a user namespace"
+	switch {
+	case s.Idle: // only commands enter one
+		return false, nil
+	case asked && value != "true" && value != "false":
+		return false, fmt.Errorf("the task's label %s must be true or false", usersLabel)
+	case s.Trust == containerizer.InNamespace:
+		who = onlyInNamespace
+	case value == "true":
+	case site.UserNamespaces && m.image != nil:
+		who = "this agent runs all images in user namespaces"
+	default:
+		return false, nil
+	}
+	switch {
+	case m.image == nil:
+		return false, errors.New(who + ", which needs an image")
+	case s.Linux.Privileged:
+		return false, errors.New(who + ", so the container can't be privileged")
+	case m.launcher != "":
+		return false, fmt.Errorf("%s, so isolator %q can't start the container", who, m.launcher)
+	case s.Trust == containerizer.InNamespace && (s.Linux.SharePID || s.Linux.ShareIPC && s.Parent == ""): // tasks without a principal have the same IDs
+		return false, errors.New(who + ", so the container can't share the agent's PID or IPC namespace")
+	}
+	return true, nil
+}
+
+// addUsers adds a user namespace to mezzo-init's plan, if the container gets one.
+func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) error {
+	own, err := m.ownUsers(l.config.Privileges, s)
+	if !own {
+		return err
+	}
+	mapping, err := l.userMapping(m.firstID)
+	if err != nil {
+		return err
+	}
+	images, err := filepath.EvalSymlinks(l.config.Images.Folder) // as the sources of volumes are
+	if err != nil {
+		return err
+	}
+	confined := s.Trust == containerizer.InNamespace
+	if confined && !onlyRootReaches(s.Sandbox) {
+		return errors.New(onlyInNamespace + ", which needs a sandbox in a folder that only root can enter")
+	}
+	p.Users = &initproto.Users{
+		First: m.firstID, Mapping: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), mapping.Fd()), Images: images, Confined: confined, NoSetID: m.noSetID,
+	}
+	if c := p.Capabilities; m.noFileCaps && c != nil {
+		for _, set := range []*uint64{&c.Bounding, &c.Effective, &c.Permitted, &c.Inheritable, &c.Ambient} {
+			*set &^= setFileCaps
+		}
+	}
+	return nil
+}
+
+// setFileCaps is the bit of CAP_SETFCAP.
+const setFileCaps = 1 << 31
+
+// withRemedy adds to a launch's error how a task that names no user can do without a user namespace. The errors of mezzo-init are only text.
+func withRemedy(s *containerizer.Spec, err error) error {
+	if err == nil || s.Trust != containerizer.InNamespace || !s.ImageUser || !strings.Contains(err.Error(), "user namespace") {
+		return err
+	}
+	return fmt.Errorf("%w; to run without a user namespace, name one of the team's users, or set the task label image_user=false", err)
+}
+
+// isMachineRoot reports whether policy has let the command be root on the machine.
+func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != containerizer.InNamespace }
+
+// confineVolumes keeps a container with InNamespace from gaining rights through its volumes.
+//
+// On an ID-mapped mount, its root acts as the machine's, and can leave setuid programs. So a volume is only mapped if it's the task's own, and
+// lies below a folder that only root can enter. Containers mount such volumes with nosuid. All others keep the machine's IDs, which
+// mean nobody there. But whoever ran a program with them could act as the team, so none may be left either.
+func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
+	if m.trust != containerizer.InNamespace {
+		return nil
+	}
+	own := []string{s.Sandbox, m.parent.Sandbox, c.Images.Folder + separator + "containers"}
+	for _, a := range m.persistent {
+		if err := a.checkClosed(); err != nil {
+			return err
+		}
+	}
+	for _, a := range slices.Concat(m.persistent, m.inherited) {
+		own = append(own, a.Source)
+	}
+	own = append(slices.DeleteFunc(own, func(top string) bool { return top == "" || !onlyRootReaches(top) }), m.mappedNamed...)
+	m.unmapped = map[string]bool{}
+	for _, v := range m.volumes {
+		hostPath := slices.ContainsFunc(s.LocalVolumes, func(l containerizer.LocalVolume) bool { return l.HostPath == v.Source })
+		if v.Type != "bind" || !hostPath && slices.ContainsFunc(own, func(top string) bool { return within(v.Source, top) }) {
+			continue
+		}
+		m.unmapped[v.Source] = true
+		m.noSetID = m.noSetID || !slices.Contains(v.Options, "ro") && runsSetID(v.Source)
+	}
+	return nil
+}
+
+// confineNamed decides how a container with InNamespace gets a driver's volume; see confineVolumes. It returns the ID that the container's
+// root has in the volume.
+//
+// Unless the plugin is known to keep its volumes private, a volume may also be mounted elsewhere, or on other machines, and without nosuid.
+func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, plugin, path string, writable bool) (uint32, error) {
+	if m.trust != containerizer.InNamespace {
+		return 0, nil
+	}
+	mapping, err := l.userMapping(m.firstID)
+	if err != nil {
+		return 0, err
+	}
+	var source string
+	var mapped bool
+	err = l.look(ctx, c, func() (err error) {
+		source, err = filepath.EvalSymlinks(path)
+		mapped = err == nil && onlyRootReaches(source) && canMapIDs(source, mapping)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	exposed := writable && (l.config.PrivateVolumes == nil || !l.config.PrivateVolumes(plugin))
+	if m.noSetID = m.noSetID || exposed; !mapped {
+		return m.firstID, nil
+	}
+	m.mappedNamed, m.noFileCaps = append(m.mappedNamed, source), m.noFileCaps || exposed
+	return 0, nil
+}
+
+// checkClosed returns an error if a container with InNamespace can't have a persistent volume; see confineVolumes.
+func (a attachment) checkClosed() error {
+	if onlyRootReaches(a.Source) {
+		return nil
+	}
+	return fmt.Errorf("mount persistent volume %q: %s, so a folder above %s must belong to root and have the mode 0700", a.ID, onlyInNamespace, a.Source)
+}
+
+// lowPorts reports whether every user may use ports below 1024 in the container's own network. If the site reserves them, that
+// takes NET_BIND_SERVICE, which by itself has no effect in a user namespace.
+func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
+	if !site.ReserveLowPorts {
+		return true
+	}
+	if own, _ := m.ownUsers(site, *s); !own || m.trust == containerizer.InNamespace {
+		return false
+	}
+	c, err := m.capabilities(site, *s)
+	return err == nil && c != nil && slices.Contains(capabilitiesOf(c.Effective), "CAP_NET_BIND_SERVICE")
+}

@@ -1,0 +1,138 @@
+package launcher
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/volume"
+)
+
+var _ containerizer.ManagedVolumes = (*Launcher)(nil)
+
+// changer begins the names under which requests count as users of a volume. No container's ID has a space.
+const changer = "request "
+
+// manager returns nil unless the plugin can list, grow and delete its volumes.
+func (p *volumePlugin) manager() containerizer.VolumeManager {
+	if m, ok := p.Volumes.(containerizer.VolumeManager); ok && m.Manages() {
+		return m
+	}
+	return nil
+}
+
+// list returns the volumes of a plugin that has a manager.
+func (p *volumePlugin) list(ctx context.Context) (found []volume.Info, err error) {
+	err = callReady(ctx, p.ready, func(ctx context.Context) (err error) {
+		found, err = p.Volumes.(containerizer.VolumeManager).List(ctx)
+		return err
+	})
+	return found, err
+}
+
+// idOf is the inverse of volumeID.key. If the key is a hash, it serves as the name.
+func idOf(plugin, key string) volumeID {
+	name, driver, other := strings.Cut(key, "@")
+	id := volumeID{Plugin: plugin, Driver: plugin}
+	id.Name, _ = url.PathUnescape(name) // an error leaves it empty
+	if other {
+		id.Driver, _ = url.PathUnescape(driver)
+	}
+	if id.Name == "" || id.key() != key {
+		return volumeID{Plugin: plugin, Driver: plugin, Name: key}
+	}
+	return id
+}
+
+// inUse reports whether a container uses a volume, or is about to.
+func (v *volumes) inUse(id volumeID) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if use := v.all[id]; use != nil {
+		for user := range use.users {
+			if !strings.HasPrefix(user, changer) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ListVolumes implements containerizer.ManagedVolumes.
+func (l *Launcher) ListVolumes(ctx context.Context) (all []containerizer.ManagedVolume, _ error) {
+	ctx, stop := l.withTimeout(ctx)
+	defer stop()
+	for _, p := range l.volumes.plugins {
+		if p.manager() == nil {
+			continue
+		}
+		found, err := p.list(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("list volumes: %w", err)
+		}
+		for _, info := range found {
+			id := idOf(p.Name, info.Volume)
+			all = append(all, containerizer.ManagedVolume{
+				Driver: id.Driver, Name: id.Name, SizeBytes: info.SizeBytes, UsedBytes: info.UsedBytes, InUse: l.volumes.inUse(id),
+			})
+		}
+	}
+	return all, nil
+}
+
+// GrowVolume implements containerizer.ManagedVolumes.
+func (l *Launcher) GrowVolume(ctx context.Context, ref containerizer.VolumeRef, size uint64) error {
+	return l.changeVolume(ctx, ref, func(ctx context.Context, m containerizer.VolumeManager, id volumeID) error {
+		return m.Grow(ctx, id.key(), size)
+	})
+}
+
+// DeleteVolume implements containerizer.ManagedVolumes.
+func (l *Launcher) DeleteVolume(ctx context.Context, ref containerizer.VolumeRef) error {
+	return l.changeVolume(ctx, ref, func(ctx context.Context, m containerizer.VolumeManager, id volumeID) error {
+		if l.volumes.inUse(id) {
+			return sdk.Errorf(sdk.FailedPrecondition, "a task uses it; stop the task first")
+		}
+		return m.Delete(ctx, id.key())
+	})
+}
+
+// changeVolume calls change for an existing volume. The request counts as a user of the volume, so that it takes turns with containers.
+func (l *Launcher) changeVolume(ctx context.Context, ref containerizer.VolumeRef, change func(context.Context, containerizer.VolumeManager, volumeID) error) error {
+	id, err := l.volumes.find(ref.Driver, ref.Name)
+	if err != nil {
+		return sdk.Errorf(sdk.NotFound, "this agent has no volume driver %.80q", ref.Driver)
+	}
+	p := l.volumes.plugin(id.Plugin)
+	m := p.manager()
+	if m == nil {
+		return sdk.Errorf(sdk.Unimplemented, "the plugin %q can't grow or delete volumes", p.Name)
+	}
+	ctx, stop := l.withTimeout(ctx)
+	defer stop()
+	found, err := p.list(ctx)
+	if err != nil {
+		return err
+	}
+	if key := id.key(); !slices.ContainsFunc(found, func(info volume.Info) bool { return info.Volume == key }) {
+		return sdk.Errorf(sdk.NotFound, "this agent has no %s", id)
+	}
+	user := changer + rand.Text()
+	l.volumes.hold(user, ref.Principal, []volumeID{id})
+	defer func() {
+		if err := l.volumes.release(l.ctx, user, id); err != nil {
+			l.config.Logger.Error("volume was not unmounted", "volume", id.Name, "error", err)
+		}
+	}()
+	l.volumes.mu.Lock()
+	use := l.volumes.all[id]
+	l.volumes.mu.Unlock()
+	return use.inTurn(ctx, func(ctx context.Context) error {
+		return callReady(ctx, p.ready, func(ctx context.Context) error { return change(ctx, m, id) })
+	})
+}

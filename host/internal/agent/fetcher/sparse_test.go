@@ -1,0 +1,22 @@
+//go:build linux
+
+package fetcher_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+)
+
+// Holes take no room, but reading them takes time that no task pays for.
+func TestHolesHaveALimit(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	shell(t, dir, "truncate -s 40M a b; tar --sparse -cf a.tar a b")
+	_, _, err := fetch(t, fetcher.Config{MaxBytes: 1 << 20}, fetcher.URI{Value: filepath.Join(dir, "a.tar"), Extract: true})
+	if err == nil || !strings.Contains(err.Error(), "sparse files") || !strings.Contains(err.Error(), "fetcher_max_size") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// imageCheckLabel is the task label that asks for the image's HEALTHCHECK, and the status label that says that it runs.
+const imageCheckLabel = "image_health_check"
+
+// maxStartInterval is the longest pause between the probes of an image's check until it first passes.
+const maxStartInterval = 5 * time.Second
+
+// addImageCheck makes the image's HEALTHCHECK the task's health check. t and c may be nil.
+//
+// Docker waits an interval before each probe, so a container has the start period and one interval for each retry to pass for the first time.
+// The task has as long, but is probed more often meanwhile.
+func (t *task) addImageCheck(c *containerizer.ImageCheck) {
+	if t == nil || c == nil {
+		return
+	}
+	t.facts.checks = append(slices.Clone(t.facts.checks), check{
+		timer: TimerHealth, ofImage: true, delay: minCheckInterval, interval: max(fromSeconds(c.Interval.Seconds()), minCheckInterval),
+		grace: fromSeconds(c.StartPeriod.Seconds() + float64(c.Retries)*c.Interval.Seconds()), maxFailures: c.Retries,
+		probe: containerizer.Probe{Index: len(t.facts.checks), Kind: containerizer.ProbeCommand, Timeout: c.Timeout, Quiet: true},
+	})
+}
+
+// labelImageCheck adds imageCheckLabel to a status of a task that has such a check.
+func (t *task) labelImageCheck(s *mesos.TaskStatus) {
+	if slices.ContainsFunc(t.facts.checks, func(c check) bool { return c.ofImage }) {
+		s.Labels = &mesos.Labels{Labels: append(s.GetLabels().GetLabels(), &mesos.Label{Key: new(imageCheckLabel), Value: new("true")})}
+	}
+}
+
+// pause returns how long to wait for a check's next probe. age is how long the task has been running.
+func (c *check) pause(known health, age time.Duration) time.Duration {
+	if c.ofImage && known == healthUnknown {
+		return min(max(age/4, minCheckInterval), maxStartInterval, c.interval)
+	}
+	return c.interval
+}

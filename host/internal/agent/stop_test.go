@@ -1,0 +1,19 @@
+package agent
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+)
+
+// A custom executor gets SHUTDOWN and no signal, but what it leaves behind shares its grace period.
+func TestShutdownStartsGraceOfExecutorsProcesses(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor(with(slowToEnd))
+	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{FrameworkId: "f1", ExecutorId: "e"}}})
+	if !slices.Contains(r.did, Effect(Stop{Container: c, Told: true})) {
+		t.Errorf("the agent did %v", describeAll(r.did))
+	}
+}

@@ -1,0 +1,130 @@
+// Package agentapi serves the agent's endpoints: the older documents, the files in sandboxes, and the operator API.
+//
+// It imports host/internal/agent for the published state.
+package agentapi
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/adhoc"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/provider"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/about"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/events"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Authentication realms. The names are Mesos's.
+const (
+	RealmRead  = "mesos-agent-readonly"
+	RealmWrite = "mesos-agent-readwrite"
+)
+
+// Agent gives the endpoints access to the agent. It must be safe for concurrent use.
+type Agent interface {
+	// State returns the latest published state. It is nil while the agent recovers.
+	State() *agent.State
+	// Usage returns what the containers use, by ID. If it returns an error, some containers or figures may be missing.
+	Usage(ctx context.Context, containers []string) (map[string]isolator.Usage, error)
+	// Status returns what the containers are doing, by ID. Unknown ones are missing.
+	Status(ctx context.Context, containers []string) (map[string]containerizer.Status, error)
+	// PruneImages removes the images that no container uses, except those with these names. It reports whether the agent can have
+	// images.
+	PruneImages(keep []string) (able bool, err error)
+	// LocalVolumes returns nil if the agent can't have volumes. It needs a State.
+	LocalVolumes() containerizer.ManagedVolumes
+	// Launched returns the containers that clients have launched, and Attacher the input and output of all. Both need a State.
+	Launched() *adhoc.Table
+	Attacher() containerizer.Attacher
+	// Authenticates reports whether the agent or its master authenticates clients, and whether the agent knows that yet.
+	Authenticates() (yes, known bool)
+	// AllowsRoot reports whether the master lets tasks run as root, and whether the agent knows that yet.
+	AllowsRoot() (yes, known bool)
+}
+
+// Config configures the endpoints.
+type Config struct {
+	Agent     Agent
+	Control   *auth.Control
+	Providers *provider.Manager
+	// Calls reads the calls of clients.
+	Calls *endpoint.Calls
+	// Reading limits how many responses with the whole state each principal may be reading at a time. A response that
+	// nobody reads keeps an old state in memory.
+	Reading *endpoint.Allowance
+	// Large limits how many of those responses can contain large tasks or executors; see endpoint.Room. It may be nil.
+	Large *endpoint.Allowance
+	// Feed has the changes of the state machine.
+	Feed        *Feed
+	Subscribers *events.Subscribers
+	// About describes the daemon.
+	About *about.Daemon
+	Log   *slog.Logger
+}
+
+// Endpoints serves the agent's endpoints. It is safe for concurrent use.
+type Endpoints struct {
+	Config
+	calls   []call
+	owners  owners
+	streams *endpoint.Allowance
+	// fast limits the outputs that are sent in large pieces.
+	fast *auth.Shares
+	// listing lets one listing of each principal work at a time; see inTurn.
+	listing *endpoint.Allowance
+	// opening lets each principal look up one path in a sandbox at a time; see openTurn.
+	opening turn.Lines
+	// viewing lets each principal's reads of the state take turns; see pacer.
+	viewing *endpoint.Allowance
+	// downloads is for fileapi.Reader.
+	downloads *endpoint.Allowance
+	// deciding limits how many of a principal's calls about containers are looked up and authorized at a time. Each call adds up the resources of an
+	// executor's tasks, and keeps a decoded framework in memory until the authorizer has answered.
+	deciding *endpoint.Allowance
+}
+
+// New returns Endpoints.
+func New(c Config) *Endpoints {
+	e := &Endpoints{
+		Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, streams: endpoint.NewAllowance(maxStreams),
+		fast: auth.NewShares(maxFast), listing: endpoint.NewAllowance(1), viewing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
+		deciding: endpoint.NewAllowance(int64(endpoint.MaxDecoding())),
+	}
+	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // these methods copy some of the fields above
+	return e
+}
+
+// Routes returns the endpoints.
+func (e *Endpoints) Routes() []endpoint.Route {
+	routes := []endpoint.Route{
+		{Path: "/api/v1", Methods: []string{http.MethodPost}, Realm: RealmWrite, Also: e.executorOf, Body: endpoint.MessageOrStream, Handler: e.operator},
+		{Path: "/api/v1/resource_provider", Methods: []string{http.MethodPost}, Realm: realmProvider, Handler: e.providerCall},
+		endpoint.Unserved("/profiler/start", RealmWrite),
+		endpoint.Unserved("/profiler/stop", RealmWrite),
+		endpoint.Unserved("/memory-profiler", RealmWrite),
+	}
+	routes = append(routes, endpoint.Route{Path: "/api/v1/events", Methods: []string{http.MethodPost}, Realm: RealmRead, Handler: e.subscribe})
+	routes = append(routes, e.volumeRoutes()...)
+	for _, c := range e.calls {
+		if c.older != nil {
+			routes = append(routes, endpoint.Route{Path: c.path, Realm: RealmRead, Handler: c.older})
+		}
+	}
+	return routes
+}
+
+// currentState returns the agent's state, or a 503 while the agent recovers.
+func (e *Endpoints) currentState() (*agent.State, error) {
+	if s := e.Agent.State(); s != nil {
+		return s, nil
+	}
+	return nil, endpoint.Unavailable(auth.RetryAfter, "Agent has not finished recovery")
+}

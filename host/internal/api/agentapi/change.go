@@ -1,0 +1,45 @@
+package agentapi
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// checkRoute returns an error if the request would get around the master's authentication or policies, because this agent lacks its own.
+func (e *Endpoints) checkRoute(r *http.Request, who auth.Principal, action authorizer.Action) error {
+	guarded, known := e.Agent.Authenticates()
+	if !known || e.Agent.State() == nil {
+		return endpoint.Unavailable(auth.RetryAfter, "The agent has not reached a master yet")
+	}
+	if guarded && !auth.Forwarded(r.Context()) && (who.Name == "" || !e.Control.Enabled()) {
+		path := "/api/v1"
+		if info, _ := authorizer.ActionByName(string(action)); info.Object == authorizer.LocalVolumeKind {
+			path = volumesPath
+		}
+		return &auth.DeniedError{
+			Principal: who, Action: action, Reason: "this agent lacks authentication or an authorizer; send the call to /agents/ID" + path + " on the master",
+		}
+	}
+	return nil
+}
+
+// permitChange returns an error unless the caller may change something that holds tenants' data. It completes and writes the audit record.
+func (e *Endpoints) permitChange(r *http.Request, who auth.Principal, action authorizer.Action, object auth.Object, entry auth.Entry) error {
+	entry.Principal, entry.Address = who, r.RemoteAddr
+	err := e.checkRoute(r, who, action)
+	if err == nil {
+		entry.Revision, err = e.Control.Check(r.Context(), who, action, object)
+	}
+	var denied *auth.DeniedError
+	if errors.As(err, &denied) {
+		entry.Denied = denied.Error()
+	}
+	if err == nil || denied != nil {
+		e.About.Audit.Record(r.Context(), entry)
+	}
+	return endpoint.AccessError(err)
+}

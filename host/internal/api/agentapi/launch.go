@@ -1,0 +1,236 @@
+package agentapi
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/adhoc"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// Limits on the description of a container, in bytes. Its resources stay in memory until it's removed.
+const (
+	maxLaunch          = 128 << 10
+	maxLaunchResources = 4 << 10
+)
+
+// maxLaunchParts limits its variables, URIs and other items of lists, which take much more memory once decoded.
+const maxLaunchParts = 1200
+
+// launching is a container that a client wants to launch.
+type launching struct {
+	adhoc.Launch
+	// info describes it as a task, so that it's checked, converted and authorized like one.
+	info *mesos.TaskInfo
+}
+
+// launchContainer answers LAUNCH_CONTAINER and LAUNCH_NESTED_CONTAINER.
+func (e *Endpoints) launchContainer(w http.ResponseWriter, r *http.Request, who auth.Principal, call *v1.Call, _ endpoint.Media) error {
+	asked := call.GetLaunchContainer()
+	if old := call.GetLaunchNestedContainer(); call.GetType() == v1.Call_LAUNCH_NESTED_CONTAINER { //nolint:staticcheck // clients use it
+		asked = &v1.Call_LaunchContainer{ContainerId: old.GetContainerId(), Command: old.GetCommand(), Container: old.GetContainer()}
+	}
+	_, err := e.launch(r, who, call, asked)
+	if errors.Is(err, adhoc.ErrExists) {
+		endpoint.Empty(w, http.StatusAccepted)
+		return nil
+	}
+	return err
+}
+
+// launch launches a container. The error is adhoc.ErrExists, or one for the client.
+func (e *Endpoints) launch(r *http.Request, who auth.Principal, call *v1.Call, asked *v1.Call_LaunchContainer) (*adhoc.Container, error) {
+	l, err := readLaunch(call, asked)
+	if err != nil {
+		return nil, err
+	}
+	l.Spec.Stdin = l.Spec.Debug && r.URL.Query().Get("input") != "false"
+	switch lacking, err := e.permitLaunch(r, who, call, l); {
+	case err != nil:
+		return nil, err
+	case e.Agent.Launched().RemoveUnstarted(l.Name) != nil: // the error may name another tenant's files
+		return nil, endpoint.Unavailable(auth.RetryAfter, "An earlier container %s has failed, and could not be removed", l.Name)
+	case e.Agent.Launched().Get(l.Name) != nil:
+		return nil, adhoc.ErrExists
+	case lacking != "" && !l.Spec.Debug: // somebody may need a shell to make room
+		return nil, endpoint.Unavailable(auth.RetryAfter, "The agent refuses new containers: %s", lacking)
+	}
+	if !l.Spec.Debug { // a session ends with its call, which is counted
+		if l.Refund, err = e.charge(who.Name, asked); err != nil {
+			return nil, err
+		}
+	}
+	c, err := e.Agent.Launched().Launch(r.Context(), l.Launch)
+	switch {
+	case err == nil, errors.Is(err, adhoc.ErrExists):
+		return c, err
+	case r.Context().Err() != nil:
+		return nil, interrupted()
+	case errors.Is(err, adhoc.ErrTooMany), errors.Is(err, containerizer.ErrTooMany), errors.Is(err, containerizer.ErrNoMemory):
+		return nil, endpoint.Errorf(http.StatusTooManyRequests, "Too many containers: %v", err)
+	}
+	return nil, endpoint.BadRequest("%v", err)
+}
+
+// charge counts a large description toward a principal's memory, because the container keeps it after the call. refund may be nil.
+func (e *Endpoints) charge(principal string, asked *v1.Call_LaunchContainer) (refund func(), err error) {
+	const free, copies = 8 << 10, 3
+	if size := copies * (proto.Size(asked) - free); size > 0 {
+		if !e.Calls.Budget.AddBuffer(principal, size) {
+			return nil, endpoint.Errorf(http.StatusTooManyRequests, "The containers, tasks and open requests of principal '%s' take too much of "+
+				"the agent's memory; pass large data by URI", principal)
+		}
+		refund = func() { e.Calls.Budget.AddBuffer(principal, -size) }
+	}
+	return refund, nil
+}
+
+// permitLaunch finds a container's parent, and returns an error unless the caller may launch the container. The error is adhoc.ErrExists if
+// a task or an executor already has that name. lacking is the agent's State.Lacking.
+func (e *Endpoints) permitLaunch(r *http.Request, who auth.Principal, call *v1.Call, l *launching) (lacking string, err error) {
+	leave, err := e.deciding.Admit(r.Context(), who)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
+	s, err := e.currentState()
+	if err != nil {
+		return "", err
+	}
+	parent, err := e.place(s, l, who)
+	if err != nil {
+		return "", err
+	}
+	if err := e.permit(r, who, call, l.question(s, parent)); err != nil {
+		return "", err
+	}
+	if parent != nil && parent.Trust == containerizer.InNamespace && !l.Spec.Debug {
+		return "", endpoint.BadRequest("Container %s has a user namespace, so only sessions can be launched in it", parent.Name)
+	}
+	if t := e.lookUp(s, l.Name); t != nil && t.launched == nil {
+		return "", adhoc.ErrExists
+	}
+	return s.Lacking, nil
+}
+
+// readLaunch checks what can be judged by the call alone.
+func readLaunch(call *v1.Call, asked *v1.Call_LaunchContainer) (*launching, error) {
+	field := strings.ToLower(call.GetType().String())
+	name, err := nameOf(call, field, asked.GetContainerId())
+	if err != nil {
+		return nil, err
+	}
+	if proto.Size(asked) > maxLaunch || proto.Size(&mesos.TaskInfo{Resources: asked.GetResources()}) > maxLaunchResources {
+		return nil, endpoint.Invalid(call, "'%s' can have %d bytes, and its resources %d", field, maxLaunch, maxLaunchResources)
+	}
+	encoded, err := proto.Marshal(asked)
+	if err = cmp.Or(err, wirecheck.Limit(maxLaunchParts, encoded, asked.ProtoReflect().Descriptor())); err != nil {
+		return nil, endpoint.Invalid(call, "'%s' is too large: %v", field, err)
+	}
+	l := &launching{Launch: adhoc.Launch{Name: name}, info: &mesos.TaskInfo{
+		Command:   cmp.Or(asked.GetCommand(), &mesos.CommandInfo{Shell: new(false)}),
+		Container: asked.GetContainer(), Resources: asked.GetResources(), Limits: asked.GetLimits(),
+	}}
+	if err = master.CheckTaskParts(l.info); err == nil {
+		l.Spec, err = agent.SpecOf(l.info, asked.GetContainerId().GetParent() != nil)
+	}
+	if err != nil {
+		return nil, endpoint.Invalid(call, "'%s' is invalid: %v", field, err)
+	}
+	l.Spec.Debug = call.GetType() == v1.Call_LAUNCH_NESTED_CONTAINER_SESSION
+	if l.Spec.Debug && (!onlyTerminal(asked.GetContainer()) || len(l.Spec.URIs) > 0) {
+		return nil, endpoint.Invalid(call, "A session runs in its parent as that is: it can't have URIs, and its container can only have 'tty_info'")
+	}
+	return l, nil
+}
+
+// onlyTerminal reports whether a container asks for nothing but a terminal.
+func onlyTerminal(c *mesos.ContainerInfo) bool {
+	if c == nil {
+		return true
+	}
+	rest := proto.CloneOf(c)
+	rest.Type, rest.TtyInfo, rest.Mesos = nil, nil, nil
+	return proto.Size(rest)+proto.Size(c.GetMesos()) == 0
+}
+
+// place returns the container's parent, or nil for a standalone one. It adds what the container inherits.
+func (e *Endpoints) place(s *agent.State, l *launching, who auth.Principal) (parent *target, _ error) {
+	l.Owner, l.User, l.Private = who.Name, runas.Root, who.Executor == ""
+	l.Spec.Agent, l.Spec.Principal = s.AgentID, who.Name
+	if dot := strings.LastIndexByte(l.Name, '.'); dot >= 0 {
+		parent = e.lookUp(s, l.Name[:dot])
+		root := e.root(s, l.Name[:strings.IndexByte(l.Name, '.')])
+		if root == nil || parent == nil || parent.ended {
+			return nil, endpoint.BadRequest("Parent container %s does not exist", l.Name[:dot])
+		}
+		if l.Spec.Debug {
+			l.Spec.Trust = parent.Trust
+		}
+		l.User, l.Spec.Parent, l.Available = parent.User, parent.id, root.available().Unallocate()
+		if x := root.executor; x != nil {
+			l.Spec.Framework, l.Spec.Executor, l.Spec.Role, l.Spec.Principal = x.Framework, x.ID, x.Role, root.Owner
+		}
+		// Through /proc, the owner's tasks could read the variables and volumes that somebody else gives the container.
+		l.Spec.Apart = l.Private && who.Name != "" && who.Name != root.Owner
+	}
+	l.User = cmp.Or(s.TaskUser, l.info.GetCommand().GetUser(), l.User)
+	// Policies see root where an image has chosen the user, so a session that names root isn't always one as its parent's user.
+	named := l.Spec.Trust != containerizer.AsUser && runas.Named(l.info) != ""
+	if s.TaskUser == "" && (!l.Spec.Debug || l.User != parent.User || named) {
+		l.Spec.User = l.User
+	}
+	return parent, nil
+}
+
+// question returns what has to be allowed for the launch. Its owner is the parent's: that's whose container the caller enters.
+func (l *launching) question(s *agent.State, parent *target) question {
+	trust := containerizer.AsUser
+	if parent != nil && parent.Trust == containerizer.InNamespace && l.Spec.Debug {
+		trust = parent.Trust
+	}
+	q := question{
+		nested: authorizer.LaunchNestedContainer, standalone: authorizer.LaunchStandaloneContainer,
+		becomesRoot: l.User == runas.Root && trust != containerizer.InNamespace && (parent == nil || parent.User != runas.Root),
+		container:   &auth.Container{Name: l.Name, User: l.User, Trust: trust, Owner: l.Owner},
+	}
+	task := &auth.Task{
+		ID: l.Name, Role: l.Spec.Role, Agent: s.AgentID, AgentUser: l.User, Trust: trust, Info: func() *mesos.TaskInfo { return l.info },
+		Framework: &auth.Framework{Principal: l.Owner, User: l.User},
+	}
+	task.AgentAttributes, _ = wire.AttributesFromMesos(s.Info.GetAttributes()) // the agent has started with them
+	if parent == nil {
+		q.task = task
+		return q
+	}
+	q.container.Owner, q.container.Executor, q.private = parent.Owner, parent.Executor, parent.private()
+	q.executorUser = parent.executorUser()
+	if parent.Executor != nil {
+		task.Framework = parent.Executor.Framework
+	}
+	if l.Spec.Debug {
+		q.nested = authorizer.LaunchNestedContainerSession
+	}
+	// Only a session is confined as its parent is. Another container that asks for nothing has neither the parent's image nor its
+	// seccomp profile. A session that refers to secrets gets more than its parent has, perhaps from a role that its framework has lost.
+	refers := slices.ContainsFunc(l.Spec.Command.Environment, func(v containerizer.Variable) bool { return v.Reference != nil })
+	if !l.Spec.Debug || l.User != parent.User || refers {
+		q.task = auth.NestedTask{Task: task}
+	}
+	return q
+}

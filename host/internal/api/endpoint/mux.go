@@ -1,0 +1,218 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
+)
+
+// Handler answers a request from the caller who. If it returns an error, the error becomes the response (see Fail), so
+// the handler must not have written anything by then.
+type Handler func(w http.ResponseWriter, r *http.Request, who auth.Principal) error
+
+// Route is an endpoint.
+type Route struct {
+	// Path is the path of the endpoint, such as "/api/v1/scheduler".
+	Path string
+	// Methods are the methods that the endpoint accepts. An empty list means all, as for most reads in Mesos.
+	Methods []string
+	// Realm is the authentication realm. If it is empty, the endpoint is open to everybody.
+	Realm string
+	// Also checks credentials that only this route accepts, unless it's nil. It returns auth.ErrNoCredentials for others, and
+	// an *Error for wrong ones.
+	Also func(*http.Request) (auth.Principal, error)
+	// Exact excludes longer paths. Other routes also get requests for paths below their own, unless a longer route
+	// matches.
+	Exact bool
+	// Body says whether the body of a request may be a stream.
+	Body    Body
+	Handler Handler
+}
+
+// Mux routes requests as libprocess does: to the longest route that is a prefix of the request's path, segment by
+// segment. Trailing slashes and unknown segments at the end are ignored, and so is a first segment that is one of the
+// server's names, as in /master/state.
+type Mux struct {
+	aliases []string
+	auth    auth.Authenticator
+	routes  map[string]Route
+	longest int // the length of the longest path in routes
+	quota   quota
+	starts  *Allowance    // see Allowance.Pace
+	audit   *auth.Auditor // may be nil
+}
+
+// NewMux returns an empty Mux that authenticates requests with auth. The aliases are the server's names, such as
+// "master" or "slave(1)".
+func NewMux(auth auth.Authenticator, aliases ...string) *Mux {
+	return &Mux{aliases: aliases, auth: auth, routes: map[string]Route{}, starts: NewAllowance(1)}
+}
+
+// LimitOpen limits how many requests, including event streams, each principal may have open, and charges them to a budget. Call it
+// before the Mux serves requests.
+func (m *Mux) LimitOpen(limit int, budget *Budget) {
+	m.quota.limit, m.quota.budget, m.quota.open = limit, budget, map[string]int{}
+}
+
+// LimitAudited makes a principal's requests wait while its calls fill the audit log too fast. Call it before the Mux serves requests.
+func (m *Mux) LimitAudited(audit *auth.Auditor) { m.audit = audit }
+
+// PayWithout strips suffix from a caller's name to find the principal that is charged for its requests.
+func (m *Mux) PayWithout(suffix string) { m.quota.suffix = suffix }
+
+// Handle adds routes. It panics if a path is invalid or already has a route, since that is a bug.
+func (m *Mux) Handle(routes ...Route) {
+	for _, r := range routes {
+		if _, taken := m.routes[r.Path]; taken || !strings.HasPrefix(r.Path, "/") {
+			panic(fmt.Sprintf("endpoint: bad or repeated path %q", r.Path))
+		}
+		m.routes[r.Path], m.longest = r, max(m.longest, len(r.Path))
+	}
+}
+
+// Paths returns the registered paths, sorted.
+func (m *Mux) Paths() []string {
+	paths := make([]string, 0, len(m.routes))
+	for p := range m.routes {
+		paths = append(paths, p)
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// daemonHeader is a response header that names the daemon: master or slave(1). Masters and agents answer some of the
+// same calls, so a client with the wrong address wouldn't notice otherwise.
+const daemonHeader = "Mezzo-Daemon"
+
+// ServeHTTP implements http.Handler.
+func (m *Mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if len(m.aliases) > 0 {
+		w.Header().Set(daemonHeader, m.aliases[0])
+	}
+	w.Header().Set("X-Frame-Options", "DENY")
+	if err := m.serve(w, r); err != nil {
+		Fail(w, explainCancel(r.Context(), err))
+	}
+}
+
+// statusHungUp is nginx's status for a request whose client has hung up. With 500, any client could set off alerts about server errors.
+const statusHungUp = 499
+
+// explainCancel replaces context.Canceled with the reason why the request's context has ended. It returns other errors as they are.
+func explainCancel(ctx context.Context, err error) error {
+	switch cause := context.Cause(ctx); {
+	case cause == nil || !errors.Is(err, context.Canceled):
+		return err
+	case errors.Is(cause, context.Canceled):
+		return Errorf(statusHungUp, "The client closed its side of the connection before the response was ready")
+	default:
+		return cause
+	}
+}
+
+// serve answers a request. Strangers need another connection for each request: on one connection, they could have
+// thousands in a row answered while others wait.
+func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
+	w.Header().Set("Connection", "close")
+	route, ok := m.find(r.URL.Path)
+	if !ok {
+		return NotFound()
+	}
+	if len(route.Methods) > 0 && !slices.Contains(route.Methods, r.Method) {
+		return methodNotAllowed(route.Methods, r.Method)
+	}
+	who := auth.Anonymous
+	if route.Realm != "" {
+		if origin.Foreign(w, r) {
+			return Errorf(http.StatusForbidden, origin.Refusal)
+		}
+		var err error
+		if who, err = m.authenticate(r, route); err != nil {
+			return err
+		}
+		w.Header().Del("Connection")
+	}
+	leave, err := m.quota.enter(r, who)
+	if err != nil {
+		_ = m.starts.Pace(r.Context(), who) // refusals take time, too
+		return err
+	}
+	defer leave()
+	if route.Realm != "" {
+		defer strangers.TrustRequest(r.Context())()
+		if err := AwaitAudit(r.Context(), m.audit, who); err != nil {
+			return err
+		}
+		if err := m.starts.Pace(r.Context(), who); err != nil {
+			return err
+		}
+		r = withTurn(r)
+		defer route.Body.admit(w, r)()
+	}
+	r, stop := whileValid(w, r, who)
+	defer stop()
+	return route.Handler(w, r, who)
+}
+
+func (m *Mux) authenticate(r *http.Request, route Route) (auth.Principal, error) {
+	if route.Also != nil {
+		if who, err := route.Also(r); !errors.Is(err, auth.ErrNoCredentials) {
+			return who, err
+		}
+	}
+	who, err := m.auth.Authenticate(r)
+	if err != nil {
+		return who, Unauthorized(r, m.auth.Challenge(route.Realm), err)
+	}
+	return who, nil
+}
+
+// find returns the route for a path.
+func (m *Mux) find(path string) (Route, bool) {
+	path = m.trimAlias(path)
+	path = path[:min(len(path), m.longest+1)] // no route is longer, and looking up all prefixes would take quadratic time
+	for tail := false; path != ""; tail = true {
+		if r, ok := m.routes[path]; ok {
+			return r, !(tail && r.Exact)
+		}
+		path = path[:strings.LastIndexByte(path, '/')]
+		for strings.HasSuffix(path, "/") {
+			path = path[:len(path)-1]
+		}
+	}
+	return Route{}, false
+}
+
+// trimAlias removes trailing slashes, and a first segment that is one of the server's names.
+func (m *Mux) trimAlias(path string) string {
+	if path == "" || path[0] != '/' {
+		return ""
+	}
+	if path != "/" {
+		path = strings.TrimRight(path, "/")
+	}
+	for _, a := range m.aliases {
+		if rest, ok := strings.CutPrefix(path, "/"+a); ok && strings.HasPrefix(rest, "/") {
+			return rest
+		}
+	}
+	return path
+}
+
+func methodNotAllowed(allowed []string, got string) *Error {
+	quoted := make([]string, len(allowed))
+	for i, a := range allowed {
+		quoted[i] = "'" + a + "'"
+	}
+	e := Errorf(http.StatusMethodNotAllowed, "405 Method Not Allowed. Expecting one of { %s }, but received '%s'.",
+		strings.Join(quoted, ", "), got)
+	e.Header = http.Header{"Allow": {strings.Join(allowed, ", ")}}
+	return e
+}

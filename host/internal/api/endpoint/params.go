@@ -1,0 +1,72 @@
+package endpoint
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+)
+
+// Limits on parameters, which stay in memory for as long as their request is open.
+const (
+	maxParams = 100
+	// shortForm is the maximum length of a form in bytes, and longForm that of one that can contain resources.
+	shortForm = 8 << 10
+	longForm  = 64 << 10
+)
+
+// Params returns the parameters of a request to an older endpoint: those in the query, and those of the form in the body
+// of a POST. If a parameter is in both, Get returns the one in the form. Like http.Request.URL.Query, it ignores
+// malformed parameters.
+func Params(r *http.Request) (url.Values, error) { return params(r, shortForm) }
+
+// Form is Params for a request that changes something. Its form can be longer, and counts as a call of the principal until the
+// caller calls done. A form longer than shortForm is a heavy call, because it can have hundreds of resources; see maxHeavy.
+func (c *Calls) Form(r *http.Request, who auth.Principal) (form url.Values, done func(), err error) {
+	const decoded = 64 * longForm
+	release, err := c.decoded.Take(r.Context(), who, decoded)
+	if err != nil {
+		return nil, nil, err
+	}
+	if form, err = params(r, longForm); err != nil {
+		release()
+		return nil, nil, err
+	}
+	if formSize(form) <= shortForm {
+		return form, release, nil
+	}
+	done, err = c.admitHeavy(r.Context(), who, decoded, release)
+	return form, done, err
+}
+
+func formSize(form url.Values) (size int) {
+	for _, values := range form {
+		for _, v := range values {
+			size += len(v)
+		}
+	}
+	return size
+}
+
+func params(r *http.Request, longest int64) (url.Values, error) {
+	if r.Form == nil { // ParseForm also reads the body of a PUT or a PATCH
+		r.Body = http.MaxBytesReader(nil, r.Body, longest)
+	}
+	if r.Method == http.MethodPost {
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as in Mesos, whatever the client says
+	}
+	err := r.ParseForm()
+	if long := (*http.MaxBytesError)(nil); errors.As(err, &long) {
+		return nil, tooLong(long)
+	}
+	count := 0
+	for _, values := range r.Form {
+		count += len(values)
+	}
+	if count > maxParams {
+		r.Form, r.PostForm = nil, nil // the client can keep the request in memory by not reading the answer
+		return nil, BadRequest("The request has %d parameters; the limit is %d", count, maxParams)
+	}
+	return r.Form, nil
+}

@@ -1,0 +1,198 @@
+// Package masterapi serves the master's operator API at /api/v1, and the older endpoints, such as /state, /frameworks and
+// /teardown. Web interfaces, DNS services and scripts use them. Both are formats of the same calls; call.go lists them.
+//
+// It imports host/internal/master for the published state and the events.
+package masterapi
+
+import (
+	"net/http"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/about"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/document"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/events"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	state "github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
+)
+
+// Authentication realms. The names are Mesos's.
+const (
+	RealmRead  = "mesos-master-readonly"
+	RealmWrite = "mesos-master-readwrite"
+)
+
+// Feed passes the changes of the state machine to subscribers.
+type Feed = feed.Feed[state.State, state.Change]
+
+// Config configures the endpoints.
+type Config struct {
+	Leadership endpoint.Leadership
+	Control    *auth.Control
+	// Calls reads the calls of clients.
+	Calls *endpoint.Calls
+	// Changes sends changes to the state machine.
+	Changes *change.Sender
+	// Reading limits how many responses with the whole state each principal may be reading at a time. Until a client has
+	// read its response, the old state stays in memory.
+	Reading *endpoint.Allowance
+	// Large limits how many of those responses can contain large tasks or executors; see endpoint.Room. It may be nil.
+	Large *endpoint.Allowance
+	// Pacer makes those responses take turns.
+	Pacer *endpoint.Pacer
+	// Feed has the changes of the state machine.
+	Feed        *Feed
+	Subscribers *events.Subscribers
+	// Batches computes identical reads once.
+	Batches *endpoint.Batches
+	// About describes the daemon.
+	About *about.Daemon
+	// Cluster is the name of the cluster. It may be empty.
+	Cluster string
+}
+
+// Endpoints serves the endpoints. It is safe for concurrent use.
+type Endpoints struct {
+	Config
+	calls []call
+	// planning has an element while a change with a plan is being made.
+	planning chan struct{}
+	// authorizing limits changes to maxAuthorizing.
+	authorizing *endpoint.Allowance
+	// downloads is for fileapi.Reader.
+	downloads *endpoint.Allowance
+}
+
+// New returns Endpoints.
+func New(c Config) *Endpoints {
+	e := &Endpoints{Config: c, planning: make(chan struct{}, 1), authorizing: endpoint.NewAllowance(maxAuthorizing), downloads: endpoint.NewAllowance(1)}
+	e.calls = e.table()
+	return e
+}
+
+// Routes returns the endpoints.
+func (e *Endpoints) Routes() []endpoint.Route {
+	routes := []endpoint.Route{
+		{Path: "/redirect", Exact: true, Handler: endpoint.Redirect(e.Leadership)},
+		{
+			Path: "/api/v1", Methods: []string{http.MethodPost}, Realm: RealmWrite,
+			Handler: endpoint.LeaderOnly(e.Leadership, e.operator),
+		},
+	}
+	for _, c := range e.calls {
+		switch {
+		case c.method != "":
+		case c.document != nil:
+			routes = append(routes, endpoint.Route{
+				Path: c.path, Realm: RealmRead, Handler: endpoint.LeaderOnly(e.Leadership, e.read(c)),
+			})
+		case c.form != nil:
+			routes = append(routes, endpoint.Route{
+				Path: c.path, Methods: []string{http.MethodPost}, Realm: RealmWrite,
+				Handler: endpoint.LeaderOnly(e.Leadership, e.submit(c)),
+			})
+		}
+	}
+	return slices.Concat(routes, e.restRoutes(), e.fileRoutes(), unserved())
+}
+
+// unserved returns routes for endpoints of Mesos's master that this release doesn't have.
+func unserved() []endpoint.Route {
+	var routes []endpoint.Route
+	for _, path := range []string{
+		"/profiler/start", "/profiler/stop", "/memory-profiler",
+	} {
+		routes = append(routes, endpoint.Unserved(path, RealmWrite))
+	}
+	return routes
+}
+
+// operator answers a call of the operator API. It answers 501 to calls that aren't in the table.
+func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	message := &master.Call{}
+	done, err := e.Calls.Read(r, who, message)
+	if err != nil {
+		return err
+	}
+	defer done()
+	c := e.find(message.GetType())
+	if err := endpoint.Require(message, "type", c.needs); err != nil {
+		return err
+	}
+	media, err := endpoint.AcceptMedia(r)
+	if err != nil {
+		return err
+	}
+	response := &master.Response{Type: master.Response_Type(master.Response_Type_value[message.GetType().String()]).Enum()}
+	switch {
+	case c.fill != nil:
+		if err := c.fill(r, who, response); err != nil {
+			return err
+		}
+		return endpoint.Message(w, r, media, response)
+	case c.write != nil:
+		return c.write(w, r, who, message, media)
+	case c.list != nil:
+		return e.look(w, r, who, c.kind.String(), func(w http.ResponseWriter, v *view.Viewer) error {
+			return endpoint.Large(w, r, media, response, c.list(r.Context(), v), v.Err)
+		})
+	case c.stream != nil:
+		done()
+		proto.Reset(message) // the stream lasts long
+		return c.stream(w, r, who, media)
+	case c.change != nil:
+		return e.carryOut(w, r, who, c, func(s *state.State) (*target, error) { return c.change(s, message) })
+	}
+	return endpoint.Errorf(http.StatusNotImplemented, "This release does not implement %s", message.GetType())
+}
+
+// look responds with the current state as the caller may see it. what is the call or its parameters.
+func (e *Endpoints) look(w http.ResponseWriter, r *http.Request, who auth.Principal, what string,
+	write func(http.ResponseWriter, *view.Viewer) error,
+) error {
+	return e.Batches.Serve(w, r, who, what, func(w http.ResponseWriter) error {
+		done, err := e.Reading.Admit(r.Context(), who)
+		if err != nil {
+			return err
+		}
+		defer done()
+		paced := e.Pacer.Pace(w, who)
+		defer paced.End()
+		room := e.Large.Room(who, paced)
+		defer room.Leave()
+		defer events.DropIfBehind(r.Context(), w, who, room, e.Feed)()
+		state, err := e.Changes.State()
+		if err != nil {
+			return err
+		}
+		v, err := view.New(r.Context(), e.Control, who, state)
+		if err != nil {
+			return endpoint.AccessError(err)
+		}
+		v.Room = room
+		paced.Begin()
+		return write(paced, v)
+	})
+}
+
+// read returns a handler that responds with a document about the state.
+func (e *Endpoints) read(c call) endpoint.Handler {
+	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+		params, err := endpoint.Params(r)
+		if err != nil {
+			return err
+		}
+		return e.look(w, r, who, params.Encode(), func(w http.ResponseWriter, v *view.Viewer) error {
+			return endpoint.DocumentOrError(w, r, func(doc *document.Writer) error {
+				c.document(r.Context(), doc, v, params)
+				return v.Err()
+			})
+		})
+	}
+}

@@ -1,0 +1,100 @@
+package proxy
+
+import (
+	"io"
+	"maps"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+)
+
+// Handle answers a request for /agents/ID/PATH with the agent's response to PATH. Its route needs
+// endpoint.MessageOrStream.
+func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	_, rest, _ := strings.Cut(r.URL.Path, Path+"/")
+	agent, rest, _ := strings.Cut(rest, "/")
+	control := http.NewResponseController(w)
+	r = r.Clone(r.Context())
+	r.URL.Path = "/" + rest
+	switch {
+	case r.ContentLength == 0:
+		r.Body = nil
+	case r.Header.Get("Content-Type") == endpoint.TypeRecordIO:
+		body := detached(r.Body)
+		defer body.interrupt(control) // a stream has no read deadline
+		r.Body = body
+	default:
+		r.Body = detached(r.Body)
+	}
+	resp, err := p.Do(who, agent, r)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	defer endpoint.InterruptWrites(r.Context(), control)()
+	maps.Copy(w.Header(), resp.Header)
+	w.WriteHeader(resp.StatusCode)
+	out := io.Writer(w)
+	if resp.ContentLength < 0 {
+		_ = control.Flush()
+		out = flushing{w, control}
+	}
+	if _, err := io.Copy(out, p.pieces.PaceReads(resp.Body, who)); err != nil {
+		panic(http.ErrAbortHandler) // so that the client doesn't take a part for the whole
+	}
+	if status := resp.Trailer.Get(endpoint.WaitStatusTrailer); status != "" {
+		w.Header().Set(http.TrailerPrefix+endpoint.WaitStatusTrailer, status)
+	}
+	return nil
+}
+
+// flushing sends everything at once.
+type flushing struct {
+	w       io.Writer
+	control *http.ResponseController
+}
+
+// Write implements io.Writer.
+func (f flushing) Write(p []byte) (int, error) {
+	n, err := f.w.Write(p)
+	if err != nil {
+		return n, err
+	}
+	return n, f.control.Flush()
+}
+
+// responseHeaders are those of an agent that clients get to see.
+var responseHeaders = []string{
+	"Accept-Ranges", "Allow", "Content-Disposition", "Content-Encoding", "Content-Length", "Content-Range", "Last-Modified",
+	"Message-Content-Type", "Retry-After",
+}
+
+// harmless matches the media types that browsers don't run or render.
+var harmless = regexp.MustCompile(`^(application/(json|x-protobuf|recordio)|text/plain)(; ?\w+=[\w.-]+)*$`)
+
+// defuse makes a response safe for the origin of the web UI, whatever the agent has sent. It can't run scripts, set cookies,
+// ask for a password, or send the client and its credentials elsewhere.
+func defuse(resp *http.Response, agent string) error {
+	switch status := resp.StatusCode; {
+	case status == http.StatusUnauthorized:
+		return endpoint.Errorf(http.StatusForbidden,
+			"Agent %s requires authentication, but the master doesn't know who you are; add an authentication block to the master", agent)
+	case status < 200, status/100 == 3, status == http.StatusProxyAuthRequired, status > 599:
+		return endpoint.Errorf(http.StatusBadGateway, "Agent %s responded with the unexpected status %d", agent, status)
+	}
+	media := resp.Header.Get("Content-Type")
+	if !harmless.MatchString(media) {
+		media = "application/octet-stream"
+	}
+	h := only(resp.Header, responseHeaders)
+	h.Set("Content-Type", media)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Security-Policy", "sandbox allow-downloads; default-src 'none'; frame-ancestors 'none'")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	resp.Header = h
+	return nil
+}

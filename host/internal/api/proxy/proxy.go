@@ -1,0 +1,249 @@
+// Package proxy lets clients reach an agent's API through the master, at /agents/ID. Requests travel as HTTP/2 in a tunnel
+// that the agent opens when the master asks for it. This package has both ends.
+//
+// The agent learns who the client is, but never its credentials. Whatever it asks its own authorizer about the request,
+// it also asks the master's. The master doesn't trust its responses.
+//
+// It imports host/internal/auth, host/internal/api/endpoint and sdk/backoff.
+package proxy
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+)
+
+// Path is the route of the proxy.
+const Path = "/agents"
+
+// paths matches the endpoints of agents that clients can reach. Those for executors aren't among them.
+var paths = regexp.MustCompile(`^/(api/v1(/events)?|containers|containerizer/debug|flags|health|state|version|` +
+	`(debug/pprof|files|logging|metrics|monitor|plugins|system|volumes)(/[\w.-]*)?)$`)
+
+// requestHeaders are those that agents get to see.
+var requestHeaders = []string{
+	"Accept", "Accept-Encoding", "Content-Type", "If-Range", "Message-Accept", "Message-Content-Type", "Range", "Sec-Fetch-Site", "User-Agent",
+}
+
+// callerHeader has a caller, as JSON in base64. Agents only read it in tunnels.
+const callerHeader = "Mezzo-Caller"
+
+// caller is what the master tells an agent about a request.
+type caller struct {
+	Who     auth.Principal `json:"who"`
+	Address string         `json:"address"`
+	// Request is a random name for questions about the request. It's empty if the master has no authorizer.
+	Request string `json:"request"`
+}
+
+// Limits.
+const (
+	maxOpen     = 256     // requests of each principal
+	maxQuestion = 1 << 20 // bytes
+	// maxAsked limits the memory for the decoded questions about each principal. Short ones don't count: a tunnel has only a few.
+	maxAsked, shortQuestion = 32 << 20, 64 << 10
+	// partSize is the memory for each value in a decoded question.
+	partSize = 256
+	// maxDepth limits the stack for decoding a question, and maxExponents the time: a number such as 5e-324 takes about 50 µs.
+	maxDepth, maxExponents = 100, 1000
+)
+
+var errLongQuestion = fmt.Errorf("the object has more than %d bytes", maxQuestion)
+
+// Config configures a Proxy.
+type Config struct {
+	// Connection returns the ID of an agent's connection, or an *endpoint.Error.
+	Connection func(agent string) (string, error)
+	// OpenTunnel returns a new tunnel to the agent with that connection. It must have a time limit.
+	OpenTunnel func(ctx context.Context, connection string) (net.Conn, error)
+	Control    *auth.Control
+	// Budget is charged for responses that clients haven't read yet. It may be nil.
+	Budget *endpoint.Budget
+}
+
+// Proxy is the master's end. It is safe for concurrent use.
+type Proxy struct {
+	config   Config
+	tunnels  *tunnels
+	open     *endpoint.Allowance
+	pieces   *endpoint.Allowance // paces the pieces of responses
+	uploads  *auth.Meter
+	asked    *auth.Shares
+	requests sync.Map // *openRequest by caller.Request
+}
+
+// openRequest is a request that an agent may ask about.
+type openRequest struct {
+	who auth.Principal
+	ctx context.Context //nolint:containedctx // ends with the request
+}
+
+// New returns a Proxy.
+func New(c Config) *Proxy {
+	return &Proxy{
+		config: c, tunnels: newTunnels(c.OpenTunnel), open: endpoint.NewAllowance(maxOpen), pieces: endpoint.NewAllowance(1),
+		uploads: newUploadMeter(), asked: auth.NewShares(maxAsked),
+	}
+}
+
+// Do sends a principal's request to an agent. Of the URL, it uses the path and the query. The caller must close the body of
+// the response, and limit how much of it it keeps. The error is an *endpoint.Error, or that of the request's context.
+func (p *Proxy) Do(who auth.Principal, agent string, r *http.Request) (*http.Response, error) {
+	if !paths.MatchString(r.URL.Path) {
+		return nil, endpoint.NotFound()
+	}
+	connection, err := p.config.Connection(agent)
+	if err != nil {
+		return nil, err
+	}
+	leave, err := p.admit(r.Context(), who)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	end := sync.OnceFunc(func() { cancel(); leave() }) // not when ctx ends: a client can half-close, and leave the response in memory
+	resp, err := p.tunnels.roundTrip(connection, p.outgoing(ctx, who, r))
+	if err != nil {
+		end()
+		return nil, endpoint.Errorf(http.StatusBadGateway, "The master can't reach agent %s: %v", agent, err)
+	}
+	resp.Body = cancelingBody{resp.Body, end}
+	if err := defuse(resp, agent); err != nil {
+		_ = resp.Body.Close()
+		return nil, err
+	}
+	return resp, nil
+}
+
+// admit waits until a principal may have another request. Like an Allowance, it always admits callers without a name.
+func (p *Proxy) admit(ctx context.Context, who auth.Principal) (leave func(), err error) {
+	release, err := p.open.Admit(ctx, who)
+	if err != nil || who.Name == "" {
+		return release, err
+	}
+	if err := p.config.Budget.AwaitBuffer(ctx, who.Name, requestMemory); err != nil {
+		release()
+		return nil, err
+	}
+	return func() {
+		p.config.Budget.AddBuffer(who.Name, -requestMemory)
+		release()
+	}, nil
+}
+
+// outgoing returns the request for the agent, which can ask about it until ctx ends.
+func (p *Proxy) outgoing(ctx context.Context, who auth.Principal, r *http.Request) *http.Request {
+	c := caller{Who: who, Address: r.RemoteAddr}
+	if p.config.Control.Enabled() {
+		c.Request = rand.Text()
+		p.requests.Store(c.Request, &openRequest{who: who, ctx: ctx})
+		context.AfterFunc(ctx, func() { p.requests.Delete(c.Request) })
+	}
+	out := &http.Request{
+		Method: r.Method, URL: &url.URL{Scheme: "http", Host: "localhost", Path: r.URL.Path, RawQuery: r.URL.RawQuery},
+		Header: only(r.Header, requestHeaders), Body: r.Body, ContentLength: r.ContentLength,
+	}
+	if r.Body != nil && r.Body != http.NoBody {
+		out.Body = upload{r.Body, ctx, who, p.uploads}
+	}
+	encoded, _ := json.Marshal(c) // agents refuse the request if it's empty
+	out.Header.Set(callerHeader, base64.StdEncoding.EncodeToString(encoded))
+	return out.WithContext(ctx)
+}
+
+// Answer tells an agent what the master's policies say about an open request. That waits for the principal's turn
+// at the authorizer. Before it waits, Answer charges the principal for the memory and calls admitted.
+func (p *Proxy) Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error) {
+	found, _ := p.requests.Load(request)
+	r, ok := found.(*openRequest)
+	if !ok {
+		return nil, errors.New("the request has ended")
+	}
+	if len(question) > maxQuestion {
+		return nil, errLongQuestion
+	}
+	size, err := decodedSize(question)
+	if err != nil {
+		return nil, err
+	}
+	if size > shortQuestion {
+		release := p.asked.TryTake(r.who, size)
+		if release == nil {
+			return nil, errors.New("the object has too many parts, or too many of the principal's requests are about large objects")
+		}
+		defer release()
+	}
+	var q auth.Question
+	if err := json.Unmarshal(question, &q); err != nil {
+		return nil, fmt.Errorf("decode question: %w", err)
+	}
+	admitted()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)() // the agent has room for only a few questions
+	opinion, err := p.config.Control.Opinion(ctx, r.who, q)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(opinion)
+}
+
+// decodedSize estimates the memory that a question takes. It refuses one that would cost too much to decode.
+func decodedSize(question []byte) (int64, error) {
+	parts, depth, exponents, inText := 0, 0, 0, false
+	for i := 0; i < len(question); i++ {
+		switch c := question[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inText = !inText
+		case inText:
+		case c == ',':
+			parts++
+		case c == '{' || c == '[':
+			parts, depth = parts+1, depth+1
+		case c == '}' || c == ']':
+			depth--
+		case (c == 'e' || c == 'E') && i > 0 && question[i-1] <= '9': // not in true or false
+			exponents++
+		}
+		if depth > maxDepth || exponents > maxExponents {
+			return 0, fmt.Errorf("the object has more than %d levels, or more than %d numbers with an exponent", maxDepth, maxExponents)
+		}
+	}
+	return int64(2*len(question) + parts*partSize), nil
+}
+
+func only(h http.Header, names []string) http.Header {
+	out := http.Header{}
+	for _, name := range names {
+		if values := h[name]; values != nil {
+			out[name] = values
+		}
+	}
+	return out
+}
+
+// cancelingBody ends its request when it's closed.
+type cancelingBody struct {
+	io.ReadCloser
+	cancel func()
+}
+
+// Close implements io.Closer.
+func (b cancelingBody) Close() error {
+	b.cancel() // first, or Close waits for the end of the request's body
+	return b.ReadCloser.Close()
+}

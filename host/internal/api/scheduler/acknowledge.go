@@ -1,0 +1,85 @@
+package scheduler
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+const (
+	// acknowledgementsHeader is in the response to SUBSCRIBE. It says how many ACKNOWLEDGE calls one request may have. Mesos takes
+	// one, and the request costs many times more than the call.
+	acknowledgementsHeader = "Mezzo-Max-Acknowledgements"
+	maxAcknowledgements    = 250
+)
+
+// offerSeveral tells a framework that it may send several acknowledgements at once. With a rate limit, its other calls would have to
+// wait for all of them.
+func (e *Endpoint) offerSeveral(w http.ResponseWriter, principal string) {
+	if !e.Throttles.limits(principal) {
+		w.Header().Set(acknowledgementsHeader, strconv.Itoa(maxAcknowledgements))
+	}
+}
+
+// acknowledgeSeveral answers a request whose records are ACKNOWLEDGE calls. If one is invalid, none takes effect.
+func (e *Endpoint) acknowledgeSeveral(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	var calls []*scheduler.Call
+	done, err := e.Calls.ReadSeveral(r, who, maxAcknowledgements, func() proto.Message {
+		calls = append(calls, &scheduler.Call{})
+		return calls[len(calls)-1]
+	})
+	if err != nil {
+		return err
+	}
+	defer done()
+	for _, call := range calls {
+		if err := e.check(who, call); err != nil {
+			return err
+		}
+		if call.GetType() != scheduler.Call_ACKNOWLEDGE || call.GetFrameworkId().GetValue() != calls[0].GetFrameworkId().GetValue() {
+			return endpoint.Invalid(call, "a request with records can only have ACKNOWLEDGE calls of one framework")
+		}
+	}
+	state, err := e.Changes.State()
+	if err != nil {
+		return err
+	}
+	framework := state.Framework(calls[0].GetFrameworkId().GetValue())
+	stream, err := subscribed(r, who, framework, calls[0])
+	if err != nil {
+		return err
+	}
+	for _, call := range calls {
+		e.streams.counts.call(framework.ID, call)
+	}
+	c := caller{who, framework.ID, framework.Principal}
+	err = e.sendSeveral(r, c, stream, calls)
+	e.streams.counts.processed(c.framework, len(calls))
+	return accepted(w, err)
+}
+
+// sendSeveral is like send.
+func (e *Endpoint) sendSeveral(r *http.Request, c caller, stream master.StreamID, calls []*scheduler.Call) error {
+	queued := e.queues.join(c.who.Name, c.framework, scheduler.Call_ACKNOWLEDGE)
+	defer queued.done()
+	for range calls {
+		if err := e.Throttles.wait(r.Context(), c.principal, scheduler.Call_ACKNOWLEDGE); err != nil {
+			return err
+		}
+	}
+	return e.Changes.Send(context.WithoutCancel(r.Context()), change.Change{
+		Who: c.who, Wait: queued.wait, Queued: queued.done,
+		Authorize: func(context.Context) (change.Decision, error) { return change.Decision{}, nil },
+		Event: func(reply master.ReplyID) master.Event {
+			return master.Call{Framework: c.framework, Stream: stream, Call: calls[0], More: calls[1:], Principal: c.who.Name, Reply: reply}
+		},
+	})
+}

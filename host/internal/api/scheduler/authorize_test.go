@@ -1,0 +1,75 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+// mute is an authorizer that must not be asked.
+type mute struct{ authorizer.Authorizer }
+
+func (mute) Authorize(context.Context, authorizer.Request) (authorizer.Answer, error) {
+	return authorizer.Answer{}, errors.New("the authorizer must not be asked")
+}
+
+// An offer that is made after the authorizer was asked may be for a role and an agent that it wasn't asked about.
+func TestNothingIsLaunchedOnLaterOffers(t *testing.T) {
+	t.Parallel()
+	m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{})}
+	e := &Endpoint{Config: Config{Control: auth.NewControl(mute{}), Changes: change.NewSender(m, nil, nil, nil)}}
+	launch := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
+		TaskInfos: []*mesos.TaskInfo{{TaskId: &mesos.TaskID{Value: proto.String("t")}}},
+	}}
+	framework := caller{who: auth.Principal{Name: "web"}, framework: "f"}
+	event := &master.Call{Call: &scheduler.Call{Accept: &scheduler.Call_Accept{
+		OfferIds: []*mesos.OfferID{{Value: proto.String("m-O0")}}, Operations: []*mesos.Offer_Operation{launch, launch},
+	}}}
+	_, err := e.mayAccept(t.Context(), framework, event)
+	if denied := event.Denied; err != nil || len(denied) != 2 || denied[1].Operation != 1 || denied[1].Task != master.WholeCall {
+		t.Errorf("got denials %v, %v; want both operations denied", denied, err)
+	}
+}
+
+// hanging is an authorizer that never answers.
+type hanging struct{ authorizer.Authorizer }
+
+func (hanging) Filter(ctx context.Context, _ authorizer.FilterRequest) (authorizer.FilterAnswer, error) {
+	<-ctx.Done()
+	return authorizer.FilterAnswer{}, ctx.Err()
+}
+
+func TestWaitingSubscriptionsTakeLittleMemory(t *testing.T) { // not parallel: it measures the heap
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) })
+		e := &Endpoint{Config: Config{Control: auth.NewControl(hanging{})}}
+		info := &mesos.FrameworkInfo{
+			Roles:        slices.Repeat([]string{"web"}, master.MaxRoles),
+			Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range 500 {
+			go func() { _, _, _ = e.mayRegister(t.Context(), auth.Principal{Name: "web"}, info) }()
+		}
+		synctest.Wait()
+		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 16<<20 {
+			t.Errorf("they take %d MiB", (after.TotalAlloc-before.TotalAlloc)>>20)
+		}
+	})
+}

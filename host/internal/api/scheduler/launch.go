@@ -1,0 +1,169 @@
+package scheduler
+
+import (
+	"fmt"
+	"math/bits"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+// launchPart is a task of an ACCEPT, or its executor.
+type launchPart struct {
+	cache      *launchCache
+	info       *mesos.TaskInfo
+	group      *mesos.ExecutorInfo // nil unless the task is in a group
+	op, index  int                 // where the task is in the call
+	possible   runas.Trusts
+	isExecutor bool
+}
+
+// launchParts are in the order of the call. An executor follows its task.
+type launchParts []*launchPart
+
+// eachLaunch calls do for each task that an ACCEPT launches. group is the executor of its group, or nil.
+func eachLaunch(accept *scheduler.Call_Accept, do func(op, index int, info *mesos.TaskInfo, group *mesos.ExecutorInfo)) {
+	for op, operation := range accept.GetOperations() {
+		tasks := operation.GetLaunch().GetTaskInfos()
+		group := (*mesos.ExecutorInfo)(nil)
+		if operation.GetType() == mesos.Offer_Operation_LAUNCH_GROUP {
+			tasks, group = operation.GetLaunchGroup().GetTaskGroup().GetTasks(), operation.GetLaunchGroup().GetExecutor()
+		}
+		for i, info := range tasks {
+			do(op, i, info, group)
+		}
+	}
+}
+
+// trustAll returns master.Call.Trusted for a master without an authorizer.
+func trustAll(accept *scheduler.Call_Accept) map[*mesos.TaskInfo]runas.Trusts {
+	trusted := map[*mesos.TaskInfo]runas.Trusts{}
+	eachLaunch(accept, func(_, _ int, info *mesos.TaskInfo, group *mesos.ExecutorInfo) {
+		if possible := runas.Possible(inGroup(info, group), ""); possible != runas.OnlyAsUser {
+			trusted[info] = possible
+		}
+	})
+	return trusted
+}
+
+// launches returns the tasks and executors that an ACCEPT launches. They share a cache, so they aren't safe for concurrent use.
+func launches(describe func(*mesos.TaskInfo) *auth.Task, accept *scheduler.Call_Accept) (parts launchParts) {
+	cache := &launchCache{describe: describe}
+	eachLaunch(accept, func(op, index int, info *mesos.TaskInfo, group *mesos.ExecutorInfo) {
+		task := &launchPart{cache: cache, info: info, group: group, op: op, index: index}
+		described := task.task()
+		task.possible = runas.Possible(described.Info(), described.AgentUser)
+		parts = append(parts, task)
+		if group == nil && info.GetExecutor() != nil || group != nil && index == 0 {
+			executor := *task
+			if executor.isExecutor = true; group != nil {
+				executor.possible = runas.OnlyAsUser
+			}
+			parts = append(parts, &executor)
+		}
+	})
+	return parts
+}
+
+// objects returns an object for each way in which each part could run.
+func (parts launchParts) objects() (objects []auth.Object) {
+	for _, p := range parts {
+		for trust := range p.possible.All {
+			objects = append(objects, &launchObject{p, trust})
+		}
+	}
+	return objects
+}
+
+// judge adds the decisions about objects to the event.
+func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Call) {
+	event.Trusted = map[*mesos.TaskInfo]runas.Trusts{}
+	explained := -1 // the last group whose Denial has a reason
+	for _, p := range parts {
+		n := bits.OnesCount32(uint32(p.possible))
+		allowed, reason := auth.Allowed(p.possible, p.info, decisions[:n])
+		decisions = decisions[n:]
+		if p.possible != runas.OnlyAsUser {
+			if p.isExecutor { // the task runs in it, so they need a way in common
+				allowed &= event.Trusted[p.info]
+			}
+			event.Trusted[p.info] = allowed
+		}
+		if allowed != 0 {
+			continue
+		}
+		if p.op == explained { // a group fails as a whole, and a reason that quotes its executor would stay in memory once for each task
+			reason = ""
+		} else if p.group != nil {
+			explained = p.op
+		}
+		event.Denied = append(event.Denied, master.Denial{Operation: p.op, Task: p.index, Reason: withReason(p.refusal(), reason)})
+	}
+}
+
+func (p *launchPart) refusal() string {
+	what, task := "task", p.task()
+	if p.isExecutor {
+		what = "the executor of task"
+	}
+	return fmt.Sprintf("Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(task.Info(), task.Framework.User, task.AgentUser))
+}
+
+// launchCache has the description of the launchPart that was read last. Keeping all descriptions could double the call's memory.
+type launchCache struct {
+	describe func(*mesos.TaskInfo) *auth.Task
+	last     *launchPart
+	task     *auth.Task
+}
+
+func (p *launchPart) task() *auth.Task {
+	if p.cache.last != p {
+		info := inGroup(p.info, p.group)
+		if p.isExecutor {
+			info = runas.Judged(info)
+		}
+		p.cache.last, p.cache.task = p, p.cache.describe(info)
+	}
+	return p.cache.task
+}
+
+// launchObject is one way to run a launchPart, as policies see it.
+type launchObject struct {
+	part  *launchPart
+	trust containerizer.Trust
+}
+
+func (o *launchObject) task() *auth.Task {
+	task := o.part.task()
+	task.Trust = o.trust
+	return task
+}
+
+// Kind returns TaskKind.
+func (*launchObject) Kind() authorizer.Kind { return authorizer.TaskKind }
+
+// Field implements authorizer.FieldSource.
+func (o *launchObject) Field(name string) authorizer.Value { return o.task().Field(name) }
+
+// Each implements authorizer.FieldSource.
+func (o *launchObject) Each(yield func(string, authorizer.Value) bool) { o.task().Each(yield) }
+
+// inGroup returns a task with the executor of its task group. group is nil if there is none. The result shares its parts with info.
+func inGroup(info *mesos.TaskInfo, group *mesos.ExecutorInfo) *mesos.TaskInfo {
+	if group == nil || info.GetExecutor() != nil {
+		return info
+	}
+	out := &mesos.TaskInfo{Executor: group}
+	info.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		out.ProtoReflect().Set(field, value)
+		return true
+	})
+	return out
+}

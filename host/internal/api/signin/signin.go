@@ -1,0 +1,166 @@
+// Package signin lets browsers trade credentials for a session cookie, at the endpoints below /auth.
+//
+// It may import host/internal/auth and host/internal/api/endpoint.
+package signin
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
+)
+
+// Config says how people can sign in.
+type Config struct {
+	// Authenticator checks all credentials but the cookie.
+	Authenticator auth.Authenticator
+	// Types are what a sign-in page should offer besides the providers: basic, token or certificate.
+	Types     []string
+	Providers []Provider
+	// Lifetime is the longest time that a session lasts.
+	Lifetime time.Duration
+	Audit    *auth.Auditor
+}
+
+// API serves the endpoints. It's also an auth.Authenticator that accepts their cookies, besides other credentials.
+type API struct {
+	config   Config
+	sessions *auth.Sessions
+}
+
+// New returns an API without sessions.
+func New(c Config) *API { return &API{c, auth.NewSessions(c.Lifetime)} }
+
+// Routes returns the endpoints. They're open to everybody.
+func (a *API) Routes() []endpoint.Route {
+	get := []string{http.MethodGet}
+	return []endpoint.Route{
+		{Path: "/auth/session", Exact: true, Methods: []string{http.MethodGet, http.MethodPost, http.MethodDelete}, Handler: a.session},
+		{Path: startPath, Exact: true, Methods: get, Handler: redirecting(a.start)},
+		{Path: callbackPath, Methods: get, Handler: redirecting(a.callback)},
+	}
+}
+
+// Authenticate implements auth.Authenticator. An Authorization header takes precedence over the cookie.
+func (a *API) Authenticate(r *http.Request) (auth.Principal, error) {
+	if r.Header.Get("Authorization") == "" {
+		if who, ok := a.sessions.Find(sessionCookie.get(r)); ok && (who.Revoked == nil || !who.Revoked(r.Context())) {
+			if r.Context().Err() != nil { // a client must not be able to skip the check by hanging up
+				return auth.Anonymous, auth.ErrCantAuthenticate
+			}
+			return who, nil
+		}
+		a.end(r)
+	}
+	return a.config.Authenticator.Authenticate(r)
+}
+
+// Challenge implements auth.Authenticator.
+func (a *API) Challenge(realm string) string { return a.config.Authenticator.Challenge(realm) }
+
+func (a *API) session(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
+	w.Header().Set("Cache-Control", "no-store")
+	if origin.Foreign(w, r) {
+		return endpoint.Errorf(http.StatusForbidden, origin.Refusal)
+	}
+	switch r.Method {
+	case http.MethodDelete:
+		a.end(r)
+		sessionCookie.remove(w, r)
+		w.WriteHeader(http.StatusNoContent)
+		return nil
+	case http.MethodPost:
+		return a.signIn(w, r)
+	}
+	who, err := a.Authenticate(r)
+	a.describe(w, r, who, err)
+	return nil
+}
+
+// signIn ignores the cookie: a session must not be able to renew itself.
+func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
+	who, err := a.config.Authenticator.Authenticate(r)
+	if err == nil && !who.IsAnonymous() {
+		who, err = a.begin(w, r, who)
+	}
+	if errors.Is(err, auth.ErrTooManySessions) {
+		return endpoint.Unavailable(time.Minute, "%s", err)
+	}
+	if answer, ok := errors.AsType[*endpoint.Error](err); ok {
+		return answer
+	}
+	if err != nil {
+		return endpoint.Unauthorized(r, endpoint.SessionChallenge, err)
+	}
+	a.describe(w, r, who, nil)
+	return nil
+}
+
+// begin replaces the browser's session with a new one.
+func (a *API) begin(w http.ResponseWriter, r *http.Request, who auth.Principal) (auth.Principal, error) {
+	if err := endpoint.AwaitAudit(r.Context(), a.config.Audit, who); err != nil { // the Mux doesn't know who signs in
+		return who, err
+	}
+	a.end(r)
+	id, who, err := a.sessions.Begin(who)
+	if err != nil {
+		return who, err
+	}
+	sessionCookie.set(w, r, id, time.Until(who.Expires))
+	a.config.Audit.Record(r.Context(), auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "SIGN_IN", Object: "session"})
+	return who, nil
+}
+
+func (a *API) end(r *http.Request) {
+	id := sessionCookie.get(r)
+	if who, ok := a.sessions.Find(id); ok {
+		a.sessions.End(id)
+		a.config.Audit.Record(r.Context(), auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "SIGN_OUT", Object: "session"})
+	}
+}
+
+// description says who the client is, and how it can sign in.
+type description struct {
+	Required   bool              `json:"required"`
+	SignedIn   bool              `json:"signed_in"`
+	CanSignOut bool              `json:"can_sign_out"`
+	Principal  string            `json:"principal"`
+	Groups     []string          `json:"groups"`
+	Claims     map[string]string `json:"claims,omitempty"`
+	Expires    time.Time         `json:"expires,omitzero"`
+	// Problem is why the client isn't signed in. Unavailable is set if that's because its credentials can't be checked now.
+	Problem     string `json:"problem,omitempty"`
+	Unavailable bool   `json:"unavailable,omitempty"`
+	// SignInError is why this browser's last single sign-on failed.
+	SignInError string   `json:"signin_error,omitempty"`
+	Methods     []method `json:"methods"`
+}
+
+type method struct {
+	Type string `json:"type"`
+	Name string `json:"name,omitempty"`
+	URL  string `json:"url,omitempty"`
+}
+
+func (a *API) describe(w http.ResponseWriter, r *http.Request, who auth.Principal, problem error) {
+	d := description{
+		Required: problem != nil || !who.IsAnonymous(), SignedIn: !who.IsAnonymous(), CanSignOut: who.Ended != nil,
+		Principal: who.Name, Groups: append([]string{}, who.Groups...), Claims: who.Claims, Expires: who.Expires, Methods: []method{},
+	}
+	if problem != nil {
+		d.Problem, d.Unavailable = problem.Error(), errors.Is(problem, auth.ErrCantAuthenticate)
+		d.SignInError = keptError(r)
+	}
+	for i, p := range a.config.Providers {
+		d.Methods = append(d.Methods, method{"oidc", p.Name, startURL(i)})
+	}
+	for _, t := range a.config.Types {
+		d.Methods = append(d.Methods, method{Type: t})
+	}
+	w.Header().Set("Content-Type", endpoint.TypeJSON)
+	_ = json.NewEncoder(w).Encode(d) // fails only if the client is gone
+}

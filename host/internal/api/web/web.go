@@ -1,0 +1,105 @@
+// Package web serves the master's web UI. The files in static/ are the whole client, and need no build step. A page asks
+// /ui/live for views, such as one page of a table, and is sent their parts whenever they change. For everything else, it
+// uses the same endpoints as the command line.
+//
+// A component calls useLive('tasks', { state: 'failed' }) to watch one of the views in view.go. A change reaches it in four steps:
+//
+//  1. Ten times a second, census.Index takes the master's changes, and decodes each task once.
+//  2. A census.Sight selects what viewers may see, and keeps sums and sorted lists. Viewers with the same permissions share one.
+//  3. Each view is rendered once for all its viewers. A slow view is rendered less often.
+//  4. /ui/live sends the parts that have changed, as server-sent events. It isn't a stable API.
+//
+// To add a page, add a view, a module in static/pages, a line to pages in app.js, and one to tour in test/web/scene_test.go. A
+// button is an Action that calls the API, and a case in questionOf. The client uses Preact, htm and xterm.js. To upgrade one, run
+// "npm install --save-exact" in test/web, and then scripts/web-libraries. "make web" tests all pages in Chromium, and
+// "make screenshots" takes the pictures for the docs, or with ALL=FOLDER, every page in three sizes and in dark mode.
+//
+// It imports host/internal/api/web/census for what viewers may see, and host/internal/api/endpoint and events for its routes.
+package web
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/web/census"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+)
+
+// Config configures the UI. Its functions must be safe for concurrent use.
+type Config struct {
+	Feed       *feed.Feed[master.State, master.Change]
+	Leadership endpoint.Leadership
+	Control    *auth.Control
+	// Budget is charged for the contents of open pages. It may be nil.
+	Budget *endpoint.Budget
+	// Audit has the recent denials.
+	Audit *auth.Auditor
+	// Realm is the authentication realm of the data. The client's files are open to everybody.
+	Realm string
+	// Cluster is the name of the cluster. It may be empty.
+	Cluster string
+	// Problems returns the reasons why the master is unhealthy.
+	Problems func() []string
+	// Masters returns the HTTP addresses of all masters. A page looks for another one if its own is gone.
+	Masters func() []string
+	// Agent sends a request of a principal to the agent with an ID.
+	Agent func(who auth.Principal, id string, r *http.Request) (*http.Response, error)
+}
+
+// UI is the web UI. It is safe for concurrent use.
+type UI struct {
+	Config
+	index  *census.Index
+	kinds  map[string]kind
+	shared sharedViews
+	limits limits
+	// opening lets each principal open one view at a time, because that can mean a visit to every task.
+	opening *auth.Shares
+	// asking lets each principal ask about one button at a time, because the question can contain a whole decoded task.
+	asking *auth.Shares
+	// typing limits how fast each principal can send input to terminals.
+	typing *auth.Meter
+}
+
+// New returns a UI, which shows nothing until it runs.
+func New(c Config) *UI {
+	u := &UI{Config: c, index: census.NewIndex(c.Control), opening: auth.NewShares(1), asking: auth.NewShares(1)}
+	u.typing = auth.NewMeter(typedPerSecond, typedPerSecond)
+	u.kinds, u.shared.memory.budget = u.table(), c.Budget
+	return u
+}
+
+// Run follows the master until ctx ends.
+func (u *UI) Run(ctx context.Context) { u.index.Run(ctx, u.Feed) }
+
+// Routes returns the endpoints.
+func (u *UI) Routes() []endpoint.Route {
+	get, c := []string{http.MethodGet, http.MethodHead}, newClient(u.Masters)
+	return []endpoint.Route{
+		{Path: "/", Exact: true, Methods: get, Handler: u.atLeader(c.servePage)},
+		{Path: staticPath, Methods: get, Handler: c.serveFile},
+		{Path: "/ui/live", Exact: true, Methods: get[:1], Realm: u.Realm, Handler: u.live},
+		{Path: "/ui/input", Exact: true, Methods: get[:1], Realm: u.Realm, Handler: u.input},
+	}
+}
+
+// atLeader redirects to the leader. If there is none, it calls next: the page will wait for one.
+func (u *UI) atLeader(next endpoint.Handler) endpoint.Handler {
+	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+		if u.otherLeader() != "" {
+			return endpoint.LeaderOnly(u.Leadership, next)(w, r, who)
+		}
+		return next(w, r, who)
+	}
+}
+
+// otherLeader returns the leader's address, or "" if this master or none is the leader.
+func (u *UI) otherLeader() string {
+	if l := u.Leadership.Leader(); !l.Self {
+		return l.Address
+	}
+	return ""
+}

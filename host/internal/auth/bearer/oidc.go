@@ -1,0 +1,138 @@
+package bearer
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync/atomic"
+
+	"github.com/go-jose/go-jose/v4"
+	"golang.org/x/oauth2"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+)
+
+// maxPerSource is how many of the connections to a provider one client can use.
+const maxPerSource = 2
+
+// Provider is an OpenID Connect provider. It accepts its ID tokens, and signs people in with the authorization code flow. It is
+// safe for concurrent use.
+type Provider struct {
+	JWT
+
+	client   Client
+	endpoint atomic.Pointer[oauth2.Endpoint]
+	// Strangers can cause exchanges, so those don't share connections with the keys.
+	reading, exchanging *http.Client
+	sources             strangers.Lines
+	connections         turn.Lines
+}
+
+// Client is how the daemon talks to a provider.
+type Client struct {
+	// Secret is empty for a public client.
+	Secret string
+	Scopes []string
+	// Roots is nil for the machine's CAs.
+	Roots *x509.CertPool
+}
+
+// NewProvider returns the provider at tokens.Issuer, without connecting. tokens.Audience is the client ID.
+func NewProvider(tokens JWT, c Client, log *slog.Logger) (*Provider, error) {
+	tokens.ownTokensOnly = true
+	p := &Provider{JWT: tokens, client: c, reading: newClient(c.Roots, maxDocument), exchanging: newClient(c.Roots, maxTokenResponse)}
+	p.Keys = &Keys{log: log.With("issuer", p.Issuer), read: p.discover}
+	return p, checkURL(p.Issuer)
+}
+
+// discover reads the provider's addresses, and then its keys.
+func (p *Provider) discover(ctx context.Context) (*jose.JSONWebKeySet, error) {
+	data, err := fetch(ctx, p.reading, strings.TrimSuffix(p.Issuer, "/")+"/.well-known/openid-configuration")
+	if err != nil {
+		return nil, err
+	}
+	var found struct {
+		Issuer    string `json:"issuer"`
+		Authorize string `json:"authorization_endpoint"`
+		Token     string `json:"token_endpoint"`
+		Keys      string `json:"jwks_uri"`
+	}
+	if err := json.Unmarshal(data, &found); err != nil {
+		return nil, fmt.Errorf("parse the provider's configuration: %w", err)
+	}
+	if found.Issuer != p.Issuer {
+		return nil, fmt.Errorf("the provider calls itself %.300q; set issuer to exactly that", found.Issuer)
+	}
+	if err := errors.Join(checkURL(found.Authorize), checkURL(found.Token), checkURL(found.Keys)); err != nil {
+		return nil, fmt.Errorf("check the provider's endpoints: %w", err)
+	}
+	p.endpoint.Store(&oauth2.Endpoint{AuthURL: found.Authorize, TokenURL: found.Token})
+	return fetchKeys(ctx, p.reading, found.Keys)
+}
+
+// Attempt has the random values that tie the steps of one sign-in to each other.
+type Attempt struct{ State, Nonce, Verifier string }
+
+// NewAttempt returns an Attempt that nobody can guess.
+func NewAttempt() Attempt {
+	return Attempt{oauth2.GenerateVerifier(), oauth2.GenerateVerifier(), oauth2.GenerateVerifier()}
+}
+
+func (p *Provider) flow(ctx context.Context, callback string) (*oauth2.Config, error) {
+	if _, err := p.Keys.current(ctx, refreshAfter); err != nil {
+		return nil, err
+	}
+	return &oauth2.Config{
+		ClientID: p.Audience, ClientSecret: p.client.Secret, Scopes: p.client.Scopes, Endpoint: *p.endpoint.Load(), RedirectURL: callback,
+	}, nil
+}
+
+// SignInURL returns where to send a browser. The provider sends it back to callback, with a code.
+func (p *Provider) SignInURL(ctx context.Context, a Attempt, callback string) (string, error) {
+	flow, err := p.flow(ctx, callback)
+	if err != nil {
+		return "", err
+	}
+	return flow.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce)), nil
+}
+
+// Exchange returns the principal that a code stands for. remote is the client's address. Errors are safe to show to the client.
+//
+// Only the provider can tell whether a code is made up. So each source waits in its own line, and a flood doesn't get ahead of
+// other sources. A client that hangs up keeps its turn, because the provider is still working for it.
+func (p *Provider) Exchange(ctx context.Context, remote string, a Attempt, callback, code string) (who auth.Principal, err error) {
+	err = p.sources.Do(ctx, remote, maxPerSource, func() error {
+		return p.connections.Do(ctx, "", maxConnections, func() (err error) {
+			who, err = p.exchange(context.WithoutCancel(ctx), remote, a, callback, code) // each request has a timeout
+			return err
+		})
+	})
+	return who, err
+}
+
+func (p *Provider) exchange(ctx context.Context, remote string, a Attempt, callback, code string) (auth.Principal, error) {
+	flow, err := p.flow(ctx, callback)
+	if err != nil {
+		return auth.Anonymous, err
+	}
+	tokens, err := flow.Exchange(context.WithValue(ctx, oauth2.HTTPClient, p.exchanging), code, oauth2.VerifierOption(a.Verifier))
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its description may quote the client's secret
+		return auth.Anonymous, fmt.Errorf("the provider refused the code: status %d %s", refusal.Response.StatusCode, refusal.ErrorCode)
+	}
+	if err != nil {
+		return auth.Anonymous, fmt.Errorf("ask the provider for a token: %w", err)
+	}
+	text, _ := tokens.Extra("id_token").(string)
+	who, all, err := p.verify(ctx, sender{remote: remote}, text)
+	if err == nil && (a.Nonce == "" || all.text("nonce") != a.Nonce) {
+		return auth.Anonymous, errors.New("the provider's token is for another sign-in")
+	}
+	return who, err
+}

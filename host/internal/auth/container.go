@@ -1,0 +1,101 @@
+package auth
+
+import (
+	"path"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// image returns the image that a task runs in. A custom executor runs its tasks itself, so they run in the executor's image.
+func image(info *mesos.TaskInfo) authorizer.Value {
+	c := info.GetContainer()
+	if e := info.GetExecutor(); e != nil && e.GetType() != mesos.ExecutorInfo_DEFAULT {
+		c = e.GetContainer()
+	}
+	switch i := c.GetMesos().GetImage(); {
+	case c.GetType() == mesos.ContainerInfo_DOCKER:
+		return text(c.GetDocker().GetImage())
+	case i.GetType() == mesos.Image_APPC:
+		return text(i.GetAppc().GetName())
+	default:
+		return text(i.GetDocker().GetName())
+	}
+}
+
+// hostPaths returns the paths of the agent's machine that a task mounts. Agents refuse those that lead through symbolic links, so these
+// are the ones that the task sees.
+func hostPaths(info *mesos.TaskInfo) authorizer.Value {
+	var paths []string
+	for _, v := range info.GetContainer().GetVolumes() {
+		for _, path := range []string{v.GetHostPath(), v.GetSource().GetHostPath().GetPath()} {
+			if path != "" {
+				paths = append(paths, cleanPath(path))
+			}
+		}
+	}
+	return list(paths)
+}
+
+// cleanPath resolves the dots in a path as its agent will. Paths of Windows get slashes, so that the same rules work for them:
+// C:\data\x\..\web becomes C:/data/web.
+func cleanPath(p string) string {
+	if len(p) > 2 && p[0] != '/' && (p[1:3] == `:\` || p[1:3] == ":/") {
+		return p[:2] + path.Clean(strings.ReplaceAll(p[2:], `\`, "/"))
+	}
+	return path.Clean(p)
+}
+
+// capabilities returns the capabilities that a task asks for, whether it gets them itself or only programs that it runs.
+// With AsRoot, a task that asks for none gets two that a policy may want to deny.
+func capabilities(info *mesos.TaskInfo, trust containerizer.Trust) authorizer.Value {
+	linux := info.GetContainer().GetLinuxInfo()
+	var names []string
+	seen := map[mesos.CapabilityInfo_Capability]bool{}
+	for _, set := range []*mesos.CapabilityInfo{linux.GetEffectiveCapabilities(), linux.GetBoundingCapabilities(), linux.GetCapabilityInfo()} { //nolint:staticcheck // agents accept the old field
+		for _, c := range set.GetCapabilities() {
+			if !seen[c] {
+				seen[c] = true
+				names = append(names, "CAP_"+c.String())
+			}
+		}
+	}
+	if trust == containerizer.AsRoot && names == nil {
+		names = []string{"CAP_MKNOD", "CAP_NET_RAW"}
+	}
+	return list(names)
+}
+
+func seccompProfile(info *mesos.TaskInfo) authorizer.Value {
+	asked := info.GetContainer().GetLinuxInfo().GetSeccomp()
+	if asked.GetUnconfined() {
+		return text("unconfined")
+	}
+	return text(asked.GetProfileName())
+}
+
+// privileges returns what a task asks for that no container has by default, apart from capabilities.
+func privileges(info *mesos.TaskInfo) authorizer.Value {
+	var names []string
+	c := info.GetContainer()
+	if c.GetDocker().GetPrivileged() {
+		names = append(names, "privileged")
+	}
+	if c.GetLinuxInfo().GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT {
+		names = append(names, "agent_ipc")
+	}
+	if c.GetLinuxInfo().GetSharePidNamespace() {
+		names = append(names, "agent_pid")
+	}
+	return list(names)
+}
+
+// list returns a list of texts, or nothing if it's empty.
+func list(items []string) authorizer.Value {
+	if len(items) == 0 {
+		return authorizer.Value{}
+	}
+	return authorizer.StringsValue(valid(items))
+}

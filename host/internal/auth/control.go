@@ -1,0 +1,387 @@
+package auth
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+const (
+	// batch is the maximum number of objects in a request to the authorizer.
+	batch = 1000
+	// requestSize is the approximate maximum size of a request to the authorizer, in bytes, unless a single object is
+	// larger. Plugins accept 16 MiB.
+	requestSize = 4 << 20
+	// valueSize is roughly how much memory a value in a request takes, not counting its text.
+	valueSize = 128
+)
+
+// RetryAfter is when clients should retry a request that failed because the authorizer is down.
+const RetryAfter = 2 * time.Second
+
+// Control decides what principals may do and see, by asking the authorizer. If the authorizer doesn't answer, nothing
+// is allowed. If none is configured, everything is allowed, as in Mesos. It is safe for concurrent use.
+type Control struct {
+	auth  authorizer.Authorizer
+	cache *cache
+	// latest is nil while the revision of the policies is unknown.
+	latest atomic.Pointer[authorizer.Revision]
+	// asking limits how many requests of each principal the authorizer has at a time, so that nobody keeps it from
+	// answering others.
+	asking *Shares
+	// queueing comes before asking, and has the same limit. The questions of other daemons skip it; see Opinion.
+	queueing *Shares
+	// sent limits their size together to requestSize. The authorizer needs many times as much memory.
+	sent *Shares
+	// building limits each principal to one request that is being built or waits for room in sent. Its size is unknown until it's built.
+	building *Shares
+}
+
+// maxAsking returns how many requests of one principal the authorizer may have at a time. That leaves half of the CPUs to
+// the others: a request about many tasks can take a second.
+func maxAsking() int64 { return int64(max(1, runtime.GOMAXPROCS(0)/2)) }
+
+// NewControl returns a Control that asks auth. If auth is nil, everything is allowed.
+func NewControl(auth authorizer.Authorizer) *Control {
+	return &Control{
+		auth: auth, cache: newCache(),
+		asking: NewShares(maxAsking()), queueing: NewShares(maxAsking()), sent: NewShares(requestSize), building: NewShares(1),
+	}
+}
+
+// Enabled reports whether there is an authorizer. Agents must check requests even if there is none; see WithSecond.
+func (c *Control) Enabled() bool { return c.auth != nil }
+
+// DeniedError means that the authorizer denied a request.
+type DeniedError struct {
+	Principal Principal
+	Action    authorizer.Action
+	// Reason is the authorizer's reason. It may be empty.
+	Reason string
+}
+
+// Error returns the principal, the action and the reason.
+func (e *DeniedError) Error() string {
+	text := fmt.Sprintf("Principal '%s' is not authorized to %s", e.Principal, e.Action)
+	if e.Reason != "" {
+		text += ": " + e.Reason
+	}
+	return text
+}
+
+// UnavailableError means that the authorizer doesn't answer, so nothing can be allowed.
+type UnavailableError struct{ Err error }
+
+// Error returns the reason why the authorizer doesn't answer.
+func (e *UnavailableError) Error() string {
+	return fmt.Sprintf("The authorizer doesn't answer, so the request can't be allowed now: %v", e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *UnavailableError) Unwrap() error { return e.Err }
+
+// Verdict has the decisions about some objects.
+type Verdict struct {
+	// Decisions has one decision for each object, in the same order.
+	Decisions []authorizer.Decision
+	// Revision is the revision of the policies. It is empty without an authorizer.
+	Revision string
+}
+
+// Denied returns the index of the first denied object and the reason. If all are allowed, the index is -1.
+func (v Verdict) Denied() (index int, reason string) {
+	for i, d := range v.Decisions {
+		if !d.Allowed {
+			return i, d.Reason
+		}
+	}
+	return -1, ""
+}
+
+// Decide decides about each of the objects, which must have the action's kind. Use it for requests that change
+// something: it never uses the cache. The error is an *UnavailableError or ctx's.
+func (c *Control) Decide(ctx context.Context, who Principal, action authorizer.Action, objects ...Object) (Verdict, error) {
+	v, err := c.ownVerdict(ctx, who, action, objects)
+	if err != nil {
+		return v, err
+	}
+	return secondIn(ctx).confirm(ctx, v, action, objects)
+}
+
+func (c *Control) ownVerdict(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Verdict, error) {
+	if c.auth == nil {
+		v := Verdict{Decisions: make([]authorizer.Decision, len(objects))}
+		for i := range v.Decisions {
+			v.Decisions[i].Allowed = true
+		}
+		return v, nil
+	}
+	if len(objects) > many {
+		return c.decideMany(ctx, who, action, objects)
+	}
+	return c.ask(ctx, who, action, objects)
+}
+
+// many is the number of objects from which it takes less time to ask for a predicate than to ask about each object.
+const many = 100
+
+// decideMany decides about many objects, such as 10,000 tasks of one call. It asks the authorizer which objects it
+// allows. It asks again about the first hundred that are denied, to learn why. The others are denied without a reason.
+func (c *Control) decideMany(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Verdict, error) {
+	answer, err := c.filter(ctx, who, action)
+	if err != nil {
+		return Verdict{}, err
+	}
+	if answer.NeedsBatch {
+		return c.ask(ctx, who, action, objects)
+	}
+	v := Verdict{Decisions: make([]authorizer.Decision, len(objects)), Revision: answer.Revision}
+	var denied []Object
+	var places []int
+	for i, o := range objects {
+		v.Decisions[i].Allowed = answer.Predicate.Eval(o)
+		if !v.Decisions[i].Allowed && len(denied) < many {
+			denied, places = append(denied, o), append(places, i)
+		}
+	}
+	if len(denied) == 0 {
+		return v, nil
+	}
+	why, err := c.ask(ctx, who, action, denied)
+	if err != nil {
+		return Verdict{}, err
+	}
+	for i, d := range why.Decisions {
+		v.Decisions[places[i]] = d
+	}
+	return v, nil
+}
+
+// turn waits until the principal may ask the authorizer. Callers without a name can't be told apart, so they don't wait
+// for each other.
+func (c *Control) turn(ctx context.Context, who Principal) (release func(), err error) {
+	if who.Name == "" {
+		return func() {}, nil
+	}
+	if ctx.Value(urgentKey{}) != nil {
+		return c.asking.Take(ctx, who, 1)
+	}
+	leave, err := c.queueing.Take(ctx, who, 1)
+	if err != nil {
+		return nil, err
+	}
+	asked, err := c.asking.Take(ctx, who, 1)
+	if err != nil {
+		leave()
+		return nil, err
+	}
+	return func() { asked(); leave() }, nil
+}
+
+// filter asks the authorizer which objects it allows.
+func (c *Control) filter(ctx context.Context, who Principal, action authorizer.Action) (authorizer.FilterAnswer, error) {
+	release, err := c.turn(ctx, who)
+	if err != nil {
+		return authorizer.FilterAnswer{}, err
+	}
+	defer release()
+	answer, err := c.auth.Filter(ctx, authorizer.FilterRequest{Subject: subject(who), Action: action})
+	if err != nil {
+		return answer, unavailable(ctx, err)
+	}
+	return answer, nil
+}
+
+// Check returns an error unless an action on an object is allowed. The error is a *DeniedError, an *UnavailableError or
+// ctx's. The revision is that of the policies.
+func (c *Control) Check(ctx context.Context, who Principal, action authorizer.Action, object Object) (revision string, err error) {
+	v, err := c.Decide(ctx, who, action, object)
+	if err != nil {
+		return "", err
+	}
+	if i, reason := v.Denied(); i >= 0 {
+		return v.Revision, &DeniedError{Principal: who, Action: action, Reason: reason}
+	}
+	return v.Revision, nil
+}
+
+// CheckRead checks whether somebody may read an endpoint without an action of its own. The same data can often be read
+// with several methods, paths and calls. For policies, the method is always GET, and the path is the one given here.
+func (c *Control) CheckRead(ctx context.Context, who Principal, path string) error {
+	_, err := c.Check(ctx, who, authorizer.GetEndpointWithPath, &Endpoint{Path: path, Method: http.MethodGet})
+	return err
+}
+
+// maxReasons limits the total size of a verdict's reasons, because a short call can cause many long ones. Later decisions get no reason.
+const maxReasons = 1 << 20
+
+// ask asks the authorizer about objects, with as many requests as necessary. The revision is that of the last answer.
+func (c *Control) ask(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Verdict, error) {
+	var all Verdict
+	for reasons := 0; len(objects) > 0; {
+		answer, err := c.askNext(ctx, who, action, objects)
+		if err != nil {
+			return Verdict{}, err
+		}
+		for _, d := range answer.Decisions {
+			if reasons += len(d.Reason); reasons > maxReasons {
+				d.Reason = ""
+			}
+			all.Decisions = append(all.Decisions, d)
+		}
+		all.Revision, objects = answer.Revision, objects[len(answer.Decisions):]
+	}
+	return all, nil
+}
+
+// askNext asks about as many of the first objects as fit into one request. After each request, other calls of the same
+// principal have their turn.
+func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (authorizer.Answer, error) {
+	release, err := c.turn(ctx, who)
+	if err != nil {
+		return authorizer.Answer{}, err
+	}
+	request, done, err := c.admitNext(ctx, who, action, objects)
+	if err != nil {
+		release()
+		return authorizer.Answer{}, err
+	}
+	answer, err := c.authorize(ctx, request, func() { done(); release() })
+	if err != nil {
+		return answer, unavailable(ctx, err)
+	}
+	if len(answer.Decisions) != len(request.Objects) {
+		return answer, &UnavailableError{Err: fmt.Errorf("it returned %d decisions for %d objects", len(answer.Decisions), len(request.Objects))}
+	}
+	return answer, nil
+}
+
+// hangUpGrace is how long a request to the authorizer can go on after its caller has given up.
+const hangUpGrace = 2 * time.Second
+
+// authorize sends a request, and calls endTurn when it's over. If ctx ends, authorize returns at once, but the request goes on for up to
+// hangUpGrace. The authorizer can't interrupt all of its work, so a principal could otherwise get around its limits by hanging up.
+func (c *Control) authorize(ctx context.Context, request authorizer.Request, endTurn func()) (authorizer.Answer, error) {
+	if request.Subject.Principal == "" || ctx.Done() == nil { // the caller has no turn, or can't hang up
+		defer endTurn()
+		return c.auth.Authorize(ctx, request)
+	}
+	var answer authorizer.Answer
+	var err error
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	go func() {
+		defer cancel()
+		defer endTurn()
+		answer, err = c.auth.Authorize(longer, request)
+	}()
+	select {
+	case <-longer.Done():
+		return answer, err
+	case <-ctx.Done():
+		time.AfterFunc(hangUpGrace, cancel)
+		return authorizer.Answer{}, ctx.Err()
+	}
+}
+
+// admitNext returns the next request once the principal has room for it. Call done when the authorizer has answered.
+func (c *Control) admitNext(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (_ authorizer.Request, done func(), _ error) {
+	if who.Name == "" {
+		request, _ := nextRequest(who, action, objects)
+		return request, func() {}, nil
+	}
+	built, err := c.building.Take(ctx, who, 1)
+	if err != nil {
+		return authorizer.Request{}, nil, err
+	}
+	defer built()
+	request, size := nextRequest(who, action, objects)
+	done, err = c.sent.Take(ctx, who, int64(min(size, requestSize)))
+	return request, done, err
+}
+
+// nextRequest returns a request with as many of the first objects as fit, and its approximate size.
+func nextRequest(who Principal, action authorizer.Action, objects []Object) (request authorizer.Request, size int) {
+	objects = objects[:min(len(objects), batch)]
+	request = authorizer.Request{Subject: subject(who), Action: action, Objects: make([]authorizer.Object, 0, len(objects))}
+	_, request.Filtering = objects[0].(partial)
+	for i, o := range objects {
+		fields := fieldMap(o)
+		if size += sizeOf(fields, valueSize); i > 0 && size > requestSize {
+			break
+		}
+		request.Objects = append(request.Objects, authorizer.Object{Kind: o.Kind(), Fields: fields})
+	}
+	return request, size
+}
+
+// sizeOf returns the approximate size of a value in a request, in bytes. It adds overhead for the value and for each one inside it.
+func sizeOf(value any, overhead int) int {
+	size := overhead
+	switch v := value.(type) {
+	case string:
+		size += len(v)
+	case []any:
+		for _, x := range v {
+			size += sizeOf(x, overhead)
+		}
+	case map[string]any:
+		for name, x := range v {
+			size += len(name) + sizeOf(x, overhead)
+		}
+	}
+	return size
+}
+
+func unavailable(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return &UnavailableError{Err: err}
+}
+
+func subject(who Principal) authorizer.Subject {
+	return authorizer.Subject{Principal: who.Name, Groups: who.Groups, Claims: who.Claims, Authenticated: !who.IsAnonymous()}
+}
+
+// fieldMap returns an object's fields as they are sent to the authorizer.
+func fieldMap(fields authorizer.FieldSource) map[string]any {
+	m := map[string]any{}
+	if p, ok := fields.(partial); ok {
+		for _, path := range p.fields {
+			pick(m, p.Object, path)
+		}
+		return m
+	}
+	fields.Each(func(name string, v authorizer.Value) bool {
+		if v.Present() {
+			m[name] = plain(v)
+		}
+		return true
+	})
+	return m
+}
+
+func plain(v authorizer.Value) any {
+	switch v.Kind() {
+	case authorizer.Bool:
+		return v.Truth()
+	case authorizer.Number:
+		return v.Number()
+	case authorizer.String:
+		return v.Text()
+	case authorizer.List:
+		list := make([]any, v.Items().Len())
+		for i := range list {
+			list[i] = plain(v.Items().At(i))
+		}
+		return list
+	case authorizer.Fields:
+		return fieldMap(v.Fields())
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package auth
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// With returns a copy of the task that asks about another way to run it.
+func (t *Task) With(trust containerizer.Trust) *Task {
+	other := *t
+	other.Trust = trust
+	return &other
+}
+
+// Allowed returns the ways in which a task may run, given a decision for each of asked. If there are none, reason says why.
+func Allowed(asked runas.Trusts, info *mesos.TaskInfo, decisions []authorizer.Decision) (allowed runas.Trusts, reason string) {
+	allowed = asked
+	for trust := range asked.All {
+		d := decisions[0]
+		if decisions = decisions[1:]; d.Allowed {
+			continue
+		}
+		allowed = allowed.Without(trust, info)
+		switch {
+		case reason == "":
+			reason = d.Reason
+		case trust != containerizer.InNamespace || d.Reason == "":
+		case !slices.ContainsFunc(strings.Split(d.Reason, "; "), func(part string) bool { return !strings.Contains(reason, part) }):
+			reason = d.Reason // the other reasons were about the user, and a namespace would settle those
+		default:
+			reason += ". In a user namespace: " + d.Reason
+		}
+	}
+	return allowed, reason
+}

@@ -1,0 +1,50 @@
+package config
+
+import "github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
+
+// Block is a kind of block that a configuration can have.
+type Block struct {
+	// Name is the block's type, followed by its scheme if it has one.
+	Name string
+	// Defaults points to the struct that the block fills, as it is before any attribute is read.
+	Defaults   any
+	Attributes []Attribute
+}
+
+// Attribute is a setting in a block.
+type Attribute struct {
+	Name     string
+	Required bool
+	// Value points to a field of the block's Defaults.
+	Value any
+	// Kind says what is accepted, such as "path". It's empty if the type of Value says that.
+	Kind string
+}
+
+// Blocks lists all settings that Load accepts, for the reference in the docs.
+func Blocks() []Block {
+	var all []Block
+	add := func(name string, defaults any, fields []field) {
+		b := Block{Name: name, Defaults: defaults}
+		for _, f := range fields {
+			b.Attributes = append(b.Attributes, Attribute{Name: f.name, Required: f.required, Value: f.to, Kind: f.kind})
+		}
+		all = append(all, b)
+	}
+	master, limit, agent, tls := newMaster(), newRateLimit(""), newAgent(), &TLS{}
+	plugin, cgroup, log, tracing := newPlugin(), &Cgroup{}, newLog(), newTracing()
+	add("master", master, master.fields())
+	add("rate_limit", &limit, limit.fields())
+	add("agent", agent, agent.fields())
+	add("images", &agent.Images, agent.Images.fields())
+	add("tls", tls, tls.fields())
+	for _, scheme := range schemes {
+		a := newAuthentication(scheme)
+		add("authentication "+scheme, a, a.fields())
+	}
+	add("plugin", &plugin, plugin.fields())
+	add("cgroup", cgroup, cgroup.fields())
+	add("log", (*logging.Config)(&log), log.fields())
+	add("tracing", tracing, tracing.fields())
+	return all
+}

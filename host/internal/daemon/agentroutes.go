@@ -1,0 +1,84 @@
+package daemon
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/agentapi"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+)
+
+// routes returns the agent's API.
+func (a *agentDaemon) routes() (http.Handler, error) {
+	ways, err := authentication(a.conf.Authentication, a.plugins, a.Log)
+	if err != nil {
+		return nil, err
+	}
+	audit := auth.NewAuditor(a.Log)
+	plugins := &pluginAPI{
+		options: a.Options, host: a.plugins, dir: a.conf.PluginDir, control: a.control, audit: audit,
+		read: agentapi.RealmRead, write: agentapi.RealmWrite,
+	}
+	registry := prometheusRegistry(a.plugins, a.measured)
+	registry.MustRegister(a.fullMetric())
+	return api.NewAgent(api.AgentConfig{
+		Calls: a.executors.calls,
+		Common: api.Common{
+			Disabled: a.conf.DisabledEndpoints, Budget: a.budget, Audit: audit,
+			Authenticator: ways.Authenticator, OpenRequests: httpConnections() / 4, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: flags(a.conf), Started: a.started,
+			Metrics: []metrics.Source{a.metrics}, Registry: registry, Extra: append(plugins.routes(), a.executorRoute()),
+			Log: a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
+		},
+		Agent: a, Feed: &a.feed, Providers: a.providers,
+	}), nil
+}
+
+// metrics adds the metrics that aren't part of the agent's state.
+func (a *agentDaemon) metrics(into map[string]float64) {
+	into["containerizer/fetcher/task_fetches_succeeded"] = float64(a.fetches.Succeeded.Load())
+	into["containerizer/fetcher/task_fetches_failed"] = float64(a.fetches.Failed.Load())
+	into["containerizer/fetcher/cache_size_total_bytes"] = float64(a.conf.FetcherCacheSize)
+	into["containerizer/fetcher/cache_size_used_bytes"] = float64(a.fetches.CacheUsed.Load())
+	a.imageStore.Pulls.AddTo(into, "containerizer/mesos/provisioner/docker_store/image_pull_ms")
+	a.imageStore.Pulls.AddTo(into, "containerizer/docker/image_pull_ms") // both types of containers use the same store
+	into["containerizer/mesos/provisioner/remove_container_errors"] = float64(a.imageStore.Unremovable.Load())
+	if l := a.recovered.Load(); l != nil {
+		a.providers.AddMetrics(into)
+		l.Slowest().AddTo(into, "slave/")
+	}
+}
+
+func (a *agentDaemon) recovering() []string {
+	if a.recovered.Load() == nil {
+		return []string{"the agent is recovering"}
+	}
+	return nil
+}
+
+// masterGrace is how long an agent without a master still counts as healthy: right after a restart, and while another
+// master takes over. Restarting the agent wouldn't help then.
+const masterGrace = 30 * time.Second
+
+// masterless returns a problem if the agent has never had a master, or has had none for too long.
+func (a *agentDaemon) masterless() []string {
+	s := a.State()
+	if s == nil {
+		return nil
+	}
+	return masterless(s.AgentID != "", s.WithoutMaster, a.masters(), a.client.LastError())
+}
+
+func masterless(hadOne bool, since time.Time, masters []string, lastErr error) []string {
+	if since.IsZero() || hadOne && time.Since(since) < masterGrace {
+		return nil
+	}
+	text := fmt.Sprintf("no master since %s; trying %s", since.UTC().Format(time.RFC3339), strings.Join(masters, ", "))
+	if lastErr != nil {
+		text += ": " + lastErr.Error()
+	}
+	return []string{text}
+}

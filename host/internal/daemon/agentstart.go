@@ -1,0 +1,356 @@
+package daemon
+
+import (
+	"context"
+	cryptorand "crypto/rand"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/internal/version"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// recover recovers the containers of the previous agent and creates the state machine.
+func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
+	began := time.Now()
+	if err := a.openIsolators(ctx); err != nil {
+		return nil, err
+	}
+	if err := a.openHooks(ctx); err != nil {
+		return nil, err
+	}
+	conf, err := a.machineConfig()
+	if err != nil {
+		return nil, err
+	}
+	if err := a.saveIsolators(); err != nil {
+		return nil, err
+	}
+	if err := a.openFolders(conf.Resources); err != nil {
+		return nil, err
+	}
+	if a.containers, err = a.newContainerizer(); err != nil {
+		return nil, err
+	}
+	var checkpoints []containerizer.Checkpoint
+	for _, id := range slices.Sorted(maps.Keys(a.contents.Checkpoints)) {
+		checkpoints = append(checkpoints, containerizer.Checkpoint{ID: id, Record: a.contents.Checkpoints[id]})
+	}
+	found, err := a.containers.Recover(ctx, checkpoints)
+	if err != nil {
+		return nil, fmt.Errorf("recover containers: %w", err)
+	}
+	a.resumeDeletions(ctx)
+	found = a.recoverLaunched(ctx, found)
+	machine, err := a.newMachine(conf, found, began)
+	if err != nil {
+		return nil, err
+	}
+	// The state machine would kill these containers, too, but only after isolators have recovered; see launcher.Config.Recovered.
+	for _, c := range found {
+		if !machine.Keeps(c.ID) {
+			_ = a.containers.Kill(ctx, c.ID, syscall.SIGKILL) // fails only if the container is gone
+		}
+	}
+	return machine, nil
+}
+
+// newMachine creates the state machine from the records and from the containers that were found. began is when the recovery began.
+func (a *agentDaemon) newMachine(conf agent.Config, found []containerizer.Recovered, began time.Time) (*agent.Agent, error) {
+	saved := a.durable.Agent()
+	rec := agent.Recovered{
+		AgentID: saved.ID, Reserved: saved.Reserved, Operations: saved.Operations, Contents: a.contents, Containers: found,
+		Errors: a.unread, Took: time.Since(began),
+	}
+	if a.conf.Strict {
+		if err := rec.Validate(); err != nil {
+			return nil, fmt.Errorf("recover from %s: %w (set strict = false to ignore it)", a.conf.WorkDir, err)
+		}
+	}
+	if len(found) > 0 {
+		a.Log.Info("containers recovered", "containers", len(found), "seconds", time.Since(began).Seconds())
+	}
+	a.contents = record.Contents{} // otherwise the records would stay in memory after their tasks are gone
+	return agent.New(conf, rec, now()), nil
+}
+
+// newContainerizer returns the containerizer for the configured launcher.
+func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("find mezzo-init: %w", err)
+	}
+	c := launcher.Config{
+		Instance: a.durable.Instance(), RuntimeDir: a.runtimeDir(), InitPath: config.Program(filepath.Dir(self), "mezzo-init"),
+		FetchPath: config.Program(filepath.Dir(self), "mezzo-fetch"), Fetches: &a.fetches, Fetcher: fetcher.Config{
+			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: a.conf.FetcherMaxSize, MaxFiles: a.conf.FetcherMaxFiles,
+			FrameworksHome: a.conf.FrameworksHome, Programs: a.conf.FetcherPrograms, SpareMemory: memory.Limit(a.conf.FetcherSpareMemory),
+		},
+		FetchTimeout: a.conf.FetcherTimeout,
+		Rotation:     initproto.Rotation{Size: uint64(a.conf.MaxOutputSize), Files: uint32(a.conf.MaxOutputFiles)}, //nolint:gosec // they're checked
+		CacheFolder:  filepath.Join(a.conf.WorkDir, "fetch"), CacheSize: a.conf.FetcherCacheSize,
+		Sandboxes: filepath.Join(a.conf.WorkDir, agent.SandboxFolder), WorkDir: a.conf.WorkDir, CreatePaths: a.conf.HostPathVolumeForceCreation,
+		SandboxInRoot:  a.conf.SandboxDirectory,
+		AllowedDevices: a.conf.AllowedDevices, IgnoreRuntime: a.conf.Images.DockerIgnoreRuntime,
+		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
+		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers, MaxVolumes: a.conf.MaxVolumes,
+		Isolators: a.containerIsolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
+		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.budget,
+		Agent: containerizer.AgentInfo{
+			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
+			Executor: variables(a.conf.ExecutorEnvironmentVariables),
+		},
+	}
+	library := filepath.Join(filepath.Dir(self), "libmesos.so")
+	if _, err := os.Stat(library); err == nil {
+		c.Agent.Library = library
+	}
+	a.addPlugins(&c)
+	l, err := newLauncher(a.conf.Launcher, c)
+	if err != nil {
+		return nil, err
+	}
+	a.folders.Vacate = l.Vacate
+	return l, nil
+}
+
+// privileges returns what tasks may do.
+func (a *agentDaemon) privileges() launcher.Privileges {
+	return launcher.Privileges{
+		Effective: a.conf.EffectiveCapabilities, Bounding: a.conf.BoundingCapabilities,
+		SeccompDir: a.conf.SeccompConfigDir, SeccompProfile: a.conf.SeccompProfileName, NoNewPrivs: a.conf.NoNewPrivs,
+		ShmSize: uint64(a.conf.DefaultContainerShmSize), ShareIPC: !a.conf.DisallowSharingAgentIPCNamespace, //nolint:gosec // never negative
+		SharePID:        !a.conf.DisallowSharingAgentPIDNamespace,
+		FewCapabilities: !a.conf.DockerCapabilities, ReserveLowPorts: !a.conf.UnprivilegedLowPorts, HideSyslog: a.conf.HideSyslog,
+		UserNamespaces: a.conf.UserNamespaces, FirstID: uint32(a.conf.UserNamespaceFirstID), //nolint:gosec // it has 31 bits
+	}
+}
+
+// images returns the settings of container images.
+func (a *agentDaemon) images() *image.Config {
+	i := a.conf.Images
+	return &image.Config{
+		Counts: &a.imageStore, Folder: filepath.Join(a.conf.WorkDir, "images"), Backend: i.Backend, Fsync: i.Fsync, Headroom: i.DiskHeadroom, Keep: i.Keep,
+		Sources: image.Sources{
+			OSVersion: osVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, Insecure: i.InsecureRegistries, DockerConfig: string(i.DockerConfig),
+			CertsDir: i.CertsDir, Redirects: i.AllowedRedirects, Attempts: i.DownloadAttempts,
+			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: i.MaxSize, MaxFiles: int64(i.MaxFiles),
+		},
+	}
+}
+
+func variables(m map[string]string) []containerizer.Variable {
+	var out []containerizer.Variable
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		out = append(out, containerizer.Variable{Name: name, Value: m[name]})
+	}
+	return out
+}
+
+// machineConfig returns the configuration of the state machine.
+func (a *agentDaemon) machineConfig() (agent.Config, error) {
+	total, err := a.total()
+	if err != nil {
+		return agent.Config{}, err
+	}
+	info, ip, err := a.agentInfo()
+	if err != nil {
+		return agent.Config{}, err
+	}
+	if err := a.compatible(info, total); err != nil {
+		return agent.Config{}, err
+	}
+	random, err := newRandom()
+	if err != nil {
+		return agent.Config{}, err
+	}
+	own, err := taskUser(a.conf.SwitchUser)
+	if err != nil {
+		return agent.Config{}, err
+	}
+	container, err := a.conf.DefaultContainer()
+	if err == nil {
+		err = agent.CheckDefaultContainer(container)
+	}
+	if err != nil {
+		return agent.Config{}, fmt.Errorf("default_container_info: %w", err)
+	}
+	return agent.Config{
+		DefaultContainer: container, Info: info, Resources: total, Capabilities: agentCapabilities, Version: version.Mezzo(), Instance: a.durable.Instance(),
+		Boot: a.boot, Address: a.advertised, IP: ip, WorkDir: a.conf.WorkDir, Random: random, TaskUser: own,
+		AuthorizeTasks: a.control.Enabled(), ShutdownGrace: orNone(a.conf.ExecutorShutdownGracePeriod), GCDelay: orNone(a.conf.GCDelay),
+		GCDiskHeadroom:    a.conf.GCDiskHeadroom,
+		MaxPrincipalBytes: int(a.conf.MaxPrincipalMemory),
+		MaxSandboxes:      a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.isolators),
+		RegistrationTimeout: a.conf.ExecutorRegistrationTimeout, ReregistrationTimeout: orNone(a.conf.ExecutorReregistrationTimeout),
+	}, nil
+}
+
+// taskUser returns the user that all tasks run as. It is empty if each task runs as its own user, which needs an agent
+// that runs as root.
+func taskUser(switchUser bool) (string, error) {
+	if switchUser && os.Geteuid() == 0 {
+		return "", nil
+	}
+	if isRoot() {
+		return runas.Root, nil
+	}
+	own, err := nss.Current()
+	if err != nil {
+		return "", fmt.Errorf("find the agent's own user: %w", err)
+	}
+	return own.Username, nil
+}
+
+// compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources
+// that aren't configured, such as the machine's memory, may differ. Those that isolators contribute may only fail.
+func (a *agentDaemon) compatible(info *mesos.AgentInfo, total resource.Resources) error {
+	saved := a.durable.Agent()
+	if saved.ID == "" {
+		return nil
+	}
+	old := &mesos.AgentInfo{}
+	if err := proto.Unmarshal(saved.Info, old); err != nil {
+		return fmt.Errorf("decode saved description of agent %s: %w", saved.ID, err)
+	}
+	had, err := wire.FromMesos(old.GetResources())
+	if err != nil {
+		return fmt.Errorf("decode saved resources of agent %s: %w", saved.ID, err)
+	}
+	present := proto.CloneOf(info)
+	if present.Resources, err = ignoringFound(had, total, a.conf.Resources, a.isolators); err != nil {
+		return err
+	}
+	present.Attributes = ignoringSystem(old.GetAttributes(), present.GetAttributes())
+	check := agent.Compatible
+	if a.conf.ReconfigurationPolicy == "additive" {
+		check = agent.CompatibleAdditive
+	}
+	if err := check(saved.Info, present); err != nil {
+		return fmt.Errorf("agent %s can't register again with this configuration (reconfiguration_policy = %q): %w\n"+
+			"To change it anyway, start the agent with the old configuration and send it SIGUSR1. It then ends its tasks and gives up "+
+			"its ID, but keeps its reservations and volumes", saved.ID, a.conf.ReconfigurationPolicy, err)
+	}
+	return nil
+}
+
+// agentCapabilities are the capabilities of agents in this release.
+var agentCapabilities = []mesos.AgentInfo_Capability_Type{
+	mesos.AgentInfo_Capability_MULTI_ROLE, mesos.AgentInfo_Capability_HIERARCHICAL_ROLE, mesos.AgentInfo_Capability_RESIZE_VOLUME,
+	mesos.AgentInfo_Capability_RESERVATION_REFINEMENT, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK,
+	mesos.AgentInfo_Capability_AGENT_DRAINING, mesos.AgentInfo_Capability_TASK_RESOURCE_LIMITS, mesos.AgentInfo_Capability_RESOURCE_PROVIDER,
+}
+
+func (a *agentDaemon) agentInfo() (_ *mesos.AgentInfo, ip string, err error) {
+	name, err := hostname(a.conf.Hostname)
+	if err != nil {
+		return nil, "", err
+	}
+	attributes, err := a.attributes()
+	if err != nil {
+		return nil, "", fmt.Errorf("attributes: %w", err)
+	}
+	host, portText, err := net.SplitHostPort(a.advertised)
+	if err != nil {
+		return nil, "", fmt.Errorf("parse advertised address %q: %w", a.advertised, err)
+	}
+	port, err := strconv.ParseInt(portText, 10, 32)
+	if err != nil {
+		return nil, "", fmt.Errorf("parse advertised address %q: %w", a.advertised, err)
+	}
+	return &mesos.AgentInfo{
+		Hostname: &name, Port: proto.Int32(int32(port)), Attributes: wire.AttributesToMesos(attributes), Checkpoint: proto.Bool(true),
+		Domain: config.Domain(a.conf.Region, a.conf.Zone),
+	}, host, nil
+}
+
+// drive starts the event loop and the connection to the master.
+func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
+	find, err := newFinder(a.conf)
+	if err != nil {
+		return err
+	}
+	go find.keepSession(ctx)
+	dial := find.dial
+	if a.local != "" {
+		dial = func(ctx context.Context, _ string) (net.Conn, error) { return find.connect(ctx, a.local) }
+	}
+	a.client = link.NewClient(a.masters(), dial, agentLink{a}, a.Log)
+	a.timers = newTimers(func(id agent.TimerID) { a.loop.Post(agent.TimerFired{ID: id}) })
+	executor := effect.NewAgentExecutor(effect.AgentPorts{
+		Master: masterPort{a}, Runs: runsPort{a, ctx}, Durable: durablePort{a, ctx}, Sandboxes: newSandboxPort(a),
+		Containers: relayedContainers{tracedContainers{a.containers, a.tracer}, a},
+		Timers:     a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
+		Executors: a.executors.api, Resizer: &resizePort{daemon: a, ctx: ctx}, Post: a.Post, Providers: a.providers.Send,
+	})
+	var gc collector
+	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
+		gc.update(load{nearLimit: machine.NearLimit()})
+		machine.ReportMemory(a.budget.SetStored)
+		a.feed.Publish(machine.Changes())
+		return executor.Run(ctx, effects)
+	}, agent.EventName)
+	a.loop.Post(agent.Started{})
+	a.budget.Connect(func(principal string, bytes int) { a.loop.Post(agent.Borrowed{Principal: principal, Bytes: bytes}) })
+	a.recovered.Store(a.loop)
+	close(a.ready)
+	a.providers.Start()
+	go func() {
+		gc.watch()
+		defer gc.stop()
+		if err := a.loop.Run(ctx); err != nil {
+			a.failed <- fmt.Errorf("run the agent: %w", err)
+		}
+	}()
+	go func() {
+		for e := range a.containers.Events() {
+			if !a.launched.Handle(ctx, e) && a.loop.Enqueue(ctx, agent.ContainerEvent{Event: e}) != nil {
+				return
+			}
+		}
+	}()
+	go a.client.Run(ctx)
+	go a.watchRoom(ctx)
+	go a.watchDisk(ctx)
+	go a.launched.Collect(ctx)
+	a.watchContributions(ctx)
+	for _, p := range a.plugins.Of(kind.Oversubscription) {
+		go a.oversubscribe(ctx, p)
+	}
+	return nil
+}
+
+// newRandom returns a randomly seeded source for IDs.
+func newRandom() (*rand.Rand, error) {
+	var seed [32]byte
+	if _, err := cryptorand.Read(seed[:]); err != nil {
+		return nil, fmt.Errorf("read random seed: %w", err)
+	}
+	return rand.New(rand.NewChaCha8(seed)), nil
+}

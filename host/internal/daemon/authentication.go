@@ -1,0 +1,97 @@
+package daemon
+
+import (
+	"cmp"
+	"crypto/x509"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/signin"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bearer"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	pluginauthenticator "github.com/mezzo-cluster/mezzo/host/internal/plugin/authenticator"
+)
+
+// signInTypes are what the sign-in page offers for each scheme.
+var signInTypes = map[string][]string{
+	"basic": {"basic"}, "jwt": {"token"}, "certificate": {"certificate"}, "plugin": {"basic", "token"},
+}
+
+// authentication returns the ways to sign in that the blocks describe. It reads their files, but connects to nothing. If
+// plugins is nil, it leaves out the blocks that need them.
+func authentication(blocks []*config.Authentication, plugins *plugin.Host, log *slog.Logger) (signin.Config, error) {
+	ways := signin.Config{Authenticator: auth.NoAuthentication{}}
+	var chain auth.Chain
+	var turns bearer.Turns
+	for _, c := range blocks {
+		if c.Scheme == "plugin" && plugins == nil {
+			continue
+		}
+		a, err := authenticator(c, plugins, &turns, log)
+		if err != nil {
+			return ways, err
+		}
+		if p, ok := a.(*bearer.Provider); ok {
+			ways.Providers = append(ways.Providers, signin.Provider{Provider: p, Name: cmp.Or(c.Name, c.Issuer), Prefix: c.Prefix})
+		}
+		chain = append(chain, auth.Prefixed{Authenticator: a, Prefix: c.Prefix})
+		ways.Types = append(ways.Types, signInTypes[c.Scheme]...)
+	}
+	if len(blocks) > 0 {
+		slices.Sort(ways.Types)
+		ways.Authenticator, ways.Types = chain, slices.Compact(ways.Types)
+	}
+	return ways, nil
+}
+
+// authenticator returns the authenticator for one block.
+func authenticator(c *config.Authentication, plugins *plugin.Host, turns *bearer.Turns, log *slog.Logger) (auth.Authenticator, error) {
+	switch c.Scheme {
+	case "jwt", "oidc":
+		return tokenAuthenticator(c, turns, log)
+	case "plugin":
+		p, err := plugins.Plugin("authenticator", c.Name)
+		if err != nil {
+			return nil, c.At("name", err)
+		}
+		return auth.FromPlugin(pluginauthenticator.New(p), log), nil
+	case "certificate":
+		cas, err := readCAs(c.CAFile)
+		return auth.Certificates{CAs: cas, Revoked: c.RevokedSerials}, c.At("ca_file", err)
+	}
+	basic, err := auth.LoadBasic(c.CredentialsFile, log)
+	return basic, c.At("credentials_file", err)
+}
+
+func tokenAuthenticator(c *config.Authentication, turns *bearer.Turns, log *slog.Logger) (_ auth.Authenticator, err error) {
+	var roots *x509.CertPool
+	if c.CAFile != "" {
+		roots = x509.NewCertPool()
+		if err := addCAs(roots, c.CAFile); err != nil {
+			return nil, c.At("ca_file", err)
+		}
+	}
+	tokens := &bearer.JWT{Turns: turns, Issuer: c.Issuer, Audience: c.Audience, PrincipalClaim: c.PrincipalClaim, GroupsClaim: c.GroupsClaim}
+	var secret []byte
+	switch {
+	case c.KeyFile != "":
+		tokens.Keys, err = bearer.SharedKey(c.KeyFile, log)
+		return tokens, c.At("key_file", err)
+	case c.JWKSFile != "":
+		tokens.Keys, err = bearer.KeyFile(c.JWKSFile, log)
+		return tokens, c.At("jwks_file", err)
+	case c.JWKSURL != "":
+		tokens.Keys, err = bearer.KeyURL(c.JWKSURL, roots, log)
+		return tokens, c.At("jwks_url", err)
+	case c.ClientSecretFile != "":
+		if secret, err = os.ReadFile(c.ClientSecretFile); err != nil {
+			return nil, c.At("client_secret_file", err)
+		}
+	}
+	p, err := bearer.NewProvider(*tokens, bearer.Client{Secret: strings.TrimSpace(string(secret)), Scopes: c.Scopes, Roots: roots}, log)
+	return p, c.At("issuer", err)
+}

@@ -1,0 +1,261 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+)
+
+// Options are the options of a daemon.
+type Options struct {
+	Settings *config.Settings
+	// Path is the path of the configuration. The daemon reads it again to reload plugins.
+	Path string
+	// Stderr gets the log.
+	Stderr io.Writer
+
+	observers
+	// Local is set if the daemon is one of several processes of `mezzo local`. Its plugins need no checksums, and tasks end with
+	// the agent.
+	Local bool
+	// reload and leave are what a Windows service has in place of SIGHUP and SIGUSR1.
+	reload, leave chan os.Signal
+}
+
+// shortName returns a short name for a path, for sockets, whose paths have a maximum length.
+func shortName(path string) string {
+	sum := sha256.Sum256([]byte(path))
+	return hex.EncodeToString(sum[:6])
+}
+
+// errStopped means that a daemon was stopped before its plugins were ready.
+var errStopped = errors.New("stopped during start")
+
+// unlessStopped returns err, or nil for errStopped.
+func (o Options) unlessStopped(err error) error {
+	if errors.Is(err, errStopped) {
+		o.Log.Info(errStopped.Error())
+		return nil
+	}
+	return err
+}
+
+// startPlugins starts the plugins of the kinds in p.
+func startPlugins(ctx context.Context, o Options, p pluginSettings) (*plugin.Host, error) {
+	specs, err := pluginSpecs(o.Settings, p.dir, p.kinds...)
+	if err != nil {
+		return nil, err
+	}
+	h := plugin.New(plugin.Options{
+		RuntimeDir: p.sockets, DataDir: filepath.Join(p.dataDir, "plugins"), RequireChecksum: !p.local && !o.Local, Logger: o.Log,
+		UsersDir: filepath.Dir(p.sockets), Cgroup: "mezzo/" + filepath.Base(p.sockets), Seed: uint64(time.Now().UnixNano()),
+	})
+	mode := plugin.Strict
+	if p.recovering {
+		mode = plugin.Degraded
+	}
+	err = h.Start(ctx, specs, mode)
+	switch {
+	case errors.Is(err, plugin.ErrInUse):
+		return nil, fmt.Errorf("%s is in use: %w", p.dataDir, err)
+	case err != nil && ctx.Err() != nil:
+		return nil, errStopped
+	}
+	if err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+// stopPlugins stops the plugins. It removes the folder for sockets if no other daemon uses it.
+func stopPlugins(h *plugin.Host) {
+	h.Stop()
+	_ = os.Remove(runtimeRoot())
+}
+
+type pluginSettings struct {
+	kinds []string
+	// dir is the folder with the programs, dataDir the one for the plugins' data, and sockets the one for their
+	// sockets. The name of sockets is also that of the parent cgroup of the plugins' cgroups. It must differ from the
+	// agent's, because isolators remove unknown cgroups there.
+	dir, dataDir, sockets string
+	// local is set for `mezzo local`, which needs no checksums.
+	local bool
+	// recovering is set if the daemon has state to recover. It then starts even if a plugin fails.
+	recovering bool
+}
+
+// control returns the access control that uses the authorizer plugin. Without one, it logs a warning.
+func control(h *plugin.Host, o Options) *auth.Control {
+	if plugins := h.Of("authorizer"); len(plugins) > 0 {
+		return auth.NewControl(pluginauthorizer.New(plugins[0]))
+	}
+	o.Log.Warn("no authorizer configured: everybody may do and see everything")
+	return auth.NewControl(nil)
+}
+
+// begin prepares the process, opens the log, and logs the warnings about the configuration. After it has succeeded, call end.
+func (o *Options) begin(ctx context.Context) error {
+	if err := o.observe(ctx); err != nil {
+		return err
+	}
+	reserveThreads()
+	for _, w := range o.Settings.Warnings {
+		o.Log.Warn(w)
+	}
+	warnOfFewFiles(o.Log)
+	return nil
+}
+
+// RunMaster runs a master until ctx ends or it fails.
+func RunMaster(ctx context.Context, o Options) (err error) {
+	hangups := hangupSignal()
+	if err := o.begin(ctx); err != nil {
+		return err
+	}
+	defer func() { o.end(err) }()
+	defer tuneCollector()()
+	conf := o.Settings.Master
+	if err := securedMaster(conf).start(ctx, o.Log); err != nil {
+		return err
+	}
+	if err := MakeDataDir(conf.DataDir); err != nil {
+		return err
+	}
+	h, err := startPlugins(ctx, o, pluginSettings{
+		kinds: kind.OfMaster(), dir: conf.PluginDir, dataDir: conf.DataDir, recovering: hasRegistry(conf.DataDir),
+		sockets: masterSockets(conf.DataDir),
+	})
+	if err != nil {
+		return o.unlessStopped(err)
+	}
+	defer stopPlugins(h)
+	m, err := newMaster(o, h)
+	if err != nil {
+		return err
+	}
+	reloadOnHangup(ctx, hangups, o, h, conf.PluginDir, kind.OfMaster())
+	return m.run(ctx)
+}
+
+// LoadAgent reads a configuration that has an agent block, and returns the options for RunAgent.
+func LoadAgent(path string, stderr io.Writer) (Options, error) {
+	settings, err := config.Load(path)
+	if err == nil && settings.Agent == nil {
+		err = fmt.Errorf("%s has no agent block", path)
+	}
+	return Options{Settings: settings, Path: path, Stderr: stderr}, err
+}
+
+// RunAgent runs an agent until ctx ends or it fails. Its containers keep running. The process must exit afterward, because
+// work_dir may still be locked.
+func RunAgent(ctx context.Context, o Options) (err error) {
+	hangups := cmp.Or(o.reload, hangupSignal())
+	if err := o.begin(ctx); err != nil {
+		return err
+	}
+	defer func() { o.end(err) }()
+	defer tuneCollector()()
+	if err := securedAgent(o.Settings.Agent).start(ctx, o.Log); err != nil {
+		return err
+	}
+	if !o.Local {
+		warnOfLowLimits(os.DirFS("/proc/sys"), o.Log)
+		warnOfCoreHandler(os.DirFS("/proc/sys"), o.Log)
+	}
+	a, err := openAgent(o)
+	if err != nil {
+		return err
+	}
+	h, err := startPlugins(ctx, o, a.pluginSettings(kind.OfAgent(), false))
+	if err != nil {
+		return errors.Join(o.unlessStopped(err), a.close())
+	}
+	defer func() {
+		stopPlugins(h)
+		err = errors.Join(err, a.closeForExit())
+	}()
+	reloadOnHangup(ctx, hangups, o, h, a.conf.PluginDir, kind.OfAgent())
+	if o.Local {
+		return a.run(ctx, h, endTasks)
+	}
+	return a.run(ctx, h, leaveContainers)
+}
+
+// RunLocal runs a master and an agent in this process until ctx ends or one of them fails. They share their plugins. At
+// the end, all tasks are killed.
+func RunLocal(ctx context.Context, o Options) (err error) {
+	hangups := hangupSignal()
+	if err := o.begin(ctx); err != nil {
+		return err
+	}
+	defer func() { o.end(err) }()
+	defer tuneCollector()()
+	if err := errors.Join(securedMaster(o.Settings.Master).start(ctx, o.Log), securedAgent(o.Settings.Agent).start(ctx, o.Log)); err != nil {
+		return err
+	}
+	if err := MakeDataDir(o.Settings.Master.DataDir); err != nil {
+		return err
+	}
+	a, err := openAgent(o)
+	if err != nil {
+		return err
+	}
+	p := a.pluginSettings(kind.Names(), true)
+	p.recovering = p.recovering || hasRegistry(o.Settings.Master.DataDir)
+	h, err := startPlugins(ctx, o, p)
+	if err != nil {
+		return errors.Join(o.unlessStopped(err), a.close())
+	}
+	defer stopPlugins(h)
+	reloadOnHangup(ctx, hangups, o, h, a.conf.PluginDir, kind.Names())
+	m, err := newMaster(o, h)
+	if err != nil {
+		return errors.Join(err, a.close())
+	}
+	if len(a.conf.Masters) == 0 {
+		a.local = m.agents
+	}
+	return runBoth(ctx, m, a, h)
+}
+
+// runBoth runs a master and an agent. The agent ends first, so that it can report how its tasks ended.
+func runBoth(ctx context.Context, m *masterDaemon, a *agentDaemon, h *plugin.Host) error {
+	agentCtx, stopAgent := context.WithCancel(ctx)
+	defer stopAgent()
+	masterCtx, stopMaster := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopMaster()
+	master := make(chan error, 1)
+	go func() {
+		err := m.run(masterCtx)
+		stopAgent()
+		master <- err
+	}()
+	err := a.run(agentCtx, h, endTasks)
+	stopMaster()
+	return errors.Join(err, <-master)
+}
+
+// problems returns a function that returns why a daemon is unhealthy.
+func problems(h *plugin.Host, more ...func() []string) func() []string {
+	return func() []string {
+		all := h.Problems()
+		for _, f := range more {
+			all = append(all, f()...)
+		}
+		return all
+	}
+}

@@ -1,0 +1,148 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/relay"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/executorapi"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/sdk"
+)
+
+// executorService is the agent's executor API with its Unix sockets.
+type executorService struct {
+	api      *executorapi.API
+	socket   string // the shared socket, which relayedContainers replaces; empty without sockets
+	web      *webServer
+	sockets  *relay.Set // nil without sockets
+	messages waitingMessages
+	calls    *endpoint.Calls // shared with the operator API
+}
+
+// waitingMessages limits the messages for executors that wait for the state machine. They may get lost, and frameworks can send
+// any number of them. Each principal has room for maxWaitingMessages bytes, even if its budget is used up. More than that comes out of the budget.
+// The zero value is ready.
+type waitingMessages struct {
+	mu    sync.Mutex
+	bytes map[string]int // by principal
+}
+
+const maxWaitingMessages, messageOverhead = 8 << 20, 8 << 10
+
+func sizeOfMessage(m *linkv1.FrameworkMessage) int {
+	return messageOverhead + len(m.GetData())
+}
+
+// admit counts a message, or returns false if there is no room for it. The caller calls release after it has posted the message.
+// That blocks until the loop has handled the message, or has stopped.
+func (w *waitingMessages) admit(loop *agentLoop, budget *endpoint.Budget, m *linkv1.FrameworkMessage) (release func(), ok bool) {
+	whose, size := "", sizeOfMessage(m) // an unknown framework has no executor yet that could get the message
+	f := loop.State().Framework(m.GetFrameworkId())
+	if f != nil {
+		whose = f.Principal
+	}
+	own := w.add(whose, size)
+	return func() {
+		_ = loop.Settle(context.Background())
+		if own {
+			w.add(whose, -size)
+		} else {
+			budget.AddBuffer(whose, -size)
+		}
+	}, own || f != nil && budget.AddBuffer(whose, size)
+}
+
+// add changes what a principal's messages take, unless that would be too much.
+func (w *waitingMessages) add(principal string, size int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch sum := w.bytes[principal] + size; {
+	case sum > maxWaitingMessages:
+		return false
+	case sum == 0:
+		delete(w.bytes, principal)
+	case w.bytes == nil:
+		w.bytes = map[string]int{principal: sum}
+	default:
+		w.bytes[principal] = sum
+	}
+	return true
+}
+
+// Recovered returns a channel that is closed once the agent has recovered.
+func (a *agentDaemon) Recovered() <-chan struct{} { return a.ready }
+
+// Post queues an event for the state machine. The agent must have recovered.
+func (a *agentDaemon) Post(e agent.Event) { a.recovered.Load().Post(e) }
+
+// executorRoute returns the executor API for the agent's port.
+func (a *agentDaemon) executorRoute() endpoint.Route {
+	return a.executors.api.Route(func() bool {
+		guarded, known := a.Authenticates()
+		if !known { // executors must be able to return while no master is there
+			guarded = a.durable.Guarded()
+		}
+		return guarded && a.conf.AuthenticateHTTPExecutors
+	}, httpConnections()/4, a.budget)
+}
+
+// AwaitRoom implements executorapi.Agent.
+func (a *agentDaemon) AwaitRoom(ctx context.Context, principal string) error {
+	return a.client.AwaitRoom(ctx, principal)
+}
+
+// listenForExecutors serves the executor API on Unix sockets. Containers that can't reach the agent's port can connect to them, so
+// they always need a token.
+func (a *agentDaemon) listenForExecutors() (err error) {
+	a.executors.calls = endpoint.NewCalls()
+	a.executors.calls.Budget = a.budget
+	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)
+	if !a.conf.HTTPExecutorDomainSockets {
+		return nil
+	}
+	path := filepath.Join(a.runtimeDir(), a.durable.Instance()+".executors", "agent.sock")
+	if a.executors.sockets, err = a.openSockets(filepath.Dir(path)); err != nil {
+		return fmt.Errorf("listen for executors: %w (use a shorter runtime_dir, or set http_executor_domain_sockets = false)", err)
+	}
+	a.executors.socket = path
+	l := a.executors.sockets.Listener()
+	handler := a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4, a.budget)
+	a.executors.web, err = serveHTTP(l, handler, a.measured, secured{}, a.Log)
+	return err
+}
+
+// resizePort changes the size of executors' containers.
+type resizePort struct {
+	daemon  *agentDaemon
+	ctx     context.Context //nolint:containedctx // ends with the agent
+	hurries sync.Map        // the channel that hurries each container's Update
+}
+
+func (p *resizePort) Hurry(container string) {
+	if hurry, ok := p.hurries.LoadAndDelete(container); ok {
+		close(hurry.(chan struct{}))
+	}
+}
+
+func (p *resizePort) Resize(r agent.Resize) {
+	hurry := make(chan struct{})
+	p.hurries.Store(r.Container, hurry)
+	go func() {
+		ctx, cancel := context.WithTimeout(p.ctx, p.daemon.conf.LaunchTimeout)
+		defer cancel()
+		err := p.daemon.containers.Update(ctx, r.Container, r.Resources, r.Limits, hurry)
+		p.hurries.Delete(r.Container)
+		answer := agent.Resized{Container: r.Container, Hurried: errors.Is(err, containerizer.ErrHurried)}
+		if err != nil && !answer.Hurried {
+			answer.Err, answer.Overdrawn = err.Error(), sdk.CodeOf(err) == sdk.ResourceExhausted
+		}
+		p.daemon.Post(answer)
+	}()
+}

@@ -1,0 +1,162 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+)
+
+const (
+	// agentListenerPath is the endpoint with the address that agents have to connect to.
+	agentListenerPath = "/agent-listener"
+	// findTimeout is the limit for connecting to one master, so that the agent soon tries the next.
+	findTimeout = 5 * time.Second
+	// maxPatience is how far that limit grows while masters are slow. If thousands of agents kept giving up and starting again, a
+	// master would never finish a handshake.
+	maxPatience = 40 * time.Second
+	// connectTimeout is the part of the limit that is for TCP. It doesn't grow.
+	connectTimeout = 4 * time.Second
+)
+
+// agentListener responds with the address that agents have to connect to: host:port, or unix: and a path.
+func (m *masterDaemon) agentListener(w http.ResponseWriter, _ *http.Request, _ auth.Principal) error {
+	m.announce(w, listenersHeader, func(member registry.Member) string { return member.Agents })
+	endpoint.Text(w, http.StatusOK, m.agents)
+	return nil
+}
+
+// finder connects an agent to the leading master.
+type finder struct {
+	http   *http.Client
+	scheme string
+	tls    *tls.Config // nil without a tls block
+	// insecure allows TCP without TLS.
+	insecure bool
+	masters  int // how many are configured
+	// held is how long the agent waits for one master before it also tries another.
+	held time.Duration
+
+	mu sync.Mutex // held during dial, which tunnels call, too
+	// attempts counts the calls of dial in this search for a leader.
+	attempts int
+	// listeners are those of all masters, if there are several. dialed is when dial last returned.
+	listeners []string
+	dialed    time.Time
+	// leader is the listener of the last connection, and patience the limit for the next attempt.
+	leader   string
+	patience time.Duration
+}
+
+func newFinder(c *config.Agent) (*finder, error) {
+	conf, _, err := mutualTLS(c.TLS)
+	if err != nil {
+		return nil, err
+	}
+	f := &finder{scheme: "http", insecure: c.Insecure, masters: len(c.Masters), held: heldTime, patience: findTimeout}
+	transport := &http.Transport{DisableKeepAlives: true, TLSHandshakeTimeout: maxPatience, DialContext: dialMaster}
+	if conf != nil {
+		f.scheme, transport.TLSClientConfig = "https", conf
+		f.tls = conf.Clone()
+		f.tls.ClientSessionCache = &lastSession{}
+	}
+	f.http = &http.Client{Transport: transport}
+	return f, nil
+}
+
+// dial asks a master for the address of the leader's listener for agents, and connects to it. master is the address of
+// its HTTP API.
+func (f *finder) dial(ctx context.Context, master string) (net.Conn, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer func() { f.dialed = time.Now() }()
+	if f.knocksNext() {
+		if conn := f.successor(ctx); conn != nil {
+			return conn, nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.patience)
+	defer cancel()
+	var conn net.Conn
+	address, err := f.ask(ctx, master)
+	if err == nil {
+		conn, err = f.connect(ctx, address)
+	}
+	if err == nil {
+		f.leader, f.patience = address, findTimeout
+	} else if ctx.Err() != nil {
+		f.patience = min(2*f.patience, maxPatience)
+	}
+	return conn, err
+}
+
+func (f *finder) ask(ctx context.Context, master string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.scheme+"://"+master+agentListenerPath, nil)
+	if err != nil {
+		return "", fmt.Errorf("ask the master for its listener: %w", err)
+	}
+	resp, err := f.http.Do(req)
+	if err != nil {
+		return "", fmt.Errorf("ask the master for its listener: %w", err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 4096))
+	text := strings.TrimSpace(string(body))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("ask the master for its listener: %w", err)
+	case resp.StatusCode == http.StatusServiceUnavailable:
+		return "", status.Error(codes.FailedPrecondition, text)
+	case resp.StatusCode == http.StatusBadRequest && f.tls == nil:
+		return "", fmt.Errorf("the master answered %q; if it uses TLS, the agent needs a tls block", text)
+	case resp.StatusCode != http.StatusOK:
+		return "", fmt.Errorf("this is not a master: it responded with %q; masters use port 5050 by default", resp.Status)
+	}
+	f.listeners = resp.Header.Values(listenersHeader)
+	return text, nil
+}
+
+// connect connects to a listener for agents. It returns an error unless the master can be trusted: it must run as root
+// or as the agent's user, or have a certificate from the agent's CA.
+func (f *finder) connect(ctx context.Context, address string) (net.Conn, error) {
+	if path, local := strings.CutPrefix(address, socketPrefix); local {
+		return connectSocket(ctx, path)
+	}
+	if f.tls != nil {
+		return dialTLS(ctx, f.tls, address)
+	}
+	if !f.insecure {
+		return nil, fmt.Errorf("the master's agent_listen %s is a TCP address: add a tls block to the agent, or set insecure = true to connect without TLS", address)
+	}
+	return dialMaster(ctx, "tcp", address)
+}
+
+func connectSocket(ctx context.Context, path string) (net.Conn, error) {
+	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("the master only accepts agents on its own machine (%s doesn't exist here): set agent_listen and tls in the master's configuration", path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := checkPeer(conn); err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("connect to the master at %s: %w", path, err)
+	}
+	return conn, nil
+}

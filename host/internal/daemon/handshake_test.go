@@ -1,0 +1,188 @@
+package daemon
+
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+)
+
+// logged is a log that tests read while it is written.
+type logged struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *logged) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *logged) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func (l *logged) await(t *testing.T, want ...string) {
+	t.Helper()
+	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+		text, missing := l.String(), ""
+		for _, w := range want {
+			if !strings.Contains(text, w) {
+				missing = w
+			}
+		}
+		if missing == "" {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("%q is not in the log:\n%s", missing, text)
+		}
+	}
+}
+
+// tlsOf makes a CA with a certificate for this machine.
+func tlsOf(t *testing.T, name string) *config.TLS {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "tls")
+	if _, err := certificate.Init(dir, []certificate.Machine{{name, "127.0.0.1"}}, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	return &config.TLS{
+		CertFile: filepath.Join(dir, name, certificate.CertFile), KeyFile: filepath.Join(dir, name, certificate.KeyFile),
+		CAFile: filepath.Join(dir, certificate.CAFile),
+	}
+}
+
+// connect starts a TLS handshake and reads the answer to it.
+func connect(t *testing.T, l net.Listener, conf *tls.Config) {
+	t.Helper()
+	conn, err := tls.Dial("tcp", l.Addr().String(), conf)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_, _ = conn.Read(make([]byte, 1))
+}
+
+func TestFailedHandshakesAreLogged(t *testing.T) {
+	t.Parallel()
+	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")
+	other, _, err := mutualTLS(theirs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := &logged{}
+	log := slog.New(slog.NewTextHandler(out, nil))
+
+	web, err := listen("127.0.0.1:0", "a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := serveHTTP(web, http.NotFoundHandler(), metrics.NewHTTP(), secured{tls: ours}, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.stop()
+	connect(t, web, other)
+	out.await(t, "TLS handshake failed", "client=127.0.0.1:", "remote error: tls: bad certificate")
+	if resp, err := http.Get("http://" + web.Addr().String()); err == nil {
+		resp.Body.Close()
+	}
+	out.await(t, "client sent an HTTP request to an HTTPS server")
+
+	handshake, err := linkHandshake(ours, nil, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	agents, err := listen("127.0.0.1:0", "a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := link.NewServer(handshake, 10, log)
+	go func() { _ = server.Serve(agents) }()
+	defer server.Stop()
+	connect(t, agents, &tls.Config{InsecureSkipVerify: true, Certificates: other.Certificates}) //nolint:gosec // only the server is to refuse
+	out.await(t, "certificate=stranger", "certificate signed by unknown authority")
+}
+
+// A port scanner can't fill the log: each client and reason is logged once a minute, and so many of them.
+func TestFailedHandshakesAreLimited(t *testing.T) {
+	t.Parallel()
+	out := &logged{}
+	h := newHandshakeLog(slog.New(slog.NewTextHandler(out, nil)))
+	for i := range 1000 {
+		h.failed("10.0.0.1:"+fmt.Sprint(i), "", "no certificate")
+		h.failed("10.0.0.1:"+fmt.Sprint(i), "", "EOF")
+	}
+	if got := strings.Count(out.String(), "\n"); got != 1 {
+		t.Errorf("one client is logged %d times", got)
+	}
+	long := strings.Repeat("x", 100_000)
+	for i := range 1000 {
+		h.failed(fmt.Sprintf("10.0.%d.%d:1", i/250, i%250), long, long)
+	}
+	if got := len(out.String()); got > 20_000 {
+		t.Errorf("the lines have %d bytes", got)
+	}
+	if got := strings.Count(out.String(), "\n"); got != maxHandshakes {
+		t.Errorf("%d lines, want %d", got, maxHandshakes)
+	}
+	h.since = h.since.Add(-handshakePeriod)
+	h.failed("10.9.9.9:1", "", "no certificate")
+	out.await(t, "more TLS handshakes failed", "count=1980", "client=10.9.9.9:1")
+}
+
+// An agent learns why the master refuses its certificate, each time.
+func TestRefusedAgentLearnsWhy(t *testing.T) {
+	t.Parallel()
+	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")
+	log := slog.New(slog.DiscardHandler)
+	handshake, err := linkHandshake(ours, nil, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := listen("127.0.0.1:0", "a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := link.NewServer(handshake, 10, log)
+	go func() { _ = server.Serve(l) }()
+	defer server.Stop()
+	connect := func(c *config.TLS) error {
+		f, err := newFinder(&config.Agent{TLS: c})
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, err := f.connect(t.Context(), l.Addr().String())
+		if err == nil {
+			conn.Close()
+		}
+		return err
+	}
+	for range 20 {
+		err := connect(&config.TLS{CertFile: theirs.CertFile, KeyFile: theirs.KeyFile, CAFile: ours.CAFile})
+		if err == nil || !strings.Contains(err.Error(), "refused the connection: remote error: tls: bad certificate") ||
+			!strings.Contains(err.Error(), "certificate signed by unknown authority") {
+			t.Fatalf("got %v", err)
+		}
+	}
+	if err := connect(ours); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,273 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// agentPort sends on the connections of agents.
+type agentPort struct{ daemon *masterDaemon }
+
+func (p agentPort) Send(conn master.ConnID, msg *linkv1.ToAgent) {
+	p.daemon.passTrace(msg)
+	p.daemon.link.Send(string(conn), msg)
+}
+func (p agentPort) Close(conn master.ConnID) { p.daemon.link.Close(string(conn)) }
+func (p agentPort) CloseAll()                { p.daemon.link.Follow() }
+
+// maxUnsent limits the bytes of a principal's queued messages to executors, across all agents. Each agent's queue has a limit too, but
+// a cluster can have many slow agents. One slow agent can use up to 36 MiB, so this limit must be higher than that.
+const maxUnsent = 40 << 20
+
+// limitUnsent returns the function for link.Server.Reserve.
+func limitUnsent(state func() *master.State) func(framework string, bytes int) (release func()) {
+	shares := auth.NewShares(maxUnsent)
+	return func(framework string, bytes int) func() {
+		var f *master.Framework
+		if s := state(); s != nil {
+			f = s.Framework(framework)
+		}
+		switch {
+		case f == nil: // frameworks that have just been removed share one limit
+			return shares.TryTake(auth.Principal{}, int64(bytes))
+		case f.Principal == "": // without authentication, there are no other tenants
+			return func() {}
+		}
+		return shares.TryTake(auth.Principal{Name: f.Principal}, int64(bytes))
+	}
+}
+
+// All agents together can send incomingRate bytes per second of a principal's messages and large updates, with bursts of up to incomingBurst.
+const incomingRate, incomingBurst = 32 << 20, 8 << 20
+
+// limitIncoming returns the function for link.Server.Charge.
+func limitIncoming() func(account string, bytes int) time.Duration {
+	meter := auth.NewMeter(incomingRate, incomingBurst)
+	return func(account string, bytes int) time.Duration {
+		return meter.Charge(auth.Principal{Name: account}, bytes)
+	}
+}
+
+// registryPort commits to the registry.
+type registryPort struct{ epoch *epoch }
+
+func (p registryPort) Commit(id uint64, op registry.Op) {
+	e := p.epoch
+	e.daemon.store.Commit(e.number, op, func(err error) {
+		switch {
+		case err == nil:
+			e.announceLoss(op)
+			e.loop.Post(master.Committed{ID: id})
+		case errors.Is(err, raftstore.ErrNotLeader):
+			e.loop.Post(master.EpochEnded{})
+		default:
+			// The committed operation is invalid, so the state machine's copy of the registry must be wrong.
+			e.fail(err)
+		}
+	})
+}
+
+// allocatorPort sends updates and answers to the allocator.
+type allocatorPort struct{ epoch *epoch }
+
+func (p allocatorPort) Update(seq uint64, u allocator.Update) {
+	if s := p.epoch.driver; s != nil {
+		s.Update(seq, u)
+	}
+}
+
+func (p allocatorPort) Answer(generation uint64, answers []allocator.Answer) {
+	if s := p.epoch.driver; s != nil {
+		s.Answer(generation, answers)
+	}
+}
+
+// allocatorClient connects the allocator's driver to the master.
+type allocatorClient struct{ epoch *epoch }
+
+func (c allocatorClient) Pause(ctx context.Context) error {
+	if err := c.epoch.loop.Enqueue(ctx, master.AllocatorDown{}); err != nil {
+		return err
+	}
+	return c.epoch.loop.Settle(ctx)
+}
+
+func (c allocatorClient) Snapshot() allocator.Snapshot {
+	return c.epoch.loop.State().AllocatorSnapshot()
+}
+
+func (c allocatorClient) Ready(ctx context.Context, generation uint64) error {
+	return c.epoch.loop.Enqueue(ctx, master.AllocatorReady{Generation: generation})
+}
+
+func (c allocatorClient) Propose(ctx context.Context, generation uint64, batch []allocator.Allocation) error {
+	return c.epoch.loop.Enqueue(ctx, master.Allocations{Generation: generation, Batch: batch})
+}
+
+func (c allocatorClient) Rescind(ctx context.Context, generation uint64, batch []allocator.Rescission) error {
+	return c.epoch.loop.Enqueue(ctx, master.Rescissions{Generation: generation, Batch: batch})
+}
+
+// linkHandler passes the agents' messages to the state machine. If the queue is full, it waits, which slows down the
+// agents.
+type linkHandler struct{ epoch *epoch }
+
+func (h linkHandler) enqueue(e master.Event) {
+	// The only error is that the epoch has ended.
+	_ = h.epoch.loop.Enqueue(h.epoch.ctx, e)
+}
+
+func (h linkHandler) Connected(conn, principal, address string, hello *linkv1.Hello) {
+	h.enqueue(master.AgentConnected{Conn: master.ConnID(conn), Principal: principal, Address: address, Hello: hello})
+}
+
+// mostRegistering is how many registrations are decoded or in the loop's queue at a time. When all agents come at once, Raft's
+// heartbeats and the calls of frameworks would otherwise wait behind thousands.
+const mostRegistering = 64
+
+// Queue implements link.Handler.
+func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
+	if msg.GetRegister() != nil {
+		h.epoch.registering <- struct{}{}
+		defer func() {
+			h.Settle()
+			<-h.epoch.registering
+		}()
+	}
+	ev := master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg)
+	if ev.Size() >= heavyMessage { // more are likely to follow
+		h.epoch.daemon.spare.want()
+	}
+	switch msg.GetBody().(type) {
+	case *linkv1.ToMaster_Update, *linkv1.ToMaster_OperationUpdate, *linkv1.ToMaster_ExecutorExited, *linkv1.ToMaster_Message:
+		// One tenant can make all agents send these at once.
+		_ = h.epoch.loop.EnqueueBulk(h.epoch.ctx, ev) // as in enqueue
+	default:
+		h.enqueue(ev)
+	}
+	return ev.Size()
+}
+
+// Settle implements link.Handler.
+func (h linkHandler) Settle() { _ = h.epoch.loop.Settle(h.epoch.ctx) } // as in enqueue
+
+func (h linkHandler) Gone(conn string) { h.enqueue(master.AgentGone{Conn: master.ConnID(conn)}) }
+
+// considered waits until the allocator has considered all changes so far, or ctx ends.
+func (m *masterDaemon) considered(ctx context.Context) {
+	if e := m.epoch.Load(); e != nil && e.driver != nil {
+		e.driver.Considered(ctx, e.loop.State().Sequence())
+	}
+}
+
+// isReady reports whether a plugin is ready.
+func isReady(p *plugin.Plugin) bool { return p.Status().State == supervise.Ready }
+
+// addAllocator adds the allocator's metrics.
+func (e *epoch) addAllocator(into map[string]float64) {
+	if e.driver == nil {
+		return
+	}
+	into["allocator/mesos/allocation_runs"] = float64(e.driver.Stats().Rounds)
+	e.driver.Runs().AddTo(into, "allocator/mesos/allocation_run_ms")
+	queued := float64(e.driver.Stats().Queued)
+	into["allocator/event_queue_dispatches"], into["allocator/mesos/event_queue_dispatches"] = queued, queued
+}
+
+// explainAnswer is the response of /explain.
+type explainAnswer struct {
+	Framework string          `json:"framework"`
+	Reasons   []explainReason `json:"reasons"`
+}
+
+type explainReason struct {
+	Code   string    `json:"code"`
+	Text   string    `json:"text"`
+	Role   string    `json:"role,omitempty"`
+	Agent  string    `json:"agent,omitempty"`
+	Agents int       `json:"agents,omitempty"`
+	Until  time.Time `json:"until,omitzero"`
+	// Examples are some of the agents.
+	Examples []explainAgent `json:"examples,omitempty"`
+}
+
+type explainAgent struct {
+	ID       string `json:"id"`
+	Hostname string `json:"hostname"`
+}
+
+func explainAgents(s *master.State, ids []string) (agents []explainAgent) {
+	for _, id := range ids[:min(len(ids), allocator.MaxExamples)] {
+		if a := s.Agent(id); a != nil {
+			agents = append(agents, explainAgent{id, a.Hostname})
+		}
+	}
+	return agents
+}
+
+// explain responds with the reasons why a framework gets no more offers. The parameter framework has its ID.
+func (m *masterDaemon) explain(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	epoch := m.epoch.Load()
+	if epoch == nil {
+		return errNotLeading
+	}
+	id := r.URL.Query().Get("framework")
+	f, seen := epoch.loop.State().Framework(id), false
+	if f != nil {
+		var err error
+		if seen, err = m.control.Sees(r.Context(), who, authorizer.ViewFramework, view.FrameworkObject(f)); err != nil {
+			return endpoint.AccessError(err)
+		}
+	}
+	if !seen {
+		return endpoint.Errorf(http.StatusNotFound, "Framework cannot be found")
+	}
+	if epoch.driver == nil {
+		return endpoint.Errorf(http.StatusConflict, "no allocator is configured, so there are no offers")
+	}
+	done, err := m.explaining.Take(r.Context(), who, 1)
+	if err != nil {
+		return err
+	}
+	defer done()
+	e, err := epoch.driver.Explain(r.Context(), id)
+	if err != nil {
+		return endpoint.Unavailable(time.Second, "%v", err)
+	}
+	answer := explainAnswer{Framework: id, Reasons: []explainReason{}}
+	for _, x := range e.Reasons {
+		answer.Reasons = append(answer.Reasons, explainReason{
+			Code: string(x.Code), Text: x.Text, Role: x.Role, Agent: x.Agent, Agents: x.Agents, Until: x.Until,
+			Examples: explainAgents(epoch.loop.State(), x.Examples),
+		})
+	}
+	w.Header().Set("Content-Type", "application/json")
+	return json.NewEncoder(w).Encode(answer)
+}
+
+// timerPort runs the master's timers. It delays unfinished work after a slow step.
+type timerPort struct{ *epoch }
+
+func (p timerPort) Set(id master.TimerID, after time.Duration) {
+	if id.Kind == master.TimerWork {
+		after += p.loop.Rest()
+	}
+	p.timers.Set(id, after)
+}
+
+func (p timerPort) Cancel(id master.TimerID) { p.timers.Cancel(id) }

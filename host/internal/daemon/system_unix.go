@@ -1,0 +1,67 @@
+//go:build unix
+
+package daemon
+
+import (
+	"errors"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/linux"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/posix"
+)
+
+// openFiles returns how many files this process can open. Go raises this to the hard limit at the start, but not for
+// the programs that a daemon starts.
+func openFiles() int {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return fewFiles
+	}
+	return int(min(limit.Cur, 1<<20)) //nolint:gosec // it is small
+}
+
+// runtimeRoot returns the default folder for sockets and other files that aren't needed after a reboot.
+func runtimeRoot() string {
+	if runtime.GOOS == "darwin" { // it has no /run, and its TMPDIR is too long for sockets
+		return "/tmp/mezzo-" + strconv.Itoa(os.Geteuid())
+	}
+	if os.Geteuid() == 0 {
+		return "/run/mezzo"
+	}
+	return filepath.Join(os.TempDir(), "mezzo-"+strconv.Itoa(os.Geteuid()))
+}
+
+// isRoot reports whether this process may do anything on the machine.
+func isRoot() bool { return os.Geteuid() == 0 }
+
+// osVersion returns the release of the kernel, such as 6.1.0, without what distributions append.
+func osVersion() string {
+	var name unix.Utsname
+	_ = unix.Uname(&name) // it fails only for an invalid pointer
+	return regexp.MustCompile(`^[0-9.]*`).FindString(unix.ByteSliceToString(name.Release[:]))
+}
+
+// newLauncher returns the containerizer with a name, or without one the best that this process can have.
+func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
+	switch {
+	case name == "windows":
+		return nil, errors.New(`launcher = "windows" needs Windows: remove it`)
+	case name == "linux", name == "" && runtime.GOOS == "linux" && isRoot():
+		return linux.New(c)
+	}
+	return posix.New(c)
+}
+
+// notifyLeave passes on SIGUSR1. As in Mesos, it makes the agent end its tasks and leave the cluster.
+func notifyLeave(c chan<- os.Signal) { signal.Notify(c, syscall.SIGUSR1) }
+
+func notifyHangup(c chan<- os.Signal) { signal.Notify(c, syscall.SIGHUP) }

@@ -1,0 +1,126 @@
+package daemon
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/strangers"
+)
+
+// serverTLS returns the TLS settings with the daemon's certificate, or nil without a tls block.
+func serverTLS(c *config.TLS) (*tls.Config, error) {
+	if c == nil {
+		return nil, nil
+	}
+	cert, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+	if err != nil {
+		return nil, c.At("cert_file", fmt.Errorf("read certificate: %w", err))
+	}
+	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12, CurvePreferences: strangers.CommonCurves()}, nil
+}
+
+// mutualTLS returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil without one.
+// Both sides need a certificate from one of those CAs.
+func mutualTLS(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
+	conf, err := serverTLS(c)
+	if conf == nil || err != nil {
+		return nil, nil, err
+	}
+	cas, err := readCAs(c.CAFile)
+	if err != nil {
+		return nil, nil, c.At("ca_file", err)
+	}
+	conf.RootCAs = certificate.SignedBy(cas).CAs()
+	return conf, cas, nil
+}
+
+// linkHandshake returns the handshake for agents, with the settings of mutualTLS, or nil without a tls block. It logs failures.
+// With the masters' key, which may be nil, agents can resume sessions that they began with other masters.
+func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handshake, error) {
+	conf, cas, err := mutualTLS(c)
+	if conf == nil || err != nil {
+		return nil, err
+	}
+	agents := certificate.SignedBy(cas)
+	conf.MinVersion = tls.VersionTLS13 // TLS 1.2 lets a stranger pause after its certificates, before they're verified
+	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
+	conf.CurvePreferences, conf.VerifyPeerCertificate = strangers.FastCurves(), strangers.SmallChain
+	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		if s.DidResume && agents.StillValid(s.PeerCertificates) {
+			return nil
+		}
+		_, err := agents.Verify(s.PeerCertificates)
+		return err
+	}
+	if key != nil {
+		conf.SetSessionTicketKeys(ticketKeys(key, cas))
+	}
+	handshakes := newHandshakeLog(log)
+	return func(conn net.Conn) (*tls.Conn, error) { return handshakes.serve(conn, conf) }, nil
+}
+
+// httpTLS returns the TLS settings for the HTTP listener (nil without a tls block) and the verifier for client certificates. It asks
+// clients for certificates only if it has a use for them, because browsers prompt the user for one.
+func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
+	conf, cas, err := mutualTLS(s.tls)
+	if conf == nil || err != nil {
+		return nil, nil, err
+	}
+	for _, a := range s.auth {
+		if a.Scheme != "certificate" {
+			continue
+		}
+		more, err := readCAs(a.CAFile)
+		if err != nil {
+			return nil, nil, a.At("ca_file", err)
+		}
+		conf.ClientAuth, cas = tls.RequestClientCert, append(cas, more...)
+	}
+	if s.tls.RequireClientCertificate {
+		conf.ClientAuth = tls.RequireAnyClientCert
+	}
+	clients := certificate.SignedBy(cas)
+	conf.ClientCAs, conf.VerifyPeerCertificate = clients.CAs(), strangers.SmallChain
+	conf.VerifyConnection = func(s tls.ConnectionState) (err error) {
+		if len(s.PeerCertificates) > 0 {
+			_, err = clients.Verify(s.PeerCertificates)
+		}
+		return err
+	}
+	return conf, clients, nil
+}
+
+// readCAs returns the certificates in a PEM file.
+func readCAs(path string) ([]*x509.Certificate, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var all []*x509.Certificate
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, cert)
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%s has no PEM certificate", path)
+	}
+	return all, nil
+}
+
+func addCAs(pool *x509.CertPool, path string) error {
+	all, err := readCAs(path)
+	for _, cert := range all {
+		pool.AddCert(cert)
+	}
+	return err
+}

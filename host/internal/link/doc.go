@@ -1,0 +1,61 @@
+// Package link carries the messages between agents and the leading master. Each agent dials one connection, which carries
+// protobuf messages in frames. Control messages, such as pings, overtake the data that is still queued. Tunnels have connections
+// of their own, to the same listener.
+//
+// All that the package knows about messages is which ones can be dropped, merged or held back. It may import the generated messages,
+// host/internal/wire/protofield and host/internal/wire/wirecheck, and nothing else from the host.
+package link
+
+import (
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+)
+
+const (
+	// maxQueued and maxQueuedBytes limit the messages that wait for the other end. If more pile up, the connection is
+	// closed. When the agent reconnects, it learns everything that is still true. maxQueued is for messages whose size doesn't
+	// count. It has room for linkv1.MaxTasks launches, and as many descriptions of frameworks.
+	maxQueued      = 1 << 16
+	maxQueuedBytes = 64 << 20
+	// crowded is how many messages must wait for an agent before repeated orders are merged. That many fit into ownQueue.
+	crowded = 128
+	// messageOverhead is added to the size of each message between a framework and an executor, so tiny ones can't fill a queue.
+	messageOverhead = 4 << 10
+	// ownQueue is how many bytes a connection can always queue, even if its peer's shared limit is used up.
+	ownQueue = 256 << 10
+	// itemOverhead is about how much memory a decoded message takes besides its content.
+	itemOverhead = 256
+	// reactionWeight multiplies the size of messages that an agent can make the master send, so that they can't take much memory.
+	reactionWeight = 4
+	// helloTimeout limits how long a new connection may take to send Hello.
+	helloTimeout = 10 * time.Second
+	// maxHello is the maximum size of a Hello in bytes. The master keeps parts of it.
+	maxHello = 16 << 10
+)
+
+// Both ends notice dead connections, whatever the state machines do. Each sends a heartbeat when it has been quiet for a
+// while, and has limited patience with the other's silence.
+const (
+	heartbeat, patience = 20 * time.Second, 40 * time.Second
+	// With several masters, an agent leaves a silent one sooner: another has probably taken over.
+	failoverHeartbeat, failoverPatience = 10 * time.Second, 15 * time.Second
+)
+
+// forControl reports whether a message from the master is a control message.
+func forControl(m *linkv1.ToAgent) bool {
+	switch m.Body.(type) {
+	case *linkv1.ToAgent_Welcome, *linkv1.ToAgent_Ping, *linkv1.ToAgent_OpenTunnel:
+		return true
+	}
+	return false
+}
+
+// toControl reports whether a message from an agent is a control message.
+func toControl(m *linkv1.ToMaster) bool {
+	switch m.Body.(type) {
+	case *linkv1.ToMaster_Hello, *linkv1.ToMaster_Pong:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,130 @@
+package link
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+)
+
+// maxAsking is how many questions in a tunnel can wait for their answers. Each has a slot, which its answer names.
+const maxAsking = 3
+
+var errTunnelClosed = errors.New("the tunnel is closed")
+
+// asker is the agent's end of the questions in a tunnel.
+type asker struct {
+	free    chan byte
+	answers [maxAsking]chan answer
+}
+
+type answer struct {
+	data []byte
+	err  error
+}
+
+func newAsker() *asker {
+	a := &asker{free: make(chan byte, maxAsking)}
+	for slot := range byte(maxAsking) {
+		a.free <- slot
+		a.answers[slot] = make(chan answer, 1)
+	}
+	return a
+}
+
+func (a *asker) ask(ctx context.Context, t *tunnel, request string, question []byte) ([]byte, error) {
+	if size := 2 + len(request) + len(question); len(request) > math.MaxUint8 || size > linkv1.MaxMessage {
+		return nil, fmt.Errorf("a question of %d bytes is too long", size)
+	}
+	result := make(chan answer, 1)
+	select {
+	case slot := <-a.free:
+		go func() { // the slot is taken until the answer is here, even if nobody waits for it
+			_ = t.send(frameQuestion, append([]byte{slot, byte(len(request))}, request...), question) //nolint:gosec // checked above
+			select {
+			case got := <-a.answers[slot]:
+				result <- got
+			case <-t.ctx.Done():
+				result <- answer{err: errTunnelClosed}
+			}
+			a.free <- slot
+		}()
+	case <-ctx.Done():
+	}
+	select {
+	case got := <-result:
+		return got.data, got.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// answered reads an answer.
+func (a *asker) answered(t *tunnel, kind byte, length int) error {
+	data, err := t.r.take(length)
+	if err != nil {
+		return err
+	}
+	if kind != frameAnswer && kind != frameFailure || length == 0 || data[0] >= maxAsking {
+		return invalidFrame(kind)
+	}
+	got := answer{data: bytes.Clone(data[1:])}
+	if kind == frameFailure {
+		got = answer{err: errors.New(string(data[1:]))}
+	}
+	select {
+	case a.answers[data[0]] <- got:
+		return nil
+	default:
+		return invalidFrame(kind)
+	}
+}
+
+// answerer is the master's end of the questions in a tunnel.
+type answerer struct {
+	peer    *peer
+	handler TunnelHandler // may be nil
+	// busy has a value for each question whose answer hasn't been written.
+	busy chan struct{}
+}
+
+// answer reads a question, and answers it in the background.
+func (a *answerer) answer(t *tunnel, kind byte, length int) error {
+	if kind != frameQuestion || a.handler == nil {
+		return invalidFrame(kind)
+	}
+	select {
+	case a.busy <- struct{}{}:
+	case <-t.ctx.Done():
+		return errTunnelClosed
+	}
+	data, done, err := a.peer.take(t.ctx, t.r, length)
+	if err != nil {
+		return err
+	}
+	if length < 2 || length < 2+int(data[1]) {
+		done()
+		return invalidFrame(kind)
+	}
+	end := 2 + int(data[1])
+	slot, request, question := data[0], string(data[2:end]), bytes.Clone(data[end:])
+	go func() {
+		defer func() { <-a.busy }()
+		admitted := sync.OnceFunc(done)
+		text, err := a.handler.Answer(t.ctx, request, question, admitted)
+		admitted() // the agent decides how long writing takes
+		if err == nil && len(text) >= linkv1.MaxMessage {
+			err = fmt.Errorf("an answer of %d bytes is too long", len(text))
+		}
+		kind := byte(frameAnswer)
+		if err != nil {
+			kind, text = frameFailure, fmt.Appendf(nil, "%.4000s", err.Error())
+		}
+		_ = t.send(kind, []byte{slot}, text) // an error ends the tunnel
+	}()
+	return nil
+}

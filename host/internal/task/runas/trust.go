@@ -1,0 +1,115 @@
+package runas
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// Label turns Docker's rule for users on or off for a task with an image. Mesos has no field for that. Without the label, the rule
+// applies to containers of type DOCKER.
+const Label = "image_user"
+
+// Trusts is a set of ways to run a task. A master asks its policy about each way that a task could run, and sends the allowed ones to
+// the agent. The agent removes those that its own policy denies, and uses the best one that is left.
+type Trusts uint32
+
+// OnlyAsUser is the set for tasks that keep Mesos's rule.
+const OnlyAsUser Trusts = 1 << containerizer.AsUser
+
+// Has reports whether t is in the set.
+func (s Trusts) Has(t containerizer.Trust) bool { return s&(1<<t) != 0 }
+
+// All yields the members of the set.
+func (s Trusts) All(yield func(containerizer.Trust) bool) {
+	for _, t := range [...]containerizer.Trust{containerizer.AsUser, containerizer.AsRoot, containerizer.InNamespace} {
+		if s.Has(t) && !yield(t) {
+			return
+		}
+	}
+}
+
+// Without returns what is left for a task when t is denied. If a task may not be the user that it names, being allowed root doesn't help.
+func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
+	if t == containerizer.AsUser && Named(info) != "" {
+		s &^= 1 << containerizer.AsRoot
+	}
+	return s &^ (1 << t)
+}
+
+// Best returns the way in which a task runs. A user that it names stays the machine's if it can. Otherwise, the framework's user is the
+// last resort, because most images don't work as that user.
+func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
+	switch {
+	case s.Has(containerizer.AsRoot):
+		return containerizer.AsRoot
+	case s.Has(containerizer.InNamespace) && (Named(info) == "" || !s.Has(containerizer.AsUser)):
+		return containerizer.InNamespace
+	}
+	return containerizer.AsUser
+}
+
+// Possible returns the ways in which a task could run. A task of a group must have the group's executor. agent is as for Task.
+func Possible(info *mesos.TaskInfo, agent string) Trusts {
+	c := info.GetContainer()
+	if e := info.GetExecutor(); e.GetCommand() != nil {
+		if info.GetCommand() != nil { // a task of a group, which its custom executor launches
+			return OnlyAsUser
+		}
+		c = e.GetContainer()
+	}
+	docker := c.GetType() == mesos.ContainerInfo_DOCKER && c.GetDocker() != nil
+	asked := label(info)
+	if agent != "" || asked == "false" || !docker && (asked != "true" || c.GetMesos().GetImage() == nil) {
+		return OnlyAsUser
+	}
+	return OnlyAsUser | 1<<containerizer.AsRoot | 1<<containerizer.InNamespace
+}
+
+// CheckLabel returns an error if a task's Label has an invalid value.
+func CheckLabel(info *mesos.TaskInfo) error {
+	if value := label(info); value != "" && value != "true" && value != "false" {
+		return fmt.Errorf("the task's label %s must be true or false", Label)
+	}
+	return nil
+}
+
+// label returns the last value of Label. A custom executor's labels come after its task's.
+func label(info *mesos.TaskInfo) string {
+	for _, labels := range [...]*mesos.Labels{info.GetExecutor().GetLabels(), info.GetLabels()} {
+		for _, l := range slices.Backward(labels.GetLabels()) {
+			if l.GetKey() == Label {
+				return l.GetValue()
+			}
+		}
+	}
+	return ""
+}
+
+// Named returns the user that a task's command or executor names, or "".
+func Named(info *mesos.TaskInfo) string {
+	return cmp.Or(info.GetCommand().GetUser(), info.GetExecutor().GetCommand().GetUser())
+}
+
+// Choice is how a container runs. The zero value is Mesos's rule.
+type Choice struct {
+	Trust containerizer.Trust
+	// ImageUser is set if the image decides the user.
+	ImageUser bool
+}
+
+// Choose returns the Choice for a task that runs with t.
+func Choose(t containerizer.Trust, info *mesos.TaskInfo) Choice {
+	return Choice{Trust: t, ImageUser: t != containerizer.AsUser && Named(info) == ""}
+}
+
+// User returns the user that policies see in the container, given the result of Task. An image can choose any user, so it counts as root.
+func (c Choice) User(task string) string {
+	if c.ImageUser {
+		return Root
+	}
+	return task
+}
