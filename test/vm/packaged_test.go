@@ -45,7 +45,7 @@ func TestPackagedCluster(t *testing.T) {
 	mezzo("aarch64\n", "run", "--", "uname -m")
 	image := serveImage(t)
 	mezzo("arm64\n4321\nSeccomp:\t2\n", "run", "--image", image, "--", "cat /platform; id -u; busybox grep Seccomp: /proc/self/status")
-	if r := cluster.Command(t, "mezzo", "run", "--image", image, "--mem", "64", "--", "busybox tail /dev/zero"); !strings.Contains(r.Stderr, "REASON_CONTAINER_LIMITATION_MEMORY") {
+	if r := cluster.Command(t, "mezzo", "run", "--image", image, "--mem", "64", "--", "busybox tail /dev/zero"); !strings.Contains(r.Stderr, "Memory limit exceeded") {
 		t.Errorf("a task that fills its memory: %s", r)
 	}
 	sleeper := cluster.NewDaemon(t, "sleeper", t.TempDir(), "run", "--name", "sleeper", "--image", image, "--", "echo started; busybox sleep 1000")

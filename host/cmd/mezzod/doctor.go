@@ -10,7 +10,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
 func newDoctor(o *cli.Options) *cobra.Command {
@@ -26,11 +25,8 @@ configuration, data_dir and the clock. It exits with 1 if it finds an error, and
 		Example: "  mezzo doctor\n  mezzo doctor /etc/mezzo/master.hcl\n  mezzo doctor --registry registry.example.com -o json",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			file := append(a, "/etc/mezzo/agent.hcl")[0]
-			settings, err := config.Load(file)
-			if err != nil {
-				return err
-			}
-			found := doctor.Run(cmd.Context(), file, settings, registries)
+			found := doctor.Run(cmd.Context(), file, registries)
+			var err error
 			failed := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.State == doctor.Error })
 			if o.Output == "json" {
 				err = o.Print(cmd.OutOrStdout(), cli.Rows{Value: map[string]any{"file": file, "ok": !failed, "findings": found}})

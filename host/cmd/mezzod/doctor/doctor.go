@@ -38,7 +38,15 @@ type Finding struct {
 
 // Run checks this machine with the configuration in a file. It contacts only the masters and registries that the configuration
 // names, and the registries in more.
-func Run(ctx context.Context, file string, s *config.Settings, more []string) []Finding {
+func Run(ctx context.Context, file string, more []string) []Finding {
+	s, err := config.Load(file)
+	if err != nil {
+		fix := ""
+		if errors.Is(err, fs.ErrNotExist) {
+			fix = "mezzo doctor FILE    # such as configs/local.hcl in a checkout"
+		}
+		return named("configuration", []Finding{failure(fix, "%v\nThe other checks need a configuration.", err)})
+	}
 	all := slices.Concat(named("configuration", checkConfiguration(ctx, file, s)), named("folders", checkFolders(s)), checkMachine(ctx, file, s))
 	if s.Agent != nil {
 		all = append(all, named("registries", checkRegistries(ctx, &s.Agent.Images, more))...)
@@ -49,16 +57,16 @@ func Run(ctx context.Context, file string, s *config.Settings, more []string) []
 
 func checkConfiguration(ctx context.Context, file string, s *config.Settings) []Finding {
 	warnings, plugins, err := daemon.Validate(ctx, s)
-	validate := "mezzo config validate " + quote(file)
 	var found []Finding
 	for _, w := range slices.Concat(s.Warnings, warnings) {
-		found = append(found, warning(validate, "%s", w))
+		found = append(found, warning("", "%s", w))
 	}
 	if err != nil {
+		fix := ""
 		if lock := "mezzo plugin lock"; strings.Contains(err.Error(), lock) {
-			validate = lock + " " + quote(file)
+			fix = lock + " " + quote(file)
 		}
-		found = append(found, failure(validate, "%v", err))
+		found = append(found, failure(fix, "%v", err))
 	}
 	return orOK(found, "%s is valid; plugins checked: %d", file, plugins)
 }

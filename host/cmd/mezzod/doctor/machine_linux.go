@@ -93,7 +93,7 @@ func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMes
 	return all
 }
 
-// withSettings runs a check with a plugin's settings, or with nil if the plugin isn't configured. It skips the check if the settings
+// withSettings runs a check with a plugin's settings, or with nil if the plugin isn't configured. It says so if the settings
 // are unknown.
 func withSettings[T any](text json.RawMessage, check func(*T) []Finding) []Finding {
 	if text == nil {
@@ -101,7 +101,7 @@ func withSettings[T any](text json.RawMessage, check func(*T) []Finding) []Findi
 	}
 	settings := new(T)
 	if json.Unmarshal(text, settings) != nil {
-		return nil
+		return []Finding{warning("", "not checked: fix the plugin's configuration first")}
 	}
 	return check(settings)
 }

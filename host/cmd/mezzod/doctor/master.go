@@ -58,7 +58,11 @@ func unreachable(address string, err error, start string) Finding {
 	case errors.As(err, &dns):
 		return failure("getent hosts "+quote(dns.Name), "%s: %v; correct the name, or add it to DNS or /etc/hosts", address, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return failure(start, "%s: %v", address, err)
+		refused := address
+		if errors.As(err, &dial) && dial.Addr != nil { // a master may have sent the agent to another port
+			refused = dial.Addr.String()
+		}
+		return failure(start, "nothing answers at %s (connection refused)", refused)
 	case errors.As(err, &dial) && dial.Op == "dial" && dial.Addr != nil && dial.Net != "unix":
 		host, _, _ := net.SplitHostPort(dial.Addr.String())
 		return failure("ip route get "+host, "%s: %v; check the route and the firewalls", address, err)

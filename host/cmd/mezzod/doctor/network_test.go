@@ -33,6 +33,11 @@ func expect(t *testing.T, want string, found ...[]Finding) {
 	}
 }
 
+func TestMissingConfiguration(t *testing.T) {
+	t.Parallel()
+	expect(t, "error: no such file $ mezzo doctor FILE", Run(t.Context(), filepath.Join(t.TempDir(), "agent.hcl"), nil))
+}
+
 func TestRegistryCertificates(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))

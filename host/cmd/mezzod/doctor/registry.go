@@ -89,7 +89,7 @@ func checkRegistry(ctx context.Context, s endpoint.Settings, registry string) Fi
 	case errors.As(err, &invalid):
 		return failure(show, "%s: %v", registry, invalid.Err)
 	case err != nil:
-		return unreachable(registry, err, "")
+		return unreachable(registry, err, "curl -v "+quote("https://"+host+"/v2/"))
 	case status != http.StatusOK && status != http.StatusUnauthorized:
 		return warning("", "%s answers /v2/ with status %d, unlike a registry", registry, status)
 	case connection == nil || transport.TLSClientConfig.InsecureSkipVerify:
