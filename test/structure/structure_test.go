@@ -142,11 +142,18 @@ func TestWiring(t *testing.T) {
 	}
 }
 
+// What the daemons don't need stays out of them.
+func TestTestSupportIsOnlyForTests(t *testing.T) {
+	t.Parallel()
+	forbid(t, list(t, "../..", "./host/internal/...", "./host/client", "./cli/...", "./host/cmd/mezzod"), module+"/host/hosttest", module+"/host/sim")
+	forbid(t, list(t, "../..", "./host/internal/..."), module+"/cli", module+"/host/client")
+}
+
 // The template of a vendor's plugin is text. Only the command that writes it imports the package, which imports no
 // other package of Mezzo.
 func TestScaffoldStandsAlone(t *testing.T) {
 	t.Parallel()
-	for _, p := range list(t, "../..", "./host/...") {
+	for _, p := range list(t, "../..", "./host/...", "./cli/...") {
 		if slices.Contains(p.Imports, module+"/cli/scaffold") && p.ImportPath != module+"/host/cmd/mezzod" {
 			t.Errorf("%s imports cli/scaffold", p.ImportPath)
 		}
