@@ -377,7 +377,7 @@ func TestObjectsAreText(t *testing.T) {
 // TestVendorsAreToldOfAllActions: the table of docs/reference/wire.md is that of the SDK.
 func TestVendorsAreToldOfAllActions(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/reference/wire.md")
+	page, err := os.ReadFile("../../../docs/reference/wire.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,8 +31,8 @@ func TestOnePrincipalAsksLittleAtATime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // requests outlive their callers
-		auth := &slow{asked: map[string]int{}}
-		control := auth.NewControl(auth)
+		plugin := &slow{asked: map[string]int{}}
+		control := auth.NewControl(plugin)
 		ask := func(who string) error {
 			_, err := control.Check(t.Context(), auth.Principal{Name: who}, authorizer.RegisterFramework, &auth.Role{})
 			return err
@@ -41,8 +41,8 @@ func TestOnePrincipalAsksLittleAtATime(t *testing.T) {
 			go func() { _ = ask("greedy") }()
 			synctest.Wait()
 		}
-		if most := max(1, runtime.GOMAXPROCS(0)/2); auth.asked["greedy"] != most {
-			t.Errorf("the authorizer got %d requests at a time, want %d", auth.asked["greedy"], most)
+		if most := max(1, runtime.GOMAXPROCS(0)/2); plugin.asked["greedy"] != most {
+			t.Errorf("the authorizer got %d requests at a time, want %d", plugin.asked["greedy"], most)
 		}
 		if err := ask("modest"); err != nil {
 			t.Error(err)

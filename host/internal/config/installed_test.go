@@ -6,7 +6,7 @@ import "testing"
 func TestInstalledPluginsShareNoUserWithTasks(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"master.hcl", "agent.hcl"} {
-		s, err := Load("../../configs/" + file)
+		s, err := Load("../../../configs/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ func TestLowKernelLimits(t *testing.T) {
 		return strings.Count(log.String(), "level=WARN")
 	}
 	read := func(name string) string {
-		text, err := os.ReadFile("../../configs/" + name)
+		text, err := os.ReadFile("../../../configs/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}
