@@ -2,6 +2,8 @@
 //
 // Go's linker aligns them to 512 bytes, and has no option to change that. Windows loads the pages of such a program when they
 // are used. Wine can't map the file, so each process gets a private copy of the whole program.
+//
+// Sign the programs after this has run, because it rewrites them.
 package main
 
 import (

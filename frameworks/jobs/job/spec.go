@@ -126,8 +126,8 @@ type Task struct {
 	// Health checks replace an instance that keeps failing them. The agent runs the first one. The scheduler runs the others, so they
 	// can't be commands, and it must be able to reach the port.
 	Health []Check `json:"health,omitempty" hcl:"health,block"`
-	// Ready keeps requests away from an instance while it fails, and never kills. The agent runs it. A service with a TCP port and no
-	// checks is ready when the port accepts connections.
+	// Ready keeps requests away from an instance while it fails, and never kills. The agent runs it. A service without checks is ready
+	// when its first port accepts connections, unless that is a UDP port.
 	Ready *Check `json:"ready,omitempty" hcl:"ready,block"`
 	// KillTimeout is the time between the stop signal and SIGKILL.
 	KillTimeout Duration `json:"kill_timeout,omitempty" hcl:"kill_timeout,optional"`

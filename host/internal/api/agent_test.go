@@ -89,7 +89,7 @@ func (m *machine) Usage(_ context.Context, ids []string) (map[string]isolator.Us
 	return all, m.usageErr
 }
 
-func newMachine(t *testing.T, auth authorizer.Authorizer) *machine {
+func newMachine(t *testing.T, policies authorizer.Authorizer) *machine {
 	t.Helper()
 	total, err := resource.Parse("cpus:4;mem:4096;disk:1000;ports:[31000-31009]", resource.DefaultRole)
 	if err != nil {
@@ -117,7 +117,7 @@ func newMachine(t *testing.T, auth authorizer.Authorizer) *machine {
 	}}})
 	handler := api.NewAgent(api.AgentConfig{
 		Common: api.Common{
-			Control: auth.NewControl(auth), Started: time.Now(), Flags: map[string]string{"port": "5051"},
+			Control: auth.NewControl(policies), Started: time.Now(), Flags: map[string]string{"port": "5051"},
 			Log: slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &m.log), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		},
 		Agent: m,

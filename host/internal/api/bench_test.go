@@ -116,9 +116,9 @@ func withTasks(b testing.TB, n, others int) *master.State {
 	return m.State()
 }
 
-func frozenMaster(state *master.State, auth authorizer.Authorizer) http.Handler {
+func frozenMaster(state *master.State, policies authorizer.Authorizer) http.Handler {
 	return api.NewMaster(api.MasterConfig{
-		Common: api.Common{Control: auth.NewControl(auth)}, Master: frozen{state}, Replies: change.NewReplies(),
+		Common: api.Common{Control: auth.NewControl(policies)}, Master: frozen{state}, Replies: change.NewReplies(),
 		Leadership: &leadership{now: endpoint.Leader{Self: true, Ready: true}},
 	})
 }
@@ -129,7 +129,7 @@ func TestSummaryIsProportional(t *testing.T) {
 	t.Parallel()
 	const tasks, agents = 200, 2500 // more tasks than the master takes in one step
 	var asked atomic.Int64
-	auth := &policy{
+	policies := &policy{
 		filter: func(_ authorizer.Subject, a authorizer.Action) *authorizer.FilterAnswer {
 			return &authorizer.FilterAnswer{NeedsBatch: a == authorizer.ViewTask, Predicate: authorizer.Always(), Revision: "r1"}
 		},
@@ -139,7 +139,7 @@ func TestSummaryIsProportional(t *testing.T) {
 		},
 	}
 	w := httptest.NewRecorder()
-	frozenMaster(withTasks(t, tasks, agents), auth).ServeHTTP(w, httptest.NewRequest("GET", "/state-summary", nil))
+	frozenMaster(withTasks(t, tasks, agents), policies).ServeHTTP(w, httptest.NewRequest("GET", "/state-summary", nil))
 	if n := strings.Count(w.Body.String(), `"hostname":"h`); w.Code != 200 || n != agents+1 {
 		t.Fatalf("got %d with %d agents", w.Code, n)
 	}
@@ -148,8 +148,8 @@ func TestSummaryIsProportional(t *testing.T) {
 	}
 }
 
-func benchmarkRead(b *testing.B, tasks int, auth authorizer.Authorizer, method, path, body, accept string) {
-	handler := frozenMaster(withTasks(b, tasks, 0), auth)
+func benchmarkRead(b *testing.B, tasks int, policies authorizer.Authorizer, method, path, body, accept string) {
+	handler := frozenMaster(withTasks(b, tasks, 0), policies)
 	b.ResetTimer()
 	var size int64
 	for b.Loop() {

@@ -97,11 +97,11 @@ func (a *slowToRegister) Authorize(_ context.Context, r authorizer.Request) (aut
 }
 
 // startCalls sends calls for the framework "f". It starts each one when the previous one blocks or ends. Use it in a synctest bubble.
-func startCalls(t *testing.T, m *answering, auth authorizer.Authorizer, calls ...string) {
+func startCalls(t *testing.T, m *answering, policies authorizer.Authorizer, calls ...string) {
 	t.Helper()
 	e := New(Config{
 		Master: m, Changes: change.NewSender(m, auth.NewAuditor(slog.New(slog.DiscardHandler)), m.replies, nil),
-		Control: auth.NewControl(auth), Calls: endpoint.NewCalls(),
+		Control: auth.NewControl(policies), Calls: endpoint.NewCalls(),
 	})
 	for _, call := range calls {
 		r := httptest.NewRequest(http.MethodPost, Path, strings.NewReader(`{"framework_id": {"value": "f"}, `+call+`}`))
@@ -127,11 +127,11 @@ const (
 func TestAcceptIsAuthorizedWithEarlierUpdate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		auth := &slowToRegister{proceed: make(chan struct{})}
-		startCalls(t, withOffer(), auth, renameCall, reviveCall, acceptCall)
-		close(auth.proceed)
-		if synctest.Wait(); auth.name != "new" {
-			t.Errorf("the policies saw the framework's name %q, want \"new\"", auth.name)
+		policies := &slowToRegister{proceed: make(chan struct{})}
+		startCalls(t, withOffer(), policies, renameCall, reviveCall, acceptCall)
+		close(policies.proceed)
+		if synctest.Wait(); policies.name != "new" {
+			t.Errorf("the policies saw the framework's name %q, want \"new\"", policies.name)
 		}
 	})
 }
@@ -139,15 +139,15 @@ func TestAcceptIsAuthorizedWithEarlierUpdate(t *testing.T) {
 func TestWaitingCallsKeepNoOldDescription(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m, auth := withOffer(), &slowToRegister{proceed: make(chan struct{})}
-		defer close(auth.proceed)
+		m, policies := withOffer(), &slowToRegister{proceed: make(chan struct{})}
+		defer close(policies.proceed)
 		long := strings.Replace(renameCall, "new", strings.Repeat("x", maxName), 1)
-		startCalls(t, m, auth, long)
-		auth.proceed <- struct{}{}
+		startCalls(t, m, policies, long)
+		policies.proceed <- struct{}{}
 		synctest.Wait()
 		old := weak.Make(&m.State().Framework("f").Encoded[0])
-		startCalls(t, m, auth, renameCall, renameCall, reviveCall, acceptCall)
-		auth.proceed <- struct{}{}
+		startCalls(t, m, policies, renameCall, renameCall, reviveCall, acceptCall)
+		policies.proceed <- struct{}{}
 		synctest.Wait()
 		if runtime.GC(); old.Value() != nil {
 			t.Error("the replaced description is still in memory")
