@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // realmScheduler is the authentication realm of schedulers. The name is Mesos's.
@@ -30,6 +31,8 @@ const realmScheduler = "mesos-master-scheduler"
 type Common struct {
 	// Authenticator authenticates requests; nil lets everybody in.
 	Authenticator auth.Authenticator
+	// Gate admits requests; nil admits all.
+	Gate *admit.Gate
 	// OpenRequests limits the open requests of each principal; 0 means no limit.
 	OpenRequests int
 	// Budget limits the memory for each principal's open requests; nil means no limit.

@@ -35,6 +35,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -84,6 +85,7 @@ type agentDaemon struct {
 	handler    http.Handler // the API
 	feed       agentapi.Feed
 	budget     *endpoint.Budget
+	gate       *admit.Gate
 	measured   *metrics.HTTP
 	fetches    fetcher.Counts
 	imageStore image.Counts
@@ -109,6 +111,7 @@ const (
 func openAgent(o Options) (_ *agentDaemon, err error) {
 	a := &agentDaemon{
 		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(), ready: make(chan struct{}),
+		gate:   newGate(httpConnections()),
 		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), budget: endpoint.NewBudget(int(o.Settings.Agent.MaxPrincipalMemory)),
 	}
 	a.Log = o.Log.With("daemon", "agent")

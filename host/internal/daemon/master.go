@@ -26,6 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/keptport"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/strangers"
@@ -48,6 +49,7 @@ type masterDaemon struct {
 	feed    masterapi.Feed
 	proxy   *proxy.Proxy
 	budget  *endpoint.Budget
+	gate    *admit.Gate
 	spare   spareProcessors
 
 	listener   net.Listener
@@ -86,6 +88,7 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	m := &masterDaemon{
 		Options: o, conf: o.Settings.Master, started: time.Now().UTC(), plugins: h,
 		replies: change.NewReplies(), linkErr: make(chan error, 1), measured: metrics.NewHTTP(),
+		gate:       newGate(masterHTTPConnections(o.Settings.Master)),
 		explaining: endpoint.NewAllowance(1), budget: endpoint.NewBudget(int(o.Settings.Master.MaxPrincipalMemory)),
 	}
 	m.Log = o.Log.With("daemon", "master")

@@ -35,7 +35,7 @@ func (m *masterDaemon) routes() error {
 	m.api = api.NewMaster(api.MasterConfig{
 		UI: m.ui.Routes(),
 		Common: api.Common{
-			Disabled: m.conf.DisabledEndpoints, Budget: m.budget, Audit: m.audit,
+			Disabled: m.conf.DisabledEndpoints, Budget: m.budget, Gate: m.gate, Audit: m.audit,
 			Authenticator: signIn, OpenRequests: masterHTTPConnections(m.conf) / 4, Control: m.control, Problems: problems(m.plugins, m.memberProblems), Flags: flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,

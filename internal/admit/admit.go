@@ -1,0 +1,110 @@
+// Package admit is a daemon's overload protection: one gate that every request passes once. It follows Kubernetes' API Priority and Fairness.
+//
+// A request belongs to a class and a principal, and has a cost in bytes. It needs two things to run:
+//
+//   - Seats, which stand for CPU time. Each class has its own, so no class can starve another. A principal that is alone gets all seats of a
+//     class. When others come, each gets an equal share at once, without waiting for the lent seats to come back.
+//   - Room in the ledger, which counts the bytes of all requests in flight. When it's full, the principal that has the most is shed first.
+//
+// A request that can't run waits in its principal's queue, and is refused after MaxWait. The package imports only the standard library.
+package admit
+
+import (
+	"fmt"
+	"net/http"
+	"runtime"
+	"time"
+)
+
+// Class is a kind of request.
+type Class int
+
+// The classes.
+const (
+	// Agents are the messages of agents and executors, and acknowledgements.
+	Agents Class = iota
+	// Changes are all other calls that change something.
+	Changes
+	// Reads return the state, or a part of it.
+	Reads
+	// Streams stay open. They need seats only until they have started.
+	Streams
+	// Strangers haven't signed in. Their principal is their address. Anybody can have many, so they get no more seats than the class has.
+	Strangers
+
+	classes = iota
+)
+
+func (c Class) String() string {
+	return [classes]string{"agents", "changes", "reads", "streams", "strangers"}[c]
+}
+
+const (
+	// MaxWait is how long a request waits to be admitted.
+	MaxWait = 10 * time.Second
+	// Overhead is about how many bytes an open request takes besides its cost: its connection's buffers, and its goroutines' stacks.
+	Overhead = 32 << 10
+	// seatBytes is the cost for which a request needs one more seat, because the time to decode it grows with its length.
+	seatBytes = 16 << 10
+)
+
+// Config has the limits of a Gate.
+type Config struct {
+	// Seats is how many small requests of each class run at a time.
+	Seats [classes]int
+	// Memory is the size of the ledger in bytes. It shrinks to as little as an eighth while the heap is near GOMEMLIMIT.
+	Memory int64
+	// Open is how many requests may be open, or 0 for any number. Keep it below the limit on connections, so that a principal with few
+	// requests can still connect. At the limit, the principal with the most gives way.
+	Open int
+}
+
+// Defaults returns the limits for this machine.
+//
+// Calls mostly wait for the state machine or a plugin, so they get many seats. Reads keep a CPU busy, so they get only half of the CPUs:
+// while all are busy, Go polls the network only every 10 ms. With garbage, a full ledger grows a daemon by less than 512 MB.
+func Defaults() Config {
+	cpus := runtime.GOMAXPROCS(0)
+	return Config{Memory: 192 << 20, Seats: [classes]int{Agents: 256, Changes: 128, Reads: max(1, cpus/2), Streams: 128, Strangers: 64}}
+}
+
+// Refusal is the error of a request that isn't admitted, or is shed later.
+type Refusal struct {
+	// Status is 413, 429 or 503.
+	Status int
+	// RetryAfter is 0 if another try is pointless.
+	RetryAfter time.Duration
+	// Reason is the metrics' label: too_large, timeout, memory or open.
+	Reason string
+	text   string
+}
+
+func (r *Refusal) Error() string { return r.text }
+
+// Respond writes the refusal as an HTTP response.
+func (r *Refusal) Respond(w http.ResponseWriter) {
+	if r.RetryAfter > 0 {
+		w.Header().Set("Retry-After", fmt.Sprint(int(r.RetryAfter.Seconds())))
+	}
+	http.Error(w, r.text, r.Status)
+}
+
+func tooLarge(cost, limit int64) *Refusal {
+	return &Refusal{http.StatusRequestEntityTooLarge, 0, "too_large",
+		fmt.Sprintf("The request needs %d MiB of memory, and the limit for all requests is %d MiB; split it", cost>>20, limit>>20)}
+}
+
+func timedOut(c Class) *Refusal {
+	return &Refusal{http.StatusServiceUnavailable, time.Second, "timeout",
+		fmt.Sprintf("The request has waited for %v behind others of the class '%s'; make fewer at a time", MaxWait, c)}
+}
+
+func outOfMemory(limit int64) *Refusal {
+	return &Refusal{http.StatusTooManyRequests, MaxWait, "memory",
+		fmt.Sprintf("Requests and unread responses have reached the limit of %d MiB, and this principal has the most; close some, or read faster", limit>>20)}
+}
+
+func tooManyOpen(limit int) *Refusal {
+	return &Refusal{http.StatusTooManyRequests, MaxWait, "open",
+		fmt.Sprintf("The limit of %d open requests is reached, and this principal has the most; close some (an operator can raise max_http_connections)", limit)}
+}

@@ -1,0 +1,206 @@
+package admit
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+)
+
+// Gate admits requests. It is safe for concurrent use. A nil Gate admits everything.
+type Gate struct {
+	config Config
+
+	mu       sync.Mutex
+	classes  [classes]class
+	accounts map[accountKey]*account
+	ledger
+	stats stats
+}
+
+// class has the seats of a Class.
+type class struct {
+	// taken can exceed the class's seats until lent ones have come back.
+	taken int
+	// active counts the flows that have seats or wait for some.
+	active int
+	// waiting has the flows with a queue. They take turns.
+	waiting list.List
+}
+
+// accountKey keeps strangers, who are named by their addresses, apart from principals.
+type accountKey struct {
+	name     string
+	stranger bool
+}
+
+// account is what a principal has in flight.
+type account struct {
+	key     accountKey
+	bytes   int64
+	open    int
+	tickets list.List // oldest first, without those that were shed
+	users   int       // tickets that aren't done
+	flows   [classes]flow
+}
+
+// flow is a principal's requests in one class.
+type flow struct {
+	seats  int
+	queue  list.List     // of *Ticket
+	place  *list.Element // in class.waiting
+	active bool
+}
+
+// New returns a Gate.
+func New(c Config) *Gate { return &Gate{config: c, accounts: map[accountKey]*account{}} }
+
+// Admit waits until a request may run. cost is how many bytes it will hold, usually the length of its body. The error is a *Refusal, or
+// the cause of ctx. Otherwise, the caller must use the ticket's Context from now on, and call Done.
+func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
+	return g.admit(ctx, c, principal, cost, true)
+}
+
+// Await is like Admit, for a message on a connection that is already open. Such a message can't be refused without closing the connection, so
+// it waits as long as it takes. It doesn't count as an open request.
+func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
+	return g.admit(ctx, c, principal, cost, false)
+}
+
+func (g *Gate) admit(ctx context.Context, c Class, principal string, cost int64, request bool) (*Ticket, error) {
+	t := &Ticket{gate: g, class: c, request: request}
+	t.ctx, t.cancel = context.WithCancelCause(context.WithValue(ctx, ticketKey{}, t))
+	if g == nil {
+		return t, nil
+	}
+	g.mu.Lock()
+	key := accountKey{principal, c == Strangers}
+	if t.account = g.accounts[key]; t.account == nil {
+		t.account = &account{key: key}
+		g.accounts[key] = t.account
+	}
+	g.enter(t, cost)
+	t.cost, t.width = cost, 1+int(min(cost/seatBytes, int64(g.config.Seats[c]*3/8))) // two of the largest leave room for small ones
+	if err := g.wait(t, request); err != nil {
+		t.Done()
+		return nil, err
+	}
+	return t, nil
+}
+
+// wait takes the ticket's seats and cost, as soon as it may. The caller holds the lock, and wait releases it.
+func (g *Gate) wait(t *Ticket, impatient bool) error {
+	if t.ctx.Err() != nil {
+		g.mu.Unlock()
+		return context.Cause(t.ctx)
+	}
+	c, f := &g.classes[t.class], t.flow()
+	c.setActive(f, true)
+	if f.queue.Len() == 0 && g.start(t) {
+		g.mu.Unlock()
+		return nil
+	}
+	ready, began, count := make(chan struct{}), time.Now(), g.stats.of(t)
+	count.Waiting++
+	t.ready, t.queued = ready, f.queue.PushBack(t)
+	if f.place == nil {
+		f.place = c.waiting.PushBack(f)
+	}
+	g.mu.Unlock()
+
+	var late <-chan time.Time
+	if impatient {
+		timer := time.NewTimer(MaxWait)
+		defer timer.Stop()
+		late = timer.C
+	}
+	select {
+	case <-ready:
+	case <-late:
+	case <-t.ctx.Done():
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	count.Waiting, count.Waits, count.Waited = count.Waiting-1, count.Waits+1, count.Waited+time.Since(began)
+	if t.queued != nil {
+		if t.ctx.Err() == nil {
+			g.shed(t, timedOut(t.class))
+		}
+		g.dequeue(t)
+		g.dispatch()
+	}
+	return context.Cause(t.ctx)
+}
+
+// start gives a ticket its seats and its cost, and reports whether it could. Its flow must be active.
+func (g *Gate) start(t *Ticket) bool {
+	c, f, seats := &g.classes[t.class], t.flow(), g.config.Seats[t.class]
+	free := c.taken+t.width <= seats || c.taken == 0
+	ownShare := t.class != Strangers && (f.seats == 0 || f.seats+t.width <= seats/c.active)
+	if !free && !ownShare || !g.makeRoom(t) {
+		return false
+	}
+	g.book(t, t.cost)
+	t.cost, t.seated = 0, true
+	c.taken, f.seats = c.taken+t.width, f.seats+t.width
+	return true
+}
+
+// dispatch starts waiting requests. Among the flows whose next request can start, the one with the fewest seats goes first.
+func (g *Gate) dispatch() {
+	for i := range g.classes {
+		for g.startNext(&g.classes[i]) {
+		}
+	}
+}
+
+func (g *Gate) startNext(c *class) bool {
+	var fewest *flow
+	for e := c.waiting.Front(); e != nil; e = e.Next() {
+		f := e.Value.(*flow) //nolint:forcetypeassert // it has nothing else
+		if t := f.next(); (fewest == nil || f.seats < fewest.seats) && (t.cost == 0 || g.fits(t.cost)) {
+			if fewest = f; f.seats == 0 {
+				break
+			}
+		}
+	}
+	if fewest == nil || !g.start(fewest.next()) {
+		return false
+	}
+	t := fewest.next()
+	c.waiting.MoveToBack(fewest.place)
+	g.dequeue(t)
+	close(t.ready)
+	return true
+}
+
+func (g *Gate) dequeue(t *Ticket) {
+	c, f := &g.classes[t.class], t.flow()
+	f.queue.Remove(t.queued)
+	if t.queued = nil; f.queue.Len() == 0 {
+		c.waiting.Remove(f.place)
+		f.place = nil
+		c.setActive(f, f.seats > 0)
+	}
+}
+
+// leaveSeats gives a ticket's seats back, if it has them.
+func (g *Gate) leaveSeats(t *Ticket) {
+	if c, f := &g.classes[t.class], t.flow(); t.seated {
+		t.seated, c.taken, f.seats = false, c.taken-t.width, f.seats-t.width
+		c.setActive(f, f.seats > 0 || f.queue.Len() > 0)
+	}
+}
+
+func (c *class) setActive(f *flow, active bool) {
+	switch {
+	case active && !f.active:
+		c.active++
+	case !active && f.active:
+		c.active--
+	}
+	f.active = active
+}
+
+func (f *flow) next() *Ticket { return f.queue.Front().Value.(*Ticket) } //nolint:forcetypeassert // it has nothing else

@@ -1,0 +1,73 @@
+package admit
+
+import (
+	"maps"
+	"time"
+)
+
+// Others stands for strangers, and for all principals beyond the first maxNamed, so that metrics stay few.
+const Others = "(others)"
+
+const maxNamed = 500
+
+// Who is a principal in a class.
+type Who struct {
+	Class     Class
+	Principal string
+}
+
+// Count is what has happened to a principal's requests since the daemon started.
+type Count struct {
+	// Waiting is how many wait right now.
+	Waiting int
+	// Waits counts the waits that have ended, and Waited is their sum.
+	Waits  int
+	Waited time.Duration
+	// Refused counts the refusals by their Reason.
+	Refused map[string]int
+}
+
+// Stats is a Gate's state.
+type Stats struct {
+	// Seats and Taken are by class.
+	Seats, Taken [classes]int
+	// Bytes is what the ledger holds, and Open the number of open requests.
+	Bytes int64
+	Open  int
+	// Counts has only the principals that have waited or were refused.
+	Counts map[Who]Count
+}
+
+type stats map[Who]*Count
+
+// of returns the count of a ticket's principal and class.
+func (s *stats) of(t *Ticket) *Count {
+	who := Who{t.class, t.account.key.name}
+	if (*s)[who] == nil && (t.account.key.stranger || len(*s) >= maxNamed) {
+		who.Principal = Others
+	}
+	if *s == nil {
+		*s = stats{}
+	}
+	if (*s)[who] == nil {
+		(*s)[who] = &Count{Refused: map[string]int{}}
+	}
+	return (*s)[who]
+}
+
+// Stats returns the gate's state.
+func (g *Gate) Stats() Stats {
+	if g == nil {
+		return Stats{}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := Stats{Seats: g.config.Seats, Bytes: g.bytes, Open: g.open, Counts: map[Who]Count{}}
+	for c := range g.classes {
+		s.Taken[c] = g.classes[c].taken
+	}
+	for who, count := range g.stats {
+		s.Counts[who] = Count{count.Waiting, count.Waits, count.Waited, maps.Clone(count.Refused)}
+	}
+	return s
+}

@@ -1,0 +1,103 @@
+package admit
+
+import (
+	"container/list"
+	"context"
+)
+
+// Ticket stands for an admitted request. Hold is safe for concurrent use; call the other methods from one goroutine at a time. A nil
+// Ticket has no limits.
+type Ticket struct {
+	gate    *Gate
+	account *account
+	request bool            // it came through Admit, not Await
+	ctx     context.Context //nolint:containedctx // the ticket is the request's lifetime
+	cancel  context.CancelCauseFunc
+
+	// The gate's lock guards these.
+	class          Class
+	width          int   // how many seats it needs
+	cost           int64 // what it has yet to book
+	bytes          int64
+	seated, done   bool
+	listed, queued *list.Element // in its account, and in its flow's queue
+	ready          chan struct{}
+}
+
+type ticketKey struct{}
+
+// From returns the ticket whose Context is ctx or one of its parents, or nil.
+func From(ctx context.Context) *Ticket {
+	t, _ := ctx.Value(ticketKey{}).(*Ticket)
+	return t
+}
+
+// Context returns the request's context. It ends with a *Refusal as its cause if the request is shed, and when the ticket is done.
+func (t *Ticket) Context() context.Context { return t.ctx }
+
+// Hold adds bytes to the ledger that the request has allocated, such as a decoded call or unread events. A negative number gives them back.
+// Hold never waits. If the ledger is full, requests of the largest principal are shed. If this is one of them, Hold returns the refusal.
+func (t *Ticket) Hold(bytes int64) error {
+	if t == nil || t.gate == nil {
+		return nil
+	}
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	if t.gate.hold(t, bytes); bytes < 0 {
+		t.gate.dispatch()
+	}
+	if t.listed == nil {
+		return context.Cause(t.ctx)
+	}
+	return nil
+}
+
+// Pause gives up the request's seats. Call it before waiting for something that can take long, such as the client. It is idempotent.
+func (t *Ticket) Pause() {
+	if t == nil || t.gate == nil {
+		return
+	}
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	t.gate.leaveSeats(t)
+	t.gate.dispatch()
+}
+
+// Resume waits for one seat in a class, behind the principal's other requests. It gives up the request's seats first, so a long response
+// can take turns with others, and a call can change its class when it's decoded. It returns an error only if the Context has ended.
+func (t *Ticket) Resume(c Class) error {
+	if t == nil || t.gate == nil {
+		return nil
+	}
+	t.gate.mu.Lock()
+	t.gate.leaveSeats(t)
+	t.gate.dispatch()
+	t.class, t.width = c, 1
+	return t.gate.wait(t, false)
+}
+
+// Done ends the request. It is idempotent.
+func (t *Ticket) Done() {
+	if t == nil {
+		return
+	}
+	t.cancel(nil)
+	g := t.gate
+	if g == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t.done {
+		return
+	}
+	t.done = true
+	g.leaveSeats(t)
+	g.unlist(t)
+	if t.account.users--; t.account.users == 0 {
+		delete(g.accounts, t.account.key)
+	}
+	g.dispatch()
+}
+
+func (t *Ticket) flow() *flow { return &t.account.flows[t.class] }
