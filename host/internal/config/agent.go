@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -149,6 +150,7 @@ func (a *Agent) DefaultContainer() (*mesos.ContainerInfo, error) {
 
 func decodeAgent(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]byte) (*Agent, hcl.Diagnostics) {
 	a := newAgent()
+	a.MaxPrincipalMemory = agentQuota(ram.Usable())
 	content, diags := decode(block.Body, eval, a.fields(), append(securityBlocks(), hcl.BlockHeaderSchema{Type: "images"})...)
 	rest, bad := a.takeImages(content, eval)
 	diags = append(diags, bad...)

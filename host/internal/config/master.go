@@ -11,6 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty/gocty"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
+	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -89,6 +90,7 @@ func (m *Master) setAgentShares(v cty.Value) error {
 
 func decodeMaster(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]byte) (*Master, hcl.Diagnostics) {
 	m := newMaster()
+	m.MaxPrincipalMemory = masterQuota(ram.Usable())
 	content, diags := decode(block.Body, eval, m.fields(), append(securityBlocks(), hcl.BlockHeaderSchema{Type: "rate_limit", LabelNames: []string{"principal"}})...)
 	diags = append(diags, m.takeRateLimits(content, eval)...)
 	bad := decodeSecurity(content, eval, sources, &m.TLS, &m.Authentication)

@@ -130,9 +130,9 @@ type Master struct {
 	DisabledEndpoints []string
 	// Weights are the weights of roles for which no operator has set one, such as { "eng/web" = 2 }. See docs/quota.md.
 	Weights map[string]float64
-	// MaxPrincipalMemory is how much memory the frameworks, tasks and open requests of one principal can take. 64 MiB is about 20,000
-	// tasks with short descriptions, 15,000 with descriptions of 1 KB, or 1,500 connected frameworks (800 over TLS). It also sets the
-	// limit on scattered ports. See docs/reference/limits.md.
+	// MaxPrincipalMemory is how much memory the frameworks and tasks of one principal can take: by default, a quarter of the machine's
+	// memory or of the master's cgroup limit, and at least 64 MiB. A task takes 3 KiB plus its description, so 1 GiB is about 250,000 tasks.
+	// It also sets the limits on roles, reservations and scattered ports. See docs/reference/limits.md.
 	MaxPrincipalMemory int64
 	// MaxAgentShare is how many percent of a resource one principal can take on each agent, of what others leave, as in { ports = 50 }.
 	// 100 means no limit.
@@ -247,8 +247,9 @@ type Agent struct {
 	// MaxSandboxes is how many sandboxes of ended tasks to keep for each principal. Beyond that, the oldest are deleted before gc_delay
 	// is over.
 	MaxSandboxes int
-	// MaxPrincipalMemory is how much of the agent's memory the tasks, containers and open requests of one principal can take. 48 MiB is
-	// 1,700 to 1,900 ordinary tasks with one isolator, or about 1,000 with three. Frameworks without a principal share it.
+	// MaxPrincipalMemory is how much of the agent's memory the tasks and containers of one principal can take: by default, 1/256 of the
+	// machine's memory or of the agent's cgroup limit, and at least 48 MiB. 48 MiB is 1,700 to 1,900 ordinary tasks with one isolator, or
+	// about 1,000 with three. Frameworks without a principal share it.
 	MaxPrincipalMemory int64
 
 	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them. 0 means no limit.
@@ -346,7 +347,6 @@ func newMaster() *Master {
 		RegistryMaxAgentAge:             14 * 24 * time.Hour,
 		RegistryMaxAgentCount:           102400,
 		OfferTimeout:                    5 * time.Minute,
-		MaxPrincipalMemory:              64 << 20,
 		MaxAgentShare:                   map[string]int{},
 		MaxCompletedFrameworks:          50,
 		MaxCompletedTasksPerFramework:   1000,
@@ -380,7 +380,6 @@ func newAgent() *Agent {
 		FetcherCacheSize:              2 << 30,
 		Images:                        newImages(),
 		MaxSandboxes:                  10_000,
-		MaxPrincipalMemory:            48 << 20,
 		GCDiskHeadroom:                0.1,
 		DiskWatchInterval:             time.Minute,
 		MaxOutputFiles:                5,

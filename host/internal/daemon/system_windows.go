@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"unsafe"
 
 	"golang.org/x/sys/windows"
 
@@ -51,18 +50,6 @@ func newKeptPorts(*slog.Logger) (*keptPorts, error) { return &keptPorts{}, nil }
 func (*keptPorts) keepOwn(net.Listener) error       { return nil }
 func (*keptPorts) keepMaster(string)                {}
 func (*keptPorts) close()                           {}
-
-// totalMemory returns the machine's memory in MB, or 0 if it is unknown.
-func totalMemory() uint64 {
-	var status struct { // MEMORYSTATUSEX
-		length, _ uint32
-		total     uint64
-		_         [6]uint64
-	}
-	status.length = uint32(unsafe.Sizeof(status))
-	_, _, _ = windows.NewLazySystemDLL("kernel32.dll").NewProc("GlobalMemoryStatusEx").Call(uintptr(unsafe.Pointer(&status)))
-	return megabytes(status.total)
-}
 
 // space returns the free and all bytes of a folder's volume, or zeros if they are unknown.
 func space(dir string) (free, total uint64) {

@@ -1,0 +1,8 @@
+package config
+
+// masterQuota returns the default of a master's max_principal_memory, given the memory that the process may use. The rest is for
+// other principals, agents and garbage.
+func masterQuota(usable int64) int64 { return max(64, usable/4>>20) << 20 }
+
+// agentQuota is masterQuota for an agent. Its share is small, because the machine's memory is for the tasks themselves.
+func agentQuota(usable int64) int64 { return max(48, usable/256>>20) << 20 }
