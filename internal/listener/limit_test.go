@@ -6,7 +6,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -149,4 +152,44 @@ func TestRequestsLeaveRoomToConnect(t *testing.T) {
 			t.Fatalf("%d connections: %d for an address, %d requests", connections, PerAddress(connections), Requests(connections))
 		}
 	}
+}
+
+// failing is a listener that can't accept at first.
+type failing struct {
+	pipes
+
+	times int
+}
+
+func (f *failing) Accept() (net.Conn, error) {
+	if f.times--; f.times >= 0 {
+		return nil, &net.OpError{Op: "accept", Err: syscall.EMFILE}
+	}
+	return f.pipes.Accept()
+}
+
+// Clients of a Unix socket have no address, so they can have all connections.
+func TestAcceptGoesOnAfterErrors(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		raw, accepted := &failing{make(pipes), 3}, make(chan net.Conn, 100)
+		l := Limit(raw, 8, slog.New(slog.NewTextHandler(&log, nil)))
+		defer l.Close()
+		go func() {
+			for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+				accepted <- c
+			}
+		}()
+		raw.dial()
+		first := <-accepted
+		first.Close()
+		first.Close() // counts once
+		for range 10 {
+			raw.dial()
+		}
+		if synctest.Wait(); len(accepted) != 8 || strings.Count(log.String(), "too many open files") != 1 {
+			t.Errorf("%d connections, want 8 and one warning: %s", len(accepted), &log)
+		}
+	})
 }

@@ -145,18 +145,21 @@ func (c secureConn) Write(b []byte) (int, error) {
 // lasts: a URI of two bytes takes almost 200 in memory, and a certificate of 65 bytes takes 1,500. VerifyConnection is too late for that,
 // because TLS 1.2 first waits for the client's next message.
 func SmallChain(shown [][]byte, _ [][]*x509.Certificate) error {
-	const longest, most = 8, 32
+	const longest, mostURIs, mostBytes = 8, 32, 32 << 10
 	if len(shown) > longest {
 		return fmt.Errorf("the client has shown %d certificates, and the limit is %d", len(shown), longest)
 	}
-	uris := 0
+	uris, bytes := 0, 0
 	for _, der := range shown {
+		if bytes += len(der); bytes > mostBytes {
+			return fmt.Errorf("the certificates have more than %d KiB", mostBytes>>10)
+		}
 		cert, err := x509.ParseCertificate(der)
 		if err != nil {
 			return err
 		}
-		if uris += len(cert.URIs); uris > most {
-			return fmt.Errorf("the certificates have more than %d URIs", most)
+		if uris += len(cert.URIs); uris > mostURIs {
+			return fmt.Errorf("the certificates have more than %d URIs", mostURIs)
 		}
 	}
 	return nil

@@ -1,5 +1,5 @@
 // Package sharedkey secures connections between processes that know the same secret. It imports only internal/secretfile,
-// internal/strangers and the standard library.
+// internal/listener and the standard library.
 package sharedkey
 
 import (
@@ -15,8 +15,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/secretfile"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // minKey is the least number of characters in a secret.
@@ -56,8 +56,7 @@ func TLS(purpose, peer string, secrets []string) (*tls.Config, error) {
 	return &tls.Config{
 		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: keys[0]}},
 		MinVersion:   tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
-		CurvePreferences:      strangers.FastCurves(),
-		VerifyPeerCertificate: strangers.SmallChain,
+		VerifyPeerCertificate: listener.SmallChain,
 		InsecureSkipVerify:    true, //nolint:gosec // VerifyConnection checks the public key instead of a name and a CA
 		VerifyConnection: func(c tls.ConnectionState) error {
 			shown, _ := c.PeerCertificates[0].PublicKey.(ed25519.PublicKey)

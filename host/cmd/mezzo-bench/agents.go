@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -58,8 +59,11 @@ func newAgents(r *report, bin *string) *cobra.Command {
 // reservedFiles is how many open files are kept for things other than agents.
 const reservedFiles = 1000
 
-// mostConnected returns how many agents the limit on open files has room for, here and in a master.
-func mostConnected() int {
+// mostConnected returns how many agents a master accepts from this machine's address.
+func mostConnected() int { return listener.PerAddress(filesForAgents()) }
+
+// filesForAgents returns how many agents the limit on open files has room for, here and in a master.
+func filesForAgents() int {
 	var files syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
 	return max(1, int(min(files.Cur, 1<<20))-reservedFiles) //nolint:gosec // it is small

@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -38,8 +39,8 @@ const mostDialing = 4000
 
 // mostWithRaft is like mostConnected, for a master that also keeps files for raft_listen.
 func mostWithRaft() int {
-	files := mostConnected() + reservedFiles
-	return max(1, mostConnected()-daemon.RaftConnections(files))
+	files := filesForAgents() + reservedFiles
+	return max(1, listener.PerAddress(filesForAgents()-daemon.RaftConnections(files)))
 }
 
 func newFailover(r *report, bin *string) *cobra.Command {

@@ -16,6 +16,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
+// everybodyIsA takes each request for one of the principal "a".
+type everybodyIsA struct{ auth.NoAuthentication }
+
+func (everybodyIsA) Authenticate(*http.Request) (auth.Principal, error) {
+	return auth.Principal{Name: "a"}, nil
+}
+
 // BenchmarkSmallCalls measures the round trip of one principal's calls, from the socket to their handler and back.
 func BenchmarkSmallCalls(b *testing.B) {
 	mux, calls := endpoint.NewMux(everybodyIsA{}), endpoint.NewCalls()

@@ -7,83 +7,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
-
-// In each handshakePeriod, failed handshakes are logged once for each client and reason, and at most maxHandshakes
-// times, so that a port scanner can't fill the disk.
-const (
-	handshakePeriod = time.Minute
-	maxHandshakes   = 20
-	// maxReason is the maximum length of texts from clients, such as the name in a certificate.
-	maxReason = 300
-)
-
-// handshakeLog logs TLS handshakes that fail on a listener.
-type handshakeLog struct {
-	log *slog.Logger
-
-	mu      sync.Mutex
-	since   time.Time
-	logged  map[string]bool // by client and reason, since then
-	skipped int
-}
-
-func newHandshakeLog(log *slog.Logger) *handshakeLog { return &handshakeLog{log: log} }
-
-// failed logs one failed handshake. name is what the client's certificate calls it, if it showed one.
-func (h *handshakeLog) failed(address, name, reason string) {
-	if reason == io.EOF.Error() {
-		return // it connected and left, as health checks do
-	}
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		host = address
-	}
-	name, reason = name[:min(len(name), maxReason)], reason[:min(len(reason), maxReason)]
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if now := time.Now(); now.Sub(h.since) >= handshakePeriod {
-		if h.skipped > 0 {
-			h.log.Warn("more TLS handshakes failed", "count", h.skipped, "since", h.since)
-		}
-		h.since, h.logged, h.skipped = now, map[string]bool{}, 0
-	}
-	key := host + " " + reason
-	if h.logged[key] || len(h.logged) >= maxHandshakes {
-		h.skipped++
-		return
-	}
-	h.logged[key] = true
-	h.log.Warn("TLS handshake failed", "client", address, "certificate", name, "reason", reason)
-}
-
-// serve does a server's half of a handshake, and logs why it fails.
-func (h *handshakeLog) serve(conn net.Conn, conf *tls.Config) (*tls.Conn, error) {
-	secure := tls.Server(conn, conf)
-	if err := secure.Handshake(); err != nil { //nolint:noctx // the connection has a deadline
-		h.failed(conn.RemoteAddr().String(), nameShown(err), err.Error())
-		return nil, err
-	}
-	strangers.Trust(conn)
-	return secure, nil
-}
-
-// nameShown returns the name in the certificate that caused a handshake error, or "".
-func nameShown(err error) string {
-	var unverified *tls.CertificateVerificationError
-	if errors.As(err, &unverified) && len(unverified.UnverifiedCertificates) > 0 {
-		return unverified.UnverifiedCertificates[0].Subject.CommonName
-	}
-	return ""
-}
 
 // greeted is a connection whose first bytes have been read into a buffer.
 type greeted struct {

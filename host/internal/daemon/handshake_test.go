@@ -3,7 +3,6 @@ package daemon
 import (
 	"bytes"
 	"crypto/tls"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -119,33 +118,6 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	defer server.Stop()
 	connect(t, agents, &tls.Config{InsecureSkipVerify: true, Certificates: other.Certificates}) //nolint:gosec // only the server is to refuse
 	out.await(t, "certificate=stranger", "certificate signed by unknown authority")
-}
-
-// A port scanner can't fill the log: each client and reason is logged once a minute, and so many of them.
-func TestFailedHandshakesAreLimited(t *testing.T) {
-	t.Parallel()
-	out := &logged{}
-	h := newHandshakeLog(slog.New(slog.NewTextHandler(out, nil)))
-	for i := range 1000 {
-		h.failed("10.0.0.1:"+fmt.Sprint(i), "", "no certificate")
-		h.failed("10.0.0.1:"+fmt.Sprint(i), "", "EOF")
-	}
-	if got := strings.Count(out.String(), "\n"); got != 1 {
-		t.Errorf("one client is logged %d times", got)
-	}
-	long := strings.Repeat("x", 100_000)
-	for i := range 1000 {
-		h.failed(fmt.Sprintf("10.0.%d.%d:1", i/250, i%250), long, long)
-	}
-	if got := len(out.String()); got > 20_000 {
-		t.Errorf("the lines have %d bytes", got)
-	}
-	if got := strings.Count(out.String(), "\n"); got != maxHandshakes {
-		t.Errorf("%d lines, want %d", got, maxHandshakes)
-	}
-	h.since = h.since.Add(-handshakePeriod)
-	h.failed("10.9.9.9:1", "", "no certificate")
-	out.await(t, "more TLS handshakes failed", "count=1980", "client=10.9.9.9:1")
 }
 
 // An agent learns why the master refuses its certificate, each time.

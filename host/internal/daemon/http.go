@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,10 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
-	"github.com/mezzo-cluster/mezzo/internal/httpconn"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // drainTime is how long a stopping daemon waits for its last messages and traces to be sent.
@@ -47,12 +43,11 @@ type webServer struct {
 	server *http.Server
 	cancel context.CancelCauseFunc
 	failed chan error
-	spare  *strangers.Listener
 }
 
 // serveHTTP starts an HTTP server. If it stops unexpectedly, the error is sent to failed.
 func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf secured, log *slog.Logger) (*webServer, error) {
-	settings, clients, err := conf.httpTLS()
+	secure, err := conf.httpTLS(log)
 	if err != nil {
 		return nil, err
 	}
@@ -61,30 +56,17 @@ func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf se
 	name, _ := hostname("")
 	handler := endpoint.Guard(measured.Wrap(api), limits, isLoopback(l), name)
 	s := &webServer{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, failed: make(chan error, 1)}
-	s.server.ConnContext, s.server.ConnState = stream.ConnContext, turn.AfterRequest
-	httpconn.Configure(s.server)
-	limited := &limitedListener{most: int64(cmp.Or(conf.connections, connectionsOn(l))), log: log}
-	limited.Listener = strangers.ReadInTurns(strangers.CloseAbandoned(strangers.Queue(l, limited.unused)), settings != nil)
-	s.spare = httpconn.Spare(limited, spareMemory, settings != nil)
-	limited.room = s.spare.CloseOne
-	l = stream.Listener{Listener: httpconn.Listener{Listener: s.spare, TLS: settings, Shaken: afterHandshake(clients, newHandshakeLog(log))}}
+	s.server.ConnContext, s.server.ConnState = stream.ConnContext, listener.ConnState
+	if l = listener.Limit(l, cmp.Or(conf.connections, connectionsOn(l)), log); secure != nil {
+		l = secure.Listener(l)
+	}
+	l = stream.Listener{Listener: l}
 	go func() {
 		if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.failed <- fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)
 		}
 	}()
 	return s, nil
-}
-
-// afterHandshake returns a function for httpconn.Listener.Shaken.
-func afterHandshake(clients *certificate.Clients, log *handshakeLog) func(net.Conn, *tls.ConnectionState, error) {
-	return func(raw net.Conn, state *tls.ConnectionState, err error) {
-		if err != nil {
-			log.failed(raw.RemoteAddr().String(), nameShown(err), err.Error())
-			return
-		}
-		state.VerifiedChains, _ = clients.Verify(state.PeerCertificates) // the handshake has verified them, but has nowhere to put the chains
-	}
 }
 
 // stop closes the listener, ends all streams, and waits up to answerTime for other requests.

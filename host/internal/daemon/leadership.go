@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
@@ -44,8 +45,7 @@ func (m *masterDaemon) openRegistry() error {
 		if o.Listener, err = listen(m.conf.RaftListen, "other masters"); err != nil {
 			return err
 		}
-		o.Listener = limitMasters(o.Listener, raftConnections(m.conf), m.Log)
-		m.addPublic(o.Listener)
+		o.Listener = listener.Limit(o.Listener, raftConnections(m.conf), m.Log)
 	}
 	if m.store, err = raftstore.Open(o); err == nil && !m.store.IsMember() {
 		m.Log.Warn("waiting to join a cluster", "help", m.notMember())

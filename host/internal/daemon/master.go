@@ -28,8 +28,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/keptport"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -66,8 +66,6 @@ type masterDaemon struct {
 	measured   *metrics.HTTP
 	// explaining limits each principal to one explanation at a time, because the allocator makes no offers meanwhile.
 	explaining *endpoint.Allowance
-	// public are the listeners that strangers can reach.
-	public []*strangers.Listener
 
 	epoch atomic.Pointer[epoch]
 }
@@ -121,8 +119,7 @@ func (m *masterDaemon) openLink() error {
 	if err != nil {
 		return err
 	}
-	l = limitAgents(l, agentConnections(m.conf), handshake != nil, m.Log) // first, because its queue needs the bare listener
-	m.addPublic(l)
+	l = listener.Limit(l, agentConnections(m.conf), m.Log)
 	if m.conf.RaftListen != "" {
 		leads := func() bool { return m.epoch.Load() != nil }
 		l = &leaderListener{Listener: l, leads: leads, heard: m.store.LastContact, patience: 3 * m.conf.ElectionTimeout}
@@ -171,7 +168,6 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 	if m.web, err = serveHTTP(m.listener, m.announcing(m.api), m.measured, securedMaster(m.conf), m.Log); err != nil {
 		return err
 	}
-	m.addPublic(m.web.spare)
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	go m.control.Run(watching, nil)
@@ -224,7 +220,6 @@ func (m *masterDaemon) startEpoch(from raftstore.Epoch) error {
 	}
 	m.epoch.Store(e)
 	e.start()
-	e.done.Go(e.watchWorkload)
 	m.Log.Info("this master is the leader", "epoch", e.number, "master", e.id, "agents", len(from.State.Agents))
 	return nil
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -90,7 +91,9 @@ func TestStrangersCannotPoseAsAgents(t *testing.T) {
 			return
 		}
 		_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
-		refusedConn(t, conn)
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("reading from a refused connection: %v", err)
+		}
 	})
 	own, err := net.Dial("unix", path)
 	if err != nil {

@@ -6,14 +6,13 @@ import (
 	"encoding/pem"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // serverTLS returns the TLS settings with the daemon's certificate, or nil without a tls block.
@@ -25,7 +24,7 @@ func serverTLS(c *config.TLS) (*tls.Config, error) {
 	if err != nil {
 		return nil, c.At("cert_file", fmt.Errorf("read certificate: %w", err))
 	}
-	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12, CurvePreferences: strangers.CommonCurves()}, nil
+	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
 }
 
 // mutualTLS returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil without one.
@@ -53,7 +52,7 @@ func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handsha
 	agents := certificate.SignedBy(cas)
 	conf.MinVersion = tls.VersionTLS13 // TLS 1.2 lets a stranger pause after its certificates, before they're verified
 	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
-	conf.CurvePreferences, conf.VerifyPeerCertificate = strangers.FastCurves(), strangers.SmallChain
+	conf.VerifyPeerCertificate = listener.SmallChain
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		if s.DidResume && agents.StillValid(s.PeerCertificates) {
 			return nil
@@ -64,16 +63,15 @@ func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handsha
 	if key != nil {
 		conf.SetSessionTicketKeys(ticketKeys(key, cas))
 	}
-	handshakes := newHandshakeLog(log)
-	return func(conn net.Conn) (*tls.Conn, error) { return handshakes.serve(conn, conf) }, nil
+	return (&listener.TLS{Config: conf, Log: log}).Handshake, nil
 }
 
-// httpTLS returns the TLS settings for the HTTP listener (nil without a tls block) and the verifier for client certificates. It asks
-// clients for certificates only if it has a use for them, because browsers prompt the user for one.
-func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
+// httpTLS returns the TLS of the HTTP listener, or nil without a tls block. It asks clients for certificates only if it has a use for
+// them, because browsers prompt the user for one.
+func (s secured) httpTLS(log *slog.Logger) (*listener.TLS, error) {
 	conf, cas, err := mutualTLS(s.tls)
 	if conf == nil || err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for _, a := range s.auth {
 		if a.Scheme != "certificate" {
@@ -81,7 +79,7 @@ func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
 		}
 		more, err := readCAs(a.CAFile)
 		if err != nil {
-			return nil, nil, a.At("ca_file", err)
+			return nil, a.At("ca_file", err)
 		}
 		conf.ClientAuth, cas = tls.RequestClientCert, append(cas, more...)
 	}
@@ -89,14 +87,14 @@ func (s secured) httpTLS() (*tls.Config, *certificate.Clients, error) {
 		conf.ClientAuth = tls.RequireAnyClientCert
 	}
 	clients := certificate.SignedBy(cas)
-	conf.ClientCAs, conf.VerifyPeerCertificate = clients.CAs(), strangers.SmallChain
+	conf.ClientCAs, conf.VerifyPeerCertificate = clients.CAs(), listener.SmallChain
 	conf.VerifyConnection = func(s tls.ConnectionState) (err error) {
 		if len(s.PeerCertificates) > 0 {
 			_, err = clients.Verify(s.PeerCertificates)
 		}
 		return err
 	}
-	return conf, clients, nil
+	return &listener.TLS{Config: conf, Log: log, Chains: clients.Verify}, nil
 }
 
 // readCAs returns the certificates in a PEM file.

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 )
@@ -15,7 +16,19 @@ func (l Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: conn}, nil
+	c := &Conn{Conn: conn}
+	if state, ok := conn.(tlsState); ok {
+		return secureConn{c, state}, nil
+	}
+	return c, nil
+}
+
+// tlsState is how an HTTP server recognizes a connection with TLS.
+type tlsState interface{ ConnectionState() tls.ConnectionState }
+
+type secureConn struct {
+	*Conn
+	tlsState
 }
 
 // Conn is a connection of an HTTP server on which a stream can send several events with one write. The server alone can't: it
@@ -59,6 +72,9 @@ type connKey struct{}
 
 // ConnContext is the http.Server.ConnContext function for a server that uses a Listener.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
+	if secure, ok := c.(secureConn); ok {
+		c = secure.Conn
+	}
 	return context.WithValue(ctx, connKey{}, c)
 }
 

@@ -9,8 +9,6 @@ import (
 	"net"
 	"sync"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // greetingTime is how long a new connection may take for the handshake and the greeting.
@@ -30,7 +28,7 @@ type Listener struct {
 	warned time.Time
 }
 
-// NewListener wraps a TCP listener, which should come from [strangers.Limit]. It accepts nothing until Serve is called.
+// NewListener wraps a TCP listener. It accepts nothing until Serve is called.
 func NewListener(l net.Listener, key *Key, log *slog.Logger) *Listener {
 	return &Listener{Listener: l, key: key, log: log, accepted: make(chan net.Conn), closed: make(chan struct{})}
 }
@@ -55,7 +53,6 @@ func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
 	_ = conn.SetDeadline(time.Now().Add(greetingTime))
 	err := conn.Handshake() //nolint:noctx // the connection has a deadline
 	if err == nil {
-		strangers.Trust(raw)
 		err = read(conn, &h)
 	}
 	if err == nil {
