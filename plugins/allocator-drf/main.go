@@ -3,7 +3,7 @@
 package main
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/garbage"
+	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
@@ -11,13 +11,7 @@ import (
 // version is set at link time.
 var version = "0.1.0"
 
-// Tenants can make the allocator keep many megabytes of constraints and filters, so garbage must not multiply that.
-const (
-	gcPercent = 50
-	ballast   = 32 << 20
-)
-
 func main() {
-	defer garbage.Limit(gcPercent, ballast)()
+	ram.LimitHeap()
 	serve.EventAllocator("drf", version, drf.New, serve.Doc("Shares the cluster fairly among roles and frameworks (DRF)."))
 }

@@ -9,14 +9,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/garbage"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
 )
 
 const gcPercent = 50
 
-// tuneCollector limits garbage to half of the live heap plus 8 MiB, until the returned function is called. By default, Go doubles
-// whatever a client makes a daemon keep, and collects a small heap dozens of times a second. GOGC overrides this.
-func tuneCollector() (undo func()) { return garbage.Limit(gcPercent, 16<<20) }
+func hasManyAgents(s *master.State) bool {
+	registered, expected := s.AgentCounts()
+	return registered+expected >= 1000
+}
 
 const (
 	// frugalPercent replaces gcPercent for at least frugalTime, because each change stops the world.

@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -113,6 +114,7 @@ func (o *Options) begin(ctx context.Context) error {
 		return err
 	}
 	reserveThreads()
+	ram.LimitHeap()
 	for _, w := range o.Settings.Warnings {
 		o.Log.Warn(w)
 	}
@@ -127,7 +129,6 @@ func RunMaster(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { o.end(err) }()
-	defer tuneCollector()()
 	conf := o.Settings.Master
 	if err := securedMaster(conf).start(ctx, o.Log); err != nil {
 		return err
@@ -168,7 +169,6 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { o.end(err) }()
-	defer tuneCollector()()
 	if err := securedAgent(o.Settings.Agent).start(ctx, o.Log); err != nil {
 		return err
 	}
@@ -203,7 +203,6 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { o.end(err) }()
-	defer tuneCollector()()
 	if err := errors.Join(securedMaster(o.Settings.Master).start(ctx, o.Log), securedAgent(o.Settings.Agent).start(ctx, o.Log)); err != nil {
 		return err
 	}
