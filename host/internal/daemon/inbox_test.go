@@ -18,16 +18,16 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// listener is a state machine that only notes the master's messages. The end of the connection is nil.
-type listener struct{ heard []*linkv1.ToAgent }
+// recorder is a state machine that only notes the master's messages. The end of the connection is nil.
+type recorder struct{ heard []*linkv1.ToAgent }
 
-func (l *listener) Step(_ clock.Time, e agent.Event) []agent.Effect {
+func (l *recorder) Step(_ clock.Time, e agent.Event) []agent.Effect {
 	m, _ := e.(agent.MasterMessage)
 	l.heard = append(l.heard, m.Msg)
 	return nil
 }
 
-func (*listener) State() *agent.State { return knownFrameworks() }
+func (*recorder) State() *agent.State { return knownFrameworks() }
 
 // knownFrameworks returns the state of an agent that has the frameworks m0 to m9 of mallory, and s of shop.
 var knownFrameworks = sync.OnceValue(func() *agent.State {
@@ -49,7 +49,7 @@ var knownFrameworks = sync.OnceValue(func() *agent.State {
 // orderOf returns the order in which a busy agent handles messages that arrive at once. nil ends the connection.
 func orderOf(t *testing.T, sent []*linkv1.ToAgent) []*linkv1.ToAgent {
 	t.Helper()
-	l := &listener{}
+	l := &recorder{}
 	synctest.Test(t, func(t *testing.T) {
 		a := &agentDaemon{loop: effect.NewLoop(l, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)}
 		for _, msg := range sent {

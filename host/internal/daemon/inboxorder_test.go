@@ -78,7 +78,7 @@ func randomMessage(r *rand.Rand, n uint64, sent outcome) *linkv1.ToAgent {
 
 // stuckLoop returns a loop that never catches up, so that the test decides when turns begin.
 func stuckLoop(t *testing.T) *agentLoop {
-	loop := effect.NewLoop(&listener{}, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)
+	loop := effect.NewLoop(&recorder{}, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)
 	loop.Post(agent.Started{})
 	t.Cleanup(func() { _ = loop.Run(t.Context()) })
 	return loop
