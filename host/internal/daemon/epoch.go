@@ -71,12 +71,11 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	e.timers = newTimers(e.timerFired)
 	executor := effect.NewMasterExecutor(effect.MasterPorts{
 		Schedulers: m.api.Streams(), Agents: agentPort{m}, Registry: registryPort{e}, Allocator: allocatorPort{e},
-		Timers: timerPort{e}, Replies: m.replies, Log: m.Log,
+		Timers: e.timers, Replies: m.replies, Log: m.Log,
 	})
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
-		e.collector.update(load{nearLimit: machine.NearLimit(), large: hasManyAgents(e.loop.State()), streams: m.api.Streams().Len()})
-		machine.ReportMemory(m.budget.SetStored)
+		e.collector.update(load{large: hasManyAgents(e.loop.State()), streams: m.api.Streams().Len()})
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
 			return nil
@@ -98,10 +97,6 @@ func (e *epoch) timerFired(id master.TimerID) {
 	if id.Kind == master.TimerFailover {
 		e.departures.post(master.TimerFired{ID: id})
 		return
-	}
-	if id.Kind == master.TimerWork {
-		// Each step of a call that goes to all agents wakes hundreds of goroutines. Without a pause, they'd pile up ahead of other requests.
-		awaitCalm()
 	}
 	e.loop.Post(master.TimerFired{ID: id})
 }
@@ -133,7 +128,6 @@ func orNone[T int | time.Duration](n T) T {
 // start starts the state machine and everything that drives it. It queues Started before others can queue events.
 func (e *epoch) start() {
 	e.loop.Post(master.Started{})
-	e.daemon.budget.Connect(func(principal string, bytes int) { e.loop.Post(master.Borrowed{Principal: principal, Bytes: bytes}) })
 	e.done.Go(func() {
 		e.collector.watch()
 		defer e.collector.stop()

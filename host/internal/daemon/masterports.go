@@ -259,15 +259,3 @@ func (m *masterDaemon) explain(w http.ResponseWriter, r *http.Request, who auth.
 	w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(w).Encode(answer)
 }
-
-// timerPort runs the master's timers. It delays unfinished work after a slow step.
-type timerPort struct{ *epoch }
-
-func (p timerPort) Set(id master.TimerID, after time.Duration) {
-	if id.Kind == master.TimerWork {
-		after += p.loop.Rest()
-	}
-	p.timers.Set(id, after)
-}
-
-func (p timerPort) Cancel(id master.TimerID) { p.timers.Cancel(id) }

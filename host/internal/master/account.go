@@ -154,55 +154,12 @@ func (m *Master) charge(a *account, present, past int) {
 		if a.present == 0 && a.past == 0 {
 			m.accounts[a.holder] = a
 		}
-		switch a.kind {
-		case aPrincipal:
-			m.countLarge(a.present, present, m.cfg.MaxPrincipalBytes/2)
-			m.loans.Note(a.name, a.present, a.present+present)
-		case aPeer:
-			m.countLargePeer(a.name, a.present, present)
-		case anAgent:
-		}
 		a.present += present
 		a.past += past
 		m.trimHistoryLater(a)
 		if a.present == 0 && a.past == 0 {
 			delete(m.accounts, a.holder)
 		}
-	}
-}
-
-// NearLimit reports whether somebody uses a large part of their memory limit. Only the goroutine that calls Step may call it.
-func (m *Master) NearLimit() bool { return m.large > 0 }
-
-// Borrowed reports how many bytes of a principal's memory its open requests now use.
-type Borrowed struct {
-	Principal string
-	Bytes     int
-}
-
-func (Borrowed) subject(*Master) subject { return subject{} }
-func (ev Borrowed) handle(m *Master) {
-	m.charge(m.accountOf(ev.Principal), m.loans.Set(ev.Principal, ev.Bytes), 0)
-}
-
-// ReportMemory calls report with the memory used by each principal's frameworks and tasks, if it has changed significantly since the last
-// call. Only the goroutine that calls Step may call it.
-func (m *Master) ReportMemory(report func(principal string, bytes int)) { m.loans.Report(report) }
-
-// countLarge updates m.large if adding more to before crosses the threshold, in either direction.
-func (m *Master) countLarge(before, more, threshold int) {
-	switch was, is := before > threshold, before+more > threshold; {
-	case is && !was:
-		m.large++
-	case was && !is:
-		m.large--
-	}
-}
-
-// countLargePeer is countLarge for what a peer has registered, and for what is incoming.
-func (m *Master) countLargePeer(peer string, before, more int) {
-	if peer != "" {
-		m.countLarge(before, more, m.cfg.MaxAgentBytes/4)
 	}
 }
 
@@ -224,7 +181,7 @@ func (m *Master) checkLimit(principal string, more, limit int) error {
 	if more <= 0 || used+more <= limit {
 		return nil
 	}
-	return mesosErrorf("The frameworks, tasks and open requests of principal '%s' take %d of the %d bytes of the master's memory that they may use, so there is no room for %d more (an operator can raise max_principal_memory)",
+	return mesosErrorf("The frameworks and tasks of principal '%s' take %d of the %d bytes of the master's memory that they may use, so there is no room for %d more (an operator can raise max_principal_memory)",
 		principal, used, m.cfg.MaxPrincipalBytes, more)
 }
 

@@ -300,25 +300,3 @@ func TestSmallTasksCountWhatTheyTake(t *testing.T) {
 		t.Errorf("%d tasks fit into 64 KiB", n)
 	}
 }
-
-// Memory that a principal's open requests have borrowed isn't available to its frameworks, and isn't reported as used by them.
-func TestBorrowedMemory(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = 4 << 20 })
-	subscribed, reported := 0, -1
-	for r.m.Step(r.m.now, Borrowed{"a", 2 << 20}); subscribed < 100; subscribed++ {
-		info := framework("x")
-		info.Principal, info.Labels = new("a"), labels(100<<10)
-		if r.m.checkMemory("a", sizeOf(info, nil)) != nil {
-			break
-		}
-		r.m.charge(r.m.accountOf("a"), sizeOf(info, nil), 0)
-	}
-	r.m.ReportMemory(func(_ string, bytes int) { reported = bytes })
-	if subscribed != 19 || reported != 1<<20 || !r.m.NearLimit() {
-		t.Errorf("%d frameworks fit, and %d bytes were reported; want 19, and 1 MiB", subscribed, reported)
-	}
-	if r.m.Step(r.m.now, Borrowed{"a", 0}); r.m.checkMemory("a", 2<<20) != nil {
-		t.Error("the memory didn't come back")
-	}
-}

@@ -2,7 +2,7 @@ package master
 
 import "github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 
-// A principal's completed tasks get only the memory that its frameworks, tasks and open requests don't use, so that the total stays within
+// A principal's completed tasks get only the memory that its frameworks and tasks don't use, so that the total stays within
 // its limit. But they can always use 1/leastHistoryShare of the limit, so that a principal at its limit still sees which tasks just ended.
 const leastHistoryShare = 32
 

@@ -60,9 +60,9 @@ func TestCompletedTasksMakeRoom(t *testing.T) {
 	}
 	for _, tt := range []struct{ present, want int }{{limit / 2, 8}, {limit - 5*size, 4}, {limit, 1}} {
 		more := tt.present - r.m.present(holder{aPrincipal, "a"})
-		r.m.Step(r.now, Borrowed{"a", more})
+		r.m.charge(r.m.accountOf("a"), more, 0)
 		r.m.Step(r.now, TimerFired{TimerID{TimerHistory, "a"}})
-		r.m.Step(r.now, Borrowed{"a", 0})
+		r.m.charge(r.m.accountOf("a"), -more, 0)
 		if got := kept(own); !slices.Equal(got, own[8-tt.want:]) || len(kept(others)) != 8 {
 			t.Errorf("with %d bytes in use, %v are left, and %v of others; want the last %d, and all", tt.present, got, kept(others), tt.want)
 		}

@@ -119,7 +119,7 @@ func TestInheritedTasksLeaveRoomOnlyForTheirFrameworks(t *testing.T) {
 	if _, other := h.subscribe(tenant("web")); other != "" {
 		t.Error("a new framework subscribed although the principal is at its limit")
 	}
-	if !h.m.NearLimit() {
+	if h.m.present(holder{aPrincipal, "web"}) <= heirLimit/2 {
 		t.Error("the principal's account is empty")
 	}
 	for _, tt := range []struct {

@@ -40,7 +40,6 @@ type Master struct {
 	sequence  uint64 // of the latest AllocatorUpdate
 	counted   *Counters
 	accounts  map[holder]*account
-	loans     work.Loans
 	refusals  work.Complaints
 	launched  launchedBytes
 	caps      []shareCap
@@ -63,9 +62,7 @@ type Master struct {
 	waiting    map[string]int
 	allWaiting int
 	// excess is the sum of Agent.excess, by principal.
-	excess map[string]int
-	// large counts the amounts that make NearLimit true.
-	large   int
+	excess  map[string]int
 	pings   map[string]*pings // by connected agent
 	overdue overdueAgents
 	commits map[uint64]commit

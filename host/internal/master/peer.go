@@ -52,7 +52,6 @@ func addTo[K comparable](sizes map[K]int, key K, size int) {
 // hold counts more of a connection's registration as incoming, or less.
 func (m *Master) hold(c *conn, size int) {
 	c.held += size
-	m.countLargePeer(c.peer, m.incoming[c.peer], size)
 	addTo(m.incoming, c.peer, size)
 }
 

@@ -214,21 +214,3 @@ func TestAgentCannotMakeUpCounters(t *testing.T) {
 		t.Errorf("%d tasks have failed, because of %v", counted.Get("tasks_failed"), counted.reasons)
 	}
 }
-
-func TestNearLimit(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, limitAgents)
-	check := func(when string, want bool) {
-		if t.Helper(); r.m.NearLimit() != want {
-			t.Errorf("%s: got %t", when, !want)
-		}
-	}
-	c := r.unfinished("", fakeTasks("F", 0, 45).GetTasks())
-	check("during a registration", true)
-	r.step(AgentGone{Conn: c})
-	check("after it", false)
-	c = r.hostileAgent("", fakeTasks("F", 0, 45).GetTasks())
-	check("with many tasks", true)
-	r.say(c, &linkv1.Unregister{})
-	check("without them", false)
-}

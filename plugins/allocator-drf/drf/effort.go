@@ -11,6 +11,9 @@ import (
 // would get offers while the allocator asks them all about each agent, so it limits the work for each principal. Agents
 // that a client couldn't be asked about are looked at again in the next cycle.
 //
+// A principal that is alone doesn't wait for the next interval. Its limit only ends the call of Allocate, so that the allocator hears
+// of newcomers.
+//
 // Even skipping thousands of clients on each agent takes seconds, so a principal that has to wait leaves the tree's order.
 
 const (
@@ -149,12 +152,18 @@ func (a *Allocator) spend(now time.Time, e *effort, work int) bool {
 	}
 	if !e.waiting && !a.hasEffortLeft(now, e) {
 		e.waiting, a.waiting, a.reorder = true, append(a.waiting, e), true
+		if a.alone(e) {
+			a.asked = maxAsked
+		}
 	}
 	if !e.waiting {
 		e.spent += work
 	}
 	return !e.waiting
 }
+
+// alone reports whether all frameworks belong to one principal.
+func (a *Allocator) alone(e *effort) bool { return e.frameworks == len(a.frameworks) }
 
 // hasEffortLeft gives a principal its effort for the intervals that have passed, and reports whether it has any.
 func (a *Allocator) hasEffortLeft(now time.Time, e *effort) bool {
@@ -168,6 +177,9 @@ func (a *Allocator) hasEffortLeft(now time.Time, e *effort) bool {
 // resume reactivates the waiting principals that have effort to spend again.
 func (a *Allocator) resume(now time.Time) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(e *effort) bool {
+		if a.alone(e) {
+			e.spent = 0
+		}
 		e.waiting = !a.hasEffortLeft(now, e)
 		a.reorder = a.reorder || !e.waiting
 		return !e.waiting

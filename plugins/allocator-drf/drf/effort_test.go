@@ -31,6 +31,7 @@ func TestWaitingPrincipalLeavesTheOrder(t *testing.T) {
 	}
 	modest := scheduler("modest", "z") // it comes last
 	modest.Principal = "choosy"
+	w.update(allocator.FrameworkAdded{Framework: allocator.Framework{ID: "idle", Principal: "other", Roles: []string{"y"}}})
 	w.update(allocator.FrameworkAdded{Framework: choosy(t, roles)}, allocator.FrameworkAdded{Framework: modest})
 	got := 0
 	finish := func() {
@@ -43,6 +44,25 @@ func TestWaitingPrincipalLeavesTheOrder(t *testing.T) {
 	}
 	if finish(); got != agents || w.inOrder() != roles+1 {
 		t.Errorf("in the next interval, got offers of %d agents and %d clients in the order, want all", got, w.inOrder())
+	}
+}
+
+func TestLonePrincipalDoesNotWait(t *testing.T) {
+	t.Parallel()
+	const agents, roles = 300, 1000
+	w := newWorld(t)
+	for i := range agents {
+		w.agent(fmt.Sprint("a", i), "cpus:1;mem:1024")
+	}
+	modest := scheduler("modest", "z") // it comes last
+	modest.Principal = "choosy"
+	w.update(allocator.FrameworkAdded{Framework: choosy(t, roles)}, allocator.FrameworkAdded{Framework: modest})
+	got := len(w.tick())
+	for w.a.cycle != nil {
+		got += len(w.allocate())
+	}
+	if got < agents-1 { // the agent at which its effort ran out waits for the next cycle
+		t.Errorf("got offers of %d of %d agents in one cycle", got, agents)
 	}
 }
 
@@ -216,7 +236,7 @@ func TestOffersWithManySharedVolumesTakeEffort(t *testing.T) {
 	}
 	f := scheduler("f", "eng"+strings.Repeat("/a", 15))
 	f.Principal, f.Capabilities.SharedResources = "mallory", true
-	w.update(allocator.FrameworkAdded{Framework: f})
+	w.update(allocator.FrameworkAdded{Framework: f}, allocator.FrameworkAdded{Framework: allocator.Framework{ID: "idle", Principal: "other", Roles: []string{"y"}}})
 	first := len(w.allocate())
 	if later := len(w.tick()); first == agents || first+later != agents {
 		t.Errorf("got %d offers at once and %d in the next interval, want %d in two parts", first, later, agents)

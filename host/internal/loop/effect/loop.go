@@ -28,7 +28,7 @@ type Lagging interface {
 }
 
 // Loop drives a machine in one goroutine: it steps the machine through the queued events, publishes its state, and then
-// carries out the effects. All methods except Run and Rest are safe for concurrent use.
+// carries out the effects. All methods except Run are safe for concurrent use.
 type Loop[E, F, S any] struct {
 	machine  Machine[E, F, S]
 	now      func() clock.Time
@@ -36,7 +36,6 @@ type Loop[E, F, S any] struct {
 	name     func(E) string
 	state    atomic.Pointer[S]
 	slowest  slowest
-	longest  time.Duration       // of the current round's steps
 	bulkRoom *semaphore.Weighted // see EnqueueBulk
 	outside  atomic.Int64        // events that wait for bulkRoom
 
@@ -61,8 +60,8 @@ const (
 )
 
 // maxBulk is how many events from EnqueueBulk can be queued at a time. A call can pass through the queue several times, and each
-// time it waits for up to twice as many events, and for the goroutines that they wake.
-const maxBulk = 48
+// time it waits for up to twice as many events. Half a round keeps that to a few milliseconds, and still fills the rounds of a busy loop.
+const maxBulk = maxRound / 2
 
 // NewLoop returns a loop that hasn't started. run carries out effects, and name returns an event's name for metrics.
 func NewLoop[E, F, S any](m Machine[E, F, S], now func() clock.Time, run func(context.Context, []F) error,
@@ -82,16 +81,6 @@ func (l *Loop[E, F, S]) State() *S { return l.state.Load() }
 
 // Slowest returns the slowest step of the last minutes, or the zero Step if there was none.
 func (l *Loop[E, F, S]) Slowest() Step { return l.slowest.get(time.Now()) }
-
-// Rest returns how long to wait before the machine continues unfinished work. That's zero unless a step of the current round was slow. A call
-// takes several steps, and without a rest, it would wait for a slow one before each of them. Call Rest only while carrying out effects.
-func (l *Loop[E, F, S]) Rest() time.Duration {
-	const slow, most = 5 * time.Millisecond, 30 * time.Millisecond
-	if l.longest < slow {
-		return 0
-	}
-	return min(l.longest, most)
-}
 
 // Len returns the number of queued events, including those that wait in EnqueueBulk.
 func (l *Loop[E, F, S]) Len() int {
@@ -191,7 +180,6 @@ func (l *Loop[E, F, S]) Run(ctx context.Context) error {
 func (l *Loop[E, F, S]) round(ctx context.Context, events []E) (done int, err error) {
 	began := time.Now()
 	var effects []F
-	l.longest = 0
 	for last := began; done < min(len(events), maxRound) && last.Sub(began) < maxRoundTime; done++ {
 		effects = append(effects, l.machine.Step(l.now(), events[done])...)
 		now := time.Now()
@@ -199,7 +187,7 @@ func (l *Loop[E, F, S]) round(ctx context.Context, events []E) (done int, err er
 		if l.slowest.isSlow(now, took) {
 			l.slowest.set(now, Step{Event: l.name(events[done]), Took: took})
 		}
-		last, l.longest = now, max(l.longest, took)
+		last = now
 	}
 	l.state.Store(l.machine.State())
 	if err := l.run(ctx, effects); err != nil {

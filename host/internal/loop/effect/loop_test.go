@@ -276,26 +276,3 @@ func TestStoppedLoopReleasesWaitingBulk(t *testing.T) {
 		}
 	})
 }
-
-func TestRestFollowsOnlySlowSteps(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var loop *Loop[time.Duration, int, int]
-		rests := make(chan time.Duration)
-		loop = NewLoop(sleeper{}, noTime, func(context.Context, []int) error {
-			rests <- loop.Rest()
-			return nil
-		}, time.Duration.String)
-		go func() { _ = loop.Run(t.Context()) }()
-		for _, c := range []struct{ step, rest time.Duration }{
-			{12 * time.Millisecond, 12 * time.Millisecond},
-			{time.Millisecond, 0},
-			{time.Minute, 30 * time.Millisecond}, // the machine was frozen
-		} {
-			loop.Post(c.step)
-			if got := <-rests; got != c.rest {
-				t.Errorf("after a step of %v, the rest is %v, want %v", c.step, got, c.rest)
-			}
-		}
-	})
-}
