@@ -127,7 +127,7 @@ func TestEventStreamsEndWithTheirCredentials(t *testing.T) {
 	}
 }
 
-func TestHostileClients(t *testing.T) {
+func TestBadRequests(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{NoAuthorizer: true})
 	c.Start()

@@ -100,7 +100,7 @@ func (c *Client) send(ctx context.Context, u *url.URL, r leader.Request, patienc
 	if err != nil {
 		return nil, err
 	}
-	limit.Reset(requestTime)
+	limit.Reset(time.Minute)
 	c.reached.Store(true)
 	return leader.Read(answer)
 }

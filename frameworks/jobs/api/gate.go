@@ -2,37 +2,87 @@ package api
 
 import (
 	"context"
+	"net/http"
+	"runtime"
+	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 const (
-	// The master checks up to maxStrangers unknown credentials at once, and up to maxPerSource for each machine.
-	maxStrangers, maxPerSource = 8, 2
-	// checkTurn is how long a check counts toward maxStrangers. A slower one is waiting for a plugin or an identity provider, which other
-	// credentials may not need.
-	checkTurn = 250 * time.Millisecond
+	// admins is the gate's principal for requests that belong to no team. Otherwise, it's the team's name, which can't have parentheses.
+	admins = "(admins)"
+	// decodedFactor is about how many times its length a body takes in memory once it's decoded.
+	decodedFactor = 4
+	// renderMemory is the most that a handler keeps in the middle of a response, such as a decoded definition of an app.
+	renderMemory = 1 << 20
 )
 
-// gate limits the checks of unknown credentials. A source's other requests wait in its own line, so a flood doesn't get ahead of other
-// sources. The zero value is ready.
-type gate struct {
-	slots   turn.Lines
-	sources strangers.Lines
+// NewGate returns the gate for a scheduler that can have so many open requests.
+//
+// Changes get few seats, because checking jobs keeps a CPU busy. Reads get at least four, because they don't take turns during a response.
+// Strangers keep theirs while the master checks their credentials.
+func NewGate(open int) *admit.Gate {
+	c := admit.Defaults()
+	c.Seats[admit.Changes], c.Seats[admit.Reads], c.Seats[admit.Strangers] = 8, max(4, runtime.GOMAXPROCS(0)/2), 16
+	c.Open = open
+	return admit.New(c)
 }
 
-// enter waits for a client's turn. Unless it returns an error, call leave after the check.
-func (g *gate) enter(ctx context.Context, remote string) (leave func(), _ error) {
-	done, err := g.sources.Take(ctx, remote, maxPerSource)
-	if err != nil {
-		return nil, err
+// isStream reports whether the response to a request has no end.
+func isStream(r *http.Request) bool { return r.Method == http.MethodGet && r.URL.Path == "/v2/events" }
+
+// isWatch reports whether a request is for endpoints. It may wait for them to change.
+func isWatch(r *http.Request) bool {
+	return r.Method == http.MethodGet && strings.HasPrefix(r.URL.EscapedPath(), endpointsPath)
+}
+
+func classOf(r *http.Request) admit.Class {
+	switch {
+	case isStream(r), isWatch(r):
+		return admit.Streams
+	case r.Method == http.MethodGet:
+		return admit.Reads
 	}
-	free, err := g.slots.TakeBriefly(ctx, "", maxStrangers, checkTurn)
-	if err != nil {
-		done()
-		return nil, err
+	return admit.Changes
+}
+
+// costOf returns the length of a request's body, or the most that it can have. A long URL is kept in several forms.
+func costOf(r *http.Request) int64 {
+	body := r.ContentLength
+	if body < 0 || body > maxBody {
+		body = maxBody
 	}
-	return func() { free(); done() }, nil
+	return body + decodedFactor*int64(len(r.RequestURI))
+}
+
+// admitted serves a request once it has passed the gate.
+func (s *Server) admitted(principal string, next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		class := classOf(r)
+		ticket, err := s.Gate.Admit(r.Context(), class, principal, costOf(r))
+		if err != nil {
+			return err
+		}
+		defer ticket.Done()
+		out := &response{ResponseWriter: w, ticket: ticket, class: class}
+		if class == admit.Streams {
+			ticket.Pause()
+		}
+		if !isWatch(r) {
+			out.kept = renderMemory
+		}
+		return next(out, r.WithContext(ticket.Context()))
+	}
+}
+
+// holdReplaced charges a request for what the team stores until ctx ends. A long read or plan keeps the data that this replaces in memory.
+func (t *Team) holdReplaced(ctx context.Context) {
+	for before := t.Added(); backoff.Sleep(ctx, 250*time.Millisecond) == nil; {
+		now := t.Added()
+		_ = admit.From(ctx).Hold(now - before) // a refusal ends ctx
+		before = now
+	}
 }

@@ -13,7 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -96,11 +99,12 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 			return who, err
 		}
 	}
-	leave, err := s.strangers.enter(ctx, remote)
+	address, _, _ := net.SplitHostPort(remote)
+	stranger, err := s.Gate.Admit(ctx, admit.Strangers, address, 0)
 	if err != nil {
 		return identity{}, err
 	}
-	defer leave()
+	defer stranger.Done()
 	if now := s.recall(credentials); now.valid() && time.Since(now.asked) < identityTime { // another request has asked meanwhile
 		return now, nil
 	}
@@ -115,14 +119,15 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 var errForgotten = errors.New("the credentials are no longer remembered")
 
 // recheck asks the master about a principal's remembered credentials, one at a time. Each check needs a new connection, and the same
-// token can be written in many ways. Hundreds of checks at once would delay other clients, and make the master seem down.
+// token can be written in many ways. Hundreds of checks at once would make the master seem down, and removed users would keep their access.
 func (s *Server) recheck(ctx context.Context, principal, credentials string) (identity, error) {
 	outages := s.outages.Load()
-	done, err := s.rechecking.Take(ctx, principal, 1)
-	if err != nil {
-		return identity{}, err
+	entry, _ := s.rechecking.LoadOrStore(principal, semaphore.NewWeighted(1))
+	one, _ := entry.(*semaphore.Weighted)
+	if one.Acquire(ctx, 1) != nil {
+		return identity{}, context.Cause(ctx)
 	}
-	defer done()
+	defer one.Release(1)
 	known := s.recall(credentials) // another request may have asked meanwhile
 	switch {
 	case !known.valid():

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -16,8 +17,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
-	"github.com/mezzo-cluster/mezzo/internal/httpconn/conntest"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -37,11 +41,11 @@ func unreachableMasters(t *testing.T) *leader.Client {
 // Its masters are reached through pipes, so that timeouts follow synctest's clock.
 func serverThatKnewAlice(t *testing.T, handlers ...http.HandlerFunc) *Server {
 	t.Helper()
-	listeners := map[string]*conntest.Listener{}
-	config := leader.Config{Dial: func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial(), nil }}
+	listeners := map[string]*bufconn.Listener{}
+	config := leader.Config{Dial: func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial() }}
 	for n, h := range handlers {
 		address, master := fmt.Sprintf("master%d:5050", n), &httptest.Server{Config: &http.Server{Handler: h}}
-		listeners[address], config.Masters = conntest.Listen(), append(config.Masters, address)
+		listeners[address], config.Masters = bufconn.Listen(1<<16), append(config.Masters, address)
 		master.Listener = listeners[address]
 		master.Start()
 		t.Cleanup(master.Close)
@@ -152,12 +156,12 @@ func TestRemovedUserWaitsInLine(t *testing.T) {
 		const remote, right, wrong = "192.0.2.1:1", "Basic YWxpY2U6cmlnaHQ=", "Basic YWxpY2U6d3Jvbmc="
 		_, _ = s.remember(right, identity{Principal: "alice", confirmed: time.Now()})
 		s.recall(wrong)
-		for range maxPerSource {
-			leave, _ := s.strangers.enter(t.Context(), remote)
-			time.AfterFunc(2*time.Minute, leave)
-		}
-		if who, err := s.identify(t.Context(), remote, right); err == nil {
-			t.Errorf("%s gets in without a check", who.Principal)
+		time.Sleep(time.Minute - time.Second)
+		s.Gate = admit.New(admit.Config{Memory: 1 << 20}) // one request at a time
+		ahead, _ := s.Gate.Admit(t.Context(), admit.Strangers, "192.0.2.1", 0)
+		time.AfterFunc(admit.MaxWait/2, ahead.Done)
+		if who, err := s.identify(t.Context(), remote, right); !errors.Is(err, job.ErrUnavailable) {
+			t.Errorf("got %q, %v; want a check by the master", who.Principal, err)
 		}
 	})
 }

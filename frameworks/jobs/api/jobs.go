@@ -215,11 +215,9 @@ func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if !t.unread.add(s) {
-		return fmt.Errorf("%w: the team's clients haven't read %d MiB of endpoints yet; try again", job.ErrUnavailable, maxUnread>>20)
+	if r.Context().Err() != nil {
+		return context.Cause(r.Context())
 	}
-	defer t.unread.remove(s)
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10 * time.Second))
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(s.JSON) // fails only if the client is gone
 	return nil

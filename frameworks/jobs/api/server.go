@@ -28,11 +28,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/httpconn"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/origin"
 	"github.com/mezzo-cluster/mezzo/internal/password"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -48,17 +46,6 @@ const (
 	maxFields = 100
 	// maxParameters limits those of a query, which is parsed several times. Thousands would take milliseconds.
 	maxParameters = 100
-	// A team can have maxOpen requests. Of those that don't wait for changes, maxBusy are served at once, each for requestTime.
-	maxOpen     = 500
-	maxBusy     = 4
-	requestTime = time.Minute
-	// maxForwarded is how many of a team's forwarded requests can wait for the leader to start answering. That's enough to keep
-	// the leader busy.
-	maxForwarded = 2 * maxBusy
-	// maxOpenMemory limits the memory for the headers and connections of a team's open requests. Ordinary requests reach maxOpen first.
-	maxOpenMemory = 48 << 20
-	// A body larger than largeBody makes a request large; see isLarge.
-	largeBody = 256 << 10
 )
 
 // Team is a team, and who may use it.
@@ -70,10 +57,6 @@ type Team struct {
 	Directory          *discovery.Directory
 	// Routes gets the requests of those who are admitted. Other APIs can be added.
 	Routes http.ServeMux
-
-	open, busy, large chan struct{}
-	openMemory        atomic.Int64
-	unread            unread
 }
 
 // admits reports whether somebody is a member. Anonymous clients never get the rights of a principal.
@@ -91,14 +74,14 @@ type Server struct {
 	Peers http.RoundTripper
 	// Insecure admits anonymous clients from other machines.
 	Insecure bool
+	// Gate admits the requests. Without one, there are no limits.
+	Gate *admit.Gate
 
 	identities  *lru.Cache[[sha256.Size]byte, identity]
 	remembering sync.Mutex // held while adding to identities
 	passwords   *password.Guard
-	strangers   gate
-	rechecking  turn.Lines   // by principal
+	rechecking  sync.Map     // has a semaphore for each remembered principal
 	outages     atomic.Int64 // how many rechecks have found that no master answers
-	forwarding  turn.Lines   // by team
 }
 
 // Handler returns the API. Call it once.
@@ -106,17 +89,14 @@ func (s *Server) Handler() http.Handler {
 	s.identities, _ = lru.New[[sha256.Size]byte, identity](maxIdentities) // the size is valid
 	s.passwords = password.NewGuard(maxIdentities)
 	for _, t := range s.Teams {
-		t.open, t.busy, t.large = make(chan struct{}, maxOpen), make(chan struct{}, maxBusy), make(chan struct{}, 1)
 		t.addRoutes()
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /health", handler(s.health))
 	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error { return reply(w, s.Store.Members(r.Context()), nil) }))
-	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader("", func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
+	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
 	mux.Handle("/", handler(s.serveTeam))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Strangers need a new connection for each request. Otherwise, they could get thousands of answers in a row while others wait.
-		w.Header().Set("Connection", "close")
 		if origin.Foreign(w, r) {
 			http.Error(w, origin.Refusal, http.StatusForbidden)
 			return
@@ -135,12 +115,6 @@ func (s *Server) Handler() http.Handler {
 		}
 		mux.ServeHTTP(w, r)
 	})
-}
-
-// trust lifts the limits for strangers from a request's connection. Call doubt after the response.
-func trust(w http.ResponseWriter, r *http.Request) (doubt func()) {
-	w.Header().Del("Connection")
-	return strangers.TrustRequest(r.Context())
 }
 
 func fieldsIn(h http.Header) (n int) {
@@ -168,8 +142,7 @@ func (s *Server) forAdmins(next handler) handler {
 		if !open && !who.in(s.Admins) {
 			return refusal{http.StatusForbidden, "only the admins in the scheduler's configuration may do this"}
 		}
-		defer trust(w, r)()
-		return next(w, r)
+		return s.admitted(admins, next)(w, r)
 	}
 }
 
@@ -211,55 +184,18 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	endpoints := r.Method == http.MethodGet && strings.HasPrefix(r.URL.EscapedPath(), endpointsPath)
+	endpoints := isWatch(r)
 	t, err := s.teamOf(r, who, endpoints)
 	if err != nil {
 		return err
 	}
-	leave, err := t.enter(r)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	defer trust(w, r)()
 	if r = r.WithContext(context.WithValue(r.Context(), principalKey{}, who.Principal)); endpoints {
-		t.Routes.ServeHTTP(w, r)
-		return nil
+		return s.admitted(t.Name, t.serve)(w, r)
 	}
-	// Any request can outlast its credentials. A client can keep its own requests waiting for hours, by not reading earlier responses.
+	// Any request can outlast its credentials, if its client reads slowly.
 	ctx, cancel := s.whileAdmitted(r, t)
 	defer cancel()
-	return s.onLeader(t.Name, t.serve)(w, r.WithContext(ctx))
-}
-
-// enter counts a request until leave is called. It refuses the request if the team has reached a limit.
-func (t *Team) enter(r *http.Request) (leave func(), err error) {
-	refund, err := httpconn.Charge(r, 0, func(bytes int) error {
-		if t.openMemory.Add(int64(bytes)) > maxOpenMemory && bytes > 0 {
-			t.openMemory.Add(-int64(bytes))
-			return refusal{http.StatusTooManyRequests, fmt.Sprintf("a team's open requests can use up to %d MiB of memory", maxOpenMemory>>20)}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case t.open <- struct{}{}:
-		return func() { <-t.open; refund() }, nil
-	default:
-		refund()
-		return nil, refusal{http.StatusTooManyRequests, fmt.Sprintf("a team can have %d requests at once", maxOpen)}
-	}
-}
-
-// isStream reports whether the response to a request has no end.
-func isStream(r *http.Request) bool { return r.Method == http.MethodGet && r.URL.Path == "/v2/events" }
-
-// isLarge reports whether a request can take tens of megabytes. A team's large requests are served one at a time. A body takes several
-// times its size, and even a short change in Marathon's API can decode and replace megabytes of stored definitions.
-func isLarge(r *http.Request) bool {
-	return r.ContentLength < 0 || r.ContentLength > largeBody || r.Method != http.MethodGet && strings.HasPrefix(r.URL.Path, "/v2/")
+	return s.admitted(t.Name, s.onLeader(t.serve))(w, r.WithContext(ctx))
 }
 
 // whileAdmitted returns a context that ends when a request's credentials no longer give access to a team.
@@ -276,37 +212,37 @@ func (s *Server) whileAdmitted(r *http.Request, t *Team) (context.Context, conte
 	return ctx, func() { cancel(nil) }
 }
 
-// serve limits what a request can take.
+// serve passes an admitted request to the team's routes.
 func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
-	if isStream(r) {
+	if isStream(r) || isWatch(r) {
 		t.Routes.ServeHTTP(w, r)
 		return nil
 	}
-	turns := []chan struct{}{t.busy}
-	if isLarge(r) {
-		turns = []chan struct{}{t.large, t.busy}
+	body, err := readBody(w, r)
+	if err != nil {
+		return err
 	}
-	for _, slots := range turns {
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		case <-r.Context().Done():
-			return context.Cause(r.Context())
-		}
-	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTime))
-	defer hangUpIfRefused(r.Context(), w)()
-	if r.Method == http.MethodGet {
-		defer t.hangUpIfBehind(w)()
-	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
-	count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
-	if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
-		return refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, >, & and unprintable characters count as six bytes or more", maxBody>>20, maxValues)}
+	if r.Method == http.MethodGet || r.URL.Path == "/v1/plan" {
+		go t.holdReplaced(r.Context())
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	onOwnStack(func() { t.Routes.ServeHTTP(w, r) })
 	return nil
+}
+
+// readBody checks the size and shape of a body, and charges the request for decoding it. The request keeps its seats meanwhile, so a
+// team's uploads wait for each other before they take memory.
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	stop := ifRefused(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	if stop(); r.Context().Err() != nil {
+		return nil, context.Cause(r.Context())
+	}
+	count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
+	if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
+		return nil, refusal{http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, >, & and unprintable characters count as six bytes or more", maxBody>>20, maxValues)}
+	}
+	return body, admit.From(r.Context()).Hold(decodedFactor * int64(len(body)))
 }
 
 // onOwnStack calls f in a new goroutine, and passes on its panic. Deeply nested JSON grows a stack to megabytes, and a connection's
@@ -326,41 +262,6 @@ func onOwnStack(f func()) {
 	if problem := <-ended; problem != nil {
 		panic(problem) // the HTTP server closes the connection
 	}
-}
-
-// hangUpIfRefused aborts the request's reads and writes when the client loses access, so that a former member can't hold up the team.
-// ctx must come from whileAdmitted. Call stop before the handler returns.
-func hangUpIfRefused(ctx context.Context, w http.ResponseWriter) (stop func()) {
-	done := make(chan struct{})
-	prevent := context.AfterFunc(ctx, func() {
-		defer close(done)
-		if !errors.Is(context.Cause(ctx), context.Canceled) { // a client that has shut down its side can still read
-			control := http.NewResponseController(w)
-			_, _ = control.SetReadDeadline(time.Now()), control.SetWriteDeadline(time.Now())
-		}
-	})
-	return func() {
-		if !prevent() {
-			<-done // the connection's next request may be somebody else's
-		}
-	}
-}
-
-// hangUpIfBehind makes writes to w fail once the team has stored another MaxBehind, unless stop is called first.
-func (t *Team) hangUpIfBehind(w http.ResponseWriter) (stop func()) {
-	var watching sync.WaitGroup
-	limit, stopped := t.Added()+scheduler.MaxBehind, make(chan struct{})
-	watching.Go(func() {
-		for _, changed := t.Store.State(t.Name); t.Added() <= limit; _, changed = t.Store.State(t.Name) {
-			select {
-			case <-changed:
-			case <-stopped:
-				return
-			}
-		}
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now())
-	})
-	return func() { close(stopped); watching.Wait() }
 }
 
 // escapedSize returns how long a JSON body can get when the scheduler re-encodes it or quotes it in an error. The first escapes
@@ -384,8 +285,7 @@ func escapedSize(body []byte) int {
 var errNoLeader = fmt.Errorf("%w: there is no leader; if this lasts, see `mezzo job scheduler members`", job.ErrUnavailable)
 
 // onLeader passes requests on to the leader, which checks their credentials again. Most clients would drop those at a redirect.
-// team is empty for requests that only admins can make.
-func (s *Server) onLeader(team string, next handler) handler {
+func (s *Server) onLeader(next handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		api, self := s.Store.Leader()
 		if self && s.Store.CaughtUp() {
@@ -397,21 +297,12 @@ func (s *Server) onLeader(team string, next handler) handler {
 		}
 		ctx, cancel := s.whileLeads(r.Context(), api)
 		defer cancel()
-		return s.forward(ctx, w, r, team, target)
+		return s.forward(w, r.WithContext(ctx), target)
 	}
 }
 
-// forward passes a request on during its team's turn. The leader sees all of this scheduler's clients as one source. Without turns,
-// one team's flood of requests would delay other teams' connections and sign-ins there. ctx must end when the leader changes.
-func (s *Server) forward(ctx context.Context, w http.ResponseWriter, r *http.Request, team string, target *url.URL) error {
-	done, err := s.forwarding.Take(ctx, team, maxForwarded)
-	if err != nil {
-		return cmp.Or(context.Cause(r.Context()), errNoLeader) // if the request hasn't ended, the leader has changed
-	}
-	done = sync.OnceFunc(done)
-	defer done()
-	stop := func() {}
-	defer func() { stop() }()
+// forward passes a request on to the leader. Its context must end when the leader changes.
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, target *url.URL) (err error) {
 	(&httputil.ReverseProxy{
 		Transport: s.Peers,
 		Rewrite: func(p *httputil.ProxyRequest) {
@@ -420,8 +311,6 @@ func (s *Server) forward(ctx context.Context, w http.ResponseWriter, r *http.Req
 			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // the proxy removes any field that the client names in Connection
 		},
 		ModifyResponse: func(answer *http.Response) error {
-			done()                                 // the body may be a stream
-			stop = hangUpIfRefused(r.Context(), w) // until now, a refused client can still get an error message
 			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.
 			for name := range answer.Header {
 				w.Header().Del(name)
@@ -429,9 +318,9 @@ func (s *Server) forward(ctx context.Context, w http.ResponseWriter, r *http.Req
 			return nil
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) {
-			err = fmt.Errorf("%w: ask the leader: %w", job.ErrUnavailable, cause)
+			err = fmt.Errorf("%w: ask the leader: %w", job.ErrUnavailable, cmp.Or(context.Cause(r.Context()), cause))
 		},
-	}).ServeHTTP(w, r.WithContext(ctx))
+	}).ServeHTTP(w, r)
 	return err
 }
 
@@ -462,6 +351,10 @@ type handler func(http.ResponseWriter, *http.Request) error
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := h(w, r)
 	if err == nil {
+		return
+	}
+	if shed, ok := errors.AsType[*admit.Refusal](err); ok {
+		shed.Respond(w)
 		return
 	}
 	refused := refusal{status: http.StatusServiceUnavailable}

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -23,30 +22,26 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/origin"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// When a client closes a tunnel, its port stays in use for a minute. These limit how often that can happen, so most of Linux's 28,000 ports
-// stay free.
-const halfClosesPerSecond, halfCloseBurst = 100, 2000
+// maxIdle is how many unused connections to an instance stay open. Each one that is closed keeps its port for a minute.
+const maxIdle = 256
 
 type balancer struct {
-	port       string
-	targets    atomic.Pointer[[]string]
-	turn       atomic.Uint64
-	transport  http.Transport
-	halfCloses *rate.Limiter
+	port      string
+	targets   atomic.Pointer[[]string]
+	turn      atomic.Uint64
+	transport http.Transport
 }
 
 func newBalancer(port string) *balancer {
-	b := &balancer{port: port, halfCloses: rate.NewLimiter(halfClosesPerSecond, halfCloseBurst)}
-	b.transport.DialContext, b.transport.IdleConnTimeout = b.dial, time.Minute
-	// With Go's default of 10 MiB, a job could fill the proxy's memory.
-	b.transport.MaxResponseHeaderBytes = maxHeader
-	b.transport.DisableCompression = true // otherwise, it asks for gzip on its own, and keeps a decompressor for each response
-	return b
+	return &balancer{port: port, transport: http.Transport{
+		DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: maxIdle,
+		MaxResponseHeaderBytes: maxHeader,
+		DisableCompression:     true, // otherwise, it asks for gzip on its own, and keeps a decompressor for each response
+	}}
 }
 
 // New returns a handler that sends each request to the next instance of a job, and never to a second one. It follows changes until
@@ -152,55 +147,5 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Del("Upgrade")
 	}
 	r.URL.Scheme, r.URL.Host = "http", targets[b.turn.Add(1)%uint64(len(targets))]
-	return b.send(r.WithContext(context.WithValue(r.Context(), requestKey{}, r.Context())))
-}
-
-// requestKey carries a request's context to dial. The transport passes on the context's values, but not its cancellation.
-type requestKey struct{}
-
-// dial returns a connection that is reset when it's closed. Otherwise, its port would stay in use for a minute, and one client could use up
-// all ports by closing 500 connections a second.
-//
-// It gives up when the request ends. While an instance is too busy to accept connections, clients that hang up could otherwise leave any
-// number of attempts behind, each with a port and a request's header.
-func (b *balancer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if request, ok := ctx.Value(requestKey{}).(context.Context); ok {
-		ctx = request
-	}
-	conn, err := dialer().DialContext(ctx, network, address)
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		strangers.LimitOutgoing(tcp)
-		return upstream{tcp, b.halfCloses, new(atomic.Pointer[response])}, nil
-	}
-	return conn, err
-}
-
-// dialer sets the socket to reset on close before it connects, because a connection may already be open when dialing is canceled.
-func dialer() *net.Dialer {
-	return &net.Dialer{Timeout: 10 * time.Second, Control: func(_, _ string, socket syscall.RawConn) error {
-		return socket.Control(func(fd uintptr) { dontLinger(syscall.SetsockoptLinger, fd) })
-	}}
-}
-
-// dontLinger is generic because sockets have a different type on Windows.
-func dontLinger[Socket ~int | ~uintptr](set func(Socket, int, int, *syscall.Linger) error, fd uintptr) {
-	_ = set(Socket(fd), syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}) // the connection works without it
-}
-
-// upstream is a connection to an instance.
-type upstream struct {
-	*net.TCPConn
-
-	halfCloses *rate.Limiter
-	// awaited is the response whose header is arriving, if any.
-	awaited *atomic.Pointer[response]
-}
-
-// CloseWrite tells the instance that the client has finished sending. It turns off the reset, which would drop data in transit. If it fails,
-// the proxy resets the tunnel.
-func (c upstream) CloseWrite() error {
-	if !c.halfCloses.Allow() {
-		return errors.New("too many tunnels have just ended")
-	}
-	return errors.Join(c.SetLinger(-1), c.TCPConn.CloseWrite())
+	return b.transport.RoundTrip(r)
 }

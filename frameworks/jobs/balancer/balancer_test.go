@@ -1,8 +1,8 @@
 package balancer
 
 import (
-	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -12,27 +12,35 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-func TestDialingEndsWithTheRequest(t *testing.T) {
-	t.Parallel()
-	instance := httptest.NewServer(http.NotFoundHandler())
-	defer instance.Close()
-	request, hangUp := context.WithCancel(t.Context())
-	defer hangUp()
-	b, dialed := newBalancer(""), make(chan error, 1)
-	b.targets.Store(&[]string{instance.Listener.Addr().String()})
-	b.transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		hangUp()
-		conn, err := b.dial(ctx, network, address)
-		dialed <- err
-		return conn, err
+// proxyTo returns the handler for a job with one instance.
+func proxyTo(t *testing.T, instance net.Listener) http.Handler {
+	t.Helper()
+	scheduler := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("tag") != "" {
+			<-r.Context().Done()
+		}
+		host, port, _ := net.SplitHostPort(instance.Addr().String())
+		fmt.Fprintf(w, `{"tag": "1", "endpoints": [{"address": %q, "ports": [{"number": %s}]}]}`, host, port)
+	}))
+	t.Cleanup(scheduler.Close)
+	login, err := leader.New(leader.Config{Masters: []string{scheduler.URL}})
+	if err != nil {
+		t.Fatal(err)
 	}
-	_, _ = b.RoundTrip(httptest.NewRequestWithContext(request, http.MethodGet, "/", nil)) //nolint:bodyclose // it fails
-	if err := <-dialed; !errors.Is(err, context.Canceled) {
-		t.Errorf("after the client has hung up, dialing ends with %v", err)
+	client, err := api.NewClient(login, []string{scheduler.URL}, "")
+	if err != nil {
+		t.Fatal(err)
 	}
+	h, err := New(t.Context(), client, "web", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
 }
 
 func TestOnlyRequestsWithoutABodyCanSwitchProtocols(t *testing.T) {
@@ -100,27 +108,6 @@ func TestProxyAsksForTheBodyItself(t *testing.T) {
 	if want := []int{http.StatusContinue, http.StatusEarlyHints, http.StatusOK}; !slices.Equal(w.sent, want) {
 		t.Errorf("the client got the statuses %v, want %v", w.sent, want)
 	}
-}
-
-func TestEndedTunnelsCantUseUpThePorts(t *testing.T) {
-	t.Parallel()
-	instance := httptest.NewServer(http.NotFoundHandler())
-	defer instance.Close()
-	synctest.Test(t, func(t *testing.T) { // time stands still
-		b := newBalancer("")
-		b.halfCloses.AllowN(time.Now(), halfCloseBurst-1)
-		for _, allowed := range []bool{true, false} {
-			conn, err := b.dial(t.Context(), "tcp", instance.Listener.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
-			half, _ := conn.(upstream)
-			if err := half.CloseWrite(); (err == nil) != allowed {
-				t.Errorf("allowed is %t, but CloseWrite returns %v", allowed, err)
-			}
-			conn.Close()
-		}
-	})
 }
 
 func TestClientsCantFloodTheLog(t *testing.T) {

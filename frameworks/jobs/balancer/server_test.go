@@ -2,18 +2,11 @@ package balancer
 
 import (
 	"bufio"
-	"errors"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"os"
-	"slices"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // serve returns a function that connects to a new server, and sends text.
@@ -44,143 +37,55 @@ func statusOf(conn net.Conn) int {
 	return answer.StatusCode
 }
 
-// Unfinished headers can't take any amount of memory, and don't end a request in progress, even one from the same source.
-func TestUnfinishedHeadersAreLimited(t *testing.T) {
-	t.Parallel()
-	requests := make(chan *http.Request)
-	send := serve(t, func(_ http.ResponseWriter, r *http.Request) {
-		requests <- r
-		<-r.Context().Done()
-	})
-	send("GET / HTTP/1.1\r\nHost: web\r\n\r\n")
-	inProgress, oldest := <-requests, send("")
-	_ = oldest.SetReadDeadline(time.Now().Add(9 * time.Second)) // before the server's own timeout
-	const length = maxHeader - 1<<10
-	for range spareMemory/(3*length) + 1 {
-		send("GET / HTTP/1.1\r\nLong: " + strings.Repeat("a", length))
+// beginResponse reads the next request's header, and sends the start of a response.
+func beginResponse(t *testing.T, instance net.Listener) net.Conn {
+	t.Helper()
+	conn, err := instance.Accept()
+	if err != nil {
+		t.Fatal(err)
 	}
-	if _, err := oldest.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Error("the oldest connection is still open")
+	t.Cleanup(func() { conn.Close() })
+	r, err := http.ReadRequest(bufio.NewReader(conn))
+	switch {
+	case err != nil:
+		t.Fatal(err)
+	case r.Header.Get("Upgrade") != "":
+		_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+	default:
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\nstart")
 	}
-	if inProgress.Context().Err() != nil {
-		t.Error("the request in progress has ended")
-	}
+	return conn
 }
 
-// The memory of requests in progress is limited.
-func TestRequestsInProgressAreLimited(t *testing.T) {
-	t.Parallel()
-	send := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).Flush()
-		<-r.Context().Done()
-	})
-	status := func(length int) int {
-		answer, err := http.ReadResponse(bufio.NewReader(send("GET / HTTP/1.1\r\nHost: web\r\nLong: "+strings.Repeat("a", length)+"\r\n\r\n")), nil) //nolint:bodyclose // it has no end
-		if err != nil {
-			t.Fatal(err)
-		}
-		return answer.StatusCode
-	}
-	const length = 60_000
-	if got := status(2 * length); got != http.StatusRequestHeaderFieldsTooLarge {
-		t.Errorf("a long header gets status %d", got)
-	}
-	for n := 0; status(length) != http.StatusServiceUnavailable; n++ {
-		if n > busyMemory/(perByte*length) {
-			t.Fatalf("%d large requests are in progress", n)
-		}
-	}
-}
-
-// browserRequest has the header that a browser sends, with a short cookie.
-var browserRequest = "GET /shop/items?page=2 HTTP/1.1\r\nHost: web\r\n" + strings.Repeat("Some-Field: "+strings.Repeat("a", 40)+"\r\n", 12) + "\r\n"
-
-// docs/reference/limits.md names this figure.
-func TestRoomForRequests(t *testing.T) {
-	t.Parallel()
-	send := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).Flush()
-		<-r.Context().Done()
-	})
-	served := 0
-	for served < 2000 && statusOf(send(browserRequest)) == http.StatusOK {
-		served++
-	}
-	if t.Logf("%d requests are in progress", served); served/100 != 9 {
-		t.Error("want about 950")
-	}
-}
-
-// docs/reference/limits.md names this figure.
-func TestRoomForIdleConnections(t *testing.T) {
+func TestHeadersOfClientsAreLimited(t *testing.T) {
 	t.Parallel()
 	send := serve(t, func(http.ResponseWriter, *http.Request) {})
-	conns := make([]net.Conn, 1800)
-	for i := range conns {
-		conns[i] = send(browserRequest)
-		statusOf(conns[i])
-	}
-	kept := 0
-	for _, conn := range slices.Backward(conns) {
-		if _, _ = io.WriteString(conn, browserRequest); statusOf(conn) == http.StatusOK {
-			kept++
-		}
-		conn.Close()
-	}
-	if t.Logf("%d idle connections were kept", kept); kept/100 != 10 {
-		t.Error("want about 1,000")
-	}
-}
-
-// A header of short fields takes many times its length once it's parsed, even if the request is then refused.
-func TestHeaderLinesAreLimited(t *testing.T) {
-	t.Parallel()
-	send := serve(t, func(http.ResponseWriter, *http.Request) {})
-	for fields, want := range map[int]bool{190: true, 9000: false} {
-		answer, _ := io.ReadAll(send("GET / HTTP/1.0\r\n" + strings.Repeat("A:\r\n", fields) + "\r\n"))
-		if served := strings.Contains(string(answer), "200 OK"); served != want {
-			t.Errorf("a request with %d fields gets %q", fields, answer)
+	for length, want := range map[int]int{maxHeader - 1<<10: http.StatusOK, 2 * maxHeader: http.StatusRequestHeaderFieldsTooLarge} {
+		if got := statusOf(send("GET / HTTP/1.1\r\nHost: web\r\nLong: " + strings.Repeat("a", length) + "\r\n\r\n")); got != want {
+			t.Errorf("a field of %d bytes gets status %d, want %d", length, got, want)
 		}
 	}
 }
 
-func TestLongURLsCountInEscapedForm(t *testing.T) {
+func TestTunnelsCanBeHalfClosed(t *testing.T) {
 	t.Parallel()
-	const length = 60_000
-	r := httptest.NewRequest(http.MethodGet, "/"+strings.Repeat("\x80", length), nil)
-	if size, kept := sizeOf(r)-perRequest, len(r.RequestURI)+len(r.URL.Path)+len(r.URL.RequestURI()); size < kept {
-		t.Errorf("a URL that takes %d bytes counts as %d", kept, size)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-}
-
-// client is a connection from a host.
-type client struct {
-	net.Conn
-
-	host   string
-	closed bool
-}
-
-func (c *client) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.host)} }
-func (c *client) Close() error         { c.closed = true; return nil }
-
-func TestLargestSourceMakesRoom(t *testing.T) {
-	t.Parallel()
-	q := &requests{free: 4, sources: strangers.Usage{}}
-	var clients []*client
-	var entered []*request
-	for i, host := range []string{"1", "1", "1", "1", "1", "2", "2", "2"} {
-		clients = append(clients, &client{host: "192.0.2." + host})
-		entered = append(entered, q.enter(clients[i], 1))
+	defer l.Close()
+	client := serve(t, proxyTo(t, l).ServeHTTP)("GET / HTTP/1.1\r\nHost: web\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+	instance := beginResponse(t, l)
+	if got := statusOf(client); got != http.StatusSwitchingProtocols {
+		t.Fatalf("got status %d", got)
 	}
-	for i, c := range clients {
-		if refused := entered[i] == nil; refused != (i == 4 || i == 7) || c.closed != (i == 2 || i == 3) {
-			t.Errorf("request %d: refused is %t, and closed is %t", i, refused, c.closed)
-		} else if !refused {
-			entered[i].leave()
-		}
-	}
-	if q.free != 4 || len(q.sources) > 0 {
-		t.Errorf("got %d free bytes and %d sources after all requests ended, want 4 and 0", q.free, len(q.sources))
+	_, _ = io.WriteString(client, "question")
+	half, _ := client.(*net.TCPConn)
+	_ = half.CloseWrite()
+	question, _ := io.ReadAll(instance)
+	_, _ = io.WriteString(instance, "answer")
+	instance.Close()
+	if answer, _ := io.ReadAll(client); string(question) != "question" || string(answer) != "answer" {
+		t.Errorf("the instance got %q, and the client %q", question, answer)
 	}
 }

@@ -10,11 +10,10 @@ import (
 
 // The limits of a team.
 const (
-	maxJobs      = 2000
-	maxInstances = 50_000
-	maxHistory   = 32 << 20
-	// maxMemory limits the total size of a team's versions, jobs and instances.
-	maxMemory = 64 << 20
+	maxJobs    = 2000
+	maxHistory = 32 << 20
+	// leastQuota is the smallest Core.Quota. A team can have instancesPerQuota for each of these in its own.
+	leastQuota, instancesPerQuota = 64 << 20, 50_000
 	// maxChange limits the size of the new versions in one submission. Storing them takes ten times that much memory, and other
 	// teams have to wait until it's done.
 	maxChange = 8 << 20
@@ -106,13 +105,15 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 			memory += c.memoryOf(e.spec(), e.Stopped)
 		}
 	}
+	quota := max(c.Quota, leastQuota)
+	maxInstances := int(instancesPerQuota * quota / leastQuota)
 	if len(specs) > maxJobs || instances > maxInstances || size > maxHistory {
 		return fmt.Errorf("%w: a team can have %d jobs, %d instances and %d MiB of versions; make room with `mezzo job stop --purge`",
 			job.ErrConflict, maxJobs, maxInstances, maxHistory>>20)
 	}
-	if size+memory > maxMemory {
+	if int64(size+memory) > quota {
 		return fmt.Errorf("%w: a team can have %d MiB, but this one would have %.1f of versions and %.1f of jobs and instances; "+
-			"make room with `mezzo job stop --purge`", job.ErrConflict, maxMemory>>20, float64(size)/(1<<20), float64(memory)/(1<<20))
+			"make room with `mezzo job stop --purge`", job.ErrConflict, quota>>20, float64(size)/(1<<20), float64(memory)/(1<<20))
 	}
 	return checkOrder(versions, specs)
 }

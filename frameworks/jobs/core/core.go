@@ -38,8 +38,6 @@ type Output struct {
 	Vacated []string
 	// Wanting is set while offers are needed, and Revive if even declined ones may be useful now.
 	Wanting, Revive bool
-	// Slow is set if the team's regular expressions may have made the step slow.
-	Slow bool
 	// Wake is when to make the next step if nothing happens before. It can be zero, for never.
 	Wake time.Time
 }
@@ -49,6 +47,9 @@ type Task struct{ ID, Agent string }
 
 // Core is the state machine. It's not safe for concurrent use.
 type Core struct {
+	// Quota limits the total size of the team's versions, jobs and instances, in bytes. Less than 64 MiB counts as that.
+	Quota int64
+
 	now       time.Time
 	connected time.Time // since when; zero without a master
 	seed      string
@@ -81,10 +82,8 @@ type Core struct {
 	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
 
-	queue  []*entry // to look at
-	budget int
-	// matched is the part of the budget that patterns have taken.
-	matched  int
+	queue    []*entry // to look at
+	budget   int
 	patterns patterns
 	// changed and edited have what this step has to store.
 	changed map[string]*entry
@@ -153,7 +152,7 @@ func (c *Core) Full() bool { return c.added >= fullStep }
 
 // Step acts on what has happened.
 func (c *Core) Step() Output {
-	c.budget, c.matched = stepBudget, 0
+	c.budget = stepBudget
 	c.watchNotices()
 	c.touchAll(func(e *entry) bool { return !e.wake.IsZero() && !e.wake.After(c.now) })
 	for n := len(c.queue); n > 0 && c.budget > stepBudget/2 && !c.Full(); n-- {
@@ -170,7 +169,7 @@ func (c *Core) Step() Output {
 		c.out.Wake = c.now
 	}
 	c.collect()
-	c.out.Slow, c.out.Added = c.wasSlow(), c.added+recordSize*(len(c.out.Change.Jobs)+len(c.out.Change.Instances))
+	c.out.Added = c.added + recordSize*(len(c.out.Change.Jobs)+len(c.out.Change.Instances))
 	out := c.out
 	c.out, c.added = Output{}, 0
 	return out

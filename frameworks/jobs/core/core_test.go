@@ -36,7 +36,7 @@ func TestPlacement(t *testing.T) {
 			w.machines[3].Attributes["os"] = "windows"
 			w.pass(1)
 			s := w.parse(fmt.Sprintf(`job "web" { count = 6; task { command = "x"; %s } %s }`, c.task, c.rules))
-			plans, err := w.Planner()(w.state, s, func(bool) error { return nil })
+			plans, err := w.Planner()(w.state, s, func() error { return nil })
 			w.must(err)
 			w.done(w.Submit(s))
 			w.pass(3)
@@ -313,7 +313,7 @@ func TestSlowPatternsTakeTurnsAndAreTriedOnce(t *testing.T) {
 	}
 	w.pass(1)
 	w.always = func() {
-		if w.last.Slow {
+		if w.budget < stepBudget*3/4 {
 			slow++
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 func (w *world) planOf(text string) job.Plan {
 	w.Helper()
-	plans, err := w.Planner()(w.state, w.parse(text), func(bool) error { return nil })
+	plans, err := w.Planner()(w.state, w.parse(text), func() error { return nil })
 	w.must(err)
 	return plans[0]
 }

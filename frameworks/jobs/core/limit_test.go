@@ -232,3 +232,21 @@ func TestSystemJobsCountBeforeAgentsAreListed(t *testing.T) {
 	w.contains(err, unlisted)
 	w.equal(w.most(w.jobs["old"].spec()), "1")
 }
+
+func TestLargeTeamFitsIntoItsQuota(t *testing.T) {
+	t.Parallel()
+	w, jobs := newWorld(t), ""
+	for n := range 20 {
+		jobs += fmt.Sprintf(`job "%d" { count = 10000; task { command = "x"; port "http" {} } }`, n)
+	}
+	for _, c := range []struct {
+		quota int64
+		fits  bool
+	}{{256 << 20, false}, {512 << 20, true}} {
+		w.Quota = c.quota
+		_, planned := w.Planner()(w.state, w.parse(jobs), func() error { return nil })
+		if _, err := w.Submit(w.parse(jobs)); (err == nil) != c.fits || (planned == nil) != c.fits {
+			t.Errorf("with %d MiB, the plan gets %v, and the submission %v", c.quota>>20, planned, err)
+		}
+	}
+}

@@ -70,14 +70,5 @@ func (p *pattern) matches(value string) bool {
 // chargeMatches takes the latest matches from the budget.
 func (c *Core) chargeMatches() {
 	changes := c.patterns.steps / stepsPerChange
-	c.budget, c.matched, c.patterns.steps = c.budget-changes, c.matched+changes, c.patterns.steps%stepsPerChange
-}
-
-// wasSlow reports whether matching has taken a large part of a step's budget since it last returned true.
-func (c *Core) wasSlow() bool {
-	slow := c.matched >= stepBudget/4
-	if slow {
-		c.matched = 0
-	}
-	return slow
+	c.budget, c.patterns.steps = c.budget-changes, c.patterns.steps%stepsPerChange
 }

@@ -12,20 +12,21 @@ import (
 // maxListedChanges limits the changes that are listed for one submission. Even a small submission can replace megabytes of stored jobs.
 const maxListedChanges = 5000
 
-// Planner says what a submission would do to a state. After each job it calls next, where slow means the same as Output.Slow.
-// If next returns an error, planning stops.
-type Planner func(state *job.State, s job.Submission, next func(slow bool) error) ([]job.Plan, error)
+// Planner says what a submission would do to a state. After each job it calls next, and stops if that returns
+// an error.
+type Planner func(state *job.State, s job.Submission, next func() error) ([]job.Plan, error)
 
 // Planner returns a function for the agents as they are now. Planning can take long, so the
 // function can be called from another goroutine.
 func (c *Core) Planner() Planner {
-	agents, region := maps.Clone(c.agents), c.region
+	agents, region, quota := maps.Clone(c.agents), c.region, c.Quota
 	for id, a := range agents {
 		agents[id] = new(*a)
 		agents[id].Draining = c.leaving(id)
 	}
-	return func(state *job.State, s job.Submission, next func(bool) error) (plans []job.Plan, err error) {
+	return func(state *job.State, s job.Submission, next func() error) (plans []job.Plan, err error) {
 		trial := New(state, "")
+		trial.Quota = quota
 		trial.agents, trial.region, trial.listed, trial.draining = agents, region, true, true
 		trial.indexMachines(sorted(agents))
 		versions, err := trial.prepare(s)
@@ -40,7 +41,7 @@ func (c *Core) Planner() Planner {
 			}
 			plans, room = append(plans, plan), max(0, room-len(plan.Changes))
 			trial.patterns.trim(maxPlanned)
-			if err := next(trial.wasSlow()); err != nil {
+			if err := next(); err != nil {
 				return nil, err
 			}
 		}

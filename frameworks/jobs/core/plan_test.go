@@ -16,7 +16,7 @@ func TestPlansKeepFewPatterns(t *testing.T) { //nolint:paralleltest // it measur
 	w := newWorld(t)
 	s := w.parse(text.String())
 	before, most := liveHeap(), 0
-	_, err := w.Planner()(w.state, s, func(bool) error {
+	_, err := w.Planner()(w.state, s, func() error {
 		most = max(most, liveHeap()-before)
 		return nil
 	})
@@ -36,7 +36,7 @@ func TestPlansListOnlySoManyChanges(t *testing.T) {
 	}
 	w := newWorld(t)
 	w.submit("%s", jobs("old"))
-	plans, err := w.Planner()(w.state, w.parse(jobs("new")), func(bool) error { return nil })
+	plans, err := w.Planner()(w.state, w.parse(jobs("new")), func() error { return nil })
 	w.must(err)
 	w.equal([]int{len(plans[0].Changes), len(plans[1].Changes), len(plans[2].Changes)}, "[2500 2499 2]")
 	w.equal(

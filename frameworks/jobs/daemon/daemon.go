@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
@@ -22,34 +21,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/garbage"
-	"github.com/mezzo-cluster/mezzo/internal/httpconn"
 	"github.com/mezzo-cluster/mezzo/internal/keptport"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/internal/secretfile"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Each listener serves up to maxConnections connections, and lets maxWaiting more wait. Clients must not use up the memory, or the descriptors that the
-// store needs.
-const maxConnections, maxWaiting = 4000, 4000
+// maxConnections is for each listener. Clients must not use up the descriptors that the store needs.
+const maxConnections = 4000
 
-// These are for garbage.Limit. With Go's default, a team's data would use twice its size in memory.
-const (
-	gcPercent = 10
-	ballast   = 112 << 20
-)
-
-// Untrusted connections use up these budgets before they reach maxConnections, which leaves room for others. DNS clients are never trusted,
-// and can make the server allocate 64 KiB by sending two bytes. A short query can also need a long answer, so they take turns.
-const spareMemory = 40 << 20
-
-var dnsStrangers = strangers.Budget{Each: 96 << 10, Total: 48 << 20, Paced: true}
+// quotaShare says what part of the machine's memory a team can fill. With 4 GiB, that's enough for 200,000 instances with a port.
+const quotaShare = 8
 
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
-	defer garbage.Limit(gcPercent, ballast)()
+	ram.LimitHeap()
 	c.warn(log)
 	options, err := c.StoreOptions(log)
 	if err != nil {
@@ -66,7 +53,7 @@ func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
 	}
 	group, running := errgroup.WithContext(ctx)
 	// Listen first: a second scheduler that was started by mistake must end before it subscribes.
-	if err := errors.Join(c.serveAPI(running, group, server, log), c.serveDNS(running, group, server)); err != nil {
+	if err := errors.Join(c.serveAPI(running, group, server, log), c.serveDNS(running, group, server, log)); err != nil {
 		group.Go(func() error { return err })
 	} else {
 		log.Info("job scheduler started", "api", options.API, "dns", c.DNSListen)
@@ -110,8 +97,8 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 	}
 	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
 	exposed := c.Insecure && !api.IsLoopback(c.Listen)
-	server := &api.Server{Store: s, Admins: c.Admins, Insecure: exposed, Peers: &http.Transport{
-		TLSClientConfig: trust, DialContext: dialPeer,
+	server := &api.Server{Store: s, Admins: c.Admins, Insecure: exposed, Gate: api.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
+		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}
 	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
@@ -138,15 +125,6 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return conn, err
 }
 
-// dialPeer is like dial, but keeps the kernel's buffers small. A team can have hundreds of responses that its clients don't read.
-func dialPeer(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := dial(ctx, network, address)
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		strangers.LimitOutgoing(tcp)
-	}
-	return conn, err
-}
-
 func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.Team, error) {
 	if t.Principal != "" {
 		secret, err := os.ReadFile(t.SecretFile)
@@ -157,7 +135,10 @@ func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.
 	}
 	masters, err := leader.New(login)
 	team := &api.Team{
-		Team:    &scheduler.Team{Name: t.Name, Role: t.Role, User: t.User, LocalUser: t.LocalUser, Principal: t.Principal, Masters: masters, Store: s, Log: log},
+		Team: &scheduler.Team{
+			Name: t.Name, Role: t.Role, User: t.User, LocalUser: t.LocalUser, Principal: t.Principal, Masters: masters, Store: s, Log: log,
+			Quota: ram.Usable() / quotaShare,
+		},
 		Members: t.Members, Balancers: t.Balancers, Directory: &discovery.Directory{Store: s, Team: t.Name},
 	}
 	apps := marathon.New(team.Team)
@@ -167,25 +148,18 @@ func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.
 }
 
 // listen returns a listener that is closed when ctx ends.
-func listen(ctx context.Context, address string, secure bool) (net.Listener, error) {
+func listen(ctx context.Context, address string, log *slog.Logger) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("%w; is another scheduler running?", err)
 	}
-	l = limit(l, secure)
+	l = listener.Limit(l, maxConnections, log)
 	context.AfterFunc(ctx, func() { l.Close() })
 	return l, nil
 }
 
-// limit makes sources take turns, and limits the number of connections.
-func limit(l net.Listener, secure bool) net.Listener {
-	l = strangers.Queue(l, func() int { return maxWaiting })
-	l = strangers.ReadInTurns(strangers.CloseAbandoned(l), secure)
-	return netutil.LimitListener(l, maxConnections)
-}
-
 func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {
-	l, err := listen(ctx, c.Listen, c.CertFile != "")
+	l, err := listen(ctx, c.Listen, log)
 	if err != nil {
 		return err
 	}
@@ -193,35 +167,22 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		context.AfterFunc(ctx, func() { port.Close() })
 		return nil
 	})
-	var settings *tls.Config
 	if c.CertFile != "" {
 		certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
 		if err != nil {
 			return fmt.Errorf("read cert_file and key_file: %w", err)
 		}
-		settings = &tls.Config{Certificates: []tls.Certificate{certificate}, CurvePreferences: strangers.CommonCurves()}
+		l = (&listener.TLS{Config: &tls.Config{Certificates: []tls.Certificate{certificate}}, Log: log}).Listener(l)
 	}
-	server, l := newHTTPServer(s, l, settings, log)
+	server := &http.Server{
+		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10,
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnState: listener.ConnState,
+	}
 	group.Go(func() error { return errors.Join(server.Serve(l), server.Close()) })
 	return nil
 }
 
-// newHTTPServer returns a server, and the listener that it must serve instead of l. settings is nil without TLS.
-func newHTTPServer(s *api.Server, l net.Listener, settings *tls.Config, log *slog.Logger) (*http.Server, net.Listener) {
-	server := &http.Server{
-		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnState: turn.AfterRequest,
-	}
-	httpconn.Configure(server)
-	l = httpconn.Spare(l, spareMemory, settings != nil)
-	return server, httpconn.Listener{Listener: l, TLS: settings, Shaken: func(raw net.Conn, _ *tls.ConnectionState, err error) {
-		if err != nil {
-			log.Debug("TLS handshake failed", "client", raw.RemoteAddr(), "reason", err)
-		}
-	}}
-}
-
-func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Server) error {
+func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {
 	if c.DNSListen == "" {
 		return nil
 	}
@@ -231,7 +192,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Ser
 			handler.Teams[t.Name] = s.Teams[n].Directory
 		}
 	}
-	streams, err := listen(ctx, c.DNSListen, false)
+	streams, err := listen(ctx, c.DNSListen, log)
 	if err != nil {
 		return err
 	}
@@ -240,7 +201,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Ser
 		return err
 	}
 	context.AfterFunc(ctx, func() { packets.Close() })
-	group.Go(func() error { return handler.Serve(strangers.Limit(streams, dnsStrangers), nil) })
+	group.Go(func() error { return handler.Serve(streams, nil) })
 	group.Go(func() error { return handler.Serve(nil, packets) })
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -24,10 +23,6 @@ const (
 	maxDatagram = 8192
 	// maxQuery limits a query, in bytes. With DNS compression, two bytes can stand for a name that takes a kilobyte of memory.
 	maxQuery = 512
-	// maxUnsent is how many answers can wait for the UDP socket. About as many queries fit into the kernel's buffer.
-	maxUnsent = 256
-	// maxBusy is how many answers for UDP are built at a time.
-	maxBusy = 32
 	// literal begins a name that contains its own address, which SRV records point to.
 	literal = "ip-"
 )
@@ -48,50 +43,11 @@ type DNS struct {
 func (d *DNS) Serve(streams net.Listener, packets net.PacketConn) error {
 	server := &dns.Server{Listener: streams, PacketConn: packets, Handler: d, UDPSize: maxQuery}
 	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{Reader: r} }
-	if packets != nil {
-		limitPackets(server, d.reply)
-	}
 	return server.ActivateAndServe()
 }
 
-// limitPackets makes a server for UDP answer with reply, and limits how many queries it has in memory.
-func limitPackets(server *dns.Server, reply func(query *dns.Msg, tcp bool) *dns.Msg) {
-	busy, unsent := make(chan struct{}, maxBusy), make(chan struct{}, maxUnsent)
-	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{r, busy} }
-	server.DecorateWriter = func(w dns.Writer) dns.Writer { return packetWriter{w, unsent} }
-	server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-		busy <- struct{}{}
-		m := reply(query, false)
-		<-busy
-		_ = w.WriteMsg(m)
-	})
-}
-
-// packetWriter drops answers while too many are waiting. Writes block when the socket's buffer is full, for example with answers to
-// addresses that don't exist. The server keeps reading queries meanwhile, and each would keep its goroutine.
-type packetWriter struct {
-	dns.Writer
-
-	unsent chan struct{}
-}
-
-// Write implements dns.Writer.
-func (w packetWriter) Write(answer []byte) (int, error) {
-	select {
-	case w.unsent <- struct{}{}:
-		defer func() { <-w.unsent }()
-		return w.Writer.Write(answer)
-	default:
-		return 0, errors.New("too many answers are waiting")
-	}
-}
-
 // queryReader limits the work that unauthenticated clients can cause.
-type queryReader struct {
-	dns.Reader
-
-	busy chan struct{} // has an item for each answer that is being built; nil for TCP
-}
+type queryReader struct{ dns.Reader }
 
 // ReadTCP implements dns.Reader. An error ends the connection.
 func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, error) {
@@ -102,14 +58,8 @@ func (r queryReader) ReadTCP(conn net.Conn, timeout time.Duration) ([]byte, erro
 	return query, err
 }
 
-// ReadUDP implements dns.Reader. The server starts a goroutine for each datagram, so ReadUDP lets those run before it reads the next one. A
-// flood then stays in the kernel, which drops it. Otherwise, thousands of goroutines would be queued ahead of Raft and the API.
-//
-// Those goroutines may be waiting for a lock, so ReadUDP also waits while too many are busy.
+// ReadUDP implements dns.Reader.
 func (r queryReader) ReadUDP(conn *net.UDPConn, timeout time.Duration) ([]byte, *dns.SessionUDP, error) {
-	runtime.Gosched()
-	r.busy <- struct{}{}
-	<-r.busy
 	query, session, err := r.Reader.ReadUDP(conn, timeout)
 	if errors.Is(err, errLongDatagram) {
 		return nil, nil, nil // the server skips an empty query, but an error would stop it

@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -14,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 const (
@@ -171,7 +171,7 @@ func (c *call) prepare(ch *change) error {
 			members[above] = append(members[above], id[1:])
 		}
 	}
-	size, pace := 0, scheduler.Pacer(c.request.Context())
+	size := 0
 	for _, id := range ids {
 		spec, err := ch.apps[id].spec(c.team.FrameworkRole())
 		if err == nil {
@@ -186,7 +186,7 @@ func (c *call) prepare(ch *change) error {
 		spec.DropDefaults(job.ImageDefaults(c.state.Job(spec.Name))) // foresee compares it with what is stored
 		// A job can be several times larger than its definition, so don't make them all before the core refuses them.
 		size += core.SizeOf(spec)
-		if err := cmp.Or(core.CheckChange(len(ids), size), pace()); err != nil {
+		if err := cmp.Or(core.CheckChange(len(ids), size), context.Cause(c.request.Context())); err != nil {
 			return err
 		}
 		ch.Jobs = append(ch.Jobs, spec)

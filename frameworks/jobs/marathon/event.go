@@ -9,25 +9,20 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 	"weak"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 const (
 	// keepAlive is the time between the comments that keep proxies from closing an idle stream.
 	keepAlive = 15 * time.Second
-	// writeTime is how long a client may take to read an event.
-	writeTime = 30 * time.Second
-	// backlog is how many events about requests a client can be behind, and maxBacklog how many bytes. All clients share those events.
-	backlog, maxBacklog = 256, 8 << 20
-	// maxStreams is how many clients a team can have. Each takes up to a megabyte.
-	maxStreams = 64
-	// maxFollowed is how many apps a stream's unfinished deployments can have together. It's twice as many as a team can have, because a
-	// deployment keeps those that are done. A stream with more is closed.
-	maxFollowed = 4000
+	// backlog is how many events about requests a client can be behind.
+	backlog = 256
+	// followedSize is about how many bytes a stream needs for each app of an unfinished deployment.
+	followedSize = 256
 )
 
 // event is a server-sent event.
@@ -45,12 +40,10 @@ type stream struct {
 	w        http.ResponseWriter
 	kinds    []string // empty for all
 	requests chan event
-	queued   atomic.Int64 // the bytes in requests
+	ticket   *admit.Ticket // holds the events in requests, and the deployments
 	end      context.CancelFunc
 	// deployments has those whose end the client hasn't been told.
 	deployments map[string]*deployment
-	// followed is the sum of their sizes.
-	followed int
 	// unsent has the events from the current turn.
 	unsent []event
 }
@@ -76,26 +69,21 @@ func (s *stream) inTurn(work func()) {
 		defer s.server.translating.Unlock()
 		work()
 	}()
-	s.sendAll(s.unsent...)
-	s.unsent = nil
-}
-
-// sendAll sends events, or hangs up if the team's clients have left too much unread.
-func (s *stream) sendAll(events ...event) {
-	if !s.server.unsent.add(events) {
-		s.hangUp()
-		return
-	}
-	defer s.server.unsent.remove(events)
-	for _, e := range events {
+	for _, e := range s.unsent {
 		s.send(e)
 	}
+	s.unsent = nil
 }
 
 // sendQueued sends an event that was taken from requests.
 func (s *stream) sendQueued(e event) {
-	s.queued.Add(-int64(len(e.text)))
-	s.sendAll(e)
+	_ = s.ticket.Hold(-int64(len(e.text))) // a refusal ends the stream
+	s.send(e)
+}
+
+// follow charges the stream for more apps in its deployments, or for fewer.
+func (s *stream) follow(apps int) {
+	_ = s.ticket.Hold(followedSize * int64(apps)) // a refusal ends the stream
 }
 
 func (s *stream) add(kind string, at time.Time, fields object) {
@@ -120,7 +108,7 @@ func (s *server) broadcast(kind string, fields object) {
 
 // queue adds an event to the backlog, and reports whether there was room.
 func (s *stream) queue(e event) bool {
-	if s.queued.Add(int64(len(e.text))) > maxBacklog {
+	if s.ticket.Hold(int64(len(e.text))) != nil {
 		return false
 	}
 	select {
@@ -131,7 +119,7 @@ func (s *stream) queue(e event) bool {
 	}
 }
 
-// hangUp ends a stream and drops its events at once, because its handler can be stuck in a write for writeTime.
+// hangUp ends a stream and drops its events at once, because its handler can be stuck in a write.
 func (s *stream) hangUp() {
 	s.end()
 	for {
@@ -144,15 +132,10 @@ func (s *stream) hangUp() {
 }
 
 func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
-	defer s.listeners.Add(-1)
-	if s.listeners.Add(1) > maxStreams {
-		respond(w, http.StatusTooManyRequests, refuse(http.StatusTooManyRequests, "a team can have %d event streams at once", maxStreams))
-		return
-	}
 	ctx, end := context.WithCancel(r.Context())
 	defer end()
 	changes := s.team.Events(ctx)
-	out := &stream{server: s, w: w, kinds: r.URL.Query()["event_type"], requests: make(chan event, backlog), end: end}
+	out := &stream{server: s, w: w, kinds: r.URL.Query()["event_type"], requests: make(chan event, backlog), ticket: admit.From(ctx), end: end}
 	out.inTurn(func() { out.start(s.team.State()) })
 	s.streams.Store(out, nil)
 	defer s.streams.Delete(out)
@@ -179,7 +162,7 @@ func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 func (s *stream) start(state *job.State) {
 	s.deployments = underWay(s.server.sharedDeployments(state))
 	for _, d := range s.deployments {
-		s.followed += d.size()
+		s.follow(d.size())
 	}
 }
 
@@ -187,7 +170,6 @@ func (s *stream) send(e event) {
 	if e.kind != "" && !s.wants(e.kind) {
 		return
 	}
-	_ = http.NewResponseController(s.w).SetWriteDeadline(time.Now().Add(writeTime))
 	if _, err := io.WriteString(s.w, e.text); err != nil {
 		s.end()
 	}
@@ -235,18 +217,16 @@ func (s *stream) began(state *job.State, e job.Event) {
 		d = cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time)}).clone()
 		s.deployments[id] = d
 		s.add("deployment_info", e.Time, d.event())
-		if s.followed += d.size(); s.followed > maxFollowed {
-			s.hangUp()
-		}
+		s.follow(d.size())
 	}
 	before := d.size()
 	d.setOpen(e.Job, true)
-	s.followed += d.size() - before
+	s.follow(d.size() - before)
 }
 
 func (s *stream) forget(id string) {
 	if d := s.deployments[id]; d != nil {
-		s.followed -= d.size()
+		s.follow(-d.size())
 		delete(s.deployments, id)
 	}
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // apiVersion is the release of Marathon whose formats this package uses. Clients choose theirs by it.
@@ -37,10 +38,8 @@ type server struct {
 	// writing makes each change see the result of the one before.
 	writing sync.Mutex
 	// streams has a *stream as the key for each client of /v2/events.
-	streams   sync.Map
-	listeners atomic.Int64
-	unsent    unsent
-	// translating makes the streams take turns, so that they take at most one CPU. It guards the overview that they share.
+	streams sync.Map
+	// translating guards the overview that the streams share.
 	translating sync.Mutex
 	overview    overview
 	abandonment atomic.Pointer[abandonment]
@@ -104,6 +103,10 @@ func New(t *scheduler.Team) http.Handler {
 		answer, err := c.serve(all)
 		if err != nil {
 			refused := refusalOf(err)
+			if shed, ok := errors.AsType[*admit.Refusal](err); ok {
+				refused.status = shed.Status
+				w.Header().Set("Retry-After", fmt.Sprint(shed.RetryAfter.Seconds()))
+			}
 			c.status, answer = refused.status, refused
 		}
 		respond(w, c.status, answer)

@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -33,10 +32,6 @@ const (
 	// restFactor is how many times longer than a step took the next one waits, up to maxRest, while events keep coming.
 	restFactor = 8
 	maxRest    = 50 * time.Millisecond
-	// After a step with slow regular expressions, a team pauses for slowFactor times as long as the step took. All teams share the CPUs.
-	slowFactor = 3
-	// largeStep is how many bytes a step must store to trigger returnMemory.
-	largeStep = 2 << 20
 )
 
 // session is a core and its framework. If a commit fails, the core is ahead of the store, so the session ends.
@@ -72,9 +67,11 @@ func newSession(t *Team, commit store.Commit) *session {
 			f.Kill(i.ID, i.Agent)
 		}
 	}
+	c := core.New(state, strings.ToLower(rand.Text()[:8]))
+	c.Quota = t.Quota
 	return &session{
 		team: t, commit: commit, framework: f, inbox: make(chan func(), inboxSize), suppressed: true,
-		core: core.New(state, strings.ToLower(rand.Text()[:8])), offers: map[string]resource.Resources{}, unwanted: map[string]bool{},
+		core: c, offers: map[string]resource.Resources{}, unwanted: map[string]bool{},
 	}
 }
 
@@ -142,12 +139,8 @@ func (s *session) loop(ctx context.Context) error {
 		s.takeWaiting()
 		s.core.SetUnsent(s.backlog.update(s.framework.Unsent()))
 		out, flooded := s.core.Step(), len(s.updates) > 4
-		took := time.Since(began)
 		if err := s.carryOut(ctx, out); err != nil {
 			return err
-		}
-		if out.Added >= largeStep {
-			returnMemory(ctx)
 		}
 		if recheck := began.Add(backlogRecheck); s.backlog.full() && (out.Wake.IsZero() || out.Wake.After(recheck)) {
 			out.Wake = recheck
@@ -155,20 +148,10 @@ func (s *session) loop(ctx context.Context) error {
 		if wake.Stop(); !out.Wake.IsZero() {
 			wake.Reset(time.Until(out.Wake))
 		}
-		if out.Slow {
-			_ = backoff.Sleep(ctx, slowFactor*took) // the loop ends if ctx has
-		} else if flooded { // fewer, larger steps need less CPU
+		if flooded { // fewer, larger steps need less CPU
 			time.Sleep(min(restFactor*time.Since(began), maxRest))
 		}
 	}
-}
-
-// returnMemory gives free memory back to the system. Go is slow to do that on its own, and the next step's large buffers rarely fit into
-// the gaps. It forces a garbage collection, so the team then pauses for as long as that took.
-func returnMemory(ctx context.Context) {
-	began := time.Now()
-	debug.FreeOSMemory()
-	_ = backoff.Sleep(ctx, time.Since(began)) // the loop ends if ctx has
 }
 
 // takeWaiting runs the functions in the inbox until the step is full, or has taken too long.

@@ -14,13 +14,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -33,10 +32,6 @@ const (
 	eventBuffer = 2048
 )
 
-// MaxBehind is how many bytes a team can store during a plan, or while one of its clients is reading a response. Both keep the replaced
-// data in memory.
-const MaxBehind = 10 << 20
-
 // Team has the jobs of some people. Set its fields before the first call. It's then safe for concurrent use.
 type Team struct {
 	// User runs the tasks that name no user, whatever their images say. It and Role can be empty; see FrameworkRole and DefaultUser.
@@ -48,13 +43,15 @@ type Team struct {
 	Masters   *leader.Client
 	Store     *store.Store
 	Log       *slog.Logger
+	// Quota is that of core.Core.
+	Quota int64
 
 	// session is nil unless this scheduler leads.
 	session atomic.Pointer[session]
 	problem atomic.Pointer[string]
 	added   atomic.Int64
 
-	// planning makes plans take turns, so that they take at most one CPU.
+	// planning is held during a plan. Each needs a copy of all the team's instances.
 	planning sync.Mutex
 
 	events eventLog
@@ -94,7 +91,7 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 	var err error
 	stored := make(chan struct{})
 	s.post(func() {
-		if err = ctx.Err(); err == nil {
+		if err = context.Cause(ctx); err == nil {
 			result, err = call(s.core)
 		}
 		s.askers = append(s.askers, stored)
@@ -104,19 +101,6 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 		return result, err
 	case <-s.done:
 		return none, store.ErrNotLeader
-	}
-}
-
-// Pacer returns a function to call between the jobs of a request. Checking a job can take milliseconds, and all teams share the CPUs, so the
-// function pauses after every tenth of a second. It returns ctx's error.
-func Pacer(ctx context.Context) func() error {
-	began := time.Now()
-	return func() error {
-		if took := time.Since(began); took >= 100*time.Millisecond {
-			_ = backoff.Sleep(ctx, slowFactor*took) // the error is returned below
-			began = time.Now()
-		}
-		return ctx.Err()
 	}
 }
 
@@ -131,9 +115,8 @@ func normalize(ctx context.Context, s *job.Submission) error {
 		}
 		s.Secrets[name] = bytes.Clone(value) // the JSON decoder also allocates room for line breaks in base64, which no limit counts
 	}
-	pace := Pacer(ctx)
 	for n := range s.Jobs {
-		if err := cmp.Or(s.Jobs[n].Normalize(), pace()); err != nil {
+		if err := cmp.Or(s.Jobs[n].Normalize(), context.Cause(ctx)); err != nil {
 			return err
 		}
 	}
@@ -177,24 +160,13 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.runPlan(ctx, plan, s)
-}
-
-// runPlan waits for its turn, and plans with the current state.
-func (t *Team) runPlan(ctx context.Context, plan core.Planner, s job.Submission) ([]job.Plan, error) {
+	admit.From(ctx).Pause() // the team's changes must not wait behind its plans
 	t.planning.Lock()
 	defer t.planning.Unlock()
-	began, limit := time.Now(), t.Added()+MaxBehind
-	return plan(t.State(), s, func(slow bool) error {
-		if slow {
-			_ = backoff.Sleep(ctx, slowFactor*time.Since(began)) // the error is returned below
-			began = time.Now()
-		}
-		if t.Added() > limit {
-			return fmt.Errorf("%w: the team has stored over %d MiB during the plan; try again", job.ErrConflict, MaxBehind>>20)
-		}
-		return ctx.Err()
-	})
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return plan(t.State(), s, func() error { return context.Cause(ctx) })
 }
 
 // Rollback deploys an earlier version of a job. 0 means the one that was stable before the current one.

@@ -134,29 +134,6 @@ func TestLogHasOnlyTheFirstNames(t *testing.T) {
 	}
 }
 
-// A plan with slow expressions can take minutes, and keeps the state that it began with in memory.
-func TestPlanEndsWhenItsStateIsOld(t *testing.T) {
-	t.Parallel()
-	s, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	team := &Team{Store: s}
-	team.added.Store(MaxBehind)
-	_, err = team.runPlan(t.Context(), func(_ *job.State, _ job.Submission, next func(bool) error) ([]job.Plan, error) {
-		team.added.Add(MaxBehind)
-		if err := next(false); err != nil {
-			t.Errorf("at the limit: %v", err)
-		}
-		team.added.Add(1)
-		return nil, next(false)
-	}, job.Submission{})
-	if !errors.Is(err, job.ErrConflict) {
-		t.Errorf("beyond the limit: %v", err)
-	}
-}
-
 // Base64 can have any number of line breaks. Limits count only the decoded bytes, so those must not keep more memory.
 func TestLineBreaksInSecretsTakeNoMemory(t *testing.T) {
 	t.Parallel()
@@ -176,22 +153,4 @@ func TestJobsAreNotCheckedAfterAHangUp(t *testing.T) {
 	if err := normalize(ctx, &job.Submission{Jobs: []job.Spec{valid, {Name: "Invalid"}}}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want it to stop after the first job", err)
 	}
-}
-
-func TestPacerPausesOnlyLongWork(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		pace := Pacer(t.Context())
-		for _, c := range []struct{ work, pause time.Duration }{
-			{60 * time.Millisecond, 0},
-			{60 * time.Millisecond, slowFactor * 120 * time.Millisecond},
-			{60 * time.Millisecond, 0},
-		} {
-			time.Sleep(c.work)
-			began := time.Now()
-			if must(t, pace()); time.Since(began) != c.pause {
-				t.Errorf("paused for %v, want %v", time.Since(began), c.pause)
-			}
-		}
-	})
 }

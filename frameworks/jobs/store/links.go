@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 const greetingTime = 3 * time.Second
@@ -60,12 +58,8 @@ func (f *folder) dial(ctx context.Context, id, address string) (conn net.Conn, a
 	return conn, answer, err
 }
 
-// secure returns a TLS listener on which sources take turns, because an election needs new connections, and schedulers don't wait long for them.
-func secure(l net.Listener, settings *tls.Config) net.Listener {
-	const maxWaiting, memory = 1000, 4 << 20
-	l = strangers.PeerQueue(l, func() int { return maxWaiting })
-	return tls.NewListener(strangers.Limit(l, strangers.Handshakes(memory)), settings)
-}
+// maxConnections limits those of other schedulers, and of callers that haven't shown the key yet.
+const maxConnections = 1000
 
 // links implements raft.StreamLayer.
 type links struct {
@@ -121,7 +115,6 @@ func (l *links) greet(conn net.Conn) {
 	defer time.AfterFunc(greetingTime, func() { conn.Close() }).Stop()
 	var call greeting
 	if s := l.store; json.NewDecoder(conn).Decode(&call) == nil {
-		strangers.Trust(conn)
 		welcome := call.ID == s.id && l.join(call.Group)
 		if (greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address}).send(conn) == nil && welcome {
 			select {

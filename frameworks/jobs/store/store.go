@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/raftfix"
 )
 
@@ -94,11 +95,12 @@ func (s *Store) startAlone() (err error) {
 }
 
 func (s *Store) startWithPeers(ctx context.Context) error {
-	listener, err := net.Listen("tcp", s.options.Listen)
+	l, err := net.Listen("tcp", s.options.Listen)
 	if err != nil {
 		return err
 	}
-	c, links := s.config(), newLinks(s, secure(listener, s.options.TLS), ctx.Done())
+	l = tls.NewListener(listener.Limit(l, maxConnections, s.options.Log), s.options.TLS)
+	c, links := s.config(), newLinks(s, l, ctx.Done())
 	transport := raftfix.NewTransport(raft.NewNetworkTransport(links, 2, 10*time.Second, c.LogOutput), s.snapshots, ctx.Done())
 	if s.raft, err = raft.NewRaft(c, s.fsm, s.db, s.db, s.snapshots, transport); err != nil {
 		return errors.Join(err, transport.Close())

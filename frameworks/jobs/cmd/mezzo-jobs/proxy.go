@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -33,9 +32,6 @@ func (a *app) newProxy() *cobra.Command {
 			handler, err := balancer.New(ctx, a.client, args[0], port)
 			if err != nil {
 				return err
-			}
-			if os.Getenv("GOMEMLIMIT") == "" {
-				debug.SetMemoryLimit(balancer.MemoryLimit)
 			}
 			say("%s is at http://%s", args[0], l.Addr())
 			return balancer.Serve(ctx, l, handler)

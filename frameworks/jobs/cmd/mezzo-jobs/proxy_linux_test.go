@@ -13,7 +13,7 @@ import (
 
 // Clients that connect to localhost try ::1 first, and would send their requests to whoever listens there.
 func TestOthersCantListenOnTheProxysOtherLocalhost(t *testing.T) {
-	t.Setenv("GOMEMLIMIT", "1GiB")       // otherwise, the proxy sets a limit for the whole process
+	t.Parallel()
 	free, err := net.Listen("tcp", ":0") // on all addresses
 	if err != nil {
 		t.Fatal(err)
