@@ -1,4 +1,3 @@
-// Package osthread runs code that changes its thread for good, for example by entering a namespace.
 package osthread
 
 import (

@@ -8,16 +8,9 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/master"
 )
 
 const gcPercent = 50
-
-func hasManyAgents(s *master.State) bool {
-	registered, expected := s.AgentCounts()
-	return registered+expected >= 1000
-}
 
 const (
 	// frugalPercent replaces gcPercent for at least frugalTime, because each change stops the world.

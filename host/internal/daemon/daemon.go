@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/internal/osthread"
 	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -113,7 +114,6 @@ func (o *Options) begin(ctx context.Context) error {
 	if err := o.observe(ctx); err != nil {
 		return err
 	}
-	reserveThreads()
 	ram.LimitHeap()
 	for _, w := range o.Settings.Warnings {
 		o.Log.Warn(w)
@@ -169,6 +169,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { o.end(err) }()
+	osthread.Reserve()
 	if err := securedAgent(o.Settings.Agent).start(ctx, o.Log); err != nil {
 		return err
 	}
@@ -203,6 +204,7 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { o.end(err) }()
+	osthread.Reserve()
 	if err := errors.Join(securedMaster(o.Settings.Master).start(ctx, o.Log), securedAgent(o.Settings.Agent).start(ctx, o.Log)); err != nil {
 		return err
 	}

@@ -38,7 +38,6 @@ type epoch struct {
 	loop       *masterLoop
 	timers     *timers[master.TimerID]
 	departures departures
-	collector  collector
 	driver     *pluginallocator.Driver // nil without an allocator
 	// registering has a value for each registration that is on its way to the state machine.
 	registering chan struct{}
@@ -75,7 +74,6 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	})
 	m.feed.Publish(machine.Changes())
 	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
-		e.collector.update(load{large: hasManyAgents(e.loop.State()), streams: m.api.Streams().Len()})
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
 			return nil
@@ -129,8 +127,6 @@ func orNone[T int | time.Duration](n T) T {
 func (e *epoch) start() {
 	e.loop.Post(master.Started{})
 	e.done.Go(func() {
-		e.collector.watch()
-		defer e.collector.stop()
 		if err := e.loop.Run(e.ctx); err != nil {
 			e.fail(fmt.Errorf("run the master: %w", err))
 		}

@@ -50,7 +50,6 @@ type masterDaemon struct {
 	proxy   *proxy.Proxy
 	budget  *endpoint.Budget
 	gate    *admit.Gate
-	spare   spareProcessors
 
 	listener   net.Listener
 	localhost  *os.File // the listener's port on the other loopback address; may be nil

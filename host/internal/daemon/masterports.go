@@ -150,9 +150,6 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 		}()
 	}
 	ev := master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg)
-	if ev.Size() >= heavyMessage { // more are likely to follow
-		h.epoch.daemon.spare.want()
-	}
 	switch msg.GetBody().(type) {
 	case *linkv1.ToMaster_Update, *linkv1.ToMaster_OperationUpdate, *linkv1.ToMaster_ExecutorExited, *linkv1.ToMaster_Message:
 		// One tenant can make all agents send these at once.

@@ -1,6 +1,4 @@
-//go:build linux
-
-package daemon
+package osthread
 
 import (
 	"os"
@@ -33,7 +31,7 @@ func TestFullProcessTable(t *testing.T) {
 
 // blockThreads blocks many threads in system calls while no more can be made.
 func blockThreads(t *testing.T) {
-	reserveThreads()
+	Reserve()
 	if err := unix.Setrlimit(unix.RLIMIT_NPROC, &unix.Rlimit{Cur: 1, Max: 1}); err != nil {
 		t.Fatal(err)
 	}

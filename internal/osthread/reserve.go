@@ -1,4 +1,5 @@
-package daemon
+// Package osthread runs code that changes its thread for good, for example by entering a namespace. It also keeps threads in reserve.
+package osthread
 
 import (
 	"runtime"
@@ -8,9 +9,9 @@ import (
 // spareThreads is more than a busy daemon has blocked in system calls at a time.
 const spareThreads = 64
 
-// reserveThreads makes threads before they are needed. When somebody fills the process table, there are no more to be had, and
+// Reserve makes threads before they are needed. When tasks fill the process table, there are no more to be had, and
 // Go ends a program that needs one. It keeps those that have nothing to do.
-func reserveThreads() {
+func Reserve() {
 	if runtime.GOOS == "windows" { // it has no such table, so they would only cost memory
 		return
 	}
