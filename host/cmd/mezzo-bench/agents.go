@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	"github.com/mezzo-cluster/mezzo/internal/listener"
@@ -97,11 +98,21 @@ func (m *masters) startAgents(ctx context.Context, c *crowd.Crowd, from, to int)
 		if err != nil {
 			return err
 		}
+		if m.defaults {
+			dial = dialFrom(r.GetHttpAddress())
+		}
 		if err := c.Add(ctx, r, m.listeners, dial); err != nil {
 			return err
 		}
 	}
 	return c.Registered(ctx, 0)
+}
+
+// dialFrom returns a link.Dial whose connections come from the host of a simulated agent's address.
+func dialFrom(agent string) link.Dial {
+	host, _, _ := net.SplitHostPort(agent)
+	d := net.Dialer{KeepAlive: -1, LocalAddr: &net.TCPAddr{IP: net.ParseIP(host)}}
+	return func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
 }
 
 func errTooManyAgents(most int) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -44,37 +45,69 @@ type heldOffer struct {
 	*mesos.Offer
 
 	by *testScheduler
+	at time.Time
 }
 
-// startLoad subscribes frameworks, which stay until ctx ends.
+// nextOffer waits for an offer that is still valid. It declines those that could time out.
+func nextOffer(ctx context.Context, offers <-chan heldOffer) (heldOffer, error) {
+	const stale = 4 * time.Minute // offer_timeout is 5
+	for {
+		select {
+		case <-ctx.Done():
+			return heldOffer{}, ctx.Err()
+		case o := <-offers:
+			if _, rescinded := o.by.rescinded.LoadAndDelete(o.GetId().GetValue()); rescinded {
+				continue
+			}
+			if time.Since(o.at) < stale {
+				return o, nil
+			}
+			if err := o.by.launch(ctx, o.Offer, nil); err != nil {
+				return o, err
+			}
+		}
+	}
+}
+
+// startLoad subscribes frameworks of one principal, which stay until ctx ends.
 func (m *masters) startLoad(ctx context.Context, frameworks int) (*load, error) {
 	l := &load{
 		frameworks: frameworks, fail: m.fail, offers: make(chan heldOffer, mostOffers), unfinished: make(chan struct{}, mostUnfinished),
 		accepted: map[string]time.Time{},
 	}
 	for range frameworks {
-		s, err := subscribe(ctx, m.all[0].master)
+		s, err := subscribeWith(ctx, m.all[0].master, m.authorization(team), &scheduler.Call_Subscribe{FrameworkInfo: teamFramework()})
 		if err != nil {
 			return nil, err
 		}
 		for range callsPerFramework {
-			go func() { l.fail(l.serve(ctx, s)) }()
+			go func() { l.fail(s.serve(ctx, l.offers, l.updated)) }()
 		}
 	}
 	return l, nil
 }
 
-func (l *load) serve(ctx context.Context, s *testScheduler) (err error) {
+// serve passes on offers and updates, until ctx or the stream ends.
+func (s *testScheduler) serve(ctx context.Context, offers chan<- heldOffer,
+	updated func(context.Context, *testScheduler, *mesos.TaskStatus, time.Time) error,
+) (err error) {
 	for err == nil {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case e := <-s.events:
 			for _, o := range e.event.GetOffers().GetOffers() {
-				l.offers <- heldOffer{o, s}
+				offers <- heldOffer{o, s, e.at}
 			}
-			if err = e.err; e.event.GetType() == scheduler.Event_UPDATE {
-				err = l.updated(ctx, s, e.event.GetUpdate().GetStatus(), e.at)
+			switch {
+			case e.err != nil:
+				err = fmt.Errorf("read the framework's stream: %w", e.err)
+			case e.event.GetError() != nil:
+				err = errors.New(e.event.GetError().GetMessage())
+			case e.event.GetRescind() != nil:
+				s.rescinded.Store(e.event.GetRescind().GetOfferId().GetValue(), true)
+			case e.event.GetUpdate() != nil:
+				err = updated(ctx, s, e.event.GetUpdate().GetStatus(), e.at)
 			}
 		}
 	}
@@ -102,16 +135,15 @@ func (l *load) updated(ctx context.Context, s *testScheduler, status *mesos.Task
 // launch launches n tasks, with one ACCEPT if the next offer has room for them.
 func (l *load) launch(ctx context.Context, n int) error {
 	for n > 0 {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case o := <-l.offers:
-			fit := min(n, roomIn(o.Offer))
-			if err := l.accept(ctx, o, fit); err != nil {
-				return err
-			}
-			n -= fit
+		o, err := nextOffer(ctx, l.offers)
+		if err != nil {
+			return err
 		}
+		fit := min(n, roomIn(o.Offer))
+		if err := l.accept(ctx, o, fit); err != nil {
+			return err
+		}
+		n -= fit
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func (b *busyMaster) start(ctx context.Context) (*load, error) {
 }
 
 func newMaster(r *report, bin *string) *cobra.Command {
-	b, tasks, perAccept := &busyMaster{}, 0, 0
+	b, tasks, perAccept := &busyMaster{masters: masters{defaults: true}}, 0, 0
 	cmd := b.command(r, bin, "master", "Measure how many tasks a master handles, and how quickly", func(ctx context.Context) ([]figure, error) {
 		posts, err := barePosts(ctx, b.frameworks*callsPerFramework, tasks)
 		l, startErr := b.start(ctx)

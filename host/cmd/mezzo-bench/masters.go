@@ -40,6 +40,10 @@ type masters struct {
 	// tasks is how many the agents have from the start.
 	followers, agents, tasks int
 	secured, opa             bool
+	// defaults turns authentication on and leaves all limits as they are, except for settings. Each agent then has an address of its own.
+	defaults bool
+	settings []string
+	secret   string // of all principals
 
 	crowd crowd.Crowd
 	// fail ends the benchmark.
@@ -57,15 +61,19 @@ const memberHCL = `master {
   raft_listen   = %q
   raft_key_file = %q
   insecure      = true
+  %s`
+
+// manyAgentsHCL makes room for as many agents as there are open files, all with one address or certificate.
+const manyAgentsHCL = `
   max_agents_per_certificate = 100000
   max_http_connections       = 400
   offer_timeout              = "0s"
   max_principal_memory       = "4GiB"
-  %s`
+`
 
 // command returns a benchmark that starts the masters, measures something, and removes them.
 func (m *masters) command(r *report, bin *string, name, short string, measure func(context.Context) ([]figure, error)) *cobra.Command {
-	return &cobra.Command{Use: name, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) (err error) {
+	cmd := &cobra.Command{Use: name, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) (err error) {
 		programs, absErr := filepath.Abs(*bin)
 		dir, err := os.MkdirTemp("", "mezzo-bench-")
 		defer func() { err = errors.Join(err, m.stop(), os.RemoveAll(dir)) }()
@@ -91,9 +99,14 @@ func (m *masters) command(r *report, bin *string, name, short string, measure fu
 		}
 		return r.print([]string{
 			fmt.Sprintf("masters: %d, on one disk; allocator drf; authorizer opa: %t; mutual TLS: %t", len(m.all), m.opa, m.secured),
+			fmt.Sprintf("authentication and default limits: %t; other settings: %q", m.defaults, m.settings),
 			fmt.Sprintf("%d simulated agents with real connections, and %d tasks from the start", m.agents, m.tasks),
 		}, figures)
 	}}
+	if m.defaults {
+		cmd.Flags().StringArrayVar(&m.settings, "setting", nil, `a line for the master block, such as 'max_principal_memory = "1GiB"'`)
+	}
+	return cmd
 }
 
 // countCPU returns a function that returns the CPU seconds from now on: of the living masters with their plugins, and of this
@@ -130,12 +143,10 @@ func (m *masters) residentMB() float64 {
 
 // configure prepares the masters in a folder.
 func (m *masters) configure(ctx context.Context, bin, dir string) error {
-	key, block := filepath.Join(dir, "raft.key"), ""
-	ports, err := freePorts(9)
-	if err = cmp.Or(err, os.WriteFile(key, []byte(rand.Text()+rand.Text()), 0o600)); err == nil && m.secured {
-		block, err = m.secure(dir)
-	}
-	if err != nil {
+	key := filepath.Join(dir, "raft.key")
+	ports, portsErr := freePorts(9)
+	block, err := m.block(dir)
+	if err := cmp.Or(err, portsErr, os.WriteFile(key, []byte(rand.Text()+rand.Text()), 0o600)); err != nil {
 		return err
 	}
 	m.agent.Insecure, m.agent.Masters, m.listeners = true, ports[:1+m.followers], ports[3:4+m.followers]
@@ -157,8 +168,24 @@ func (m *masters) configure(ctx context.Context, bin, dir string) error {
 		m.all, registries = append(m.all, c), append(registries, o)
 	}
 	m.client = &client.Client{}
-	m.client.Client, err = leader.New(leader.Config{Masters: m.agent.Masters, TLS: m.tls})
+	conf := leader.Config{Masters: m.agent.Masters, TLS: m.tls}
+	if m.defaults {
+		conf.Principal, conf.Secret = admin, m.secret
+	}
+	m.client.Client, err = leader.New(conf)
 	return cmp.Or(err, raftstore.Create(registries...))
+}
+
+// block returns what the master block has besides addresses and folders.
+func (m *masters) block(dir string) (text string, err error) {
+	switch {
+	case m.defaults:
+		text, err = m.authenticate(dir)
+		return text + strings.Join(m.settings, "\n"), err
+	case m.secured:
+		text, err = m.secure(dir)
+	}
+	return manyAgentsHCL + text, err
 }
 
 // secure creates one certificate for everybody, and returns the tls block.

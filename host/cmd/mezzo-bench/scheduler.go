@@ -9,6 +9,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -22,10 +23,14 @@ import (
 type testScheduler struct {
 	url    string
 	stream string
-	id     *mesos.FrameworkID
-	events chan stamped
-	body   io.Closer
-	offers []*mesos.Offer // those that next has seen
+	// authorization is the header with its credentials, or empty.
+	authorization string
+	reader        slowReader // of its stream
+	rescinded     sync.Map   // IDs of offers, until nextOffer skips them
+	id            *mesos.FrameworkID
+	events        chan stamped
+	body          io.Closer
+	offers        []*mesos.Offer // those that next has seen
 }
 
 // keptAlive keeps enough connections for frameworks that make several calls at a time.
@@ -45,11 +50,17 @@ func subscribe(ctx context.Context, master string) (*testScheduler, error) {
 
 // subscribeAs adds a framework whose tasks run as user.
 func subscribeAs(ctx context.Context, master, user string) (*testScheduler, error) {
-	s := &testScheduler{url: "http://" + master + "/api/v1/scheduler", events: make(chan stamped, 1<<16)}
-	call := &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
+	return subscribeWith(ctx, master, "", &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
 		User: &user, Name: proto.String("bench"), FailoverTimeout: proto.Float64(60), Checkpoint: proto.Bool(true),
-	}}}
-	resp, err := s.post(ctx, call)
+	}})
+}
+
+// subscribeWith subscribes any framework. authorization may be empty.
+func subscribeWith(ctx context.Context, master, authorization string, call *scheduler.Call_Subscribe) (*testScheduler, error) {
+	s := &testScheduler{
+		url: "http://" + master + "/api/v1/scheduler", authorization: authorization, id: call.GetFrameworkInfo().GetId(), events: make(chan stamped, 1<<16),
+	}
+	resp, err := s.post(ctx, &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: call})
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +70,8 @@ func subscribeAs(ctx context.Context, master, user string) (*testScheduler, erro
 		return nil, fmt.Errorf("SUBSCRIBE: %s: %s", resp.Status, text)
 	}
 	s.stream, s.body = resp.Header.Get("Mesos-Stream-Id"), resp.Body
-	go s.read(resp.Body)
+	s.reader.Reader = resp.Body
+	go s.read(&s.reader)
 	e, err := s.next(ctx, scheduler.Event_SUBSCRIBED)
 	if err != nil {
 		return nil, err
@@ -117,6 +129,9 @@ func (s *testScheduler) post(ctx context.Context, call *scheduler.Call) (*http.R
 	req.Header.Set("Accept", "application/x-protobuf")
 	if s.stream != "" {
 		req.Header.Set("Mesos-Stream-Id", s.stream)
+	}
+	if s.authorization != "" {
+		req.Header.Set("Authorization", s.authorization)
 	}
 	return keptAlive.Do(req)
 }

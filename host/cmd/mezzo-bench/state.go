@@ -20,7 +20,7 @@ import (
 const pollers = 5
 
 func newState(r *report, bin *string) *cobra.Command {
-	b := &busyMaster{}
+	b := &busyMaster{masters: masters{defaults: true}}
 	cmd := b.command(r, bin, "state", "Measure GET_STATE, and launches while five clients poll it", func(ctx context.Context) ([]figure, error) {
 		l, err := b.start(ctx)
 		if err != nil {
@@ -100,7 +100,7 @@ func (m *masters) getState(ctx context.Context, media string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	req.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/" + media}}
+	req.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/" + media}, "Authorization": {m.authorization(admin)}}
 	resp, err := keptAlive.Do(req)
 	if err != nil {
 		return 0, err

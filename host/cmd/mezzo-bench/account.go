@@ -1,0 +1,42 @@
+package main
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"google.golang.org/protobuf/proto"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// The principals of the shipped policies: an administrator, and a team with its role.
+const (
+	admin    = "operator"
+	team     = "web"
+	teamRole = "eng/web"
+)
+
+// authenticate gives both principals a secret, and returns the authentication block.
+func (m *masters) authenticate(dir string) (string, error) {
+	m.secret = rand.Text()
+	file := filepath.Join(dir, "credentials.json")
+	text := fmt.Appendf(nil, `{"credentials": [{"principal": %q, "secret": %[3]q}, {"principal": %[2]q, "secret": %[3]q}]}`, admin, team, m.secret)
+	return fmt.Sprintf("authentication \"basic\" {\n credentials_file = %q\n}\n", file), os.WriteFile(file, text, 0o600)
+}
+
+// authorization returns a principal's header.
+func (m *masters) authorization(principal string) string {
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(principal+":"+m.secret))
+}
+
+// teamFramework describes a framework that the shipped policies allow the team.
+func teamFramework() *mesos.FrameworkInfo {
+	return &mesos.FrameworkInfo{
+		User: proto.String("nobody"), Name: proto.String("bench"), Principal: proto.String(team), Roles: []string{teamRole},
+		FailoverTimeout: proto.Float64(3600), Checkpoint: proto.Bool(true),
+		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
+	}
+}
