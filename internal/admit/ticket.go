@@ -52,6 +52,16 @@ func (t *Ticket) Hold(bytes int64) error {
 	return nil
 }
 
+// Seated returns the request's class, and whether it has seats there.
+func (t *Ticket) Seated() (Class, bool) {
+	if t == nil || t.gate == nil {
+		return 0, false
+	}
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	return t.class, t.seated
+}
+
 // Pause gives up the request's seats. Call it before waiting for something that can take long, such as the client. It is idempotent.
 func (t *Ticket) Pause() {
 	if t == nil || t.gate == nil {

@@ -38,8 +38,7 @@ func NewAgent(c AgentConfig) http.Handler {
 		daemon.AddMetrics = c.addProviderMetrics
 	}
 	mux := endpoint.NewMux(proxy.Callers{Authenticator: c.Authenticator}, "slave(1)")
-	mux.LimitOpen(c.OpenRequests, c.Budget)
-	mux.LimitAudited(c.Audit)
+	mux.Gate = c.Gate
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, reading, c.Log),

@@ -33,7 +33,7 @@ type Common struct {
 	Authenticator auth.Authenticator
 	// Gate admits requests; nil admits all.
 	Gate *admit.Gate
-	// OpenRequests limits the open requests of each principal; 0 means no limit.
+	// OpenRequests is ignored.
 	OpenRequests int
 	// Budget limits the memory for each principal's open requests; nil means no limit.
 	Budget *endpoint.Budget
@@ -88,7 +88,7 @@ type MasterConfig struct {
 	StreamLimit stream.Limit
 	// Considered waits until the allocator has considered all changes so far; nil doesn't wait.
 	Considered func(context.Context)
-	// OnHeavy is called before a CPU-intensive call is decoded. It may be nil.
+	// OnHeavy is ignored.
 	OnHeavy func()
 	// Replies delivers the state machine's replies to the requests that wait for them.
 	Replies *change.Replies
@@ -115,7 +115,6 @@ func NewMaster(c MasterConfig) *Master {
 		c.StreamLimit = stream.DefaultLimit()
 	}
 	reader, changes := endpoint.NewCalls(), change.NewSender(c.Master, c.Audit, c.Replies, c.Considered)
-	reader.OnHeavy, reader.Budget = c.OnHeavy, c.Budget
 	calls := scheduler.New(scheduler.Config{
 		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Limit: c.StreamLimit, Log: c.Log,
 		Decorate: c.Decorate, Tracer: c.Tracer, Throttles: c.Throttles,
@@ -131,8 +130,7 @@ func NewMaster(c MasterConfig) *Master {
 	daemon := c.about("master", masterapi.RealmRead, masterMetrics(c.Master, calls, c.Started))
 	daemon.AddMetrics, daemon.Reading = addFrameworkMetrics(c.Master, calls, c.Control), reading
 	mux := endpoint.NewMux(c.Authenticator, "master")
-	mux.LimitOpen(c.OpenRequests, c.Budget)
-	mux.LimitAudited(c.Audit)
+	mux.Gate = c.Gate
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(masterapi.New(masterapi.Config{
 		Leadership: c.Leadership, Control: c.Control, Calls: reader, Changes: changes,
@@ -140,13 +138,13 @@ func NewMaster(c MasterConfig) *Master {
 		Reading: reading, Large: endpoint.NewAllowance(maxReadingLarge), About: daemon, Cluster: c.Cluster,
 	}).Routes()...)
 	mux.Handle(endpoint.Route{
-		Path: scheduler.Path, Methods: []string{http.MethodPost}, Realm: realmScheduler,
+		Path: scheduler.Path, Methods: []string{http.MethodPost}, Realm: realmScheduler, Class: endpoint.ByType,
 		Handler: endpoint.LeaderOnly(c.Leadership, calls.Handle),
 	}, endpoint.Route{Path: scheduler.ChoicesPath, Exact: true, Methods: []string{http.MethodPost}, Realm: realmScheduler, Handler: calls.Choices})
 	if c.Proxy != nil {
 		mux.Handle(endpoint.Route{
 			Path: proxy.Path, Methods: []string{http.MethodGet, http.MethodHead, http.MethodPost}, Realm: masterapi.RealmWrite,
-			Body: endpoint.MessageOrStream, Handler: endpoint.LeaderOnly(c.Leadership, c.Proxy.Handle),
+			Body: endpoint.MessageOrStream, Class: endpoint.In(admit.Streams), Handler: endpoint.LeaderOnly(c.Leadership, c.Proxy.Handle),
 		})
 	}
 	mux.Handle(c.Extra...)

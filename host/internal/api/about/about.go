@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/duration"
@@ -61,16 +62,19 @@ type Daemon struct {
 	Started time.Time
 }
 
+// monitoring keeps requests for metrics from waiting behind other reads. Without authentication, all reads have the same principal.
+const monitoring = " (metrics)"
+
 // Routes returns the endpoints that every daemon has.
 func (d *Daemon) Routes() []endpoint.Route {
 	return []endpoint.Route{
-		{Path: "/health", Handler: d.health},
+		{Path: "/health", Exempt: true, Handler: d.health},
 		{Path: "/version", Handler: d.version},
 		{Path: "/flags", Realm: d.Realm, Methods: []string{http.MethodGet, http.MethodHead}, Handler: d.flags},
-		{Path: "/metrics/snapshot", Realm: d.Realm, Handler: d.snapshot},
-		{Path: "/metrics", Realm: d.Realm, Exact: true, Handler: d.prometheus},
+		{Path: "/metrics/snapshot", Realm: d.Realm, Apart: monitoring, Handler: d.snapshot},
+		{Path: "/metrics", Realm: d.Realm, Exact: true, Apart: monitoring, Handler: d.prometheus},
 		{Path: "/logging/toggle", Realm: d.Realm, Handler: d.toggle},
-		{Path: profilePath, Realm: d.Realm, Handler: d.profile},
+		{Path: profilePath, Realm: d.Realm, Class: endpoint.In(admit.Streams), Handler: d.profile},
 		{Path: "/system/stats.json", Realm: d.Realm, Handler: d.system},
 	}
 }

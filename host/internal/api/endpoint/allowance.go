@@ -74,23 +74,6 @@ func (a *Allowance) Pace(ctx context.Context, who auth.Principal) error {
 	return nil
 }
 
-// turnLength is how long a request may run after Pace before it needs another turn. That's enough to read a short body that has already arrived,
-// but less than a wait in a long run queue takes.
-const turnLength = 200 * time.Microsecond
-
-type turnKey struct{}
-
-// withTurn notes in a request's context that Pace has just returned.
-func withTurn(r *http.Request) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), turnKey{}, time.Now()))
-}
-
-// hasTurn reports whether the turn that withTurn recorded is still in effect.
-func hasTurn(ctx context.Context) bool {
-	began, ok := ctx.Value(turnKey{}).(time.Time)
-	return ok && time.Since(began) < turnLength
-}
-
 // PaceReads returns a reader that calls Pace before each read from r. It's for the contents of a long response.
 func (a *Allowance) PaceReads(r io.Reader, who auth.Principal) io.Reader {
 	return pacedReader{r, a, who}

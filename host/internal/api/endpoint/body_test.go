@@ -1,35 +1,32 @@
 package endpoint
 
 import (
-	"bytes"
+	"errors"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
+	"strings"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// One principal's streams and calls can give the collector about 50 MiB to scan. Garbage is still freed before its next huge body is read.
-func TestGarbageIsFreedInAFullHeap(t *testing.T) { // not parallel: it depends on the size of the heap
-	pointers := make([]*byte, 48<<20/8)
-	runtime.GC()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", bytes.NewReader(make([]byte, maxLong)))
-	if _, err := NewCalls().readBody(r, nil, maxLong); err != nil {
-		t.Fatal(err)
+// A list of a million empty strings takes far more memory than its text.
+func TestSizeOfStrings(t *testing.T) {
+	t.Parallel()
+	body := []byte(`{"type":"REVIVE","revive":{"roles":[` + list(1_000_000, `""`) + `]}}`)
+	if size, err := decodedSize(JSON, body, &scheduler.Call{}); err != nil || size < 30<<20 {
+		t.Errorf("got %d bytes, %v; want more than 30 MiB", size, err)
 	}
-	if runtime.ReadMemStats(&after); after.NumForcedGC == before.NumForcedGC {
-		t.Error("the body was read without freeing garbage first")
-	}
-	runtime.KeepAlive(pointers)
 }
 
-// Older endpoints wrap a body in a call. Copying 16 MiB to make room for those few bytes would hold up the whole daemon.
-func TestWrappedBodyFitsItsBuffer(t *testing.T) {
+// A body of 3 MB that would take 250 MB in memory is refused.
+func TestBodiesOfEmptyMessages(t *testing.T) {
 	t.Parallel()
-	const announced, wrapping = 1 << 20, 100
-	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", bytes.NewReader(make([]byte, announced+wrapping)))
-	if body, err := NewCalls().readBody(r, nil, announced); err != nil || cap(body) > announced*5/4 {
-		t.Errorf("got a buffer of %d bytes for %d, and the error %v", cap(body), len(body), err)
+	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"type":"ACCEPT","accept":{"operations":[`+list(1_000_000, "{}")+`]}}`))
+	r.Header.Set("Content-Type", TypeJSON)
+	_, err := NewCalls().Read(r, auth.Anonymous, &scheduler.Call{})
+	if answer, ok := errors.AsType[*Error](err); !ok || answer.Status != http.StatusRequestEntityTooLarge {
+		t.Fatalf("got %v, want a 413", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
 
@@ -42,14 +43,22 @@ func NotFound() *Error { return Errorf(http.StatusNotFound, "404 Not Found.") }
 // Unavailable returns a 503 that asks the client to try again after the given time.
 func Unavailable(after time.Duration, format string, args ...any) *Error {
 	e := Errorf(http.StatusServiceUnavailable, format, args...)
-	e.Header = http.Header{"Retry-After": {strconv.Itoa(max(1, int(after.Seconds())))}}
+	e.Header = retryAfter(after)
 	return e
 }
 
-// Fail writes err as the response. An *Error has its own status; any other error becomes a 500.
+func retryAfter(after time.Duration) http.Header {
+	return http.Header{"Retry-After": {strconv.Itoa(max(1, int(after.Seconds())))}}
+}
+
+// Fail writes err as the response. An *Error or an *admit.Refusal has its own status; any other error becomes a 500.
 func Fail(w http.ResponseWriter, err error) {
 	var e *Error
-	if !errors.As(err, &e) {
+	if refusal, ok := errors.AsType[*admit.Refusal](err); ok {
+		if e = Errorf(refusal.Status, "%s", refusal); refusal.RetryAfter > 0 {
+			e.Header = retryAfter(refusal.RetryAfter)
+		}
+	} else if !errors.As(err, &e) {
 		e = Errorf(http.StatusInternalServerError, "%s", err.Error())
 	}
 	for name, values := range e.Header {

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/origin"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 )
 
 // Handler answers a request from the caller who. If it returns an error, the error becomes the response (see Fail), so
@@ -32,40 +32,43 @@ type Route struct {
 	// matches.
 	Exact bool
 	// Body says whether the body of a request may be a stream.
-	Body    Body
+	Body Body
+	// Class returns the class of a request at the gate; see In and ByType. If it's nil, requests with GET or HEAD are reads, and so are all
+	// requests if Methods is empty. Others are changes. Requests to a route without a Realm are always from strangers.
+	Class func(*http.Request) admit.Class
+	// Apart is appended to the principal's name at the gate, so that the route's requests don't wait behind the principal's others.
+	Apart string
+	// Exempt lets requests bypass the gate. It's for handlers that take less time than a refusal, or that pass the request to another Mux.
+	Exempt  bool
 	Handler Handler
 }
 
 // Mux routes requests as libprocess does: to the longest route that is a prefix of the request's path, segment by
 // segment. Trailing slashes and unknown segments at the end are ignored, and so is a first segment that is one of the
 // server's names, as in /master/state.
+//
+// It admits each request at the gate. A handler finds the request's ticket with admit.From.
 type Mux struct {
+	// Gate admits requests; nil admits all. Set it before the Mux serves requests.
+	Gate *admit.Gate
+
 	aliases []string
 	auth    auth.Authenticator
 	routes  map[string]Route
 	longest int // the length of the longest path in routes
-	quota   quota
-	starts  *Allowance    // see Allowance.Pace
-	audit   *auth.Auditor // may be nil
 }
 
 // NewMux returns an empty Mux that authenticates requests with auth. The aliases are the server's names, such as
 // "master" or "slave(1)".
 func NewMux(auth auth.Authenticator, aliases ...string) *Mux {
-	return &Mux{aliases: aliases, auth: auth, routes: map[string]Route{}, starts: NewAllowance(1)}
+	return &Mux{aliases: aliases, auth: auth, routes: map[string]Route{}}
 }
 
-// LimitOpen limits how many requests, including event streams, each principal may have open, and charges them to a budget. Call it
-// before the Mux serves requests.
-func (m *Mux) LimitOpen(limit int, budget *Budget) {
-	m.quota.limit, m.quota.budget, m.quota.open = limit, budget, map[string]int{}
-}
+// LimitOpen does nothing. Set Gate instead.
+func (m *Mux) LimitOpen(int, *Budget) {}
 
-// LimitAudited makes a principal's requests wait while its calls fill the audit log too fast. Call it before the Mux serves requests.
-func (m *Mux) LimitAudited(audit *auth.Auditor) { m.audit = audit }
-
-// PayWithout strips suffix from a caller's name to find the principal that is charged for its requests.
-func (m *Mux) PayWithout(suffix string) { m.quota.suffix = suffix }
+// PayWithout does nothing.
+func (m *Mux) PayWithout(string) {}
 
 // Handle adds routes. It panics if a path is invalid or already has a route, since that is a bug.
 func (m *Mux) Handle(routes ...Route) {
@@ -117,48 +120,66 @@ func explainCancel(ctx context.Context, err error) error {
 	}
 }
 
-// serve answers a request. Strangers need another connection for each request: on one connection, they could have
-// thousands in a row answered while others wait.
+// serve answers a request. Strangers need another connection for each request, so that they can't keep idle ones.
 func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
-	w.Header().Set("Connection", "close")
-	route, ok := m.find(r.URL.Path)
-	if !ok {
-		return NotFound()
+	route, who, err := m.identify(w, r)
+	if err != nil || route.Realm == "" {
+		w.Header().Set("Connection", "close")
 	}
-	if len(route.Methods) > 0 && !slices.Contains(route.Methods, r.Method) {
-		return methodNotAllowed(route.Methods, r.Method)
+	switch {
+	case err != nil:
+		return err
+	case route.Exempt:
+		return route.Handler(w, r, who)
 	}
-	who := auth.Anonymous
-	if route.Realm != "" {
-		if origin.Foreign(w, r) {
-			return Errorf(http.StatusForbidden, origin.Refusal)
-		}
-		var err error
-		if who, err = m.authenticate(r, route); err != nil {
-			return err
-		}
-		w.Header().Del("Connection")
-	}
-	leave, err := m.quota.enter(r, who)
+	ticket, err := m.admit(r, &route, who)
 	if err != nil {
-		_ = m.starts.Pace(r.Context(), who) // refusals take time, too
 		return err
 	}
-	defer leave()
-	if route.Realm != "" {
-		defer strangers.TrustRequest(r.Context())()
-		if err := AwaitAudit(r.Context(), m.audit, who); err != nil {
-			return err
-		}
-		if err := m.starts.Pace(r.Context(), who); err != nil {
-			return err
-		}
-		r = withTurn(r)
+	gated := &gatedWriter{ResponseWriter: w, ticket: ticket}
+	defer gated.done()
+	r = r.WithContext(ticket.Context())
+	if route.Realm == "" {
+		r.Body = strangerBody{r.Body, ticket}
+	} else {
 		defer route.Body.admit(w, r)()
 	}
 	r, stop := whileValid(w, r, who)
 	defer stop()
-	return route.Handler(w, r, who)
+	return refusalOr(ticket.Context(), route.Handler(gated, r, who))
+}
+
+// identify returns the route and the caller of a request.
+func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who auth.Principal, err error) {
+	route, ok := m.find(r.URL.Path)
+	switch {
+	case !ok:
+		return route, who, NotFound()
+	case len(route.Methods) > 0 && !slices.Contains(route.Methods, r.Method):
+		return route, who, methodNotAllowed(route.Methods, r.Method)
+	case route.Realm == "":
+		return route, auth.Anonymous, nil
+	case origin.Foreign(w, r):
+		return route, who, Errorf(http.StatusForbidden, origin.Refusal)
+	}
+	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, address(r), 0) // until its credentials have been checked
+	if err != nil {
+		return route, who, err
+	}
+	defer stranger.Done()
+	who, err = m.authenticate(r.WithContext(stranger.Context()), route)
+	return route, who, refusalOr(stranger.Context(), err)
+}
+
+// admit waits until a request may run. Callers without a name are one principal.
+func (m *Mux) admit(r *http.Request, route *Route, who auth.Principal) (*admit.Ticket, error) {
+	if route.Realm == "" {
+		return m.Gate.Admit(r.Context(), admit.Strangers, address(r), 0)
+	}
+	if err := findLength(r); err != nil {
+		return nil, err
+	}
+	return m.Gate.Admit(r.Context(), route.class(r), who.Name+route.Apart, bodyCost(r))
 }
 
 func (m *Mux) authenticate(r *http.Request, route Route) (auth.Principal, error) {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // Limits on parameters, which stay in memory for as long as their request is open.
@@ -21,32 +21,20 @@ const (
 // malformed parameters.
 func Params(r *http.Request) (url.Values, error) { return params(r, shortForm) }
 
-// Form is Params for a request that changes something. Its form can be longer, and counts as a call of the principal until the
-// caller calls done. A form longer than shortForm is a heavy call, because it can have hundreds of resources; see maxHeavy.
-func (c *Calls) Form(r *http.Request, who auth.Principal) (form url.Values, done func(), err error) {
-	const decoded = 64 * longForm
-	release, err := c.decoded.Take(r.Context(), who, decoded)
+// Form is Params for a request that changes something. Its form can be longer, and what it decodes to is booked on the request's ticket.
+func Form(r *http.Request) (url.Values, error) {
+	const growth = 64 // a resource takes that many times its text
+	form, err := params(r, longForm)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if form, err = params(r, longForm); err != nil {
-		release()
-		return nil, nil, err
-	}
-	if formSize(form) <= shortForm {
-		return form, release, nil
-	}
-	done, err = c.admitHeavy(r.Context(), who, decoded, release)
-	return form, done, err
-}
-
-func formSize(form url.Values) (size int) {
+	size := 0
 	for _, values := range form {
 		for _, v := range values {
 			size += len(v)
 		}
 	}
-	return size
+	return form, admit.From(r.Context()).Hold(int64(growth * size))
 }
 
 func params(r *http.Request, longest int64) (url.Values, error) {

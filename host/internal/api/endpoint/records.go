@@ -9,38 +9,30 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 )
 
 // maxRecordsBody is the maximum length of a body with several calls, in bytes.
 const maxRecordsBody = 256 << 10
 
-// heavyRecords is the total decoded size at which a batch of calls counts as heavy; see maxHeavy. Acknowledgements stay below it, so they
-// don't wait for large launches.
-const heavyRecords = 4 * longBody
-
 // ReadSeveral is like Read, for a body of the type TypeRecordIO with at least one call, and at most the given number. It calls next
 // for a message to decode each of them into. JSON calls can't contain floats. Otherwise, every call in the body could have its own share of floats
 // that are slow to parse.
-func (c *Calls) ReadSeveral(r *http.Request, who auth.Principal, most int, next func() proto.Message) (done func(), err error) {
+func (c *Calls) ReadSeveral(r *http.Request, _ auth.Principal, most int, next func() proto.Message) (done func(), err error) {
 	media, err := mediaOf(r.Header, "Message-Content-Type")
 	if err != nil {
 		return nil, err
 	}
-	length := r.ContentLength
-	if length < 0 || length > maxRecordsBody {
-		length = maxRecordsBody
+	booked := int64(maxRecordsBody)
+	if r.ContentLength >= 0 {
+		booked = min(r.ContentLength, booked)
 	}
-	arrived, err := c.short.Take(r.Context(), who, 2*length)
-	if err != nil {
+	if err := admit.From(r.Context()).Hold(booked); err != nil {
 		return nil, err
 	}
-	defer arrived()
 	records, err := readRecords(http.MaxBytesReader(nil, r.Body, maxRecordsBody), most)
 	if err != nil {
-		return nil, err
-	}
-	if err := c.pace(r.Context(), who); err != nil {
 		return nil, err
 	}
 	calls, total := make([]proto.Message, len(records)), int64(0)
@@ -52,7 +44,7 @@ func (c *Calls) ReadSeveral(r *http.Request, who auth.Principal, most int, next 
 		}
 		total += size
 	}
-	if done, err = c.admit(r.Context(), who, total, total >= heavyRecords); err != nil {
+	if done, err = holdDecoded(r.Context(), total, booked); err != nil {
 		return nil, err
 	}
 	for n, record := range records {

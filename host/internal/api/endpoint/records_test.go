@@ -35,13 +35,6 @@ func TestRecordsHaveTheLimitsOfCalls(t *testing.T) {
 		id := `{"value":"` + strings.Repeat("x", 250) + `"}`
 		acknowledge := `{"type":"ACKNOWLEDGE","framework_id":` + id + `,"acknowledge":{"agent_id":` + id + `,"task_id":` + id + `,"uuid":"AAAA"}}`
 		check("slow numbers", `{"decline":{"filters":{"refuse_seconds":5e-324}}}`, "numbers are not allowed")
-
-		leave, _ := calls.starts.Admit(t.Context(), who)
-		check("during another call's turn", acknowledge, "503")
-		leave()
-
-		_, _ = calls.heavy.Take(t.Context(), who, maxHeavy)
-		check("many parts during heavy calls", `{"accept":{"operations":[`+strings.Repeat("{},", 100)+`{}]}}`, "503")
-		check("acknowledgements during heavy calls", acknowledge, "<nil>")
+		check("acknowledgements", acknowledge, "<nil>")
 	})
 }

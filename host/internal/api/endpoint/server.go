@@ -29,7 +29,7 @@ type Limits struct {
 // DefaultLimits returns the limits of every listener.
 func DefaultLimits() Limits {
 	return Limits{
-		Body: 16 << 20, BodyTimeout: 30 * time.Second, Header: 16 << 10, HeaderTimeout: 10 * time.Second,
+		Body: maxBody, BodyTimeout: 30 * time.Second, Header: 16 << 10, HeaderTimeout: 10 * time.Second,
 		IdleTimeout: 2 * time.Minute,
 	}
 }

@@ -28,7 +28,7 @@ type limitedBody struct {
 
 // admit lifts the limits from a request's body if it's a stream. Call done when the handler has returned.
 func (b Body) admit(w http.ResponseWriter, r *http.Request) (done func()) {
-	if b != MessageOrStream || r.Header.Get("Content-Type") != TypeRecordIO {
+	if b != MessageOrStream || !isRecords(r) {
 		return func() {}
 	}
 	if limited, ok := r.Body.(limitedBody); ok {
@@ -44,3 +44,6 @@ func (b Body) admit(w http.ResponseWriter, r *http.Request) (done func()) {
 
 // WaitStatusTrailer follows the output of a session, and says how its command ended.
 const WaitStatusTrailer = "Mezzo-Wait-Status"
+
+// TunnelWindow is how many bytes of a body can wait for its reader in HTTP/2, which only the master's tunnels to agents speak.
+const TunnelWindow = 256 << 10

@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	state "github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -46,6 +47,19 @@ type call struct {
 	form     func(*state.State, url.Values) (*target, error)
 	// status is the response to a change that has been accepted, if it isn't 200.
 	status int
+}
+
+// class returns the call's class at the gate. A health check doesn't wait behind reads.
+func (c call) class() admit.Class {
+	switch {
+	case c.stream != nil:
+		return admit.Streams
+	case c.change != nil, c.kind == master.Call_SET_LOGGING_LEVEL:
+		return admit.Changes
+	case c.kind == master.Call_GET_HEALTH:
+		return admit.Agents
+	}
+	return admit.Reads
 }
 
 // table returns all calls that this release implements.

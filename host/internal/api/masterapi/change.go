@@ -42,11 +42,10 @@ type target struct {
 // submit returns a handler for the form of a call.
 func (e *Endpoints) submit(c call) endpoint.Handler {
 	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
-		params, done, err := e.Calls.Form(r, who)
+		params, err := endpoint.Form(r)
 		if err != nil {
 			return err
 		}
-		defer done()
 		return e.carryOut(w, r, who, c, func(s *master.State) (*target, error) { return c.form(s, params) })
 	}
 }

@@ -81,7 +81,7 @@ func (e *Endpoints) Routes() []endpoint.Route {
 	routes := []endpoint.Route{
 		{Path: "/redirect", Exact: true, Handler: endpoint.Redirect(e.Leadership)},
 		{
-			Path: "/api/v1", Methods: []string{http.MethodPost}, Realm: RealmWrite,
+			Path: "/api/v1", Methods: []string{http.MethodPost}, Realm: RealmWrite, Class: endpoint.ByType,
 			Handler: endpoint.LeaderOnly(e.Leadership, e.operator),
 		},
 	}
@@ -127,6 +127,9 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 	}
 	media, err := endpoint.AcceptMedia(r)
 	if err != nil {
+		return err
+	}
+	if err := endpoint.Enter(r.Context(), c.class()); err != nil {
 		return err
 	}
 	response := &master.Response{Type: master.Response_Type(master.Response_Type_value[message.GetType().String()]).Enum()}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -32,6 +33,7 @@ func (u *UI) input(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 		}
 		return nil
 	}
+	admit.From(ctx).Pause()
 	socket, err := websocket.Accept(meteredWriter{w, pay}, r, nil) // refuses other origins
 	if err != nil {
 		return nil //nolint:nilerr // Accept has responded

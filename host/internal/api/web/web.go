@@ -26,6 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web/census"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // Config configures the UI. Its functions must be safe for concurrent use.
@@ -81,8 +82,8 @@ func (u *UI) Routes() []endpoint.Route {
 	return []endpoint.Route{
 		{Path: "/", Exact: true, Methods: get, Handler: u.atLeader(c.servePage)},
 		{Path: staticPath, Methods: get, Handler: c.serveFile},
-		{Path: "/ui/live", Exact: true, Methods: get[:1], Realm: u.Realm, Handler: u.live},
-		{Path: "/ui/input", Exact: true, Methods: get[:1], Realm: u.Realm, Handler: u.input},
+		{Path: "/ui/live", Exact: true, Methods: get[:1], Realm: u.Realm, Class: endpoint.In(admit.Streams), Handler: u.live},
+		{Path: "/ui/input", Exact: true, Methods: get[:1], Realm: u.Realm, Class: endpoint.In(admit.Streams), Handler: u.input},
 	}
 }
 
