@@ -5,10 +5,9 @@ import (
 	"runtime"
 	"sync"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
@@ -16,7 +15,7 @@ import (
 // once they're decoded. So commands that list tasks cut out what they don't show, before they decode the rest.
 
 // cut says what to remove from a message, by field number. A nil value removes the whole field.
-type cut map[protowire.Number]cut
+type cut map[protofield.Number]cut
 
 var (
 	// statusDetails removes labels, network_infos and limitation from a TaskStatus.
@@ -43,14 +42,14 @@ func (c cut) apply(out, message []byte) ([]byte, error) {
 	f := protofield.Scan(message)
 	for f.Next() {
 		switch inner, found := c[f.Number]; {
-		case !found || f.Type != protowire.BytesType:
+		case !found || f.Type != protofield.BytesType:
 			out = append(out, f.Whole...)
 		case inner != nil:
 			content, err := inner.apply(make([]byte, 0, min(len(f.Value), 1<<10)), f.Value)
 			if err != nil {
 				return nil, err
 			}
-			out = protowire.AppendBytes(protowire.AppendTag(out, f.Number, f.Type), content)
+			out = protofield.AppendBytes(out, f.Number, content)
 		}
 	}
 	return out, f.Err()

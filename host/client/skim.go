@@ -10,10 +10,9 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -56,7 +55,7 @@ func (s *skimmer) fields(message []byte) iter.Seq[protofield.Field] {
 }
 
 // find returns a field of a message. If it's missing, its number is 0.
-func (s *skimmer) find(message []byte, number protowire.Number) (last protofield.Field) {
+func (s *skimmer) find(message []byte, number protofield.Number) (last protofield.Field) {
 	for f := range s.fields(message) {
 		if f.Number == number {
 			last = f
@@ -106,7 +105,7 @@ func (c *Client) skimTasks(ctx context.Context) ([]*mesos.Task, *skimmer, error)
 // tasks returns the tasks of a GetTasks in the same order as Tasks.All.
 func (s *skimmer) tasks(list []byte) []*mesos.Task {
 	const active, completed, unreachable = 2, 3, 5
-	lists := map[protowire.Number][]*mesos.Task{}
+	lists := map[protofield.Number][]*mesos.Task{}
 	s.encoded = map[*mesos.Task][]byte{}
 	for f := range s.fields(list) {
 		if f.Number == active || f.Number == completed || f.Number == unreachable {

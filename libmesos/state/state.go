@@ -9,7 +9,8 @@ import (
 	"fmt"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // Variable is one version of a named value.
@@ -115,20 +116,19 @@ func (v *Variable) is(other *Variable) bool { return v != nil && bytes.Equal(v.v
 // encode returns a protobuf message with the name, the version and the value as fields 1 to 3.
 func (v *Variable) encode() (data []byte) {
 	for i, field := range [][]byte{[]byte(v.Name), v.version, v.Value} {
-		data = protowire.AppendBytes(protowire.AppendTag(data, protowire.Number(i+1), protowire.BytesType), field)
+		data = protofield.AppendBytes(data, protofield.Number(i+1), field)
 	}
 	return data
 }
 
 func decode(name string, data []byte) (*Variable, error) {
 	var fields [3][]byte
+	f := protofield.Scan(data)
 	for i := range fields {
-		rest, found := bytes.CutPrefix(data, protowire.AppendTag(nil, protowire.Number(i+1), protowire.BytesType))
-		field, n := protowire.ConsumeBytes(rest)
-		if !found || n < 0 {
+		if !f.Next() || int(f.Number) != i+1 || f.Type != protofield.BytesType {
 			return nil, errors.New("it's damaged, or another program has written it")
 		}
-		fields[i], data = field, rest[n:]
+		fields[i] = f.Value
 	}
 	return &Variable{Name: name, version: fields[1], Value: fields[2]}, nil
 }

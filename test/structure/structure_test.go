@@ -122,6 +122,15 @@ func TestOnlyPluginHostUsesGoPlugin(t *testing.T) {
 	}
 }
 
+func TestOnlyProtofieldUsesProtowire(t *testing.T) {
+	t.Parallel()
+	for _, p := range list(t, "../..", "./...") {
+		if p.ImportPath != module+"/internal/protofield" && slices.Contains(p.Imports, "google.golang.org/protobuf/encoding/protowire") {
+			t.Errorf("%s imports protowire; use internal/protofield", p.ImportPath)
+		}
+	}
+}
+
 func TestAPIDoesntImportDaemon(t *testing.T) {
 	t.Parallel()
 	forbid(t, list(t, "../..", "./host/internal/api/...", "./host/internal/auth/..."), module+"/host/internal/daemon", module+"/host/internal/plugin", module+"/host/internal/agent/containerizer/linux")

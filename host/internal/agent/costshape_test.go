@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -219,7 +219,7 @@ func (x *tenant) needs(e *tenantExecutor) []*mesos.Resource {
 func (x *tenant) atMost(parts int, e *tenantExecutor, optional []resource.Resource, needed ...resource.Resource) []*mesos.Resource {
 	for ; ; optional = optional[:len(optional)*2/3] {
 		list := &mesos.Offer_Operation_Reserve{Resources: x.encodeResources(x.roleOf(e), slices.Concat(optional, needed)...)}
-		if len(optional) == 0 || conversion.Parts(list.Resources) <= conversion.MaxParts && wirecheck.Limit(parts, encode(list), list.ProtoReflect().Descriptor()) == nil {
+		if len(optional) == 0 || conversion.Parts(list.Resources) <= conversion.MaxParts && protofield.Limit(parts, encode(list), list.ProtoReflect().Descriptor()) == nil {
 			return list.Resources
 		}
 	}

@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -36,7 +35,7 @@ func (a *Agent) watchSize() int { return watchBytes * max(a.cfg.Isolators-1, 0) 
 // sizeOf estimates the memory that a task's description takes. The agent keeps it encoded, and much of it decoded as well.
 func sizeOf(info []byte) int {
 	const perPart = 160
-	parts, _ := wirecheck.Check(info, (*mesos.TaskInfo)(nil).ProtoReflect().Descriptor()) // the master has checked it
+	parts, _ := protofield.Check(info, (*mesos.TaskInfo)(nil).ProtoReflect().Descriptor()) // the master has checked it
 	return 2*len(info) + perPart*parts + liveStatuses*repeatedSize(info)
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -47,7 +47,7 @@ type update struct {
 }
 
 func (u *update) parts() int {
-	parts, _ := wirecheck.Check(u.status, (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
+	parts, _ := protofield.Check(u.status, (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
 	return parts
 }
 

@@ -3,7 +3,7 @@
 // of their own, to the same listener.
 //
 // All that the package knows about messages is which ones can be dropped, merged or held back. It may import the generated messages,
-// host/internal/wire/protofield and host/internal/wire/wirecheck, and nothing else from the host.
+// and nothing else from the host.
 package link
 
 import (

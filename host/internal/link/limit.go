@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // warnAgain is how long a repeated warning about the connections of one peer is held back.
@@ -98,7 +98,7 @@ func (c *countedConn) Close() error {
 // decodeChecked decodes a message from an agent, unless that would take much more heap or stack than it has bytes.
 func decodeChecked(data []byte, m proto.Message) error {
 	if len(data) > tinyMessage {
-		if err := wirecheck.Limit(linkv1.MaxParts, data, m.ProtoReflect().Descriptor()); err != nil {
+		if err := protofield.Limit(linkv1.MaxParts, data, m.ProtoReflect().Descriptor()); err != nil {
 			return fmt.Errorf("decode a message from an agent: %w", err)
 		}
 	}

@@ -10,8 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -85,7 +84,7 @@ func billFor(m *linkv1.ToMaster) (payer []byte, extra int) {
 	if u == nil {
 		return m.GetMessage().GetPrincipal(), 0
 	}
-	parts, _ := wirecheck.Check(u.GetStatus(), (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
+	parts, _ := protofield.Check(u.GetStatus(), (*mesos.TaskStatus)(nil).ProtoReflect().Descriptor()) // the agent has encoded it
 	if parts > freeParts {
 		extra += partPrice * parts
 	}

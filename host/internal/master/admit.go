@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -274,7 +274,7 @@ func (m *Master) takeStatuses(f *Framework, t *Task, rt *reportedTask) {
 // needsOtherStates reports whether any of a task's statuses has a state that the framework doesn't support.
 func (t *Task) needsOtherStates(f *Framework) bool {
 	for one := range t.EncodedStatuses {
-		n, _ := protowire.ConsumeVarint(one[1:])                          // the state is the first field, and is required
+		n := protofield.First(one).Varint()                               // the state is the first field, and is required
 		if state := mesos.TaskState(n); forFramework(f, state) != state { //nolint:gosec // it was encoded from one
 			return true
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint/endpointtest"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -186,7 +186,7 @@ func (h *hoarder) deliver(call *scheduler.Call) *scheduler.Call {
 		h.mutate(call)
 	}
 	decoded := &scheduler.Call{}
-	parts, _ := wirecheck.Check(encode(call), call.ProtoReflect().Descriptor())
+	parts, _ := protofield.Check(encode(call), call.ProtoReflect().Descriptor())
 	length, err := h.padding.Deliver(h.calls, call, decoded)
 	if h.work += parts + length>>10; err != nil {
 		h.refusal = err.Error()

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -224,7 +224,7 @@ func (r *report) addExcess(used resource.Resources) error {
 func (r *report) readOperations(all []*linkv1.Operation) error {
 	total := 0
 	for _, lo := range all {
-		parts, _ := wirecheck.Check(lo.GetInfo(), (*mesos.Offer_Operation)(nil).ProtoReflect().Descriptor()) // readOperation checks it
+		parts, _ := protofield.Check(lo.GetInfo(), (*mesos.Offer_Operation)(nil).ProtoReflect().Descriptor()) // readOperation checks it
 		if total += parts; total > linkv1.MaxParts {
 			return fmt.Errorf("the operations in one message have more than %d parts", linkv1.MaxParts)
 		}
@@ -360,7 +360,7 @@ const (
 
 func decodeStatus(data []byte) (s *mesos.TaskStatus, parts int, err error) {
 	s = &mesos.TaskStatus{}
-	if parts, err = wirecheck.Count(maxStatusParts, data, s.ProtoReflect().Descriptor()); err != nil {
+	if parts, err = protofield.Count(maxStatusParts, data, s.ProtoReflect().Descriptor()); err != nil {
 		return nil, 0, err
 	}
 	return s, parts, proto.Unmarshal(data, s)
@@ -386,7 +386,7 @@ func decodeReported(data []byte, into proto.Message) error {
 
 // decodeCounted is like decodeReported, and also returns the number of parts.
 func decodeCounted(data []byte, into proto.Message) (parts int, err error) {
-	if parts, err = wirecheck.Count(linkv1.MaxParts, data, into.ProtoReflect().Descriptor()); err != nil {
+	if parts, err = protofield.Count(linkv1.MaxParts, data, into.ProtoReflect().Descriptor()); err != nil {
 		return 0, err
 	}
 	if err := proto.Unmarshal(data, into); err != nil {

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"sync"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -17,8 +14,8 @@ import (
 // in that form, and decodes only what it needs.
 
 var (
-	taskShape   = sync.OnceValue(func() *wirecheck.Shape { return wirecheck.ShapeOf((&mesos.TaskInfo{}).ProtoReflect().Descriptor()) })
-	statusShape = sync.OnceValue(func() *wirecheck.Shape { return wirecheck.ShapeOf((&mesos.TaskStatus{}).ProtoReflect().Descriptor()) })
+	taskShape   = sync.OnceValue(func() *protofield.Shape { return protofield.ShapeOf((&mesos.TaskInfo{}).ProtoReflect().Descriptor()) })
+	statusShape = sync.OnceValue(func() *protofield.Shape { return protofield.ShapeOf((&mesos.TaskStatus{}).ProtoReflect().Descriptor()) })
 )
 
 // idIn returns the text of an encoded TaskID or the like.
@@ -43,7 +40,7 @@ func (s *skimmer) skim(data []byte) error {
 	encoded := s.spare[:0]
 	for f := protofield.Scan(data); f.Next(); {
 		switch {
-		case f.Type != protowire.BytesType:
+		case f.Type != protofield.BytesType:
 		case f.Number == taskID:
 			s.task = string(idIn(f.Bytes()))
 		case f.Number == agentID && s.agent != string(idIn(f.Bytes())):
@@ -79,13 +76,13 @@ func (t *Task) appendReported(data []byte) {
 // encoded in the usual way.
 func shortEncoded(short, data []byte, task string) (_ []byte, ok bool) {
 	const taskID, state, content, agentID, executorID = 1, 2, 3, 5, 7 // the numbers of the fields
-	var previous protowire.Number
+	var previous protofield.Number
 	for f := protofield.Scan(data); f.Next(); {
 		switch {
 		case f.Number <= previous, !statusShape().Has(f.Number, f.Type), len(short)+len(f.Whole) > maxStatuses:
 			return nil, false
 		case f.Number == state:
-			short = protowire.AppendVarint(protowire.AppendTag(short, state, protowire.VarintType), uint64(int32(f.Varint()))) //nolint:gosec // as a decoder does
+			short = protofield.AppendVarint(short, state, uint64(int32(f.Varint()))) //nolint:gosec // as a decoder does
 		case f.Number == taskID, f.Number == content, f.Number == agentID:
 		case f.Number == executorID && string(idIn(f.Bytes())) == task:
 		default:

@@ -3,14 +3,13 @@ package master
 import (
 	"encoding/binary"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
-	"math"
 	"time"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // TaskCounts counts tasks by state. The index is a mesos.TaskState.
@@ -127,11 +126,11 @@ func gistOf(status []byte) (g StatusGist) {
 	const stateField, timestampField, healthyField = 2, 6, 8
 	for f := protofield.Scan(status); f.Next(); {
 		switch {
-		case f.Number == stateField && f.Type == protowire.VarintType:
+		case f.Number == stateField && f.Type == protofield.VarintType:
 			g.State = mesos.TaskState(f.Varint()) //nolint:gosec // as protobuf does it
-		case f.Number == timestampField && f.Type == protowire.Fixed64Type:
-			g.Timestamp = math.Float64frombits(binary.LittleEndian.Uint64(f.Value))
-		case f.Number == healthyField && f.Type == protowire.VarintType:
+		case f.Number == timestampField && f.Type == protofield.Fixed64Type:
+			g.Timestamp = f.Double()
+		case f.Number == healthyField && f.Type == protofield.VarintType:
 			g.Healthy, g.Unhealthy = f.Varint() != 0, f.Varint() == 0
 		}
 	}
@@ -144,7 +143,7 @@ func (t *Task) Caption(most int) (name []byte, labels [][2][]byte) {
 	const nameField, labelsField = 1, 10
 	for f := protofield.Scan(t.Encoded); f.Next(); {
 		switch {
-		case f.Type != protowire.BytesType:
+		case f.Type != protofield.BytesType:
 		case f.Number == nameField:
 			name = f.Value
 		case f.Number == labelsField:
@@ -158,7 +157,7 @@ func (t *Task) Caption(most int) (name []byte, labels [][2][]byte) {
 func appendLabels(labels [][2][]byte, encoded []byte, most int) [][2][]byte {
 	const label, key, value = 1, 1, 2
 	for f := protofield.Scan(encoded); len(labels) < most && f.Next(); {
-		if f.Number == label && f.Type == protowire.BytesType {
+		if f.Number == label && f.Type == protofield.BytesType {
 			labels = append(labels, [2][]byte{protofield.Find(f.Value, key), protofield.Find(f.Value, value)})
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -213,8 +213,8 @@ func (t *Task) appendStatus(s *mesos.TaskStatus) {
 // appendShort does the rest of appendStatus with what is kept of a status. room limits the size of all statuses together.
 func (t *Task) appendShort(one []byte, room int) {
 	kept := t.statuses
-	_, _, state := protowire.ConsumeField(one) // the state is the first field
-	if at, last := t.lastStatus(); bytes.HasPrefix(last, one[:state]) {
+	state := protofield.First(one).Whole // the state is the first field
+	if at, last := t.lastStatus(); bytes.HasPrefix(last, state) {
 		kept = kept[:at]
 	}
 	for len(kept)+len(one)+binary.MaxVarintLen32 > room && len(kept) > 0 {

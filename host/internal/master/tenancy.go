@@ -4,7 +4,7 @@ import (
 	"unique"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -149,7 +149,7 @@ func (m *Master) checkOperationTenancy(a *Agent, o *Operation) error {
 	if o.ID == "" && o.source.IsEmpty() || a.peer == "" {
 		return nil
 	}
-	parts, _ := wirecheck.Check(o.Encoded, (*mesos.Offer_Operation)(nil).ProtoReflect().Descriptor()) // the master has encoded it
+	parts, _ := protofield.Check(o.Encoded, (*mesos.Offer_Operation)(nil).ProtoReflect().Descriptor()) // the master has encoded it
 	sent := &linkv1.Operation{FrameworkId: o.Framework, Principal: o.principal, Info: o.Encoded}
 	o.peer, o.reportSize = a.peer, reportedOperationSize(sent, parts)+maxOperationMessage
 	return m.checkReportable(occupant{principal: o.principal, peer: o.peer}, o.reportSize)

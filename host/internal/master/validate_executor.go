@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/task/secret"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -35,7 +35,7 @@ func (x *acceptance) checkExecutor(e *mesos.ExecutorInfo, need resource.Resource
 	next := &Executor{
 		Framework: x.f.ID, Agent: x.agent.ID, ID: e.GetExecutorId().GetValue(), Encoded: encode(public), Resources: own, account: x.f.account,
 	}
-	parts, _ := wirecheck.Check(next.Encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
+	parts, _ := protofield.Check(next.Encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
 	x.m.weighParts(parts)
 	switch old := x.m.executors.get(next.key()); {
 	case old != nil && bytes.Equal(old.Encoded, next.Encoded):
@@ -161,7 +161,7 @@ const (
 // the executor ten times as large.
 func checkCopies(e *mesos.ExecutorInfo, tasks int) error {
 	encoded := encode(e)
-	parts, _ := wirecheck.Check(encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
+	parts, _ := protofield.Check(encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
 	if parts*tasks > maxCopiedParts || len(encoded)*tasks > maxCopiedBytes {
 		return mesosErrorf("Each task gets a copy of the executor, and the copies add up to more than %d bytes or %d parts (resources, labels and so on): "+
 			"use a smaller executor, or several groups", maxCopiedBytes, maxCopiedParts)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // Contents is everything that an agent has recorded.
@@ -67,7 +67,7 @@ var errIDs = errors.New("key has the wrong number of ids")
 
 // value is one of the types of value.go.
 type value interface {
-	fields() map[protowire.Number]any
+	fields() map[protofield.Number]any
 }
 
 // Read decodes the values of all keys. It leaves out unreadable records and tasks whose records are incomplete. Their

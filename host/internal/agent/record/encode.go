@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // FormatVersion is the version of the values' format. Every release reads all versions up to its own.
@@ -23,32 +21,32 @@ type writer []byte
 
 func newWriter() writer { return writer{FormatVersion} }
 
-func (w writer) text(n protowire.Number, s string) writer {
+func (w writer) text(n protofield.Number, s string) writer {
 	if s == "" {
 		return w
 	}
-	return protowire.AppendString(protowire.AppendTag(w, n, protowire.BytesType), s)
+	return protofield.AppendBytes(w, n, s)
 }
 
-func (w writer) bytes(n protowire.Number, b []byte) writer {
+func (w writer) bytes(n protofield.Number, b []byte) writer {
 	if len(b) == 0 {
 		return w
 	}
-	return protowire.AppendBytes(protowire.AppendTag(w, n, protowire.BytesType), b)
+	return protofield.AppendBytes(w, n, b)
 }
 
-func (w writer) number(n protowire.Number, v uint64) writer {
+func (w writer) number(n protofield.Number, v uint64) writer {
 	if v == 0 {
 		return w
 	}
-	return protowire.AppendVarint(protowire.AppendTag(w, n, protowire.VarintType), v)
+	return protofield.AppendVarint(w, n, v)
 }
 
-func (w writer) time(n protowire.Number, t time.Time) writer {
-	if t.IsZero() {
+func (w writer) time(n protofield.Number, t time.Time) writer {
+	if t.IsZero() || t.UnixNano() == 0 {
 		return w
 	}
-	return w.number(n, protowire.EncodeZigZag(t.UnixNano()))
+	return protofield.AppendSigned(w, n, t.UnixNano())
 }
 
 // Last returns the last n bytes of a value. The run store keeps each value in memory, so whoever needs a value's last
@@ -57,7 +55,7 @@ func Last(value []byte, n int) []byte { return value[len(value)-n:] }
 
 // read decodes a value into targets, which are keyed by field number and may share the value's memory. A target is a
 // *string, *[]byte, *uint64 or *time.Time. Fields without a target are skipped.
-func read(value []byte, targets map[protowire.Number]any) error {
+func read(value []byte, targets map[protofield.Number]any) error {
 	if len(value) == 0 {
 		return errors.New("empty value")
 	}
@@ -76,16 +74,16 @@ func read(value []byte, targets map[protowire.Number]any) error {
 }
 
 func readField(f protofield.Field, target any) error {
-	want, problem := protowire.VarintType, "it isn't a number"
+	want, problem := protofield.VarintType, "it isn't a number"
 	switch t := target.(type) {
 	case *string:
-		*t, want, problem = string(f.Bytes()), protowire.BytesType, "it isn't text"
+		*t, want, problem = string(f.Bytes()), protofield.BytesType, "it isn't text"
 	case *[]byte:
-		*t, want, problem = slices.Clip(f.Bytes()), protowire.BytesType, "it isn't text"
+		*t, want, problem = slices.Clip(f.Bytes()), protofield.BytesType, "it isn't text"
 	case *uint64:
 		*t = f.Varint()
 	case *time.Time:
-		*t = time.Unix(0, protowire.DecodeZigZag(f.Varint())).UTC()
+		*t = time.Unix(0, f.Signed()).UTC()
 	}
 	if f.Type != want {
 		return errors.New(problem)

@@ -1,6 +1,6 @@
 package record
 
-import "google.golang.org/protobuf/encoding/protowire"
+import "github.com/mezzo-cluster/mezzo/internal/protofield"
 
 // These values are in the durable store, because a reboot must not change what an agent has reserved.
 
@@ -16,7 +16,7 @@ func (r Reserved) Encode() []byte { return newWriter().bytes(1, r.Resources) }
 // ReadReserved decodes a Reserved.
 func ReadReserved(value []byte) (Reserved, error) {
 	var r Reserved
-	err := read(value, map[protowire.Number]any{1: &r.Resources})
+	err := read(value, map[protofield.Number]any{1: &r.Resources})
 	return r, err
 }
 
@@ -44,7 +44,7 @@ func (o Operation) Encode() []byte {
 // ReadOperation decodes an Operation.
 func ReadOperation(value []byte) (Operation, error) {
 	var o Operation
-	err := read(value, map[protowire.Number]any{
+	err := read(value, map[protofield.Number]any{
 		1: &o.UUID, 2: &o.Framework, 3: &o.Principal, 4: &o.Info, 5: &o.State, 6: &o.Message, 7: &o.Status, 8: &o.Converted,
 	})
 	return o, err

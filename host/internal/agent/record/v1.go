@@ -1,6 +1,6 @@
 package record
 
-import "google.golang.org/protobuf/encoding/protowire"
+import "github.com/mezzo-cluster/mezzo/internal/protofield"
 
 // taskV1 is the first version of Task. It also described the executor, which had the task's id, and the container.
 type taskV1 struct {
@@ -8,8 +8,8 @@ type taskV1 struct {
 	info                 []byte
 }
 
-func (t *taskV1) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{1: &t.container, 2: &t.directory, 3: &t.info}
+func (t *taskV1) fields() map[protofield.Number]any {
+	return map[protofield.Number]any{1: &t.container, 2: &t.directory, 3: &t.info}
 }
 
 // readTaskV1 reads a task of the first version as a task, an executor and a container.

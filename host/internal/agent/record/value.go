@@ -3,7 +3,7 @@ package record
 import (
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // Framework is a framework with tasks on the agent.
@@ -17,8 +17,8 @@ type Framework struct {
 // Encode returns the value. It ends with Info, so callers can use Last.
 func (f Framework) Encode() []byte { return newWriter().number(2, f.Removed).bytes(1, f.Info) }
 
-func (f *Framework) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{1: &f.Info, 2: &f.Removed}
+func (f *Framework) fields() map[protofield.Number]any {
+	return map[protofield.Number]any{1: &f.Info, 2: &f.Removed}
 }
 
 // Executor is an executor on the agent. It's recorded before its container is launched. That of a command task has only a
@@ -55,8 +55,8 @@ func (e Executor) Encode() []byte {
 		number(14, e.Trust)
 }
 
-func (e *Executor) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{
+func (e *Executor) fields() map[protofield.Number]any {
+	return map[protofield.Number]any{
 		1: &e.Container, 2: &e.Info, 3: &e.Agent, 4: &e.User, 5: &e.Role, 6: &e.TokenKey, 7: &e.GPUs, 8: &e.Stop, 9: &e.Stage, 10: &e.Status,
 		11: &e.Used, 12: &e.Evicted, 13: &e.Proof, 14: &e.Trust,
 	}
@@ -84,8 +84,8 @@ func (t Task) Encode() []byte {
 	return newWriter().text(4, t.Executor).bytes(5, t.Proof).text(6, t.Group).text(7, t.Container).text(8, t.User).number(9, t.Trust).bytes(3, t.Info)
 }
 
-func (t *Task) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{3: &t.Info, 4: &t.Executor, 5: &t.Proof, 6: &t.Group, 7: &t.Container, 8: &t.User, 9: &t.Trust}
+func (t *Task) fields() map[protofield.Number]any {
+	return map[protofield.Number]any{3: &t.Info, 4: &t.Executor, 5: &t.Proof, 6: &t.Group, 7: &t.Container, 8: &t.User, 9: &t.Trust}
 }
 
 // Update is a status update. It's recorded before it's sent.
@@ -97,7 +97,7 @@ type Update struct {
 // Encode returns the value. Status is last.
 func (u Update) Encode() []byte { return newWriter().bytes(1, u.Status) }
 
-func (u *Update) fields() map[protowire.Number]any { return map[protowire.Number]any{1: &u.Status} }
+func (u *Update) fields() map[protofield.Number]any { return map[protofield.Number]any{1: &u.Status} }
 
 // Acknowledged is how many of a task's updates are acknowledged. They're always the oldest.
 type Acknowledged struct {
@@ -109,8 +109,8 @@ type Acknowledged struct {
 // Encode returns the value.
 func (a Acknowledged) Encode() []byte { return newWriter().number(1, a.Count).number(2, a.Dropped) }
 
-func (a *Acknowledged) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{1: &a.Count, 2: &a.Dropped}
+func (a *Acknowledged) fields() map[protofield.Number]any {
+	return map[protofield.Number]any{1: &a.Count, 2: &a.Dropped}
 }
 
 // Kill records that a task is being killed.
@@ -130,8 +130,8 @@ func (k Kill) Encode() []byte {
 	return newWriter().number(1, k.Cause).time(2, k.Asked).time(3, k.Deadline).text(4, k.By).bytes(5, k.Policy)
 }
 
-func (k *Kill) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{1: &k.Cause, 2: &k.Asked, 3: &k.Deadline, 4: &k.By, 5: &k.Policy}
+func (k *Kill) fields() map[protofield.Number]any {
+	return map[protofield.Number]any{1: &k.Cause, 2: &k.Asked, 3: &k.Deadline, 4: &k.By, 5: &k.Policy}
 }
 
 // Container is a container. It's recorded before it's launched, and kept until its sandbox is removed.
@@ -150,8 +150,8 @@ func (c Container) Encode() []byte {
 	return newWriter().text(1, c.Framework).text(2, c.Executor).text(3, c.ID).text(4, c.Directory).time(5, c.Ended).text(6, c.Principal)
 }
 
-func (c *Container) fields() map[protowire.Number]any {
-	return map[protowire.Number]any{1: &c.Framework, 2: &c.Executor, 3: &c.ID, 4: &c.Directory, 5: &c.Ended, 6: &c.Principal}
+func (c *Container) fields() map[protofield.Number]any {
+	return map[protofield.Number]any{1: &c.Framework, 2: &c.Executor, 3: &c.ID, 4: &c.Directory, 5: &c.Ended, 6: &c.Principal}
 }
 
 // Epoch is the latest term of leadership that the agent has seen.
@@ -160,7 +160,7 @@ type Epoch struct{ Number uint64 }
 // Encode returns the value.
 func (e Epoch) Encode() []byte { return newWriter().number(1, e.Number) }
 
-func (e *Epoch) fields() map[protowire.Number]any { return map[protowire.Number]any{1: &e.Number} }
+func (e *Epoch) fields() map[protofield.Number]any { return map[protofield.Number]any{1: &e.Number} }
 
 // Boot is the machine's boot id when the agent last started. It's written after the records that a reboot has made
 // obsolete are deleted.
@@ -169,4 +169,4 @@ type Boot struct{ ID string }
 // Encode returns the value.
 func (b Boot) Encode() []byte { return newWriter().text(1, b.ID) }
 
-func (b *Boot) fields() map[protowire.Number]any { return map[protowire.Number]any{1: &b.ID} }
+func (b *Boot) fields() map[protofield.Number]any { return map[protofield.Number]any{1: &b.ID} }

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/internal/stdin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"

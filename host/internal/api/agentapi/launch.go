@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
@@ -139,7 +139,7 @@ func readLaunch(call *v1.Call, asked *v1.Call_LaunchContainer) (*launching, erro
 		return nil, endpoint.Invalid(call, "'%s' can have %d bytes, and its resources %d", field, maxLaunch, maxLaunchResources)
 	}
 	encoded, err := proto.Marshal(asked)
-	if err = cmp.Or(err, wirecheck.Limit(maxLaunchParts, encoded, asked.ProtoReflect().Descriptor())); err != nil {
+	if err = cmp.Or(err, protofield.Limit(maxLaunchParts, encoded, asked.ProtoReflect().Descriptor())); err != nil {
 		return nil, endpoint.Invalid(call, "'%s' is too large: %v", field, err)
 	}
 	l := &launching{Launch: adhoc.Launch{Name: name}, info: &mesos.TaskInfo{

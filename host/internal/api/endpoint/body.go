@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
@@ -162,7 +162,7 @@ const (
 func DecodeJSON(text []byte, m proto.Message) error { return decodeJSON(text, m, maxFloats) }
 
 func decodeJSON(text []byte, m proto.Message, floats int) error {
-	return mesosjson.Limits{Extremes: maxExtremes, Floats: floats, Entries: wirecheck.MaxEntries}.Unmarshal(text, m)
+	return mesosjson.Limits{Extremes: maxExtremes, Floats: floats, Entries: protofield.MaxEntries}.Unmarshal(text, m)
 }
 
 // Encode returns a message in the given format.

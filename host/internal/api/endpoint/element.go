@@ -1,10 +1,10 @@
 package endpoint
 
 import (
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/document"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // Element is a List item that contains long lists itself, and is too large to encode at once.
@@ -18,7 +18,7 @@ type Element struct {
 const maxKeptOfElement = 1 << 20
 
 // measure measures the element as a field with that number.
-func (e Element) measure(number protowire.Number, progress func(int)) (out measured, err error) {
+func (e Element) measure(number protofield.Number, progress func(int)) (out measured, err error) {
 	out.number = number
 	partial := proto.MarshalOptions{AllowPartial: true}
 	if out.head, err = partial.Marshal(e.Head); err != nil {

@@ -4,14 +4,13 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"math"
 	"net/http"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/document"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
@@ -111,7 +110,7 @@ var errChanged = errors.New("the content changed while it was sent")
 
 // measured is a Part or an Element with its length.
 type measured struct {
-	number protowire.Number
+	number protofield.Number
 	length int    // of the content, in bytes
 	head   []byte // the encoded fields before the lists
 	lists  []measuredList
@@ -121,7 +120,7 @@ type measured struct {
 
 // measuredList is a List with its length. kept has the encoded list, unless the list is too long.
 type measuredList struct {
-	number protowire.Number
+	number protofield.Number
 	length int
 	kept   [][]byte // in pieces, because a growing slice leaves several times its size as garbage
 	list   List
@@ -147,12 +146,11 @@ func (m *measurer) part(holder protoreflect.MessageDescriptor, p Part) (measured
 		if err != nil {
 			return out, err
 		}
-		out.length += protowire.SizeTag(part.number) + protowire.SizeBytes(part.length)
+		out.length += protofield.SizeBytes(part.number, part.length)
 		out.parts = append(out.parts, part)
 	}
 	for _, d := range p.Doubles {
-		out.tail = protowire.AppendTag(out.tail, field.Message().Fields().ByName(d.Name).Number(), protowire.Fixed64Type)
-		out.tail = protowire.AppendFixed64(out.tail, math.Float64bits(d.Value))
+		out.tail = protofield.AppendDouble(out.tail, field.Message().Fields().ByName(d.Name).Number(), d.Value)
 	}
 	out.length += len(out.tail)
 	return out, nil
@@ -171,7 +169,7 @@ func (m *measurer) lists(out *measured, holder protoreflect.MessageDescriptor, a
 	return nil
 }
 
-func (m *measurer) list(number protowire.Number, list List) (measuredList, error) {
+func (m *measurer) list(number protofield.Number, list List) (measuredList, error) {
 	l, reported := measuredList{number: number, list: list, progress: m.progress}, 0
 	err := l.encode(func(data []byte) error {
 		if l.length += len(data); l.length <= m.left {
@@ -204,7 +202,7 @@ func (l *measuredList) encode(do writerFunc) error {
 	if l.list.Elements == nil {
 		var head []byte
 		return l.list.encode(func(element []byte) error {
-			head = protowire.AppendVarint(protowire.AppendTag(head[:0], l.number, protowire.BytesType), uint64(len(element)))
+			head = protofield.AppendHead(head[:0], l.number, len(element))
 			if err := do(head); err != nil {
 				return err
 			}
@@ -230,8 +228,7 @@ type writerFunc func([]byte) error
 func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
 
 func (p *measured) write(b *pieces) error {
-	b.buf = protowire.AppendTag(b.buf, p.number, protowire.BytesType)
-	b.buf = protowire.AppendVarint(b.buf, uint64(p.length)) //nolint:gosec // not below 0
+	b.buf = protofield.AppendHead(b.buf, p.number, p.length)
 	b.buf = append(b.buf, p.head...)
 	for i := range p.lists {
 		if err := p.lists[i].write(b); err != nil {

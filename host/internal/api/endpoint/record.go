@@ -8,8 +8,9 @@ import (
 	"net/http"
 	"strconv"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // LargeRecord begins a stream with a record like the response of Large. The record's length comes first, so a long one is
@@ -44,7 +45,7 @@ func (p Part) measure(media Media, head proto.Message, failed func() error, prog
 	}
 	m := measurer{left: maxKept, progress: progress}
 	field, err := m.part(head.ProtoReflect().Descriptor(), p)
-	return len(start) + protowire.SizeTag(field.number) + protowire.SizeBytes(field.length), func(w io.Writer) error {
+	return len(start) + protofield.SizeBytes(field.number, field.length), func(w io.Writer) error {
 		b := &pieces{w: w, buf: start}
 		return errors.Join(field.write(b), b.flush(), failed())
 	}, errors.Join(err, failed())

@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // How much memory decoding takes for each part of a body, in bytes, with the garbage that growing lists leave behind.
@@ -17,10 +17,10 @@ const (
 )
 
 // decodedSize estimates how much memory decoding a body takes: a message or an empty string takes few bytes of a body,
-// but hundreds in memory. It also refuses protobuf bodies that wirecheck refuses. Errors use Mesos's wording.
+// but hundreds in memory. It also refuses protobuf bodies that protofield.Check refuses. Errors use Mesos's wording.
 func decodedSize(media Media, body []byte, m proto.Message) (int64, error) {
 	if media == Protobuf {
-		messages, err := wirecheck.Check(body, m.ProtoReflect().Descriptor())
+		messages, err := protofield.Check(body, m.ProtoReflect().Descriptor())
 		if err != nil {
 			return 0, BadRequest("Failed to parse body into %s protobuf: %v", m.ProtoReflect().Descriptor().Name(), err)
 		}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -106,7 +106,7 @@ func TestFloatsAreLimited(t *testing.T) {
 // Large calls are decoded one at a time, and map entries are slow.
 func TestMapEntriesAreLimited(t *testing.T) {
 	t.Parallel()
-	for n, accepted := range map[int]bool{wirecheck.MaxEntries: true, wirecheck.MaxEntries + 1: false} {
+	for n, accepted := range map[int]bool{protofield.MaxEntries: true, protofield.MaxEntries + 1: false} {
 		volume := &mesos.Volume_Source_CSIVolume_StaticProvisioning{
 			VolumeId: new("v"), VolumeCapability: &mesos.Volume_Source_CSIVolume_VolumeCapability{
 				AccessMode: &mesos.Volume_Source_CSIVolume_VolumeCapability_AccessMode{

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -71,6 +71,6 @@ func (x *API) awaitSubscription(ctx context.Context, e *agent.Executor, f *agent
 
 // parts counts the messages and list items in a description.
 func parts(encoded []byte, of proto.Message) int {
-	n, _ := wirecheck.Check(encoded, of.ProtoReflect().Descriptor()) // the master has checked it
+	n, _ := protofield.Check(encoded, of.ProtoReflect().Descriptor()) // the master has checked it
 	return n
 }

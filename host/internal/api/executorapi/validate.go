@@ -10,7 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -100,7 +100,7 @@ func checkStatusSize(s *mesos.TaskStatus) error {
 		return err
 	}
 	encoded, err := proto.Marshal(s)
-	if err = cmp.Or(err, wirecheck.Limit(maxStatusParts, encoded, s.ProtoReflect().Descriptor())); err == nil {
+	if err = cmp.Or(err, protofield.Limit(maxStatusParts, encoded, s.ProtoReflect().Descriptor())); err == nil {
 		_, err = wire.FromMesos(s.GetLimitation().GetResources())
 	}
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/docker"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/wirecheck"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -160,10 +160,10 @@ func checkParts(call *scheduler.Call, name string, m proto.Message, limit int) e
 		return nil
 	}
 	encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(m)
-	if err = cmp.Or(err, wirecheck.Limit(limit, encoded, m.ProtoReflect().Descriptor())); err != nil {
+	if err = cmp.Or(err, protofield.Limit(limit, encoded, m.ProtoReflect().Descriptor())); err != nil {
 		return endpoint.Invalid(call, "%s is too large: %v", name, err)
 	}
-	if len(encoded) > maxControls && wirecheck.Controls(encoded, m.ProtoReflect().Descriptor()) > maxControls {
+	if len(encoded) > maxControls && protofield.Controls(encoded, m.ProtoReflect().Descriptor()) > maxControls {
 		return endpoint.Invalid(call, "%s has more than %d control characters in its text; put binary data into the field 'data'", name, maxControls)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -109,7 +110,7 @@ func (v *Viewer) EncodedAgents(ctx context.Context, all iter.Seq[*master.Agent])
 		var b []byte
 		lists := []resourceField{{number: agentTotal, format: both}, {number: agentAllocated, format: both}, {number: agentOffered, format: both}}
 		for a := range all {
-			b = appendMessage(appendField(b[:0], agentInfo, a.Encoded), v.agentRest(ctx, a))
+			b = appendMessage(protofield.AppendBytes(b[:0], agentInfo, a.Encoded), v.agentRest(ctx, a))
 			for i, r := range []resource.Resources{a.Total, a.Used(), a.Offered()} {
 				b = lists[i].append(b, v.Resources(ctx, r))
 			}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // WholeTasks yields each task once the response may have it in memory. Use it for tasks that are written in full.

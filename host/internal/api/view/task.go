@@ -4,11 +4,10 @@ import (
 	"iter"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
@@ -24,7 +23,7 @@ const (
 )
 
 // inTask maps the fields that a Task copies from its TaskInfo to their numbers there.
-var inTask = [...]protowire.Number{
+var inTask = [...]protofield.Number{
 	1:  1,  // name
 	8:  15, // health_check
 	9:  13, // container
@@ -83,8 +82,8 @@ func appendTask(b []byte, t *master.Task) []byte {
 		b = appendStatus(b, t, status)
 	}
 	if t.UpdateUUID != [16]byte{} {
-		b = protowire.AppendVarint(append(b, taskUpdateState<<3), uint64(t.UpdateState)) //nolint:gosec // as protobuf does
-		b = appendField(b, taskUpdateUUID, t.UpdateUUID[:])
+		b = protofield.AppendVarint(b, taskUpdateState, uint64(t.UpdateState)) //nolint:gosec // as protobuf does
+		b = protofield.AppendBytes(b, taskUpdateUUID, t.UpdateUUID[:])
 	}
 	return b
 }
@@ -94,23 +93,23 @@ func appendDescription(b, info []byte) []byte {
 	var user, executorUser []byte
 	for f := protofield.Scan(info); f.Next(); {
 		switch {
-		case f.Type != protowire.BytesType:
+		case f.Type != protofield.BytesType:
 		case f.Number == infoCommand:
 			user = protofield.Find(f.Value, commandUser)
 		case f.Number == infoExecutor:
 			if id := protofield.Find(f.Value, executorID); len(id) > 0 {
-				b = appendField(b, taskExecutor, id)
+				b = protofield.AppendBytes(b, taskExecutor, id)
 			}
 			executorUser = protofield.Find(f.Value, executorCommand, commandUser)
 		case int(f.Number) < len(inTask) && inTask[f.Number] != 0:
-			b = appendField(b, inTask[f.Number], f.Value)
+			b = protofield.AppendBytes(b, inTask[f.Number], f.Value)
 		}
 	}
 	if len(user) == 0 {
 		user = executorUser
 	}
 	if len(user) > 0 {
-		b = appendField(b, taskUser, user)
+		b = protofield.AppendBytes(b, taskUser, user)
 	}
 	return b
 }
@@ -128,7 +127,7 @@ func appendStatus(b []byte, t *master.Task, status []byte) []byte {
 	if ownExecutor {
 		size += sizeOfID(t.ID)
 	}
-	b = appendID(appendHead(b, taskStatuses, size), statusTask, t.ID)
+	b = appendID(protofield.AppendHead(b, taskStatuses, size), statusTask, t.ID)
 	b = appendID(append(b, status...), statusAgent, t.Agent)
 	if ownExecutor {
 		b = appendID(b, statusExecutor, t.ID)

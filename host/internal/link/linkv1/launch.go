@@ -1,9 +1,7 @@
 package linkv1
 
 import (
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -38,6 +36,6 @@ func (x *ToAgent) Launches() (framework, executor string, tasks []string) {
 }
 
 // peek returns a text in an encoded message, or "". Decoding a whole task could hold up the master's loop.
-func peek(data []byte, path ...protowire.Number) string {
+func peek(data []byte, path ...protofield.Number) string {
 	return string(protofield.Find(data, path...))
 }

@@ -3,10 +3,8 @@ package linkv1
 import (
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/wire/protofield"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // MaxStatuses is how many bytes of a task's statuses the master keeps. The IDs of the task and the agent don't count.
@@ -86,7 +84,7 @@ func cutMessage(status []byte, most int) []byte {
 }
 
 // without returns a copy of an encoded message that lacks some fields.
-func without(message []byte, fields ...protowire.Number) (rest []byte) {
+func without(message []byte, fields ...protofield.Number) (rest []byte) {
 	for f := protofield.Scan(message); f.Next(); {
 		if !slices.Contains(fields, f.Number) {
 			rest = append(rest, f.Whole...)
@@ -96,11 +94,11 @@ func without(message []byte, fields ...protowire.Number) (rest []byte) {
 }
 
 // edit returns a copy of an encoded message in which each value of a field is changed. The field must hold text or messages.
-func edit(message []byte, field protowire.Number, change func([]byte) []byte) []byte {
+func edit(message []byte, field protofield.Number, change func([]byte) []byte) []byte {
 	edited := make([]byte, 0, len(message))
 	for f := protofield.Scan(message); f.Next(); {
-		if f.Number == field && f.Type == protowire.BytesType {
-			edited = protowire.AppendBytes(protowire.AppendTag(edited, field, f.Type), change(f.Bytes()))
+		if f.Number == field && f.Type == protofield.BytesType {
+			edited = protofield.AppendBytes(edited, field, change(f.Bytes()))
 		} else {
 			edited = append(edited, f.Whole...)
 		}

@@ -8,12 +8,12 @@ import (
 	"net/http/httptest"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
 // Padding says how to make a request longer without changing what it means.
@@ -46,7 +46,7 @@ func (p Padding) Deliver(calls *endpoint.Calls, call, into proto.Message) (lengt
 func (p Padding) protobuf(call proto.Message) ([]byte, error) {
 	const unknownField = 9999
 	call = proto.Clone(call)
-	unknown := protowire.AppendBytes(protowire.AppendTag(nil, unknownField, protowire.BytesType), make([]byte, p.Bytes))
+	unknown := protofield.AppendBytes(nil, unknownField, make([]byte, p.Bytes))
 	for _, m := range Messages(call.ProtoReflect()) {
 		m.SetUnknown(unknown)
 	}

@@ -11,7 +11,7 @@ import (
 func FuzzScanner(f *testing.F) {
 	for _, seed := range []string{
 		"", "\x0a\x02hi\x10\x96\x01\x0a\x00", "\x8a\x00\x82\x00hi", "\x31abcdefgh\x3dabcd", "\x0b\x08\x01\x0c",
-		"\x0a", "\x0a\x03hi", "\x02\x00", "\x10\x96", "\x0a\x80\x01" + string(make([]byte, 128)),
+		"\x0a", "\x0a\x03hi", "\x02\x00", "\x00\x01", "\x10\x7f\x10", "\x10\x96", "\x0a\x80\x01" + string(make([]byte, 128)),
 	} {
 		f.Add([]byte(seed))
 	}

@@ -1,4 +1,4 @@
-package wirecheck
+package protofield
 
 import (
 	"bytes"

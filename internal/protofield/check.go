@@ -1,5 +1,4 @@
-// Package wirecheck checks Mesos's protobuf messages from clients and agents before they are decoded.
-package wirecheck
+package protofield
 
 import (
 	"cmp"
