@@ -162,8 +162,6 @@ func (w *world) traceAgentEvent(who string, event agent.Event) {
 		t("Estimated").end()
 	case agent.DiskUsed:
 		t("DiskUsed").end()
-	case agent.Borrowed:
-		t("Borrowed").str("principal", e.Principal).end()
 	case agent.RoomChanged:
 		t("RoomChanged").str("lacking", e.Lacking).end()
 	case agent.ResourcesChanged:

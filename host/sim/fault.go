@@ -197,7 +197,6 @@ func (w *world) lackRoom() bool {
 		m.setLacking("work_dir /work has less than 16 MiB free")
 		if m.process != nil {
 			m.process.post(agent.DiskUsed{Share: 1})
-			m.process.post(agent.Borrowed{Principal: w.schedulers[0].principal, Bytes: borrowed})
 			m.process.post(preemptAll(m.process.a.State()))
 		}
 		w.after(w.between(time.Second, 10*time.Second), func() { m.setLacking("") })

@@ -30,9 +30,7 @@ type Agent struct {
 	syncs         syncs
 
 	frameworks map[string]*framework
-	memory     map[string]int // by principal; see charge
-	large      int            // how many principals are near their limit; see NearLimit
-	loans      work.Loans
+	quota      *Quota
 	refusals   work.Complaints
 	sandboxes  map[string][]*sandbox // of ended tasks, by principal, oldest first
 	sandboxAt  map[string]*sandbox   // by directory: those, and the ones that are being removed
@@ -91,7 +89,7 @@ func New(cfg Config, rec Recovered, t clock.Time) *Agent {
 		agentID:    rec.AgentID,
 		epoch:      rec.Contents.Epoch,
 		frameworks: map[string]*framework{},
-		memory:     map[string]int{}, sandboxes: map[string][]*sandbox{}, sandboxAt: map[string]*sandbox{}, undeleted: map[string]int{},
+		quota:      cfg.Quota, sandboxes: map[string][]*sandbox{}, sandboxAt: map[string]*sandbox{}, undeleted: map[string]int{},
 		containers: map[string]*container{},
 		undecided:  map[string]*group{}, unpaid: map[string]int{}, keepers: map[string]*keepers{},
 		questions: map[string]*question{}, askedWith: map[sharedBytes]int{},
@@ -205,8 +203,6 @@ func (a *Agent) handle(ev numbered) {
 		a.volumesDeleted(e.Sync)
 	case DiskUsed:
 		a.diskUsed(e.Share)
-	case Borrowed:
-		a.chargePrincipal(e.Principal, a.loans.Set(e.Principal, e.Bytes))
 	case RoomChanged:
 		a.roomChanged(e.Lacking)
 	case ResourcesChanged:

@@ -55,8 +55,9 @@ type Config struct {
 	GCDiskHeadroom float64
 	// MaxSandboxes is how many sandboxes of ended tasks are kept for each principal. Zero means 10,000.
 	MaxSandboxes int
-	// MaxPrincipalBytes limits the memory for one principal's frameworks, tasks and containers. Zero means 48 MiB.
-	MaxPrincipalBytes int
+	// Quota limits the memory for each principal's frameworks, tasks and containers. The daemon's other parts charge it too, so, like the
+	// time, it can change between steps. Don't pass it to a second Agent. If it's nil, the Agent has its own, of 48 MiB.
+	Quota *Quota
 	// Isolators is how many isolator plugins the agent has. Each makes containers take more memory.
 	Isolators int
 	// CleanupTimeout limits how long a task's terminal update waits until its container is cleaned up. Zero means 10 s.
@@ -95,8 +96,8 @@ func (c Config) withDefaults() Config {
 		}
 		*d.setting = max(*d.setting, 0)
 	}
-	if c.MaxPrincipalBytes == 0 {
-		c.MaxPrincipalBytes = defaultPrincipalBytes
+	if c.Quota == nil {
+		c.Quota = NewQuota(defaultPrincipalBytes)
 	}
 	if c.MaxSandboxes == 0 {
 		c.MaxSandboxes = defaultMaxSandboxes

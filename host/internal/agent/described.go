@@ -318,7 +318,7 @@ func (a *Agent) keepCompleted(t *task) {
 	a.charge(f, t.size)
 	n := 0
 	for ; n < len(e.completed); n++ {
-		if len(e.completed)-n <= maxCompletedTasks && e.history <= maxCompletedBytes && a.memory[f.principal] <= a.cfg.MaxPrincipalBytes/2 {
+		if len(e.completed)-n <= maxCompletedTasks && e.history <= maxCompletedBytes && a.quota.room(f.principal) >= a.quota.limit/2 {
 			break
 		}
 		e.history -= e.completed[n].size

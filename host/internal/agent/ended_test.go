@@ -51,8 +51,8 @@ func TestTasksOfRemovedFrameworksDontPileUp(t *testing.T) {
 			r.removeFramework(id)
 		}
 		r.a.repeating[""] = r.now.Mono + time.Hour // the tenant's repeated updates don't delay this
-		if r.pass(time.Second); len(r.a.frameworks)+len(r.a.memory)+len(r.a.ended) > 0 {
-			t.Errorf("%s: left: the frameworks %v and the memory %v", name, r.a.frameworks, r.a.memory)
+		if r.pass(time.Second); len(r.a.frameworks)+len(r.a.quota.used)+len(r.a.ended) > 0 {
+			t.Errorf("%s: left: the frameworks %v and the memory %v", name, r.a.frameworks, r.a.quota.used)
 		}
 	}
 }

@@ -77,12 +77,6 @@ type SandboxRemoved struct {
 // master, and exits.
 type Shutdown struct{ Reason string }
 
-// Borrowed reports how many bytes of a principal's memory are now used outside the state machine, by its open requests and its containers.
-type Borrowed struct {
-	Principal string
-	Bytes     int
-}
-
 // RoomChanged reports whether there's enough disk space for new tasks.
 type RoomChanged struct {
 	// Lacking says what space is missing, and where. It's empty if there's enough.
@@ -95,7 +89,6 @@ type ResourcesChanged struct {
 	Total resource.Resources
 }
 
-func (Borrowed) event()         {}
 func (RoomChanged) event()      {}
 func (ResourcesChanged) event() {}
 func (Started) event()          {}

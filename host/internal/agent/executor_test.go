@@ -79,8 +79,8 @@ func TestManyUpdates(t *testing.T) {
 		}
 		r.ack("t1")
 	}
-	if len(r.a.memory) != 0 || len(r.values) != 3 { // the boot, the epoch and the sandbox
-		t.Errorf("left: the memory %v and the records %v", r.a.memory, sortedKeys(r.values))
+	if len(r.a.quota.used) != 0 || len(r.values) != 3 { // the boot, the epoch and the sandbox
+		t.Errorf("left: the memory %v and the records %v", r.a.quota.used, sortedKeys(r.values))
 	}
 }
 
@@ -160,8 +160,8 @@ func TestFullExecutor(t *testing.T) {
 	r.exited(c, 9)
 	r.say(&linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownFramework{ShutdownFramework: &linkv1.ShutdownFramework{FrameworkId: "f1"}}})
 	r.pass(5 * time.Second) // a timer continues after forgetAtOnce tasks
-	if n := len(r.a.State().CompletedFrameworks()[0].Completed[0].Completed); n != maxCompletedTasks || len(r.a.memory) != 0 || !r.a.used.IsEmpty() {
-		t.Errorf("left: %d completed tasks, the memory %v, and %s", n, r.a.memory, r.a.used)
+	if n := len(r.a.State().CompletedFrameworks()[0].Completed[0].Completed); n != maxCompletedTasks || len(r.a.quota.used) != 0 || !r.a.used.IsEmpty() {
+		t.Errorf("left: %d completed tasks, the memory %v, and %s", n, r.a.quota.used, r.a.used)
 	}
 }
 
@@ -232,7 +232,7 @@ func TestUpdatesWithoutRoom(t *testing.T) {
 	r.runExecutor()
 	task := r.a.task("f1", "t1")
 	r.a.charge(task.framework(), defaultPrincipalBytes)
-	before, bait := r.a.memory[""], []byte("sixteen bytes...")
+	before, bait := r.a.quota.used[""], []byte("sixteen bytes...")
 	for n := range 2 * keptUpdates {
 		r.step(ExecutorCall{ID: 2, Container: task.executor.container.id, Call: &executorv1.Call{
 			Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{Status: &mesos.TaskStatus{
@@ -245,7 +245,7 @@ func TestUpdatesWithoutRoom(t *testing.T) {
 		}
 		r.ack("t1")
 	}
-	if grown := r.a.memory[""] - before; grown > smallUpdate {
+	if grown := r.a.quota.used[""] - before; grown > smallUpdate {
 		t.Errorf("the updates take %d bytes", grown)
 	}
 }
@@ -292,8 +292,8 @@ func TestExecutorOfRemovedFramework(t *testing.T) {
 	r.say(remove)
 	r.say(inExecutor("late", true))
 	r.expect("update late TASK_DROPPED REASON_EXECUTOR_TERMINATED", "*linkv1.ToMaster_ExecutorExited")
-	if r.container(containerizer.Cleaned{ID: c}); len(r.a.memory) != 0 {
-		t.Errorf("the memory is counted as %v", r.a.memory)
+	if r.container(containerizer.Cleaned{ID: c}); len(r.a.quota.used) != 0 {
+		t.Errorf("the memory is counted as %v", r.a.quota.used)
 	}
 	r = newRig(t)
 	r.runExecutor(with(slowToEnd))
@@ -463,11 +463,11 @@ func TestFirstTaskCountsUntilExecutorStarts(t *testing.T) {
 			r.say(inExecutor("t2", false))
 			r.killTask("t1")
 			r.ack("t1")
-			if got := r.a.memory[""]; got < large {
+			if got := r.a.quota.used[""]; got < large {
 				t.Errorf("during the launch, the principal is charged %d bytes", got)
 			}
 			r.container(end(r.a.State().Framework("f1").Executor("e").Container))
-			if got := r.a.memory[""]; got <= 0 || got >= large {
+			if got := r.a.quota.used[""]; got <= 0 || got >= large {
 				t.Errorf("after the launch, the principal is charged %d bytes", got)
 			}
 		})

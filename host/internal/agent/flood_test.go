@@ -66,8 +66,8 @@ func TestTeardownLetsOthersIn(t *testing.T) {
 	}
 	r.pass(5 * time.Second)
 	sent := slices.DeleteFunc(r.log, func(e Effect) bool { return statusIn(e) == nil })
-	if len(sent) != tasks || len(r.a.frameworks)+len(r.a.memory) > 0 {
-		t.Errorf("%d of %d ends were sent again; left: the frameworks %v and the memory %v", len(sent), tasks, r.a.frameworks, r.a.memory)
+	if len(sent) != tasks || len(r.a.frameworks)+len(r.a.quota.used) > 0 {
+		t.Errorf("%d of %d ends were sent again; left: the frameworks %v and the memory %v", len(sent), tasks, r.a.frameworks, r.a.quota.used)
 	}
 }
 

@@ -58,7 +58,7 @@ func (a *Agent) addNewFramework(fi *mesos.FrameworkInfo, encoded []byte) *framew
 
 // descriptionFits reports whether a principal has room to replace one description of a framework with another.
 func (a *Agent) descriptionFits(principal string, old, next []byte) bool {
-	return len(next) <= max(len(old), usualDescription) || a.memory[principal]+len(next)-len(old) <= a.cfg.MaxPrincipalBytes
+	return len(next) <= max(len(old), usualDescription) || len(next)-len(old) <= a.quota.room(principal)
 }
 
 // redescribe replaces a framework's description. If the new one doesn't fit, only its capabilities take effect.

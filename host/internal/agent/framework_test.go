@@ -89,7 +89,7 @@ func TestDescriptionsStayWithinTheLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = limit })
+			r := newRig(t, func(c *Config) { c.Quota = NewQuota(limit) })
 			r.register()
 			kept := 0
 			for i := range frameworks {
@@ -108,7 +108,7 @@ func TestLaunchNeedsTheDescription(t *testing.T) {
 	t.Parallel()
 	const limit = 1 << 20
 	large := func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) { fi.Name = new(strings.Repeat("x", limit/2)) }
-	r := newRig(t, func(c *Config) { c.MaxPrincipalBytes = limit })
+	r := newRig(t, func(c *Config) { c.Quota = NewQuota(limit) })
 	r.register()
 	r.say(runMessage("f0", "t", large))
 	r.say(runMessage("f1", "refused", large))

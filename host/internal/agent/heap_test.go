@@ -60,8 +60,8 @@ func TestLiveHeap(t *testing.T) { //nolint:paralleltest // it measures the heap
 				h.answer(0)
 				h.wait(time.Minute)
 			}
-			if len(h.a.memory) > 0 {
-				t.Errorf("the principal has nothing left, but is charged: %v", h.a.memory)
+			if len(h.a.quota.used) > 0 {
+				t.Errorf("the principal has nothing left, but is charged: %v", h.a.quota.used)
 			}
 			check("at the end")
 		})
@@ -145,7 +145,7 @@ func (h *hoarder) counted() int {
 	h.a.Changes()
 	h.did, h.log = nil, nil
 	size := h.a.view.history
-	for _, n := range h.a.memory {
+	for _, n := range h.a.quota.used {
 		size += n
 	}
 	for _, f := range h.a.frameworks {

@@ -61,21 +61,7 @@ func networksSize(container []byte) (size int) {
 }
 
 // charge adds to the memory that a framework's principal uses, or subtracts from it.
-func (a *Agent) charge(f *framework, bytes int) { a.chargePrincipal(f.principal, bytes) }
-
-func (a *Agent) chargePrincipal(principal string, bytes int) {
-	before := a.memory[principal]
-	if a.memory[principal] += bytes; a.memory[principal] == 0 {
-		delete(a.memory, principal)
-	}
-	a.loans.Note(principal, before, before+bytes)
-	switch was, is := before > a.cfg.MaxPrincipalBytes/2, before+bytes > a.cfg.MaxPrincipalBytes/2; {
-	case is && !was:
-		a.large++
-	case was && !is:
-		a.large--
-	}
-}
+func (a *Agent) charge(f *framework, bytes int) { a.quota.Charge(f.principal, bytes) }
 
 // chargeFirstTask keeps charging for a forgotten task if its executor's launch still has the task's labels and secrets. The tenant's own
 // server can keep that launch waiting.
@@ -94,16 +80,9 @@ func (a *Agent) refundFirstTask(e *executor) {
 	}
 }
 
-// NearLimit reports whether a principal uses more than half of its memory. Only the goroutine that calls Step may call it.
-func (a *Agent) NearLimit() bool { return a.large > 0 }
-
-// ReportMemory calls report with the memory used by each principal's frameworks and tasks, if it has changed significantly since the last
-// call. Only the goroutine that calls Step may call it.
-func (a *Agent) ReportMemory(report func(principal string, bytes int)) { a.loans.Report(report) }
-
 // lacks returns why the agent has no room for what a framework has added and for more bytes, or "" if it has.
 func (a *Agent) lacks(f *framework, more int) string {
-	room := a.cfg.MaxPrincipalBytes - a.memory[f.principal] - more
+	room := a.quota.room(f.principal) - more
 	switch excess := a.excessSandboxes(f.principal); {
 	case a.lacking != "":
 		return a.lacking
@@ -125,9 +104,9 @@ func (a *Agent) lacksToLaunch(f *framework, more int) string {
 
 // overLimit tells a tenant that it has used up its memory, and what to do.
 func (a *Agent) overLimit() string {
-	return fmt.Sprintf("this principal's tasks, containers and open requests would take more than %d MiB of the agent's memory. "+
+	return fmt.Sprintf("this principal's tasks and containers would take more than %d MiB of the agent's memory. "+
 		"Ended containers count until they're cleaned up. Use other agents, or pass large data by URI "+
-		"(an operator can raise the agent's max_principal_memory)", a.cfg.MaxPrincipalBytes>>20)
+		"(an operator can raise the agent's max_principal_memory)", a.quota.limit>>20)
 }
 
 // size returns the memory that a completed executor takes.

@@ -30,9 +30,6 @@ func TestLargeTasks(t *testing.T) {
 	for i := range 6 {
 		containers = append(containers, r.run(fmt.Sprint(i), large))
 	}
-	if !r.a.NearLimit() {
-		t.Error("nobody is near their limit")
-	}
 	r.say(runMessage("f1", "refused", large))
 	if s := r.lastUpdate("refused"); s.GetState() != mesos.TaskState_TASK_FAILED || !strings.Contains(s.GetMessage(), "more than 48 MiB") {
 		t.Errorf("status %v", s)
@@ -47,9 +44,6 @@ func TestLargeTasks(t *testing.T) {
 		r.ack(fmt.Sprint(i))
 	}
 	r.launch("again", large)
-	if r.a.NearLimit() {
-		t.Error("somebody is still near their limit")
-	}
 	if kept := r.a.State().Framework("f1").Completed; len(kept) != 1 || kept[0].ID != "5" {
 		t.Errorf("the agent remembers %d large tasks, want the last one", len(kept))
 	}
@@ -63,7 +57,7 @@ func TestContainersCount(t *testing.T) {
 	tiny := with(func(ti *mesos.TaskInfo) { ti.Resources = nil })
 	r.run("first", tiny)
 	const room = 100 << 10
-	r.a.chargePrincipal("", defaultPrincipalBytes-room-r.a.memory[""])
+	r.a.quota.Charge("", defaultPrincipalBytes-room-r.a.quota.used[""])
 	launched := 0
 	for i := range 50 {
 		if r.say(runMessage("f1", fmt.Sprint(i), tiny)); r.a.task("f1", fmt.Sprint(i)).container() == nil {
@@ -89,9 +83,9 @@ func TestOrdinaryTasksFit(t *testing.T) {
 	r.register()
 	r.run("first")
 	fit := func(id string, options ...taskOption) int {
-		before := r.a.memory[""]
+		before := r.a.quota.used[""]
 		r.run(id, options...)
-		return defaultPrincipalBytes / (r.a.memory[""] - before)
+		return defaultPrincipalBytes / (r.a.quota.used[""] - before)
 	}
 	plain, checked := fit("plain"), fit("checked", with(func(ti *mesos.TaskInfo) {
 		ti.Check = &mesos.CheckInfo{Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckInfo_Http{Port: proto.Uint32(80)}}
@@ -113,9 +107,9 @@ func TestEndedTasksHaveNoContainers(t *testing.T) {
 		r.say(runMessage("f1", fmt.Sprint("refused", i), with(func(ti *mesos.TaskInfo) { ti.Resources[0].Scalar.Value = proto.Float64(1e6) })))
 		r.exited(r.run(fmt.Sprint("ended", i), tiny), 0)
 	}
-	before := r.a.memory[""]
+	before := r.a.quota.used[""]
 	r.start()
-	if after := r.a.memory[""]; len(r.a.frameworks["f1"].tasks) != 2*each || max(before, after) >= each*containerBytes {
+	if after := r.a.quota.used[""]; len(r.a.frameworks["f1"].tasks) != 2*each || max(before, after) >= each*containerBytes {
 		t.Errorf("%d tasks count as %d bytes, and as %d after a restart", len(r.a.frameworks["f1"].tasks), before, after)
 	}
 }
@@ -133,14 +127,14 @@ func TestLongMessages(t *testing.T) {
 		r.container(containerizer.Failed{ID: container, Message: strings.Repeat("x", 64<<10)})
 	}
 	late := r.launch("late", tiny)
-	for i := 0; r.a.memory[""] < defaultPrincipalBytes-2*containerBytes; i++ {
+	for i := 0; r.a.quota.used[""] < defaultPrincipalBytes-2*containerBytes; i++ {
 		if fail(r.launch(fmt.Sprint(i), tiny)); i > defaultPrincipalBytes/maxStatusMessage {
 			t.Fatal("the messages don't count")
 		}
 	}
-	r.step(Borrowed{Bytes: 1 << 20})
+	r.a.quota.Charge("", 1<<20)
 	fail(late)
-	r.step(Borrowed{})
+	r.a.quota.Charge("", -1<<20)
 	if first, last := len(r.lastUpdate("0").GetMessage()), len(r.lastUpdate("late").GetMessage()); first < maxStatusMessage || last > 2*shortMessage {
 		t.Errorf("the first message has %d bytes, and the one over the limit has %d", first, last)
 	}
@@ -160,24 +154,25 @@ func TestLongMessages(t *testing.T) {
 	refuses("after a restart")
 }
 
-// Memory that a principal's open requests have borrowed isn't available to its tasks, and isn't reported as used by them.
-func TestBorrowedMemory(t *testing.T) {
+// A principal's tasks share one quota with what the daemon keeps for its containers.
+func TestQuotaIsShared(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.start()
 	r.connect()
 	r.register()
-	r.step(Borrowed{Bytes: 36 << 20})
+	if !r.a.quota.Claim("", 36<<20) {
+		t.Fatal("an empty quota has no room")
+	}
 	r.run("fits", large)
 	r.say(runMessage("f1", "refused", large))
 	if s := r.lastUpdate("refused"); s.GetState() != mesos.TaskState_TASK_FAILED {
 		t.Errorf("status %v", s)
 	}
-	reported := 0
-	if r.a.ReportMemory(func(_ string, bytes int) { reported = bytes }); reported != 7<<20 {
-		t.Errorf("%d bytes were reported, want 7 MiB", reported)
+	if r.a.quota.Claim("", 6<<20) {
+		t.Error("the task doesn't count against containers")
 	}
-	r.step(Borrowed{})
+	r.a.quota.Charge("", -36<<20)
 	r.run("again", large)
 }
 
@@ -192,7 +187,7 @@ func TestNetworksCountForEachStatus(t *testing.T) {
 			{Name: new("first"), Groups: []string{strings.Repeat("g", size)}}, {Name: new("second")},
 		}}
 	}))
-	if got := r.a.memory[""]; got < 6*size {
+	if got := r.a.quota.used[""]; got < 6*size {
 		t.Errorf("the task counts as %d bytes, want two copies of its networks for the description and four for statuses", got)
 	}
 }
@@ -218,9 +213,9 @@ func TestIsolatorsCount(t *testing.T) {
 		r.register()
 		r.a.cfg.Isolators = isolators
 		container := r.run("task")
-		running = r.a.memory[""]
+		running = r.a.quota.used[""]
 		r.exited(container, 0)
-		return running, r.a.memory[""]
+		return running, r.a.quota.used[""]
 	}
 	running, ended := charged(1)
 	if more, left := charged(3); more < running+8<<10 || left != ended {
@@ -234,7 +229,7 @@ func TestIsolatorsCountForExecutors(t *testing.T) {
 		r := newRig(t)
 		r.a.cfg.Isolators = isolators
 		r.runExecutor()
-		return r.a.memory[""]
+		return r.a.quota.used[""]
 	}
 	if one, three := charged(1), charged(3); three != one+2*watchBytes {
 		t.Errorf("an executor counts as %d bytes with one isolator, and as %d with three", one, three)

@@ -34,7 +34,7 @@ func (a *Agent) authorize(id string, f *framework, run *linkv1.RunTask, task []b
 func (a *Agent) abandonQuestion(id string) {
 	if q := a.questions[id]; q != nil && !q.charged {
 		q.charged = true
-		a.chargePrincipal(q.principal, q.size)
+		a.quota.Charge(q.principal, q.size)
 		delete(a.undecided, id) // the group would keep its executor in memory
 	}
 }
@@ -47,10 +47,10 @@ func (a *Agent) forgetQuestion(id string) {
 	}
 	delete(a.questions, id)
 	if q.charged {
-		a.chargePrincipal(q.principal, -q.size)
+		a.quota.Charge(q.principal, -q.size)
 	}
 	if a.askedWith[q.description]--; a.askedWith[q.description] == 0 {
 		delete(a.askedWith, q.description)
-		a.chargePrincipal(q.principal, -q.description.size)
+		a.quota.Charge(q.principal, -q.description.size)
 	}
 }

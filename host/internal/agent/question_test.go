@@ -60,8 +60,8 @@ func TestUnansweredQuestionsAreCharged(t *testing.T) {
 			for _, q := range all {
 				r.step(Authorized{Container: q.Container})
 			}
-			if len(r.a.memory)+len(r.a.undecided) > 0 {
-				t.Errorf("left: the memory %v and %d undecided tasks", r.a.memory, len(r.a.undecided))
+			if len(r.a.quota.used)+len(r.a.undecided) > 0 {
+				t.Errorf("left: the memory %v and %d undecided tasks", r.a.quota.used, len(r.a.undecided))
 			}
 		})
 	}
@@ -81,7 +81,7 @@ func TestQuestionsShareTheirDescription(t *testing.T) {
 		m.GetRunTask().FrameworkInfo = description
 		r.say(m)
 	}
-	if got := r.a.memory[""]; got > 3*size {
+	if got := r.a.quota.used[""]; got > 3*size {
 		t.Errorf("10 launches count as %d bytes", got)
 	}
 }

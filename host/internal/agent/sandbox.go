@@ -47,7 +47,7 @@ func (a *Agent) countUndeleted(principal string, more int) {
 	if a.undeleted[principal] += more; a.undeleted[principal] == 0 {
 		delete(a.undeleted, principal)
 	}
-	a.chargePrincipal(principal, (a.excessSandboxes(principal)-before)*removalBytes)
+	a.quota.Charge(principal, (a.excessSandboxes(principal)-before)*removalBytes)
 }
 
 func (a *Agent) excessSandboxes(principal string) int {

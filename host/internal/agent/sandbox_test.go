@@ -88,7 +88,7 @@ func TestSandboxesDontPileUp(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxSandboxes = 2 })
 	r.register()
 	const room = 100
-	r.step(Borrowed{Principal: "batch", Bytes: defaultPrincipalBytes - room*removalBytes})
+	r.a.quota.Charge("batch", defaultPrincipalBytes-room*removalBytes)
 	var waiting []RemoveSandbox
 	launch := func(principal string) (launched bool) {
 		r.log = nil
@@ -113,8 +113,8 @@ func TestSandboxesDontPileUp(t *testing.T) {
 	if why := r.lastUpdate("t1").GetMessage(); len(waiting) < room-containerBytes/removalBytes || waiting[0].Principal != "batch" || !strings.Contains(why, "wait to be deleted") {
 		t.Fatalf("with %d waiting: %s", len(waiting), why)
 	}
-	if free := defaultPrincipalBytes - r.a.memory["batch"]; free > containerBytes+removalBytes {
-		t.Errorf("the principal's requests can still take %d bytes", free)
+	if free := defaultPrincipalBytes - r.a.quota.used["batch"]; free > containerBytes+removalBytes {
+		t.Errorf("the principal's containers can still take %d bytes", free)
 	}
 	if !launch("web") {
 		t.Error("another principal's task was refused")

@@ -101,7 +101,7 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 	}
 	a.explainDrain(t, status)
 	t.labelImageCheck(status)
-	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.memory[t.framework().principal] > a.cfg.MaxPrincipalBytes {
+	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.quota.room(t.framework().principal) < 0 {
 		status.Message = proto.String(excerpt.Of(status.GetMessage(), shortMessage))
 	}
 	uuid := a.randomUUID()

@@ -13,7 +13,7 @@ import (
 // recoverLaunched recovers the containers that clients have launched. It returns the others, which are the state machine's.
 func (a *agentDaemon) recoverLaunched(ctx context.Context, found []containerizer.Recovered) (others []containerizer.Recovered) {
 	a.launched, others = adhoc.Recover(ctx, adhoc.Config{
-		Containerizer: a.containers, Store: a.runs.Launched(), Budget: a.budget, Log: a.Log,
+		Containerizer: a.containers, Store: a.runs.Launched(), Budget: a.quota, Log: a.Log,
 		GCDelay: func() time.Duration { return a.loop.State().GCDelay },
 		Folder:  filepath.Join(a.conf.WorkDir, agent.SandboxFolder, "containers"), // where tasks can't see it
 	}, a.contents.Launched, found)

@@ -26,7 +26,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/runstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/agentapi"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
@@ -84,7 +83,7 @@ type agentDaemon struct {
 	inbox      inbox
 	handler    http.Handler // the API
 	feed       agentapi.Feed
-	budget     *endpoint.Budget
+	quota      *agent.Quota
 	gate       *admit.Gate
 	measured   *metrics.HTTP
 	fetches    fetcher.Counts
@@ -112,7 +111,7 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 	a := &agentDaemon{
 		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(), ready: make(chan struct{}),
 		gate:   newGate(httpConnections()),
-		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), budget: endpoint.NewBudget(int(o.Settings.Agent.MaxPrincipalMemory)),
+		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), quota: agent.NewQuota(int(o.Settings.Agent.MaxPrincipalMemory)),
 	}
 	a.Log = o.Log.With("daemon", "agent")
 	a.tracer, a.measured.Answered = o.newTracer("mezzo-agent", a.conf.Hostname), a.logRequest

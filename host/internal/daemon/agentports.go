@@ -51,7 +51,7 @@ func (l agentLink) Received(conn string, msg *linkv1.ToAgent) {
 	var release func()
 	if m := msg.GetMessage(); m != nil {
 		var ok bool
-		if release, ok = a.executors.messages.admit(a.loop, a.budget, m); !ok {
+		if release, ok = a.chargeMessage(m); !ok {
 			return
 		}
 	}

@@ -121,7 +121,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.containerIsolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
-		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.budget,
+		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.quota,
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),
@@ -205,9 +205,9 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 		DefaultContainer: container, Info: info, Resources: total, Capabilities: agentCapabilities, Version: version.Mezzo(), Instance: a.durable.Instance(),
 		Boot: a.boot, Address: a.advertised, IP: ip, WorkDir: a.conf.WorkDir, Random: random, TaskUser: own,
 		AuthorizeTasks: a.control.Enabled(), ShutdownGrace: orNone(a.conf.ExecutorShutdownGracePeriod), GCDelay: orNone(a.conf.GCDelay),
-		GCDiskHeadroom:    a.conf.GCDiskHeadroom,
-		MaxPrincipalBytes: int(a.conf.MaxPrincipalMemory),
-		MaxSandboxes:      a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.isolators),
+		GCDiskHeadroom: a.conf.GCDiskHeadroom,
+		Quota:          a.quota,
+		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.isolators),
 		RegistrationTimeout: a.conf.ExecutorRegistrationTimeout, ReregistrationTimeout: orNone(a.conf.ExecutorReregistrationTimeout),
 	}, nil
 }
@@ -309,21 +309,15 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		Timers:     a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
 		Executors: a.executors.api, Resizer: &resizePort{daemon: a, ctx: ctx}, Post: a.Post, Providers: a.providers.Send,
 	})
-	var gc collector
 	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
-		gc.update(load{nearLimit: machine.NearLimit()})
-		machine.ReportMemory(a.budget.SetStored)
 		a.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
 	}, agent.EventName)
 	a.loop.Post(agent.Started{})
-	a.budget.Connect(func(principal string, bytes int) { a.loop.Post(agent.Borrowed{Principal: principal, Bytes: bytes}) })
 	a.recovered.Store(a.loop)
 	close(a.ready)
 	a.providers.Start()
 	go func() {
-		gc.watch()
-		defer gc.stop()
 		if err := a.loop.Run(ctx); err != nil {
 			a.failed <- fmt.Errorf("run the agent: %w", err)
 		}

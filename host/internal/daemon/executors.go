@@ -18,62 +18,25 @@ import (
 
 // executorService is the agent's executor API with its Unix sockets.
 type executorService struct {
-	api      *executorapi.API
-	socket   string // the shared socket, which relayedContainers replaces; empty without sockets
-	web      *webServer
-	sockets  *relay.Set // nil without sockets
-	messages waitingMessages
-	calls    *endpoint.Calls // shared with the operator API
+	api     *executorapi.API
+	socket  string // the shared socket, which relayedContainers replaces; empty without sockets
+	web     *webServer
+	sockets *relay.Set      // nil without sockets
+	calls   *endpoint.Calls // shared with the operator API
 }
 
-// waitingMessages limits the messages for executors that wait for the state machine. They may get lost, and frameworks can send
-// any number of them. Each principal has room for maxWaitingMessages bytes, even if its budget is used up. More than that comes out of the budget.
-// The zero value is ready.
-type waitingMessages struct {
-	mu    sync.Mutex
-	bytes map[string]int // by principal
-}
-
-const maxWaitingMessages, messageOverhead = 8 << 20, 8 << 10
-
-func sizeOfMessage(m *linkv1.FrameworkMessage) int {
-	return messageOverhead + len(m.GetData())
-}
-
-// admit counts a message, or returns false if there is no room for it. The caller calls release after it has posted the message.
-// That blocks until the loop has handled the message, or has stopped.
-func (w *waitingMessages) admit(loop *agentLoop, budget *endpoint.Budget, m *linkv1.FrameworkMessage) (release func(), ok bool) {
-	whose, size := "", sizeOfMessage(m) // an unknown framework has no executor yet that could get the message
-	f := loop.State().Framework(m.GetFrameworkId())
-	if f != nil {
-		whose = f.Principal
+// chargeMessage counts a message for an executor toward its principal's quota, or returns false if there is no room: messages may get lost,
+// and frameworks can send any number. Call refund after posting the message. It blocks until the loop has handled that, or has stopped.
+func (a *agentDaemon) chargeMessage(m *linkv1.FrameworkMessage) (refund func(), ok bool) {
+	const overhead = 8 << 10
+	principal, size := "", overhead+len(m.GetData()) // an unknown framework has no executor that could get the message
+	if f := a.loop.State().Framework(m.GetFrameworkId()); f != nil {
+		principal = f.Principal
 	}
-	own := w.add(whose, size)
 	return func() {
-		_ = loop.Settle(context.Background())
-		if own {
-			w.add(whose, -size)
-		} else {
-			budget.AddBuffer(whose, -size)
-		}
-	}, own || f != nil && budget.AddBuffer(whose, size)
-}
-
-// add changes what a principal's messages take, unless that would be too much.
-func (w *waitingMessages) add(principal string, size int) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch sum := w.bytes[principal] + size; {
-	case sum > maxWaitingMessages:
-		return false
-	case sum == 0:
-		delete(w.bytes, principal)
-	case w.bytes == nil:
-		w.bytes = map[string]int{principal: sum}
-	default:
-		w.bytes[principal] = sum
-	}
-	return true
+		_ = a.loop.Settle(context.Background())
+		a.quota.Charge(principal, -size)
+	}, a.quota.Claim(principal, size)
 }
 
 // Recovered returns a channel that is closed once the agent has recovered.
@@ -90,7 +53,7 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 			guarded = a.durable.Guarded()
 		}
 		return guarded && a.conf.AuthenticateHTTPExecutors
-	}, httpConnections()/4, a.budget)
+	}, httpConnections()/4, nil)
 }
 
 // AwaitRoom implements executorapi.Agent.
@@ -102,7 +65,6 @@ func (a *agentDaemon) AwaitRoom(ctx context.Context, principal string) error {
 // they always need a token.
 func (a *agentDaemon) listenForExecutors() (err error) {
 	a.executors.calls = endpoint.NewCalls()
-	a.executors.calls.Budget = a.budget
 	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)
 	if !a.conf.HTTPExecutorDomainSockets {
 		return nil
@@ -113,7 +75,7 @@ func (a *agentDaemon) listenForExecutors() (err error) {
 	}
 	a.executors.socket = path
 	l := a.executors.sockets.Listener()
-	handler := a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4, a.budget)
+	handler := a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4, nil)
 	a.executors.web, err = serveHTTP(l, handler, a.measured, secured{}, a.Log)
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -34,15 +33,15 @@ func machineWith(principals map[string]string) *agent.Agent {
 }
 
 // Messages for executors don't pile up while the state machine is stuck, and have room again afterwards. A principal can't take the
-// room of others, and gets no more with more frameworks. Fewer messages wait if its tasks have used up its budget.
+// room of others, and gets no more with more frameworks. Fewer messages wait if its tasks have used up most of its quota.
 func TestWaitingMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		machine := machineWith(map[string]string{"m1": "mallory", "m2": "mallory", "s": "shop"})
 		a := &agentDaemon{loop: effect.NewLoop(machine, now, func(context.Context, []agent.Effect) error { return nil }, agent.EventName)}
 		const limit = 48 << 20
-		a.budget = endpoint.NewBudget(limit)
-		a.budget.SetStored("mallory", limit)
+		a.quota = agent.NewQuota(limit)
+		a.quota.Charge("mallory", limit-8<<20)
 		data := make([]byte, 1<<20)
 		send := func(framework string, n int) (admitted int) {
 			before := a.loop.Len()
@@ -52,9 +51,9 @@ func TestWaitingMessages(t *testing.T) {
 			}
 			return a.loop.Len() - before
 		}
-		for _, frameworks := range [][2]string{{"m1", "m2"}, {"unknown1", "unknown2"}} {
-			if n := send(frameworks[0], 100) + send(frameworks[1], 100); n == 0 || n > 14 {
-				t.Errorf("%d messages of %s wait", n, frameworks)
+		for frameworks, want := range map[[2]string]int{{"m1", "m2"}: 7, {"unknown1", "unknown2"}: 47} {
+			if n := send(frameworks[0], 100) + send(frameworks[1], 100); n != want {
+				t.Errorf("%d messages of %s wait, want %d", n, frameworks, want)
 			}
 		}
 		if n := send("s", 32); n != 32 {
@@ -62,8 +61,8 @@ func TestWaitingMessages(t *testing.T) {
 		}
 		go func() { _ = a.loop.Run(t.Context()) }()
 		synctest.Wait()
-		if left := a.executors.messages.bytes; len(left) > 0 || !a.budget.Claim("shop", limit) {
-			t.Errorf("the messages still count: %v", left)
+		if !a.quota.Claim("shop", limit) || !a.quota.Claim("mallory", 8<<20) {
+			t.Error("the messages still count")
 		}
 	})
 }

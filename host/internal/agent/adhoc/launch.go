@@ -36,8 +36,8 @@ type Launch struct {
 	Spec containerizer.Spec
 	// Available is what the outermost container has, without allocations. All nested ones together can't ask for more.
 	Available resource.Resources
-	// Refund is called once the launch is refused or the container is cleaned up. It may be nil.
-	Refund func()
+	// Size is how many bytes the owner is charged for a large Spec, until the container is cleaned up.
+	Size int
 }
 
 // Launch returns when the container has started. If it fails to, nothing is left of it. A session is destroyed when ctx ends, also
@@ -53,8 +53,8 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 		// removal wait. No standalone container has a dot in its name.
 		c.Sandbox = filepath.Join(t.config.Folder, "nested."+c.ID, "sandbox")
 	}
-	if refund := l.Refund; refund != nil {
-		go func() { <-c.cleaned; refund() }()
+	if err := t.claimSpec(c, l.Size); err != nil {
+		return nil, err
 	}
 	if err := t.makeRoom(c, &l); err != nil {
 		c.cleaned.reach()
@@ -87,6 +87,21 @@ func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
 		return nil, errors.Join(errors.New(c.end.Failure), t.Remove(ctx, c))
 	}
 	return c, nil
+}
+
+// claimSpec charges a container's owner until the container is cleaned up. It returns an error if there is no room.
+func (t *Table) claimSpec(c *Container, size int) error {
+	if size <= 0 || t.config.Budget == nil {
+		return nil
+	}
+	if !t.config.Budget.Claim(c.Owner, size) {
+		return fmt.Errorf("%w; pass large data by URI", containerizer.ErrNoMemory)
+	}
+	go func() {
+		<-c.cleaned
+		t.config.Budget.Charge(c.Owner, -size)
+	}()
+	return nil
 }
 
 // makeRoom adds a container. If its owner has too many, it removes the nested one that ended first.

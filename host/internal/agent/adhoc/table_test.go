@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -98,4 +99,24 @@ func TestLongNamesAreCharged(t *testing.T) {
 	if nested, session := add("task.nested", "s"), add("task.session", ""); !errors.Is(nested, containerizer.ErrNoMemory) || session != nil {
 		t.Errorf("over the limit, a nested container gets %v, and a session %v", nested, session)
 	}
+}
+
+// A large description counts toward its owner's memory until its container is cleaned up.
+func TestLargeSpecsAreCharged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		budget := &oneBudget{left: 1000}
+		table, _ := Recover(t.Context(), Config{Budget: budget}, nil, nil)
+		first := &Container{Life: newLife()}
+		if err := table.claimSpec(first, 600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := table.Launch(t.Context(), Launch{Name: "second", Size: 600}); !errors.Is(err, containerizer.ErrNoMemory) {
+			t.Errorf("a second one: %v", err)
+		}
+		first.cleaned.reach()
+		if synctest.Wait(); budget.left != 1000 {
+			t.Errorf("after the clean-up, %d of 1,000 bytes are left", budget.left)
+		}
+	})
 }

@@ -13,4 +13,4 @@ const (
 var ErrTooMany = errors.New("too many containers")
 
 // ErrNoMemory means that a container doesn't fit into its principal's Budget.
-var ErrNoMemory = errors.New("this principal's tasks, containers and open requests take too much of the agent's memory")
+var ErrNoMemory = errors.New("this principal's tasks and containers take too much of the agent's memory")

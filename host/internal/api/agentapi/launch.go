@@ -70,10 +70,9 @@ func (e *Endpoints) launch(r *http.Request, who auth.Principal, call *v1.Call, a
 	case lacking != "" && !l.Spec.Debug: // somebody may need a shell to make room
 		return nil, endpoint.Unavailable(auth.RetryAfter, "The agent refuses new containers: %s", lacking)
 	}
-	if !l.Spec.Debug { // a session ends with its call, which is counted
-		if l.Refund, err = e.charge(who.Name, asked); err != nil {
-			return nil, err
-		}
+	if !l.Spec.Debug { // a session ends with its call, which the gate counts
+		const free, copies = 8 << 10, 3
+		l.Size = copies * max(proto.Size(asked)-free, 0)
 	}
 	c, err := e.Agent.Launched().Launch(r.Context(), l.Launch)
 	switch {
@@ -85,19 +84,6 @@ func (e *Endpoints) launch(r *http.Request, who auth.Principal, call *v1.Call, a
 		return nil, endpoint.Errorf(http.StatusTooManyRequests, "Too many containers: %v", err)
 	}
 	return nil, endpoint.BadRequest("%v", err)
-}
-
-// charge counts a large description toward a principal's memory, because the container keeps it after the call. refund may be nil.
-func (e *Endpoints) charge(principal string, asked *v1.Call_LaunchContainer) (refund func(), err error) {
-	const free, copies = 8 << 10, 3
-	if size := copies * (proto.Size(asked) - free); size > 0 {
-		if !e.Calls.Budget.AddBuffer(principal, size) {
-			return nil, endpoint.Errorf(http.StatusTooManyRequests, "The containers, tasks and open requests of principal '%s' take too much of "+
-				"the agent's memory; pass large data by URI", principal)
-		}
-		refund = func() { e.Calls.Budget.AddBuffer(principal, -size) }
-	}
-	return refund, nil
 }
 
 // permitLaunch finds a container's parent, and returns an error unless the caller may launch the container. The error is adhoc.ErrExists if
