@@ -20,6 +20,12 @@ modules:
       use:
         - STANDARD
         - COMMENT_MESSAGE
+    breaking:
+      use:
+        - FILE
+        - WIRE_JSON
+      except:
+        - FILE_SAME_GO_PACKAGE # no other module can import it
 lint:
   use:
     - STANDARD
