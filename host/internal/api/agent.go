@@ -33,7 +33,6 @@ func NewAgent(c AgentConfig) http.Handler {
 	c.fill()
 	daemon := c.about("agent", agentapi.RealmRead, agentMetrics(c.Agent))
 	reading := endpoint.NewAllowance(maxReading)
-	daemon.Reading = reading
 	if c.Providers != nil {
 		daemon.AddMetrics = c.addProviderMetrics
 	}

@@ -88,8 +88,6 @@ type MasterConfig struct {
 	StreamLimit stream.Limit
 	// Considered waits until the allocator has considered all changes so far; nil doesn't wait.
 	Considered func(context.Context)
-	// OnHeavy is ignored.
-	OnHeavy func()
 	// Replies delivers the state machine's replies to the requests that wait for them.
 	Replies *change.Replies
 	// UI are the endpoints of the web UI.
@@ -119,23 +117,22 @@ func NewMaster(c MasterConfig) *Master {
 		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Limit: c.StreamLimit, Log: c.Log,
 		Decorate: c.Decorate, Tracer: c.Tracer, Throttles: c.Throttles,
 	})
-	reading, batches := endpoint.NewAllowance(maxReading), &endpoint.Batches{Budget: c.Budget}
+	reading := endpoint.NewAllowance(maxReading)
 	subscribers := events.NewSubscribers(cmp.Or(c.MaxSubscribers, events.DefaultMost), reading, c.Log)
 	c.Metrics = append(c.Metrics, func(into map[string]float64) {
 		if c.Master.State() != nil {
 			into["master/operator_event_stream_subscribers"] = float64(subscribers.Len())
-			into["master/http_cache_hits"] = float64(batches.Hits.Load())
+			into["master/http_cache_hits"] = 0
 		}
 	})
 	daemon := c.about("master", masterapi.RealmRead, masterMetrics(c.Master, calls, c.Started))
-	daemon.AddMetrics, daemon.Reading = addFrameworkMetrics(c.Master, calls, c.Control), reading
+	daemon.AddMetrics, daemon.Principals = addFrameworkMetrics(c.Master, calls, c.Control), frameworkPrincipals(c.Master)
 	mux := endpoint.NewMux(c.Authenticator, "master")
 	mux.Gate = c.Gate
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(masterapi.New(masterapi.Config{
 		Leadership: c.Leadership, Control: c.Control, Calls: reader, Changes: changes,
-		Feed: c.Feed, Subscribers: subscribers, Batches: batches, Pacer: daemon.Pacer,
-		Reading: reading, Large: endpoint.NewAllowance(maxReadingLarge), About: daemon, Cluster: c.Cluster,
+		Feed: c.Feed, Subscribers: subscribers, About: daemon, Cluster: c.Cluster,
 	}).Routes()...)
 	mux.Handle(endpoint.Route{
 		Path: scheduler.Path, Methods: []string{http.MethodPost}, Realm: realmScheduler, Class: endpoint.ByType,
@@ -198,7 +195,7 @@ func (c *Common) about(name, realm string, machine metrics.Source) *about.Daemon
 		func() float64 { return float64(len(c.Problems())) }))
 	return &about.Daemon{
 		Name: name, Realm: realm, Control: c.Control, Problems: c.Problems, Flags: c.Flags,
-		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: c.Audit, Profiling: endpoint.NewAllowance(2), Gathering: endpoint.NewAllowance(2),
-		Started: c.Started, Metrics: snapshot, Prometheus: metrics.Handler(c.Registry), Pacer: endpoint.NewPacer(),
+		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: c.Audit, Gate: c.Gate,
+		Started: c.Started, Metrics: snapshot, Prometheus: c.Registry,
 	}
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"iter"
 	"maps"
 	"net/url"
 	"strings"
@@ -66,6 +67,18 @@ func addFrameworkMetrics(m change.Master, calls *scheduler.Endpoint, control *au
 			}
 		}
 		return cmp.Or(view.Err(), shares.add(ctx, control, who, s, into))
+	}
+}
+
+// frameworkPrincipals returns a function that yields the principals of the frameworks in a view.
+func frameworkPrincipals(m change.Master) func(context.Context, *auth.View) iter.Seq[string] {
+	return func(ctx context.Context, view *auth.View) iter.Seq[string] {
+		return func(yield func(string) bool) {
+			if s := m.State(); s != nil {
+				seen := auth.Select(ctx, view, s.Frameworks(), func(f *master.Framework) auth.Object { return apiview.FrameworkObject(f) })
+				seen(func(f *master.Framework) bool { return yield(f.Principal) })
+			}
+		}
 	}
 }
 

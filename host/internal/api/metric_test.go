@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -73,7 +73,7 @@ func TestReadsOfMetricsTakeTurns(t *testing.T) {
 			finish := make(chan struct{})
 			defer close(finish)
 			slow := func(map[string]float64) { gathering.Add(1); <-finish }
-			handler := api.NewAgent(api.AgentConfig{Common: api.Common{Authenticator: basic(t), Metrics: []metrics.Source{slow}}, Agent: m})
+			handler := api.NewAgent(api.AgentConfig{Common: api.Common{Gate: admit.New(admit.Config{Memory: 1 << 30, Seats: [...]int{1, 1, 1, 1, 1}}), Authenticator: basic(t), Metrics: []metrics.Source{slow}}, Agent: m})
 			ask := func(name string) {
 				r := httptest.NewRequest(http.MethodPost, path, strings.NewReader(`{"type":"GET_METRICS","get_metrics":{}}`))
 				r.Header.Set("Content-Type", "application/json")
@@ -86,7 +86,7 @@ func TestReadsOfMetricsTakeTurns(t *testing.T) {
 			}
 			go ask("bob")
 			synctest.Wait()
-			if got, want := int(gathering.Load()), 1+min(2, max(1, runtime.GOMAXPROCS(0)/2)); got != want {
+			if got, want := int(gathering.Load()), 2; got != want {
 				t.Errorf("%s: %d requests are gathering metrics, want %d", path, got, want)
 			}
 		})

@@ -63,8 +63,6 @@ type masterDaemon struct {
 	api        *api.Master
 	web        *webServer
 	measured   *metrics.HTTP
-	// explaining limits each principal to one explanation at a time, because the allocator makes no offers meanwhile.
-	explaining *endpoint.Allowance
 
 	epoch atomic.Pointer[epoch]
 }
@@ -85,8 +83,8 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	m := &masterDaemon{
 		Options: o, conf: o.Settings.Master, started: time.Now().UTC(), plugins: h,
 		replies: change.NewReplies(), linkErr: make(chan error, 1), measured: metrics.NewHTTP(),
-		gate:       newGate(masterHTTPConnections(o.Settings.Master)),
-		explaining: endpoint.NewAllowance(1), budget: endpoint.NewBudget(int(o.Settings.Master.MaxPrincipalMemory)),
+		gate:   newGate(masterHTTPConnections(o.Settings.Master)),
+		budget: endpoint.NewBudget(int(o.Settings.Master.MaxPrincipalMemory)),
 	}
 	m.Log = o.Log.With("daemon", "master")
 	m.control = control(h, m.Options)

@@ -237,11 +237,6 @@ func (m *masterDaemon) explain(w http.ResponseWriter, r *http.Request, who auth.
 	if epoch.driver == nil {
 		return endpoint.Errorf(http.StatusConflict, "no allocator is configured, so there are no offers")
 	}
-	done, err := m.explaining.Take(r.Context(), who, 1)
-	if err != nil {
-		return err
-	}
-	defer done()
 	e, err := epoch.driver.Explain(r.Context(), id)
 	if err != nil {
 		return endpoint.Unavailable(time.Second, "%v", err)

@@ -35,12 +35,12 @@ func (m *masterDaemon) routes() error {
 	m.api = api.NewMaster(api.MasterConfig{
 		UI: m.ui.Routes(),
 		Common: api.Common{
-			Disabled: m.conf.DisabledEndpoints, Budget: m.budget, Gate: m.gate, Audit: m.audit,
-			Authenticator: signIn, OpenRequests: masterHTTPConnections(m.conf) / 4, Control: m.control, Problems: problems(m.plugins, m.memberProblems), Flags: flags(m.conf), Started: m.started,
+			Disabled: m.conf.DisabledEndpoints, Gate: m.gate, Audit: m.audit,
+			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.memberProblems), Flags: flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
 			Extra: append(slices.Concat(plugins.routes(), m.memberRoutes(), signIn.Routes()), endpoint.Route{
-				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Handler: endpoint.LeaderOnly(m, m.explain),
+				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
 			}, endpoint.Route{
 				Path: agentListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),
 			}),

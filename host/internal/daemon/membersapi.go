@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -31,8 +32,6 @@ type membersAPI struct {
 	*masterDaemon
 
 	audit *auth.Auditor
-	// reading limits each principal to one read at a time. Reads copy the registry, or connect to all masters.
-	reading *endpoint.Allowance
 }
 
 const (
@@ -47,10 +46,10 @@ const (
 )
 
 func (m *masterDaemon) memberRoutes() []endpoint.Route {
-	a := membersAPI{m, m.audit, endpoint.NewAllowance(1)}
+	a := membersAPI{m, m.audit}
 	get := []string{http.MethodGet}
 	return []endpoint.Route{
-		{Path: mastersPath, Exact: true, Methods: get, Realm: masterapi.RealmRead, Handler: a.list},
+		{Path: mastersPath, Exact: true, Methods: get, Realm: masterapi.RealmRead, Apart: " (masters)", Handler: a.list},
 		{Path: registryPath, Exact: true, Methods: get, Realm: masterapi.RealmRead, Handler: endpoint.LeaderOnly(m, a.read(registryPath, a.registrar))},
 		a.audited("/masters/join", "JOIN_MASTER", func(ctx context.Context, name string, dryRun bool) (any, error) {
 			return m.store.Join(ctx, name, dryRun)
@@ -85,16 +84,11 @@ func (a membersAPI) read(path string, value func(context.Context, auth.Principal
 		if err := a.control.CheckRead(r.Context(), who, path); err != nil {
 			return endpoint.AccessError(err)
 		}
-		done, err := a.reading.Take(r.Context(), who, 1)
-		if err != nil {
-			return err
-		}
-		defer done()
 		v, err := value(r.Context(), who)
 		if err != nil {
 			return err
 		}
-		return respondJSON(w, v)
+		return respondJSON(w, r, v)
 	}
 }
 
@@ -121,15 +115,14 @@ func (a membersAPI) audited(path, action string, do func(ctx context.Context, na
 		if !dryRun || path == backupPath { // a backup has no dry run
 			a.audit.Record(r.Context(), entry)
 		}
-		return respondJSON(w, result)
+		return respondJSON(w, r, result)
 	}
 	return endpoint.Route{Path: path, Exact: true, Methods: []string{http.MethodPost}, Realm: masterapi.RealmWrite, Handler: endpoint.LeaderOnly(a, handle)}
 }
 
-func respondJSON(w http.ResponseWriter, v any) error {
-	w.Header().Set("Content-Type", "application/json")
+func respondJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	w.Header().Set("Cache-Control", "no-store")
-	return json.NewEncoder(w).Encode(v)
+	return endpoint.Respond(w, r, endpoint.TypeJSON, func(out io.Writer) error { return json.NewEncoder(out).Encode(v) })
 }
 
 // storeError gives an error of the store its HTTP status.

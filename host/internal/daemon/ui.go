@@ -8,7 +8,7 @@ import (
 func (m *masterDaemon) newUI() *web.UI {
 	return web.New(web.Config{
 		Feed: &m.feed, Leadership: m, Control: m.control, Audit: m.audit, Realm: masterapi.RealmRead, Cluster: m.conf.Cluster,
-		Problems: problems(m.plugins), Masters: m.httpAddresses, Agent: m.proxy.Do, Budget: m.budget,
+		Problems: problems(m.plugins), Masters: m.httpAddresses, Agent: m.proxy.Do,
 	})
 }
 

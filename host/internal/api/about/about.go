@@ -6,12 +6,14 @@ package about
 
 import (
 	"context"
+	"iter"
 	"net/http"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/document"
@@ -42,22 +44,18 @@ type Daemon struct {
 	Metrics *metrics.Snapshot
 	// AddMetrics adds metrics that only some callers may see. It may be nil.
 	AddMetrics func(ctx context.Context, who auth.Principal, into map[string]float64) error
-	// Reading limits how many responses each principal may be reading at a time, including those with metrics. It may be nil.
-	Reading *endpoint.Allowance
-	// Gathering is a lower limit for those with metrics. Each keeps all of its metrics in memory, which can take 18 MB.
-	Gathering *endpoint.Allowance
-	// Pacer makes responses with metrics take turns.
-	Pacer *endpoint.Pacer
-	// Prometheus serves all metrics in Prometheus's format.
-	Prometheus http.Handler
+	// Principals yields the principals of the frameworks in a view. It may be nil.
+	Principals func(context.Context, *auth.View) iter.Seq[string]
+	// Gate admits the daemon's requests. It may be nil.
+	Gate *admit.Gate
+	// Prometheus has the other metrics in Prometheus's format.
+	Prometheus prometheus.Gatherer
 	// LogFile is the path of the log. It is empty if there is no file.
 	LogFile string
 	// Level is the log's level.
 	Level *logging.Level
 	// Audit records changes of the level, and profiles.
 	Audit *auth.Auditor
-	// Profiling limits how many profiles each principal may be taking at a time.
-	Profiling *endpoint.Allowance
 	// Started is when the daemon started.
 	Started time.Time
 }
@@ -74,7 +72,7 @@ func (d *Daemon) Routes() []endpoint.Route {
 		{Path: "/metrics/snapshot", Realm: d.Realm, Apart: monitoring, Handler: d.snapshot},
 		{Path: "/metrics", Realm: d.Realm, Exact: true, Apart: monitoring, Handler: d.prometheus},
 		{Path: "/logging/toggle", Realm: d.Realm, Handler: d.toggle},
-		{Path: profilePath, Realm: d.Realm, Class: endpoint.In(admit.Streams), Handler: d.profile},
+		{Path: profilePath, Realm: d.Realm, Apart: " (profiles)", Handler: d.profile},
 		{Path: "/system/stats.json", Realm: d.Realm, Handler: d.system},
 	}
 }
@@ -189,53 +187,35 @@ func (d *Daemon) FlagMessages(ctx context.Context, who auth.Principal) ([]*mesos
 	return out, nil
 }
 
-// readMetrics calls write in the caller's turn, if the caller may read the path. A tenant can have tens of thousands of metrics, so a few
-// requests that gather and sort them would keep all CPUs busy.
-func (d *Daemon) readMetrics(w http.ResponseWriter, r *http.Request, who auth.Principal, path string, write func(http.ResponseWriter) error) error {
-	leave, err := d.Gathering.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	done, err := d.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
-	if err := d.Control.CheckRead(r.Context(), who, path); err != nil {
-		return endpoint.AccessError(err)
-	}
-	paced := d.Pacer.Pace(w, who)
-	paced.Begin()
-	defer paced.End()
-	return write(paced)
-}
+// metricSize is about how many bytes a metric takes in a sorted snapshot. A tenant can have tens of thousands.
+const metricSize = 200
 
 // visibleMetrics returns the metrics that a caller may see, by name.
 func (d *Daemon) visibleMetrics(ctx context.Context, who auth.Principal) (map[string]float64, error) {
+	if err := d.Control.CheckRead(ctx, who, "/metrics/snapshot"); err != nil {
+		return nil, endpoint.AccessError(err)
+	}
 	all := d.Metrics.Read()
 	if d.AddMetrics != nil {
 		if err := d.AddMetrics(ctx, who, all); err != nil {
 			return nil, endpoint.AccessError(err)
 		}
 	}
-	return all, nil
+	return all, admit.From(ctx).Hold(int64(len(all) * metricSize))
 }
 
 // WriteMetrics answers GET_METRICS with the metrics that a caller may see, sorted by name. The caller sets only the type of
 // response.
 func (d *Daemon) WriteMetrics(w http.ResponseWriter, r *http.Request, who auth.Principal, media endpoint.Media, response proto.Message) error {
-	return d.readMetrics(w, r, who, "/metrics/snapshot", func(w http.ResponseWriter) error {
-		all, err := d.visibleMetrics(r.Context(), who)
-		if err != nil {
-			return err
-		}
-		each := endpoint.Messages(slices.Values(metrics.Names(all)), func(name string) *mesos.Metric {
-			return &mesos.Metric{Name: &name, Value: new(all[name])}
-		})
-		part := endpoint.Part{Name: "get_metrics", Lists: []endpoint.List{{Name: "metrics", Each: each}}}
-		return endpoint.Large(w, r, media, response, part, func() error { return nil })
+	all, err := d.visibleMetrics(r.Context(), who)
+	if err != nil {
+		return err
+	}
+	each := endpoint.Messages(slices.Values(metrics.Names(all)), func(name string) *mesos.Metric {
+		return &mesos.Metric{Name: &name, Value: new(all[name])}
 	})
+	part := endpoint.Part{Name: "get_metrics", Lists: []endpoint.List{{Name: "metrics", Each: each}}}
+	return endpoint.Large(w, r, media, response, part, func() error { return nil })
 }
 
 func (d *Daemon) snapshot(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
@@ -249,26 +229,31 @@ func (d *Daemon) snapshot(w http.ResponseWriter, r *http.Request, who auth.Princ
 			return endpoint.BadRequest("Invalid timeout '%s': %v", timeout, err)
 		}
 	}
-	return d.readMetrics(w, r, who, "/metrics/snapshot", func(w http.ResponseWriter) error {
-		all, err := d.visibleMetrics(r.Context(), who)
-		if err != nil {
-			return err
+	all, err := d.visibleMetrics(r.Context(), who)
+	if err != nil {
+		return err
+	}
+	return endpoint.Document(w, r, func(doc *document.Writer) {
+		doc.Begin("")
+		for _, name := range metrics.Names(all) {
+			doc.Num(name, all[name])
 		}
-		return endpoint.Document(w, r, func(doc *document.Writer) {
-			doc.Begin("")
-			for _, name := range metrics.Names(all) {
-				doc.Num(name, all[name])
-			}
-			doc.End()
-		})
+		doc.End()
 	})
 }
 
 func (d *Daemon) prometheus(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
-	return d.readMetrics(w, r, who, "/metrics", func(w http.ResponseWriter) error {
-		d.Prometheus.ServeHTTP(w, r)
-		return nil
-	})
+	if err := d.Control.CheckRead(r.Context(), who, "/metrics"); err != nil {
+		return endpoint.AccessError(err)
+	}
+	own := prometheus.NewRegistry()
+	own.MustRegister(d.gateMetrics(r.Context(), who))
+	const memory = 2 << 20 // for the gathered metrics and a compressor
+	if err := admit.From(r.Context()).Hold(memory); err != nil {
+		return err
+	}
+	metrics.Handler(prometheus.Gatherers{d.Prometheus, own}).ServeHTTP(w, r)
+	return nil
 }
 
 func (d *Daemon) system(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -43,11 +44,9 @@ func (d *Daemon) profile(w http.ResponseWriter, r *http.Request, who auth.Princi
 	if n, err := strconv.Atoi(params.Get("seconds")); params.Has("seconds") && (err != nil || n < 1 || n > maxProfileSeconds) {
 		return endpoint.BadRequest("'seconds' must be a whole number from 1 to %d", maxProfileSeconds)
 	}
-	done, err := d.Profiling.Take(r.Context(), who, 1)
-	if err != nil {
-		return err
+	if name == "profile" || name == "trace" { // they mostly wait, and Go allows only one of each
+		admit.From(r.Context()).Pause()
 	}
-	defer done()
 	serve(w, r)
 	return nil
 }

@@ -91,3 +91,6 @@ func (r pacedReader) Read(p []byte) (int, error) {
 	_ = r.turns.Pace(context.Background(), r.who) // it's too late for an error response
 	return r.from.Read(p)
 }
+
+// MaxDecoding returns how many of a principal's requests may decode stored tasks at a time.
+func MaxDecoding() int { return min(max(1, runtime.GOMAXPROCS(0)/2), 4) }

@@ -15,14 +15,16 @@ const (
 	compressProtobufAbove = 12 << 10
 )
 
-// maxHeld is the length up to which a body is compressed before any of it is sent. A compressor takes about a megabyte, and
-// nothing limits how many short responses wait for their clients.
+// compressorSize is about how many bytes a compressor takes.
+const compressorSize = 1 << 20
+
+// maxHeld is the length up to which a body is compressed before any of it is sent, so that it needs no compressor while it waits.
 const maxHeld = 64 << 10
 
 // body returns a writer for a response body of unknown length, and a function to call after the last write. If the
 // client accepts gzip, the body is compressed once it is long enough. Set the response header before the first write;
 // body takes care of Content-Encoding and Vary.
-func body(w http.ResponseWriter, r *http.Request) (io.Writer, func() error) {
+func body(w *longResponse, r *http.Request) (io.Writer, func() error) {
 	if r.Method == http.MethodHead || r.Header.Get("Accept-Encoding") == "" ||
 		!Accepts(r.Header, "Accept-Encoding", "gzip") {
 		return w, func() error { return nil }
@@ -35,7 +37,7 @@ func body(w http.ResponseWriter, r *http.Request) (io.Writer, func() error) {
 var spare atomic.Pointer[gzip.Writer]
 
 type gzipBody struct {
-	w    http.ResponseWriter
+	w    *longResponse
 	held []byte
 	zip  *gzip.Writer
 }
@@ -46,6 +48,9 @@ func (b *gzipBody) Write(p []byte) (int, error) {
 		if len(b.held)+len(p) <= maxHeld {
 			b.held = append(b.held, p...)
 			return len(p), nil
+		}
+		if err := b.w.hold(compressorSize); err != nil {
+			return 0, err
 		}
 		b.zip = b.begin(b.w)
 		if _, err := b.zip.Write(b.held); err != nil {

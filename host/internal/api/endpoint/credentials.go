@@ -38,30 +38,23 @@ func Unauthorized(r *http.Request, challenge string, err error) *Error {
 	return e
 }
 
-// lastWords is how long a handler can still write after the credentials have ended.
-const lastWords = time.Second
+// watchAfter is how long a request is open before its credentials are watched. Most have ended by then.
+const watchAfter = 100 * time.Millisecond
 
-// whileValid returns a request whose context ends with the principal's credentials. Call stop when the handler has returned.
-func whileValid(w http.ResponseWriter, r *http.Request, who auth.Principal) (_ *http.Request, stop func()) {
+// whileValid returns a context that ends with the principal's credentials. Call stop when the handler has returned.
+func whileValid(ctx context.Context, who auth.Principal) (_ context.Context, stop func()) {
 	if who.Expires.IsZero() && who.Revoked == nil {
-		return r, func() {}
+		return ctx, func() {}
 	}
-	ctx, cancel := context.WithCancel(r.Context())
-	// A client can end ctx by shutting down its side of the connection, and still read the response.
-	serving, served := context.WithCancel(context.WithoutCancel(ctx))
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if !outlives(serving, who) {
-			return
+	ctx, cancel := context.WithCancel(ctx)
+	watch := time.AfterFunc(watchAfter, func() {
+		if outlives(ctx, who) {
+			cancel()
 		}
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(lastWords)) // for a handler that waits in Write
+	})
+	return ctx, func() {
+		watch.Stop()
 		cancel()
-	}()
-	return r.WithContext(ctx), func() {
-		cancel()
-		served()
-		<-done
 	}
 }
 

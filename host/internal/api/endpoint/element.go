@@ -18,7 +18,7 @@ type Element struct {
 const maxKeptOfElement = 1 << 20
 
 // measure measures the element as a field with that number.
-func (e Element) measure(number protofield.Number, progress func(int)) (out measured, err error) {
+func (e Element) measure(number protofield.Number, response *longResponse) (out measured, err error) {
 	out.number = number
 	partial := proto.MarshalOptions{AllowPartial: true}
 	if out.head, err = partial.Marshal(e.Head); err != nil {
@@ -28,7 +28,7 @@ func (e Element) measure(number protofield.Number, progress func(int)) (out meas
 		return out, err
 	}
 	out.length = len(out.head) + len(out.tail)
-	m := measurer{left: maxKeptOfElement, progress: progress}
+	m := measurer{left: maxKeptOfElement, response: response}
 	err = m.lists(&out, e.Head.ProtoReflect().Descriptor(), e.Lists)
 	return out, err
 }

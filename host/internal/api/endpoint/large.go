@@ -87,11 +87,11 @@ func Messages[T any, M proto.Message](all iter.Seq[T], message func(T) M) iter.S
 // Large responds with a message that consists of the given one, which has only a type, and a part. failed returns an
 // error if elements of the part are missing.
 func Large(w http.ResponseWriter, r *http.Request, media Media, response proto.Message, part Part, failed func() error) error {
-	return Respond(w, r, media.String(), func(out io.Writer) error {
+	return respond(w, r, media.String(), func(out io.Writer, long *longResponse) error {
 		if media == JSON {
 			return part.writeJSON(out, response, failed)
 		}
-		_, write, err := part.measure(media, response, failed, progressOf(w))
+		_, write, err := part.measure(media, response, failed, long)
 		if err != nil {
 			return err
 		}
@@ -125,13 +125,13 @@ type measuredList struct {
 	kept   [][]byte // in pieces, because a growing slice leaves several times its size as garbage
 	list   List
 
-	progress func(bytes int)
+	response *longResponse
 }
 
 // measurer measures a response. left is how many more bytes it may keep.
 type measurer struct {
 	left     int
-	progress func(bytes int)
+	response *longResponse
 }
 
 // part measures a field of the message holder.
@@ -170,16 +170,16 @@ func (m *measurer) lists(out *measured, holder protoreflect.MessageDescriptor, a
 }
 
 func (m *measurer) list(number protofield.Number, list List) (measuredList, error) {
-	l, reported := measuredList{number: number, list: list, progress: m.progress}, 0
+	l, reported := measuredList{number: number, list: list, response: m.response}, 0
 	err := l.encode(func(data []byte) error {
 		if l.length += len(data); l.length <= m.left {
 			l.keep(data)
 		} else {
 			l.kept = nil
 		}
-		if l.length-reported >= pieceSize {
-			m.progress(l.length - reported)
+		if piece := l.length - reported; piece >= pieceSize {
 			reported = l.length
+			return m.response.measured(piece)
 		}
 		return nil
 	})
@@ -211,7 +211,7 @@ func (l *measuredList) encode(do writerFunc) error {
 	}
 	b := &pieces{w: do}
 	for e := range l.list.Elements {
-		element, err := e.measure(l.number, l.progress)
+		element, err := e.measure(l.number, l.response)
 		if err != nil {
 			return err
 		}

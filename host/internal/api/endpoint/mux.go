@@ -132,7 +132,9 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	case route.Exempt:
 		return route.Handler(w, r, who)
 	}
-	ticket, err := m.admit(r, &route, who)
+	ctx, stop := whileValid(r.Context(), who)
+	defer stop()
+	ticket, err := m.admit(ctx, r, &route, who)
 	if err != nil {
 		return err
 	}
@@ -144,8 +146,6 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	} else {
 		defer route.Body.admit(w, r)()
 	}
-	r, stop := whileValid(w, r, who)
-	defer stop()
 	return refusalOr(ticket.Context(), route.Handler(gated, r, who))
 }
 
@@ -172,14 +172,14 @@ func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who
 }
 
 // admit waits until a request may run. Callers without a name are one principal.
-func (m *Mux) admit(r *http.Request, route *Route, who auth.Principal) (*admit.Ticket, error) {
+func (m *Mux) admit(ctx context.Context, r *http.Request, route *Route, who auth.Principal) (*admit.Ticket, error) {
 	if route.Realm == "" {
-		return m.Gate.Admit(r.Context(), admit.Strangers, address(r), 0)
+		return m.Gate.Admit(ctx, admit.Strangers, address(r), 0)
 	}
 	if err := findLength(r); err != nil {
 		return nil, err
 	}
-	return m.Gate.Admit(r.Context(), route.class(r), who.Name+route.Apart, bodyCost(r))
+	return m.Gate.Admit(ctx, route.class(r), who.Name+route.Apart, bodyCost(r))
 }
 
 func (m *Mux) authenticate(r *http.Request, route Route) (auth.Principal, error) {

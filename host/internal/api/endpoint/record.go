@@ -16,7 +16,9 @@ import (
 // LargeRecord begins a stream with a record like the response of Large. The record's length comes first, so a long one is
 // created twice. As with Respond, an error after the first byte breaks the connection.
 func LargeRecord(w http.ResponseWriter, media Media, head proto.Message, part Part, failed func() error) error {
-	length, write, err := part.measure(media, head, failed, progressOf(w))
+	long := newLongResponse(w)
+	defer long.done()
+	length, write, err := part.measure(media, head, failed, long)
 	if err != nil {
 		return err
 	}
@@ -26,7 +28,10 @@ func LargeRecord(w http.ResponseWriter, media Media, head proto.Message, part Pa
 	if length > maxKept {
 		size = pieceSize
 	}
-	out := bufio.NewWriterSize(w, size)
+	if err := long.hold(size); err != nil {
+		return err
+	}
+	out := bufio.NewWriterSize(long, size)
 	_, _ = out.WriteString(prefix)
 	if write(out) != nil || out.Flush() != nil || http.NewResponseController(w).Flush() != nil {
 		panic(http.ErrAbortHandler)
@@ -35,15 +40,15 @@ func LargeRecord(w http.ResponseWriter, media Media, head proto.Message, part Pa
 }
 
 // measure returns the length of a message with the part, and a function that writes exactly that much or fails.
-func (p Part) measure(media Media, head proto.Message, failed func() error, progress func(int)) (int, func(io.Writer) error, error) {
+func (p Part) measure(media Media, head proto.Message, failed func() error, response *longResponse) (int, func(io.Writer) error, error) {
 	if media == JSON {
-		return p.measureJSON(head, failed, progress)
+		return p.measureJSON(head, failed, response)
 	}
 	start, err := proto.Marshal(head)
 	if err != nil {
 		return 0, nil, err
 	}
-	m := measurer{left: maxKept, progress: progress}
+	m := measurer{left: maxKept, response: response}
 	field, err := m.part(head.ProtoReflect().Descriptor(), p)
 	return len(start) + protofield.SizeBytes(field.number, field.length), func(w io.Writer) error {
 		b := &pieces{w: w, buf: start}
@@ -51,9 +56,9 @@ func (p Part) measure(media Media, head proto.Message, failed func() error, prog
 	}, errors.Join(err, failed())
 }
 
-func (p Part) measureJSON(head proto.Message, failed func() error, progress func(int)) (int, func(io.Writer) error, error) {
+func (p Part) measureJSON(head proto.Message, failed func() error, response *longResponse) (int, func(io.Writer) error, error) {
 	kept := &bytes.Buffer{}
-	first := &countingWriter{w: kept, most: maxKept, progress: progress}
+	first := &countingWriter{w: kept, most: maxKept, response: response}
 	err := p.writeJSON(first, head, failed)
 	length := first.n
 	if length > maxKept {
@@ -76,14 +81,16 @@ func (p Part) measureJSON(head proto.Message, failed func() error, progress func
 type countingWriter struct {
 	w       io.Writer
 	n, most int
-	// progress may be nil; see progressOf.
-	progress func(bytes int)
+	// response is told of each piece, unless it's nil.
+	response *longResponse
 }
 
 // Write implements io.Writer.
 func (c *countingWriter) Write(p []byte) (int, error) {
-	if c.progress != nil {
-		c.progress(len(p))
+	if c.response != nil {
+		if err := c.response.measured(len(p)); err != nil {
+			return 0, err
+		}
 	}
 	if c.n += len(p); c.n > c.most {
 		return len(p), nil

@@ -66,10 +66,15 @@ func Message(w http.ResponseWriter, r *http.Request, media Media, m proto.Messag
 // returned, and can still become the response. Later, Respond panics with http.ErrAbortHandler: this breaks the
 // connection, so that no client mistakes part of a response for all of it.
 func Respond(w http.ResponseWriter, r *http.Request, media string, write func(io.Writer) error) error {
+	return respond(w, r, media, func(out io.Writer, _ *longResponse) error { return write(out) })
+}
+
+func respond(w http.ResponseWriter, r *http.Request, media string, write func(io.Writer, *longResponse) error) error {
 	w.Header().Set("Content-Type", media)
-	sent := &sentWriter{ResponseWriter: w}
+	sent := newLongResponse(w)
+	defer sent.done()
 	out, finish := body(sent, r)
-	err := write(out)
+	err := write(bookedWriter{out, sent}, sent)
 	if err == nil {
 		err = finish()
 	}
@@ -79,19 +84,16 @@ func Respond(w http.ResponseWriter, r *http.Request, media string, write func(io
 	return AccessError(err)
 }
 
-// sentWriter remembers whether some of the body has been sent.
-type sentWriter struct {
-	http.ResponseWriter
-	begun bool
+// bookedWriter books the pieces of a response before they're compressed.
+type bookedWriter struct {
+	io.Writer
+	response *longResponse
 }
 
-// Write implements io.Writer. If it fails, it ends the response at once. A response gives others a turn only when it writes, so
-// it would otherwise keep its turn until the whole document is built; see Pacer.
-func (s *sentWriter) Write(p []byte) (int, error) {
-	s.begun = true
-	n, err := s.ResponseWriter.Write(p)
-	if err != nil {
-		panic(http.ErrAbortHandler)
+// Write implements io.Writer.
+func (b bookedWriter) Write(p []byte) (int, error) {
+	if err := b.response.created(len(p)); err != nil {
+		return 0, err
 	}
-	return n, nil
+	return b.Writer.Write(p)
 }

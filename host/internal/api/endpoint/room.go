@@ -8,9 +8,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 )
 
-// LargeObject is the size in protobuf, in bytes, above which a response needs a Room for an object.
-const LargeObject = 256 << 10
-
 // Room lets a response hold large objects in memory. Each is decoded and encoded as a whole, which can take ten times its size
 // for as long as the client doesn't read. Use a Room on one goroutine. A nil Room has no limit.
 type Room struct {
@@ -41,10 +38,6 @@ func (r *Room) Make(ctx context.Context, size int) error {
 		return nil
 	}
 	if r.release == nil && r.err == nil {
-		if paced, ok := r.w.(*PacedWriter); ok {
-			paced.release() // the responses of others must not wait, too
-			defer paced.progress(0)
-		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(r.current, cancel)()

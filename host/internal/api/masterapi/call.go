@@ -49,12 +49,12 @@ type call struct {
 	status int
 }
 
-// class returns the call's class at the gate. A health check doesn't wait behind reads.
+// class returns the call's class at the gate. Changes begin as reads; see carryOut. A health check doesn't wait behind reads.
 func (c call) class() admit.Class {
 	switch {
 	case c.stream != nil:
 		return admit.Streams
-	case c.change != nil, c.kind == master.Call_SET_LOGGING_LEVEL:
+	case c.kind == master.Call_SET_LOGGING_LEVEL:
 		return admit.Changes
 	case c.kind == master.Call_GET_HEALTH:
 		return admit.Agents

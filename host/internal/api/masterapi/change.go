@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -50,17 +51,12 @@ func (e *Endpoints) submit(c call) endpoint.Handler {
 	}
 }
 
-// maxAuthorizing is how many changes of a principal are looked up and authorized at a time. The objects for policies, such as a decoded
-// task or all machines in the schedule, can be thousands of times as large as the call.
-const maxAuthorizing = 4
-
-// carryOut changes what find returns, and responds once the state machine has accepted the change.
+// carryOut changes what find returns, and responds once the state machine has accepted the change. Until the change is authorized, it counts
+// as a read: the objects for policies, such as a decoded task or all machines in the schedule, can be thousands of times as large as the call.
 func (e *Endpoints) carryOut(w http.ResponseWriter, r *http.Request, who auth.Principal, c call, find func(*master.State) (*target, error)) error {
-	authorized, err := e.authorizing.Admit(r.Context(), who)
-	if err != nil {
+	if err := endpoint.Enter(r.Context(), admit.Reads); err != nil {
 		return err
 	}
-	defer authorized()
 	s, err := e.Changes.State()
 	if err != nil {
 		return err
@@ -76,9 +72,11 @@ func (e *Endpoints) carryOut(w http.ResponseWriter, r *http.Request, who auth.Pr
 	send := change.Change{
 		Who: who, Address: r.RemoteAddr, Name: name, Object: t.name,
 		Authorize: func(ctx context.Context) (change.Decision, error) {
-			defer authorized()
 			d, err := e.authorize(ctx, who, c.action, t)
 			t.object, t.needs = nil, nil // the call may have to wait again
+			if err == nil && d.Refusal == nil {
+				err = endpoint.Enter(r.Context(), admit.Changes)
+			}
 			return d, err
 		},
 		Event: func(reply master.ReplyID) master.Event { return t.event(who.Name, reply) },

@@ -26,6 +26,9 @@ type tally struct {
 	related map[string]bool
 }
 
+// tallySize is about how many bytes the tally of an agent takes.
+const tallySize = 512
+
 func (t *tally) add(task *master.Task, related string) {
 	if t.related == nil {
 		t.related = map[string]bool{}

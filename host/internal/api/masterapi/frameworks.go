@@ -87,9 +87,9 @@ func writeFramework(ctx context.Context, doc *document.Writer, v *view.Viewer, f
 		doc.Num("reregistered_time", view.Seconds(f.ReregisteredTime))
 	}
 	legacy.FrameworkRoles(doc, info)
-	writeTaskList(ctx, doc, v, "tasks", v.TasksOf(ctx, f, v.State.Tasks))
-	writeTaskList(ctx, doc, v, "unreachable_tasks", v.TasksOf(ctx, f, v.State.UnreachableTasks))
-	writeTaskList(ctx, doc, v, "completed_tasks", v.TasksOf(ctx, f, v.State.CompletedTasks))
+	writeTaskList(doc, "tasks", v.TasksOf(ctx, f, v.State.Tasks))
+	writeTaskList(doc, "unreachable_tasks", v.TasksOf(ctx, f, v.State.UnreachableTasks))
+	writeTaskList(doc, "completed_tasks", v.TasksOf(ctx, f, v.State.CompletedTasks))
 	writeOffers(doc, usage.Offers)
 	writeExecutors(doc, v.Executors(ctx, f))
 	legacy.Labels(doc, info.GetLabels())

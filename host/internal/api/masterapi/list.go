@@ -21,7 +21,7 @@ func listState(ctx context.Context, v *view.Viewer) endpoint.Part {
 
 func listTasks(ctx context.Context, v *view.Viewer) endpoint.Part {
 	seen := func(name endpoint.Name, all view.TaskList) endpoint.List {
-		return endpoint.List{Name: name, Type: &mesos.Task{}, Encoded: view.EncodedTasks(v.WholeTasks(ctx, v.Tasks(ctx, "", all)))}
+		return endpoint.List{Name: name, Type: &mesos.Task{}, Encoded: view.EncodedTasks(v.Tasks(ctx, "", all))}
 	}
 	return endpoint.Part{Name: "get_tasks", Lists: []endpoint.List{
 		seen("tasks", v.State.Tasks), seen("completed_tasks", v.State.CompletedTasks), seen("unreachable_tasks", v.State.UnreachableTasks),

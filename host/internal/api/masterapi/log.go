@@ -38,7 +38,7 @@ func (e *Endpoints) fileRoutes() []endpoint.Route {
 }
 
 func (e *Endpoints) files() fileapi.Reader {
-	return fileapi.Reader{Open: e.open, Reading: e.Reading, Downloads: e.downloads}
+	return fileapi.Reader{Open: e.open}
 }
 
 func (e *Endpoints) open(ctx context.Context, who auth.Principal, path string) (*os.File, fs.FileInfo, error) {
@@ -59,11 +59,6 @@ func (e *Endpoints) setLoggingLevel(_ http.ResponseWriter, r *http.Request, who 
 }
 
 func (e *Endpoints) readFile(w http.ResponseWriter, r *http.Request, who auth.Principal, c *master.Call, media endpoint.Media) error {
-	done, err := e.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
 	file := c.GetReadFile()
 	data, size, err := e.files().ReadFile(r, who, file.GetPath(), file.GetOffset(), file.Length)
 	if err != nil {

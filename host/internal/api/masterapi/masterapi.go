@@ -39,18 +39,9 @@ type Config struct {
 	Calls *endpoint.Calls
 	// Changes sends changes to the state machine.
 	Changes *change.Sender
-	// Reading limits how many responses with the whole state each principal may be reading at a time. Until a client has
-	// read its response, the old state stays in memory.
-	Reading *endpoint.Allowance
-	// Large limits how many of those responses can contain large tasks or executors; see endpoint.Room. It may be nil.
-	Large *endpoint.Allowance
-	// Pacer makes those responses take turns.
-	Pacer *endpoint.Pacer
 	// Feed has the changes of the state machine.
 	Feed        *Feed
 	Subscribers *events.Subscribers
-	// Batches computes identical reads once.
-	Batches *endpoint.Batches
 	// About describes the daemon.
 	About *about.Daemon
 	// Cluster is the name of the cluster. It may be empty.
@@ -63,15 +54,11 @@ type Endpoints struct {
 	calls []call
 	// planning has an element while a change with a plan is being made.
 	planning chan struct{}
-	// authorizing limits changes to maxAuthorizing.
-	authorizing *endpoint.Allowance
-	// downloads is for fileapi.Reader.
-	downloads *endpoint.Allowance
 }
 
 // New returns Endpoints.
 func New(c Config) *Endpoints {
-	e := &Endpoints{Config: c, planning: make(chan struct{}, 1), authorizing: endpoint.NewAllowance(maxAuthorizing), downloads: endpoint.NewAllowance(1)}
+	e := &Endpoints{Config: c, planning: make(chan struct{}, 1)}
 	e.calls = e.table()
 	return e
 }
@@ -142,7 +129,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 	case c.write != nil:
 		return c.write(w, r, who, message, media)
 	case c.list != nil:
-		return e.look(w, r, who, c.kind.String(), func(w http.ResponseWriter, v *view.Viewer) error {
+		return e.look(r, who, func(v *view.Viewer) error {
 			return endpoint.Large(w, r, media, response, c.list(r.Context(), v), v.Err)
 		})
 	case c.stream != nil:
@@ -155,33 +142,17 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 	return endpoint.Errorf(http.StatusNotImplemented, "This release does not implement %s", message.GetType())
 }
 
-// look responds with the current state as the caller may see it. what is the call or its parameters.
-func (e *Endpoints) look(w http.ResponseWriter, r *http.Request, who auth.Principal, what string,
-	write func(http.ResponseWriter, *view.Viewer) error,
-) error {
-	return e.Batches.Serve(w, r, who, what, func(w http.ResponseWriter) error {
-		done, err := e.Reading.Admit(r.Context(), who)
-		if err != nil {
-			return err
-		}
-		defer done()
-		paced := e.Pacer.Pace(w, who)
-		defer paced.End()
-		room := e.Large.Room(who, paced)
-		defer room.Leave()
-		defer events.DropIfBehind(r.Context(), w, who, room, e.Feed)()
-		state, err := e.Changes.State()
-		if err != nil {
-			return err
-		}
-		v, err := view.New(r.Context(), e.Control, who, state)
-		if err != nil {
-			return endpoint.AccessError(err)
-		}
-		v.Room = room
-		paced.Begin()
-		return write(paced, v)
-	})
+// look calls write with the current state as the caller may see it.
+func (e *Endpoints) look(r *http.Request, who auth.Principal, write func(*view.Viewer) error) error {
+	state, err := e.Changes.State()
+	if err != nil {
+		return err
+	}
+	v, err := view.New(r.Context(), e.Control, who, state)
+	if err != nil {
+		return endpoint.AccessError(err)
+	}
+	return write(v)
 }
 
 // read returns a handler that responds with a document about the state.
@@ -191,7 +162,7 @@ func (e *Endpoints) read(c call) endpoint.Handler {
 		if err != nil {
 			return err
 		}
-		return e.look(w, r, who, params.Encode(), func(w http.ResponseWriter, v *view.Viewer) error {
+		return e.look(r, who, func(v *view.Viewer) error {
 			return endpoint.DocumentOrError(w, r, func(doc *document.Writer) error {
 				c.document(r.Context(), doc, v, params)
 				return v.Err()

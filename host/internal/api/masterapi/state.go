@@ -81,6 +81,7 @@ func (e *Endpoints) writeSummary(ctx context.Context, doc *document.Writer, v *v
 		doc.Str("cluster", e.Cluster)
 	}
 	tallies := countByAgent(ctx, v)
+	v.Hold(ctx, tallySize*len(tallies))
 	doc.BeginList("slaves")
 	for a := range v.State.Agents() {
 		doc.Begin("")

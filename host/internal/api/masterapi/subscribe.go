@@ -13,17 +13,13 @@ import (
 
 // subscribe answers SUBSCRIBE.
 func (e *Endpoints) subscribe(w http.ResponseWriter, r *http.Request, who auth.Principal, media endpoint.Media) error {
-	paced := e.Pacer.Pace(w, who)
-	room := e.Large.Room(who, paced)
 	return events.Source[master.State, master.Change]{
-		Feed: e.Feed, Room: room, AfterSnapshot: paced.End,
+		Feed: e.Feed,
 		Snapshot: func(ctx context.Context, s *master.State) (endpoint.Part, func() error, error) {
 			v, err := view.New(ctx, e.Control, who, s)
 			if err != nil {
 				return endpoint.Part{}, nil, err
 			}
-			v.Room = room
-			paced.Begin()
 			return listState(ctx, v), v.Err, nil
 		},
 		Select: func(ctx context.Context, s *master.State, changes []master.Change) ([]events.Pending, error) {
@@ -33,5 +29,5 @@ func (e *Endpoints) subscribe(w http.ResponseWriter, r *http.Request, who auth.P
 			}
 			return v.Events(ctx, changes)
 		},
-	}.Serve(paced, r, who, media, e.Subscribers)
+	}.Serve(w, r, who, media, e.Subscribers)
 }

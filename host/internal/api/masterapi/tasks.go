@@ -18,9 +18,9 @@ import (
 // defaultTasks is how many tasks /tasks returns if there is no `limit`.
 const defaultTasks = 100
 
-func writeTaskList(ctx context.Context, doc *document.Writer, v *view.Viewer, key string, all iter.Seq[*master.Task]) {
+func writeTaskList(doc *document.Writer, key string, all iter.Seq[*master.Task]) {
 	doc.BeginList(key)
-	for t := range v.WholeTasks(ctx, all) {
+	for t := range all {
 		legacy.Task(doc, view.TaskMessage(t), t.Resources)
 	}
 	doc.EndList()
@@ -53,8 +53,9 @@ func writeTasks(ctx context.Context, doc *document.Writer, v *view.Viewer, q url
 		}
 	}
 	found := first.sorted()
+	v.Hold(ctx, 32*len(found))
 	doc.Begin("")
-	writeTaskList(ctx, doc, v, "tasks", slices.Values(found[min(offset, len(found)):]))
+	writeTaskList(doc, "tasks", slices.Values(found[min(offset, len(found)):]))
 	doc.End()
 }
 

@@ -29,7 +29,7 @@ func (e *Endpoints) weightCalls() []call {
 
 // getWeights leaves out get_weights if there are none, as Mesos does.
 func (e *Endpoints) getWeights(w http.ResponseWriter, r *http.Request, who auth.Principal, c *operator.Call, media endpoint.Media) error {
-	return e.look(w, r, who, c.GetType().String(), func(w http.ResponseWriter, v *view.Viewer) error {
+	return e.look(r, who, func(v *view.Viewer) error {
 		response := &operator.Response{Type: operator.Response_GET_WEIGHTS.Enum()}
 		if all := v.Weights(r.Context()); len(all) > 0 {
 			response.GetWeights = &operator.Response_GetWeights{WeightInfos: all}

@@ -102,9 +102,6 @@ func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
 
 // begin replaces the browser's session with a new one.
 func (a *API) begin(w http.ResponseWriter, r *http.Request, who auth.Principal) (auth.Principal, error) {
-	if err := endpoint.AwaitAudit(r.Context(), a.config.Audit, who); err != nil { // the Mux doesn't know who signs in
-		return who, err
-	}
 	a.end(r)
 	id, who, err := a.sessions.Begin(who)
 	if err != nil {

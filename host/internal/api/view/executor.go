@@ -16,7 +16,7 @@ import (
 func (v *Viewer) Executors(ctx context.Context, f *master.Framework) iter.Seq[*master.Executor] {
 	return func(yield func(*master.Executor) bool) {
 		for range v.State.Executors(f.ID) { // most frameworks have none, and the authorizer needn't be asked
-			v.selectExecutors(ctx, f, func(e *master.Executor) bool { return v.fits(ctx, len(e.Encoded)) && yield(e) })
+			v.selectExecutors(ctx, f, yield)
 			return
 		}
 	}

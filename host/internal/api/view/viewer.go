@@ -8,9 +8,9 @@ import (
 	"context"
 	"iter"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -20,8 +20,6 @@ import (
 type Viewer struct {
 	// State is the whole state, including what the caller may not see.
 	State *master.State
-	// Room limits the large objects of a response. It may be nil.
-	Room *endpoint.Room
 
 	control                  *auth.Control
 	who                      auth.Principal
@@ -47,7 +45,7 @@ func New(ctx context.Context, control *auth.Control, who auth.Principal, state *
 	return v, nil
 }
 
-// Err returns the first error that occurred while objects were selected, an *auth.UnavailableError or that of the Room, or
+// Err returns the first error that occurred while objects were selected, an *auth.UnavailableError or that of Hold, or
 // nil. After an error, some objects may be missing.
 func (v *Viewer) Err() error {
 	for _, view := range []*auth.View{v.frameworks, v.tasks, v.roles} {
@@ -56,6 +54,13 @@ func (v *Viewer) Err() error {
 		}
 	}
 	return v.err
+}
+
+// Hold books memory that the response keeps on the request's ticket. If the request is shed, Err says so.
+func (v *Viewer) Hold(ctx context.Context, bytes int) {
+	if err := admit.From(ctx).Hold(int64(bytes)); err != nil {
+		v.err = err
+	}
 }
 
 // Settings reports whether the caller may see the master's settings.

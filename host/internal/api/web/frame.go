@@ -43,6 +43,16 @@ type encoded struct {
 	besides int
 }
 
+// size returns how many bytes a frame keeps in memory. It may be nil.
+func (f *frame) size() (bytes int64) {
+	if f != nil {
+		for _, e := range f.parts {
+			bytes += int64(len(e.data) + e.besides)
+		}
+	}
+	return bytes
+}
+
 func failed(err error) *frame { return &frame{failure: appendText([]byte(`"error":`), err.Error())} }
 
 func appendText(b []byte, text string) []byte {

@@ -1,12 +1,10 @@
 package web
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 
@@ -15,7 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // input answers /ui/input, a WebSocket for what is typed into a terminal, because browsers can't stream a request. Its
@@ -27,14 +24,8 @@ func (u *UI) input(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	pay := func(bytes int) error {
-		if wait := u.typing.Charge(who, max(bytes, callCost)); wait > 0 {
-			return backoff.Sleep(ctx, wait)
-		}
-		return nil
-	}
 	admit.From(ctx).Pause()
-	socket, err := websocket.Accept(meteredWriter{w, pay}, r, nil) // refuses other origins
+	socket, err := websocket.Accept(w, r, nil) // refuses other origins
 	if err != nil {
 		return nil //nolint:nilerr // Accept has responded
 	}
@@ -54,53 +45,8 @@ func (u *UI) input(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	return nil
 }
 
-const (
-	// typedPerSecond limits how many bytes a principal can send over all of its WebSockets. Counting messages wouldn't be enough: the
-	// library never passes on pings, empty frames, or data that arrives while the socket is closing.
-	typedPerSecond = 128 << 10
-	// typedPiece is the size of a socket's buffer. It's small because thousands of sockets can wait for their calls to be admitted.
-	typedPiece = 1 << 10
-	// callCost is the minimum charge for a read or write, in bytes, because even a short one needs a system call.
-	callCost = 128
-)
-
-// meteredWriter makes the WebSocket library use a meteredConn.
-type meteredWriter struct {
-	http.ResponseWriter
-
-	pay func(bytes int) error
-}
-
-// Hijack implements http.Hijacker. The library writes through the buffer, so the buffer has to use the metered connection, too.
-func (w meteredWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	conn, buffer, err := http.NewResponseController(w.ResponseWriter).Hijack()
-	if err != nil {
-		return nil, nil, err
-	}
-	metered := meteredConn{conn, w.pay}
-	err = buffer.Flush()
-	buffer.Writer.Reset(metered)
-	return metered, buffer, err
-}
-
-// meteredConn charges a principal for each read and write, and waits whenever the principal is over its limit.
-type meteredConn struct {
-	net.Conn
-
-	pay func(bytes int) error
-}
-
-// Read implements net.Conn.
-func (c meteredConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	return n, cmp.Or(err, c.pay(n))
-}
-
-// Write implements net.Conn. Writes count because the library answers every ping.
-func (c meteredConn) Write(b []byte) (int, error) {
-	n, err := c.Conn.Write(b)
-	return n, cmp.Or(err, c.pay(n))
-}
+// typedPiece is the size of a socket's buffer. It's small because thousands of sockets can be open.
+const typedPiece = 1 << 10
 
 // maxHandshakeField limits each header field of a WebSocket's handshake, in bytes. There is room for the longest host name.
 const maxHandshakeField = 300

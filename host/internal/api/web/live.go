@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/events"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web/census"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 const (
@@ -46,8 +46,7 @@ type slot struct {
 	kind    kind
 	params  url.Values
 	view    *sharedView
-	sent    kept
-	retry   time.Time // when to try again, if there was no room for the last frame
+	sent    *frame // booked on the request's ticket
 }
 
 // live answers /ui/live. Each parameter `view` is the address of a view, such as tasks?state=failed.
@@ -55,6 +54,16 @@ func (u *UI) live(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	slots, err := u.parse(r.URL.Query()["view"])
 	if err != nil {
 		return err
+	}
+	admit.From(r.Context()).Pause()
+	next := u.index.Next()
+	defer u.demand.watch()()
+	if u.index.Latest() == nil && u.otherLeader() == "" { // the index may be starting
+		select {
+		case <-next:
+		case <-r.Context().Done():
+			return r.Context().Err()
+		}
 	}
 	if u.index.Latest() == nil && u.otherLeader() == "" {
 		return endpoint.Unavailable(time.Second, "No leader elected")
@@ -66,7 +75,6 @@ func (u *UI) live(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 		u.limits.leave(who, slots)
 		for _, s := range slots {
 			u.shared.leave(s.view)
-			u.shared.memory.drop(&s.sent)
 		}
 	}()
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -104,7 +112,7 @@ func (s *stream) run(ctx context.Context) {
 		next, c := s.index.Next(), s.index.Latest()
 		if c == nil {
 			if leader := s.otherLeader(); leader != "" {
-				_ = s.send(ctx, event{`"leader":`, [][]byte{appendText(nil, leader)}}) // the stream ends anyway
+				_ = s.send(event{`"leader":`, [][]byte{appendText(nil, leader)}}) // the stream ends anyway
 			}
 			return
 		}
@@ -118,38 +126,33 @@ func (s *stream) run(ctx context.Context) {
 	}
 }
 
-// update sends what has changed. Until it returns, c and the page's views keep old tasks in memory, and it may have to wait for the
-// authorizer. So it gives up if too many tasks change.
+// update sends what has changed. It's a read until it writes. Until it returns, c and the page's views keep old tasks in memory.
 func (s *stream) update(ctx context.Context, c *census.Census) error {
-	ctx, release, err := s.Feed.Hold(ctx, s.who.Name)
-	if err != nil {
-		return nil //nolint:nilerr // this master is no longer the leader; run notices that next
+	ticket := admit.From(ctx)
+	if err := ticket.Resume(admit.Reads); err != nil {
+		return err
 	}
-	defer release()
 	s.checkPermissions(ctx)
 	var all []event
 	for i, one := range s.slots {
-		if time.Now().Before(one.retry) {
-			continue
+		old, f := one.sent, s.latest(ctx, one, c)
+		if f != old {
+			one.sent = f
+			_ = ticket.Hold(f.size() - old.size()) // if that's too much, ctx ends
 		}
-		f := s.latest(ctx, one, c)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		old := one.sent.frame
-		if s.shared.memory.keep(&one.sent, s.who.Name, f); one.sent.frame == tooLarge {
-			s.shared.leave(one.view)
-			one.view, one.retry = nil, time.Now().Add(maxRest)
-		}
-		if field := one.sent.frame.since(old); len(field) > 0 {
+		if field := f.since(old); len(field) > 0 {
 			all = append(all, event{`"view":` + strconv.Itoa(i) + ",", field})
 		}
 	}
+	ticket.Pause()
 	switch {
 	case len(all) > 0:
-		return s.send(ctx, all...)
+		return s.send(all...)
 	case time.Since(s.written) >= heartbeat:
-		return s.send(ctx, event{})
+		return s.send(event{})
 	}
 	return nil
 }
@@ -175,11 +178,6 @@ func (s *stream) latest(ctx context.Context, one *slot, c *census.Census) *frame
 		return s.refusal
 	}
 	if one.view == nil || one.view.key != key {
-		done, err := s.opening.Take(ctx, s.who, 1)
-		if err != nil {
-			return failed(err)
-		}
-		defer done()
 		s.shared.leave(one.view)
 		one.view = s.shared.watch(key, one.kind, one.params)
 	}
@@ -192,12 +190,11 @@ type event struct {
 	rest  [][]byte
 }
 
-// send writes events. While a write is blocked, the page's views keep old tasks in memory, so send gives up if too many tasks change.
-func (s *stream) send(ctx context.Context, all ...event) error {
+// send writes events.
+func (s *stream) send(all ...event) error {
 	control := http.NewResponseController(s.w)
 	s.written = time.Now()
 	_ = control.SetWriteDeadline(s.written.Add(writeTimeout))
-	defer events.DropIfBehind(ctx, s.w, s.who, nil, s.Feed)()
 	for _, e := range all { // if a write fails, so does the flush
 		_, _ = io.WriteString(s.w, "data: {"+e.start)
 		for _, piece := range e.rest {

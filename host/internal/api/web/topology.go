@@ -66,7 +66,7 @@ func openTopology(ctx context.Context, s *census.Sight, params url.Values) func(
 }
 
 // renderOnce returns a renderer for parts that never change. Of stamped parts, it keeps only the stamps, because nobody is charged for
-// anything but their JSON. So it calls render again if the viewer had no room for the previous frame.
+// anything but their JSON. So it calls render again if the previous frame was an error.
 func renderOnce(render func() parts) func() parts {
 	var outline parts
 	return func() parts {

@@ -50,14 +50,13 @@ type sharedView struct {
 	key      viewKey
 	kind     kind
 	params   url.Values
-	memory   *memory
 	ctx      context.Context //nolint:containedctx // lasts as long as the view, not as long as a request
 	cancel   context.CancelFunc
 	watchers int // guarded by sharedViews
 
 	mu     sync.Mutex
 	render func() parts
-	shown  kept
+	shown  *frame
 	of     weak.Pointer[census.Census] // weak, because a view can go seconds without an update
 	due    time.Time
 }
@@ -74,7 +73,7 @@ func (v *sharedView) latest(ctx context.Context, who auth.Principal, c *census.C
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.of.Value() == c || time.Now().Before(v.due) {
-		return v.shown.frame
+		return v.shown
 	}
 	var f *frame
 	var err error
@@ -85,15 +84,13 @@ func (v *sharedView) latest(ctx context.Context, who auth.Principal, c *census.C
 		if p, err = v.kind.ask(ctx, who, c.State, v.params); ctx.Err() != nil {
 			return failed(ctx.Err()) // only for this viewer
 		}
-		f, v.due = v.shown.frame.next(p), time.Now().Add(v.kind.interval)
+		f, v.due = v.shown.next(p), time.Now().Add(v.kind.interval)
 	}
 	if err != nil {
 		f, v.due = failed(err), time.Now().Add(time.Second)
 	}
-	if v.memory.keep(&v.shown, who.Name, f); v.shown.frame != f { // the next viewer may have room
-		v.of, v.due = weak.Pointer[census.Census]{}, time.Time{}
-	}
-	return v.shown.frame
+	v.shown = f
+	return f
 }
 
 func (v *sharedView) renderCluster() *frame {
@@ -101,7 +98,7 @@ func (v *sharedView) renderCluster() *frame {
 	if first {
 		v.render = v.kind.open(v.ctx, v.key.sight, v.params)
 	}
-	f := v.shown.frame.next(v.render())
+	f := v.shown.next(v.render())
 	v.of = weak.Make(v.key.sight.Census)
 	if !first {
 		v.due = time.Now().Add(min(restFactor*time.Since(began), maxRest))
@@ -111,9 +108,8 @@ func (v *sharedView) renderCluster() *frame {
 
 // sharedViews has the views that somebody watches.
 type sharedViews struct {
-	mu     sync.Mutex
-	views  map[viewKey]*sharedView
-	memory memory
+	mu    sync.Mutex
+	views map[viewKey]*sharedView
 }
 
 func (s *sharedViews) watch(key viewKey, k kind, params url.Values) *sharedView {
@@ -122,7 +118,7 @@ func (s *sharedViews) watch(key viewKey, k kind, params url.Values) *sharedView 
 	if s.views == nil {
 		s.views = map[viewKey]*sharedView{}
 	}
-	v := cmp.Or(s.views[key], &sharedView{key: key, kind: k, params: params, memory: &s.memory})
+	v := cmp.Or(s.views[key], &sharedView{key: key, kind: k, params: params})
 	if v.watchers++; v.watchers == 1 {
 		v.ctx, v.cancel = context.WithCancel(context.Background())
 		s.views[key] = v
@@ -139,7 +135,6 @@ func (s *sharedViews) leave(v *sharedView) {
 	defer s.mu.Unlock()
 	if v.watchers--; v.watchers == 0 {
 		v.cancel()
-		s.memory.drop(&v.shown)
 		delete(s.views, v.key)
 	}
 }

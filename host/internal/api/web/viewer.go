@@ -43,11 +43,6 @@ func (u *UI) denials(ctx context.Context, who auth.Principal, _ *master.State, _
 
 // may says whether the viewer may use a button. It only informs: the endpoint behind the button decides again.
 func (u *UI) may(ctx context.Context, who auth.Principal, s *master.State, params url.Values) (parts, error) {
-	done, err := u.asking.Take(ctx, who, 1)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
 	q := questionOf(s, params)
 	for action, o := range q.mustSee {
 		if seen, err := u.Control.Sees(ctx, who, action, o); !seen {
@@ -57,7 +52,7 @@ func (u *UI) may(ctx context.Context, who auth.Principal, s *master.State, param
 	if q.object == nil {
 		return parts{"allowed": false}, nil
 	}
-	_, err = u.Control.Check(ctx, who, q.action, q.object)
+	_, err := u.Control.Check(ctx, who, q.action, q.object)
 	if denied, ok := errors.AsType[*auth.DeniedError](err); ok {
 		return parts{"allowed": false, "reason": text(cmp.Or(denied.Reason, denied.Error()))}, nil
 	}

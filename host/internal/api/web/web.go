@@ -34,8 +34,6 @@ type Config struct {
 	Feed       *feed.Feed[master.State, master.Change]
 	Leadership endpoint.Leadership
 	Control    *auth.Control
-	// Budget is charged for the contents of open pages. It may be nil.
-	Budget *endpoint.Budget
 	// Audit has the recent denials.
 	Audit *auth.Auditor
 	// Realm is the authentication realm of the data. The client's files are open to everybody.
@@ -57,24 +55,20 @@ type UI struct {
 	kinds  map[string]kind
 	shared sharedViews
 	limits limits
-	// opening lets each principal open one view at a time, because that can mean a visit to every task.
-	opening *auth.Shares
-	// asking lets each principal ask about one button at a time, because the question can contain a whole decoded task.
-	asking *auth.Shares
-	// typing limits how fast each principal can send input to terminals.
-	typing *auth.Meter
+	demand demand
 }
 
 // New returns a UI, which shows nothing until it runs.
 func New(c Config) *UI {
-	u := &UI{Config: c, index: census.NewIndex(c.Control), opening: auth.NewShares(1), asking: auth.NewShares(1)}
-	u.typing = auth.NewMeter(typedPerSecond, typedPerSecond)
-	u.kinds, u.shared.memory.budget = u.table(), c.Budget
+	u := &UI{Config: c, index: census.NewIndex(c.Control), demand: demand{wanted: make(chan struct{}, 1)}}
+	u.kinds = u.table()
 	return u
 }
 
-// Run follows the master until ctx ends.
-func (u *UI) Run(ctx context.Context) { u.index.Run(ctx, u.Feed) }
+// Run follows the master whenever somebody looks, until ctx ends.
+func (u *UI) Run(ctx context.Context) {
+	u.demand.run(ctx, func(ctx context.Context) { u.index.Run(ctx, u.Feed) })
+}
 
 // Routes returns the endpoints.
 func (u *UI) Routes() []endpoint.Route {

@@ -15,7 +15,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 )
@@ -111,52 +110,11 @@ func TestViewsHaveFewParameters(t *testing.T) {
 	}
 }
 
-func TestMemory(t *testing.T) {
-	const room = 6 << 20 // for the buffers of a principal without tasks
-	m := memory{budget: endpoint.NewBudget(0)}
-	half := parts{"a": stamped{1, func() any { return strings.Repeat("x", room/2) }}}
-	first, other := (*frame)(nil).next(half), (*frame)(nil).next(half)
-	var all [5]kept
-	for i, step := range []struct {
-		principal string
-		frame     *frame
-		fits      bool
-	}{{"a", first, true}, {"a", first, true}, {"a", first.next(half), true}, {"a", other, false}, {"b", other, true}} {
-		if m.keep(&all[i], step.principal, step.frame); (all[i].frame == step.frame) != step.fits {
-			t.Errorf("step %d: want fits = %v", i, step.fits)
-		}
-	}
-	if m.keep(&all[4], "b", first); all[4].frame != first {
-		t.Error("a frame didn't fit in place of another")
-	}
-	grown := first.next(parts{"a": half["a"], "b": strings.Repeat("x", room/2)})
-	if m.keep(&all[4], "b", grown); all[4].frame != tooLarge {
-		t.Error("a frame has grown beyond the budget")
-	}
-	for i := range all {
-		m.drop(&all[i])
-	}
-	for _, principal := range []string{"a", "b"} {
-		if !m.budget.AddBuffer(principal, room) || m.budget.AddBuffer(principal, 1) {
-			t.Errorf("%s didn't get back exactly what it paid", principal)
-		}
-	}
-	if len(m.of) > 0 {
-		t.Errorf("%d principals still have frames", len(m.of))
-	}
-}
-
 // Each view of a table has its own sorted list, which can be much larger than the page.
 func TestListsAreCharged(t *testing.T) {
 	t.Parallel()
-	m := &memory{budget: endpoint.NewBudget(0)}
-	for total, fits := range map[int]bool{100_000: true, 1_000_000: false} {
-		var k kept
-		f := (*frame)(nil).next(tablePage(nil, total, slices.Values([]int(nil)), nil))
-		if m.keep(&k, "a", f); (k.frame == f) != fits {
-			t.Errorf("a list of %d: want fits = %v", total, fits)
-		}
-		m.drop(&k)
+	if f := (*frame)(nil).next(tablePage(nil, 100_000, slices.Values([]int(nil)), nil)); f.size() < 100_000*listEntry {
+		t.Errorf("the frame counts as %d bytes", f.size())
 	}
 }
 
@@ -177,7 +135,7 @@ func TestPastKeepsOnlyItsFrame(t *testing.T) {
 	if second := first.next(render()); second.parts["agents0"] != first.parts["agents0"] || renders != 1 {
 		t.Errorf("the part was rendered %d times, want once", renders)
 	}
-	if again := tooLarge.next(render()); !bytes.Equal(again.parts["agents0"].data, first.parts["agents0"].data) {
-		t.Errorf("after a refused frame, got %s", again.parts["agents0"].data)
+	if again := failed(errors.New("down")).next(render()); !bytes.Equal(again.parts["agents0"].data, first.parts["agents0"].data) {
+		t.Errorf("after an error, got %s", again.parts["agents0"].data)
 	}
 }

@@ -1,0 +1,27 @@
+package about
+
+import (
+	"context"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// gateMetrics returns the metrics of the gate. As in /metrics/snapshot, a caller learns the principals of the frameworks that it may see.
+// Only a caller who may see all frameworks learns other names than those and its own.
+func (d *Daemon) gateMetrics(ctx context.Context, who auth.Principal) metrics.Gate {
+	all, known := false, map[string]bool{who.Name: true}
+	if view, err := d.Control.View(ctx, who, authorizer.ViewFramework); err == nil { // the other metrics matter most when the authorizer fails
+		if all = view.All(); !all && d.Principals != nil {
+			for name := range d.Principals(ctx, view) {
+				known[name] = true
+			}
+		}
+	}
+	return metrics.Gate{Stats: d.Gate.Stats(), Named: func(name string) bool {
+		owner, _, _ := strings.Cut(name, " (") // see endpoint.Route.Apart
+		return all || known[name] || known[owner]
+	}}
+}

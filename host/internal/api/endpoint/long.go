@@ -1,0 +1,108 @@
+package endpoint
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/admit"
+)
+
+// LargeObject is the size, in bytes, above which a piece of a response must have come from one large object.
+const LargeObject = 256 << 10
+
+// maxStall is how long a client may take to read a piece of a response, besides a millisecond for each byte.
+const maxStall = 5 * time.Minute
+
+// longResponse is a response that is created piece by piece. It books the memory that it keeps while it waits, and it ends if the client stops
+// reading, because it may keep an old state in memory.
+type longResponse struct {
+	http.ResponseWriter
+	ctx     context.Context //nolint:containedctx // the request's
+	begun   bool            // some of the body has been sent
+	written int
+	largest int // of the pieces
+	kept    int // of the measured pieces
+	held    int
+}
+
+// newLongResponse returns a response that writes to w. Call done at its end.
+func newLongResponse(w http.ResponseWriter) *longResponse {
+	l := &longResponse{ResponseWriter: w, ctx: context.Background()}
+	for {
+		switch outer := w.(type) {
+		case *gatedWriter:
+			l.ctx = outer.ticket.Context()
+			return l
+		case interface{ Unwrap() http.ResponseWriter }:
+			w = outer.Unwrap()
+		default:
+			return l
+		}
+	}
+}
+
+// Write implements io.Writer. If it fails, it ends the response at once. Otherwise, the rest of a document would be built for nothing.
+func (l *longResponse) Write(p []byte) (int, error) {
+	l.begun = true
+	if l.written += len(p); l.written > buffered {
+		l.setDeadline(time.Now().Add(maxStall + time.Duration(len(p))*time.Millisecond))
+	}
+	n, err := l.ResponseWriter.Write(p)
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	return n, nil
+}
+
+// setDeadline sets the deadline for writes, but doesn't undo InterruptWrites.
+func (l *longResponse) setDeadline(t time.Time) {
+	control := http.NewResponseController(l.ResponseWriter)
+	if _ = control.SetWriteDeadline(t); l.ctx.Err() != nil {
+		_ = control.SetWriteDeadline(lastWrite(l.ctx))
+	}
+}
+
+// hold books memory until the response is done.
+func (l *longResponse) hold(bytes int) error {
+	l.held += bytes
+	return admit.From(l.ctx).Hold(int64(bytes))
+}
+
+// created books the buffers that a piece has been in. They keep their size. A large object is decoded and encoded as a whole, which takes
+// several times its size.
+func (l *longResponse) created(piece int) error {
+	if piece <= l.largest {
+		return nil
+	}
+	memory := func(n int) int { return min(2*n+6*max(0, n-LargeObject), maxDecoded) }
+	more := memory(piece) - memory(l.largest)
+	l.largest = piece
+	return l.hold(more)
+}
+
+// measured is for a piece that was created, but not written. Other reads go first, as after a write.
+func (l *longResponse) measured(piece int) error {
+	if err := l.created(piece); err != nil {
+		return err
+	}
+	if more := min(piece, maxKept-l.kept); more > 0 {
+		l.kept += more
+		if err := l.hold(more); err != nil {
+			return err
+		}
+	}
+	t := admit.From(l.ctx)
+	if class, seated := t.Seated(); seated && class == admit.Reads {
+		return t.Resume(class)
+	}
+	return nil
+}
+
+// done gives back the memory, and removes the deadline: a stream may follow.
+func (l *longResponse) done() {
+	_ = l.hold(-l.held) // it frees memory
+	if l.written > buffered {
+		l.setDeadline(time.Time{})
+	}
+}

@@ -1,0 +1,71 @@
+package web
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// keepIndex is how long the index follows the master after the last page was closed. That's as far as its history goes back.
+const keepIndex = time.Hour
+
+// demand runs the index only while somebody looks, because it costs time and memory for every task.
+type demand struct {
+	wanted chan struct{} // has a value if the index should start
+
+	mu    sync.Mutex
+	pages int
+	stop  context.CancelFunc // nil unless the index runs
+	idle  *time.Timer        // nil unless it runs without pages
+}
+
+// run calls follow whenever there are pages, until ctx ends.
+func (d *demand) run(ctx context.Context, follow func(context.Context)) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.wanted:
+		}
+		following, stop := context.WithCancel(ctx)
+		d.change(func() { d.stop = stop })
+		follow(following)
+		stop()
+	}
+}
+
+// watch counts a page until leave is called.
+func (d *demand) watch() (leave func()) {
+	d.change(func() { d.pages++ })
+	return func() { d.change(func() { d.pages-- }) }
+}
+
+// change calls edit with the lock, and then starts the index or the wait for its end.
+func (d *demand) change(edit func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if edit(); d.idle != nil {
+		d.idle.Stop()
+		d.idle = nil
+	}
+	switch {
+	case d.pages > 0 && d.stop == nil:
+		select {
+		case d.wanted <- struct{}{}:
+		default:
+		}
+	case d.pages == 0 && d.stop != nil:
+		d.idle = time.AfterFunc(keepIndex, func() { d.change(d.stopIfUnused) })
+	}
+}
+
+func (d *demand) stopIfUnused() {
+	if d.pages == 0 && d.stop != nil {
+		d.stop()
+		d.stop = nil
+		select {
+		case <-d.wanted: // from a page that came while the index started
+		default:
+		}
+	}
+}
