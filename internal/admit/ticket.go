@@ -62,6 +62,16 @@ func (t *Ticket) Seated() (Class, bool) {
 	return t.class, t.seated
 }
 
+// Spare reports whether the ledger would be at most half full with more bytes. Check it before holding something that can be dropped instead.
+func (t *Ticket) Spare(bytes int64) bool {
+	if t == nil || t.gate == nil {
+		return true
+	}
+	t.gate.mu.Lock()
+	defer t.gate.mu.Unlock()
+	return t.gate.fits(t.gate.bytes + 2*bytes)
+}
+
 // Pause gives up the request's seats. Call it before waiting for something that can take long, such as the client. It is idempotent.
 func (t *Ticket) Pause() {
 	if t == nil || t.gate == nil {

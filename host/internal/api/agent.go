@@ -40,7 +40,7 @@ func NewAgent(c AgentConfig) http.Handler {
 	mux.Gate = c.Gate
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(agentapi.New(agentapi.Config{
-		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, reading, c.Log),
+		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, c.Gate, c.Log),
 		Agent: c.Agent, Control: c.Control, Calls: cmp.Or(c.Calls, endpoint.NewCalls()), Reading: reading, About: daemon,
 		Large:     endpoint.NewAllowance(maxReadingLarge),
 		Providers: c.Providers, Log: c.Log,

@@ -17,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/proxy"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
@@ -84,8 +83,6 @@ type MasterConfig struct {
 	Throttles scheduler.Throttles
 	// Tracer traces the calls of frameworks. It is nil if tracing is off.
 	Tracer *tracing.Tracer
-	// StreamLimit limits the events that wait for a slow scheduler; zero means stream.DefaultLimit.
-	StreamLimit stream.Limit
 	// Considered waits until the allocator has considered all changes so far; nil doesn't wait.
 	Considered func(context.Context)
 	// Replies delivers the state machine's replies to the requests that wait for them.
@@ -109,16 +106,12 @@ const maxReadingLarge = 1
 // NewMaster returns the API of a master.
 func NewMaster(c MasterConfig) *Master {
 	c.fill()
-	if c.StreamLimit == (stream.Limit{}) {
-		c.StreamLimit = stream.DefaultLimit()
-	}
 	reader, changes := endpoint.NewCalls(), change.NewSender(c.Master, c.Audit, c.Replies, c.Considered)
 	calls := scheduler.New(scheduler.Config{
-		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Limit: c.StreamLimit, Log: c.Log,
+		Master: c.Master, Changes: changes, Control: c.Control, Calls: reader, Gate: c.Gate, Log: c.Log,
 		Decorate: c.Decorate, Tracer: c.Tracer, Throttles: c.Throttles,
 	})
-	reading := endpoint.NewAllowance(maxReading)
-	subscribers := events.NewSubscribers(cmp.Or(c.MaxSubscribers, events.DefaultMost), reading, c.Log)
+	subscribers := events.NewSubscribers(cmp.Or(c.MaxSubscribers, events.DefaultMost), c.Gate, c.Log)
 	c.Metrics = append(c.Metrics, func(into map[string]float64) {
 		if c.Master.State() != nil {
 			into["master/operator_event_stream_subscribers"] = float64(subscribers.Len())

@@ -11,9 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -412,31 +410,6 @@ func TestProtobufStream(t *testing.T) {
 	if len(event.GetSubscribed().GetMasterInfo().GetCapabilities()) != 0 {
 		t.Error("the MasterInfo has capabilities, which some clients don't know")
 	}
-}
-
-func TestSlowSchedulerIsDropped(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, options{noOffers: true, change: func(m *api.MasterConfig) {
-		m.StreamLimit = stream.Limit{Records: 2000, Bytes: 1 << 20}
-	}})
-	s := c.subscribe(t, `{"user": "root", "name": "slow", "failover_timeout": 60}`)
-	// Nobody reads the stream from here on. Each RECONCILE adds a few kilobytes, until the connection's buffers and then
-	// the stream's queue are full.
-	name := strings.Repeat("x", 200)
-	for i := range 200_000 {
-		status, _ := s.call(`{"type": "RECONCILE", "reconcile": {"tasks": [` + strings.Repeat(`{"task_id": {"value": "`+name+`1"}},`, 300) +
-			`{"task_id": {"value": "last"}}]}}`)
-		if status == 403 {
-			break
-		}
-		if i > 5_000 {
-			t.Fatal("the stream is still open")
-		}
-	}
-	if c.loop.State().Framework(s.framework).Connected {
-		t.Error("the framework is still connected")
-	}
-	eventually(t, func() bool { return c.api.Streams().Len() == 0 })
 }
 
 func TestNotTheLeader(t *testing.T) {

@@ -101,26 +101,6 @@ func TestManyObjectsNeedFewQuestions(t *testing.T) {
 	}
 }
 
-// Clients choose their names, so those that need nothing any more must take no memory.
-func TestSharesAreForgotten(t *testing.T) {
-	t.Parallel()
-	s := NewShares(2)
-	release, err := s.Take(t.Context(), Principal{Name: "a"}, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	canceled, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, err := s.Take(canceled, Principal{Name: "a"}, 1); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want %v", err, context.Canceled)
-	}
-	release()
-	release()
-	if len(s.byPrincipal) != 0 {
-		t.Errorf("%d principals are left, want 0", len(s.byPrincipal))
-	}
-}
-
 // However much one principal asks, the authorizer has room for the questions of others.
 func TestNobodyKeepsTheAuthorizerBusy(t *testing.T) {
 	t.Parallel()
@@ -151,8 +131,8 @@ func TestNobodyKeepsTheAuthorizerBusy(t *testing.T) {
 		time.Sleep(time.Hour)
 		mu.Lock()
 		defer mu.Unlock()
-		if most != int(maxAsking())+1 {
-			t.Errorf("the authorizer had %d questions at a time, want %d", most, maxAsking()+1)
+		if most != maxAsking+1 {
+			t.Errorf("the authorizer had %d questions at a time, want %d", most, maxAsking+1)
 		}
 	})
 }

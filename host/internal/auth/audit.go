@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 )
@@ -31,36 +30,20 @@ type Entry struct {
 	Revision string
 }
 
-// Auditor logs all calls that change something, and remembers recent denials. It never leaves a call out; see Delay. A daemon has
+// Auditor logs all calls that change something, and remembers recent denials. It never leaves a call out. A daemon has
 // only one. It is safe for concurrent use.
 type Auditor struct {
-	log     *slog.Logger
-	written *Meter
+	log *slog.Logger
 
 	mu      sync.Mutex
 	denials []Denial
 }
 
-// A principal can add auditRate bytes a second to the log, with bursts of up to auditBurst. The limit exists because a busy disk delays
-// the registry.
-const (
-	auditRate, auditBurst = 256 << 10, 8 << 20
-	// lineOverhead estimates the length of a record without its principal, object and reason.
-	lineOverhead = 150
-)
-
 // NewAuditor returns an Auditor that writes to log.
-func NewAuditor(log *slog.Logger) *Auditor {
-	return &Auditor{log: log, written: NewMeter(auditRate, auditBurst)}
-}
-
-// Delay returns how long a principal's next request has to wait, because its calls have filled the log too fast. Callers without a
-// name can't be told apart, so they never wait.
-func (a *Auditor) Delay(who Principal) time.Duration { return a.written.Delay(who) }
+func NewAuditor(log *slog.Logger) *Auditor { return &Auditor{log: log} }
 
 // Record logs an entry.
 func (a *Auditor) Record(ctx context.Context, e Entry) {
-	a.written.Charge(e.Principal, lineOverhead+len(strconv.Quote(e.Principal.Name+short(e.Object)+short(e.Denied)))) // the log escapes text, too
 	if e.Told && e.Denied != "" {
 		a.remember(e)
 	}

@@ -21,6 +21,7 @@ type cache struct {
 	mu       sync.Mutex
 	revision string
 	filters  map[string]authorizer.FilterAnswer
+	launches map[string]authorizer.FilterAnswer // nil while the authorizer is down; see decideLaunch
 }
 
 func newCache() *cache {
@@ -31,6 +32,9 @@ func newCache() *cache {
 func (c *cache) setRevision(revision string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.launches = nil; revision != "" {
+		c.launches = map[string]authorizer.FilterAnswer{}
+	}
 	if revision != c.revision {
 		clear(c.filters)
 		c.revision = revision

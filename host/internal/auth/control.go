@@ -4,10 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -31,28 +32,16 @@ type Control struct {
 	cache *cache
 	// latest is nil while the revision of the policies is unknown.
 	latest atomic.Pointer[authorizer.Revision]
-	// asking limits how many requests of each principal the authorizer has at a time, so that nobody keeps it from
-	// answering others.
-	asking *Shares
-	// queueing comes before asking, and has the same limit. The questions of other daemons skip it; see Opinion.
-	queueing *Shares
-	// sent limits their size together to requestSize. The authorizer needs many times as much memory.
-	sent *Shares
-	// building limits each principal to one request that is being built or waits for room in sent. Its size is unknown until it's built.
-	building *Shares
+	// asking limits each principal to maxAsking requests at the authorizer.
+	asking turn.Lines
 }
 
-// maxAsking returns how many requests of one principal the authorizer may have at a time. That leaves half of the CPUs to
-// the others: a request about many tasks can take a second.
-func maxAsking() int64 { return int64(max(1, runtime.GOMAXPROCS(0)/2)) }
+// maxAsking is how many requests of one principal the authorizer may have at a time. Seats at the gate don't suffice: a short call can take a
+// policy a second and megabytes, and others would wait for the plugin's CPU time behind a hundred of them.
+const maxAsking = 8
 
 // NewControl returns a Control that asks auth. If auth is nil, everything is allowed.
-func NewControl(auth authorizer.Authorizer) *Control {
-	return &Control{
-		auth: auth, cache: newCache(),
-		asking: NewShares(maxAsking()), queueing: NewShares(maxAsking()), sent: NewShares(requestSize), building: NewShares(1),
-	}
-}
+func NewControl(auth authorizer.Authorizer) *Control { return &Control{auth: auth, cache: newCache()} }
 
 // Enabled reports whether there is an authorizer. Agents must check requests even if there is none; see WithSecond.
 func (c *Control) Enabled() bool { return c.auth != nil }
@@ -91,6 +80,8 @@ type Verdict struct {
 	Decisions []authorizer.Decision
 	// Revision is the revision of the policies. It is empty without an authorizer.
 	Revision string
+
+	validUntil time.Time
 }
 
 // Denied returns the index of the first denied object and the reason. If all are allowed, the index is -1.
@@ -104,7 +95,7 @@ func (v Verdict) Denied() (index int, reason string) {
 }
 
 // Decide decides about each of the objects, which must have the action's kind. Use it for requests that change
-// something: it never uses the cache. The error is an *UnavailableError or ctx's.
+// something: only launches can be decided from the cache. The error is an *UnavailableError or ctx's.
 func (c *Control) Decide(ctx context.Context, who Principal, action authorizer.Action, objects ...Object) (Verdict, error) {
 	v, err := c.ownVerdict(ctx, who, action, objects)
 	if err != nil {
@@ -114,17 +105,19 @@ func (c *Control) Decide(ctx context.Context, who Principal, action authorizer.A
 }
 
 func (c *Control) ownVerdict(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Verdict, error) {
-	if c.auth == nil {
-		v := Verdict{Decisions: make([]authorizer.Decision, len(objects))}
-		for i := range v.Decisions {
-			v.Decisions[i].Allowed = true
-		}
-		return v, nil
-	}
-	if len(objects) > many {
+	switch {
+	case c.auth == nil:
+		return allowAll(len(objects), ""), nil
+	case len(objects) > many:
 		return c.decideMany(ctx, who, action, objects)
+	case action == authorizer.RunTask:
+		return c.decideLaunch(ctx, who, objects)
 	}
 	return c.ask(ctx, who, action, objects)
+}
+
+func allowAll(objects int, revision string) Verdict {
+	return Verdict{Decisions: slices.Repeat([]authorizer.Decision{{Allowed: true}}, objects), Revision: revision}
 }
 
 // many is the number of objects from which it takes less time to ask for a predicate than to ask about each object.
@@ -168,20 +161,29 @@ func (c *Control) turn(ctx context.Context, who Principal) (release func(), err 
 	if who.Name == "" {
 		return func() {}, nil
 	}
+	line := who.Name
 	if ctx.Value(urgentKey{}) != nil {
-		return c.asking.Take(ctx, who, 1)
+		line += "\n" // no name has that
 	}
-	leave, err := c.queueing.Take(ctx, who, 1)
+	done, err := c.asking.Take(ctx, line, maxAsking)
 	if err != nil {
 		return nil, err
 	}
-	asked, err := c.asking.Take(ctx, who, 1)
-	if err != nil {
-		leave()
-		return nil, err
+	if ctx.Err() != nil {
+		done()
+		return nil, ctx.Err()
 	}
-	return func() { asked(); leave() }, nil
+	return func() {
+		if ctx.Err() != nil {
+			time.AfterFunc(hangUpGrace, done)
+		} else {
+			done()
+		}
+	}, nil
 }
+
+// hangUpGrace is how long a request counts after its caller has given up. The authorizer can't interrupt all of its work.
+const hangUpGrace = 2 * time.Second
 
 // filter asks the authorizer which objects it allows.
 func (c *Control) filter(ctx context.Context, who Principal, action authorizer.Action) (authorizer.FilterAnswer, error) {
@@ -234,7 +236,7 @@ func (c *Control) ask(ctx context.Context, who Principal, action authorizer.Acti
 			}
 			all.Decisions = append(all.Decisions, d)
 		}
-		all.Revision, objects = answer.Revision, objects[len(answer.Decisions):]
+		all.Revision, all.validUntil, objects = answer.Revision, answer.ValidUntil, objects[len(answer.Decisions):]
 	}
 	return all, nil
 }
@@ -246,12 +248,9 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 	if err != nil {
 		return authorizer.Answer{}, err
 	}
-	request, done, err := c.admitNext(ctx, who, action, objects)
-	if err != nil {
-		release()
-		return authorizer.Answer{}, err
-	}
-	answer, err := c.authorize(ctx, request, func() { done(); release() })
+	defer release()
+	request := nextRequest(who, action, objects)
+	answer, err := c.auth.Authorize(ctx, request)
 	if err != nil {
 		return answer, unavailable(ctx, err)
 	}
@@ -261,51 +260,9 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 	return answer, nil
 }
 
-// hangUpGrace is how long a request to the authorizer can go on after its caller has given up.
-const hangUpGrace = 2 * time.Second
-
-// authorize sends a request, and calls endTurn when it's over. If ctx ends, authorize returns at once, but the request goes on for up to
-// hangUpGrace. The authorizer can't interrupt all of its work, so a principal could otherwise get around its limits by hanging up.
-func (c *Control) authorize(ctx context.Context, request authorizer.Request, endTurn func()) (authorizer.Answer, error) {
-	if request.Subject.Principal == "" || ctx.Done() == nil { // the caller has no turn, or can't hang up
-		defer endTurn()
-		return c.auth.Authorize(ctx, request)
-	}
-	var answer authorizer.Answer
-	var err error
-	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	go func() {
-		defer cancel()
-		defer endTurn()
-		answer, err = c.auth.Authorize(longer, request)
-	}()
-	select {
-	case <-longer.Done():
-		return answer, err
-	case <-ctx.Done():
-		time.AfterFunc(hangUpGrace, cancel)
-		return authorizer.Answer{}, ctx.Err()
-	}
-}
-
-// admitNext returns the next request once the principal has room for it. Call done when the authorizer has answered.
-func (c *Control) admitNext(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (_ authorizer.Request, done func(), _ error) {
-	if who.Name == "" {
-		request, _ := nextRequest(who, action, objects)
-		return request, func() {}, nil
-	}
-	built, err := c.building.Take(ctx, who, 1)
-	if err != nil {
-		return authorizer.Request{}, nil, err
-	}
-	defer built()
-	request, size := nextRequest(who, action, objects)
-	done, err = c.sent.Take(ctx, who, int64(min(size, requestSize)))
-	return request, done, err
-}
-
-// nextRequest returns a request with as many of the first objects as fit, and its approximate size.
-func nextRequest(who Principal, action authorizer.Action, objects []Object) (request authorizer.Request, size int) {
+// nextRequest returns a request with as many of the first objects as fit.
+func nextRequest(who Principal, action authorizer.Action, objects []Object) (request authorizer.Request) {
+	size := 0
 	objects = objects[:min(len(objects), batch)]
 	request = authorizer.Request{Subject: subject(who), Action: action, Objects: make([]authorizer.Object, 0, len(objects))}
 	_, request.Filtering = objects[0].(partial)
@@ -316,7 +273,7 @@ func nextRequest(who Principal, action authorizer.Action, objects []Object) (req
 		}
 		request.Objects = append(request.Objects, authorizer.Object{Kind: o.Kind(), Fields: fields})
 	}
-	return request, size
+	return request
 }
 
 // sizeOf returns the approximate size of a value in a request, in bytes. It adds overhead for the value and for each one inside it.

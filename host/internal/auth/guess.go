@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -110,6 +111,9 @@ func newGuesses(log *slog.Logger) *guesses {
 func (g *guesses) check(who guesser, right bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if right && len(g.shared) == 0 && g.own[who] == nil { // the usual case needs no record
+		return nil
+	}
 	now := g.now()
 	g.sweep(now)
 	w := g.record(who)
@@ -141,6 +145,7 @@ func (g *guesses) check(who guesser, right bool) error {
 func (g *guesses) begin(ctx context.Context, who guesser) (done func(), err error) {
 	done = func() {}
 	if g.isSuspect(who) {
+		admit.From(ctx).Pause()
 		if done, err = g.suspects.Take(ctx, who.address+" "+who.principal, 1); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrCantAuthenticate, err)
 		}

@@ -63,6 +63,8 @@ func (p Principal) check() error {
 		return fmt.Errorf("the principal's name must be text of at most %d bytes, without control characters", maxName)
 	case !p.Expires.IsZero() && !time.Now().Before(p.Expires):
 		return errors.New("the credentials have expired")
+	case len(p.Groups)+len(p.Claims) == 0:
+		return nil
 	}
 	encoded, err := json.Marshal(p)
 	if err == nil && len(encoded) > maxPrincipal {

@@ -94,7 +94,7 @@ func (v *View) ask(ctx context.Context, objects []Object) (Verdict, error) {
 // urgentKey marks the context of a Question.
 type urgentKey struct{}
 
-// Opinion answers another daemon's question about a principal. It goes ahead of the principal's waiting requests, because the other daemon
+// Opinion answers another daemon's question about a principal. It doesn't wait behind the principal's requests, because the other daemon
 // has room for only a few questions, which all principals share.
 func (c *Control) Opinion(ctx context.Context, who Principal, q Question) (Opinion, error) {
 	ctx = context.WithValue(ctx, urgentKey{}, true)

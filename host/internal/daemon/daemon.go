@@ -103,7 +103,10 @@ type pluginSettings struct {
 // control returns the access control that uses the authorizer plugin. Without one, it logs a warning.
 func control(h *plugin.Host, o Options) *auth.Control {
 	if plugins := h.Of("authorizer"); len(plugins) > 0 {
-		return auth.NewControl(pluginauthorizer.New(plugins[0]))
+		client := pluginauthorizer.New(plugins[0])
+		c := auth.NewControl(client)
+		client.Disconnected = c.Disconnected
+		return c
 	}
 	o.Log.Warn("no authorizer configured: everybody may do and see everything")
 	return auth.NewControl(nil)

@@ -21,6 +21,44 @@ func (m *Master) reconcile(f *Framework, tasks []*scheduler.Call_Reconcile_Task)
 	})
 }
 
+// Reconcile is a part of a RECONCILE that is too large to answer at once. The caller sends each page when the framework has read the earlier
+// ones. The first part has no tasks, and stands for the call itself.
+type Reconcile struct {
+	Framework string
+	Stream    StreamID
+	Tasks     []Asked
+	Reply     ReplyID
+}
+
+// Asked is a task that a framework has asked about. Agent may be empty.
+type Asked struct {
+	Task, Agent string
+	// Known says that the master had the task at the time of the call. If it has lost the task since, the framework has been told why.
+	Known bool
+}
+
+func (ev Reconcile) subject(*Master) subject { return frameworkSubject(ev.Framework) }
+func (ev Reconcile) handle(m *Master) {
+	f := m.frameworks.get(ev.Framework)
+	if f == nil || !f.Connected || f.Stream != ev.Stream {
+		m.reply(ev.Reply, ReplyConflict, "the framework has been removed or has subscribed again")
+		return
+	}
+	if len(ev.Tasks) == 0 {
+		m.count(countReconcileTasks)
+	}
+	work.Each(m.budget, ev.Tasks, func(asked Asked) {
+		if !asked.Known {
+			if s := m.reconciled(f, asked.Task, asked.Agent); s != nil {
+				m.sendStatus(f, s)
+			}
+		} else if t := m.tasks.get(taskKey(f.ID, asked.Task)); t != nil && !m.mayBeElsewhere(t) {
+			m.sendStatus(f, m.latest(t))
+		}
+	})
+	m.replyWhenDone(ev.Reply)
+}
+
 // latest returns a status with the latest state that the framework has been told.
 func (m *Master) latest(t *Task) *mesos.TaskStatus {
 	state := t.UpdateState

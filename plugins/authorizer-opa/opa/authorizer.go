@@ -186,6 +186,9 @@ func (a *Authorizer) Authorize(ctx context.Context, r authorizer.Request) (autho
 	answer, objects, err := p.answer(ctx, r)
 	r.Objects = objects
 	a.decisions.Decided(r, answer)
+	if a.decisions != nil {
+		answer.ValidUntil = time.Time{} // the log would miss what the host decides from its cache
+	}
 	return answer, err
 }
 

@@ -6,13 +6,13 @@ package change
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // Master gives access to the state machine. It must be safe for concurrent use.
@@ -32,7 +32,7 @@ type Change struct {
 	// Name is the name of the call, and Object is what it is about, for the audit log. Without an object, nothing is
 	// recorded.
 	Name, Object string
-	// Authorize decides about the change. Its error means that there is no decision.
+	// Authorize decides about the change. Its error means that there is no decision. Without it, the change is allowed and not recorded.
 	Authorize func(context.Context) (Decision, error)
 	// Wait waits until earlier changes have been carried out. It may be nil.
 	Wait func(context.Context) error
@@ -42,9 +42,10 @@ type Change struct {
 	Queued func()
 	// Offers is set if the allocator must consider the change. See Sender.
 	Offers bool
-	// OnStream is set if the state machine replies on an event stream instead. Send calls it just before the state machine
-	// gets the event. Once the stream has the reply, or has ended without one, somebody must call replied.
-	OnStream func(replied func())
+	// Unanswered is set if the state machine doesn't reply, or not to Send. Event then gets the ReplyID 0.
+	Unanswered bool
+	// Handled waits until the state machine has handled an unanswered change. Without it, Send returns once the change is queued.
+	Handled func()
 }
 
 // Decision is the decision about a change.
@@ -62,21 +63,18 @@ type Sender struct {
 	master  Master
 	audit   *auth.Auditor
 	replies *Replies
-	// working limits how many changes of one principal the state machine has at a time, so that those of others don't
-	// wait long.
-	working *endpoint.Allowance
-	// offering limits the changes that the allocator hasn't considered yet in the same way. It can be much slower than the
-	// state machine: with a long queue, nobody would get offers.
-	offering *endpoint.Allowance
+	// offering limits a principal's changes that the allocator hasn't considered yet. The gate doesn't see that queue, and the allocator can
+	// be much slower than the state machine: with a long queue, nobody would get offers.
+	offering turn.Lines
 	// considered waits until the allocator has considered all changes so far. It may be nil.
 	considered func(context.Context)
 }
 
 const (
-	// maxWorking is how many changes of one principal the state machine, or the allocator, may have at a time.
-	maxWorking = 16
+	// maxOffering is how many changes of one principal the allocator may have at a time.
+	maxOffering = 16
 	// maxConsidering is how long a change can count as one that the allocator hasn't considered. Frameworks can still
-	// subscribe if the allocator hangs. It must exceed the time that the allocator needs for maxWorking costly changes.
+	// subscribe if the allocator hangs. It must exceed the time that the allocator needs for maxOffering costly changes.
 	// Otherwise, a principal could send them faster than the allocator works.
 	maxConsidering = 5 * time.Second
 )
@@ -84,10 +82,7 @@ const (
 // NewSender returns a Sender. replies delivers the state machine's replies. considered waits until the allocator has
 // considered all changes so far; it may be nil.
 func NewSender(m Master, audit *auth.Auditor, replies *Replies, considered func(context.Context)) *Sender {
-	return &Sender{
-		master: m, audit: audit, replies: replies, considered: considered,
-		working: endpoint.NewAllowance(maxWorking), offering: endpoint.NewAllowance(maxWorking),
-	}
+	return &Sender{master: m, audit: audit, replies: replies, considered: considered}
 }
 
 // State returns the latest published state. The error is a 503 if this master is no longer the leader.
@@ -101,6 +96,35 @@ func (s *Sender) State() (*master.State, error) {
 // Send carries out a change and waits until the state machine has replied. It returns nil if the state machine has
 // accepted the change. Otherwise, the error is the response, or ctx's.
 func (s *Sender) Send(ctx context.Context, c Change) error {
+	if c.Authorize != nil {
+		if err := s.authorize(ctx, c); err != nil {
+			return err
+		}
+	}
+	if c.Wait != nil {
+		if err := c.Wait(ctx); err != nil {
+			return err
+		}
+	}
+	if c.Offers && s.considered != nil {
+		done, err := s.offering.Take(ctx, c.Who.Name, maxOffering)
+		if err != nil {
+			return err
+		}
+		defer func() { go s.whenConsidered(done) }() //nolint:contextcheck // it outlives the request
+	}
+	if !c.Unanswered {
+		return s.await(ctx, c)
+	}
+	err := s.enqueue(ctx, c.Event(0))
+	if err == nil && c.Handled != nil {
+		c.Handled()
+	}
+	return err
+}
+
+// authorize decides about a change, and records it. The error is the response.
+func (s *Sender) authorize(ctx context.Context, c Change) error {
 	decision, err := c.Authorize(ctx)
 	if err != nil {
 		return endpoint.AccessError(err)
@@ -111,49 +135,15 @@ func (s *Sender) Send(ctx context.Context, c Change) error {
 			Revision: decision.Revision, Told: decision.Refusal == nil || endpoint.IsForbidden(decision.Refusal),
 		})
 	}
-	if decision.Refusal != nil {
-		return decision.Refusal
-	}
-	if c.Wait != nil {
-		if err := c.Wait(ctx); err != nil {
-			return err
-		}
-	}
-	release, err := s.admit(ctx, c)
-	if err != nil {
-		return err
-	}
-	if c.OnStream != nil {
-		c.OnStream(release)
-		return s.enqueue(ctx, c.Event(0))
-	}
-	defer release()
-	return s.await(ctx, c)
+	return decision.Refusal
 }
 
-// admit waits until there is room for another change of the principal. Call release when the state machine has replied.
-func (s *Sender) admit(ctx context.Context, c Change) (release func(), err error) {
-	if !c.Offers || s.considered == nil {
-		return s.working.Take(ctx, c.Who, 1)
-	}
-	considered, err := s.offering.Take(ctx, c.Who, 1)
-	if err != nil {
-		return nil, err
-	}
-	worked, err := s.working.Take(ctx, c.Who, 1)
-	if err != nil {
-		considered()
-		return nil, err
-	}
-	return sync.OnceFunc(func() {
-		worked()
-		go func() {
-			defer considered()
-			ctx, cancel := context.WithTimeout(context.Background(), maxConsidering)
-			defer cancel()
-			s.considered(ctx)
-		}()
-	}), nil
+// whenConsidered calls done once the allocator has considered all changes so far.
+func (s *Sender) whenConsidered(done func()) {
+	defer done()
+	ctx, cancel := context.WithTimeout(context.Background(), maxConsidering)
+	defer cancel()
+	s.considered(ctx)
 }
 
 func (s *Sender) await(ctx context.Context, c Change) error {
@@ -165,7 +155,7 @@ func (s *Sender) await(ctx context.Context, c Change) error {
 	if c.Queued != nil {
 		c.Queued()
 	}
-	return reply.wait() // even if the client hangs up: the change counts until the state machine is done with it
+	return reply.wait() // even if the client hangs up: the request keeps its seats until the state machine is done with it
 }
 
 func (s *Sender) enqueue(ctx context.Context, event master.Event) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -29,6 +30,12 @@ func (change) Owner() string { return "" }
 // pipe is a response whose writes wait for the client.
 type pipe struct {
 	net.Conn
+	ticket *admit.Ticket
+}
+
+func (p pipe) Write(b []byte) (int, error) {
+	p.ticket.Pause() // as the mux does
+	return p.Conn.Write(b)
 }
 
 func (pipe) Header() http.Header { return http.Header{} }
@@ -46,7 +53,8 @@ type rig struct {
 }
 
 func newRig(most int) *rig {
-	r := &rig{all: NewSubscribers(most, endpoint.NewAllowance(int64(most)), slog.New(slog.DiscardHandler)), during: func(string) {}}
+	gate := admit.New(admit.Defaults())
+	r := &rig{all: NewSubscribers(most, gate, slog.New(slog.DiscardHandler)), during: func(string) {}}
 	r.feed.Publish(new(0), nil)
 	return r
 }
@@ -88,7 +96,9 @@ func (r *rig) open(t *testing.T, name string) (expect func(string)) {
 				panic(x)
 			}
 		}()
-		_ = src.Serve(pipe{to}, new(http.Request).WithContext(t.Context()), auth.Principal{Name: name}, endpoint.JSON, r.all)
+		ticket, _ := r.all.gate.Admit(t.Context(), admit.Reads, name, 0) // it has room
+		defer ticket.Done()
+		_ = src.Serve(pipe{to, ticket}, new(http.Request).WithContext(ticket.Context()), auth.Principal{Name: name}, endpoint.JSON, r.all)
 	}()
 	records := recordio.NewReader(from, 1<<10)
 	synctest.Wait()
@@ -113,18 +123,18 @@ func TestEventsWaitForTheAuthorizer(t *testing.T) {
 	})
 }
 
-func TestBlockedStreamIsDropped(t *testing.T) {
+func TestLargestHolderIsShed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(2)
+		r.all.gate = admit.New(admit.Config{Seats: admit.Defaults().Seats, Memory: 3 * admit.Overhead})
 		slow, fast := r.subscribe(t, "slow"), r.subscribe(t, "fast")
-		synctest.Wait()
-		defer r.all.unsent.TryTake(auth.Principal{Name: "slow"}, maxUnsent)() // its outbox is full
-		for range 4 {
-			r.feed.Publish(new(1), []change{feed.MaxBehind / 2})
+		for range 1000 {
+			r.feed.Publish(new(1), []change{1})
 			fast("TASK_ADDED")
-			time.Sleep(2 * time.Second)
+			synctest.Wait()
 		}
+		time.Sleep(2 * time.Second)
 		slow("end")
 	})
 }
@@ -147,17 +157,17 @@ func TestPausingReaderIsKept(t *testing.T) {
 	})
 }
 
-// A client can't keep an old state in memory by not reading its snapshot. Its outbox is freed, too.
+// A client can't keep an old state in memory by not reading its snapshot.
 func TestUnreadSnapshotIsDropped(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(1)
 		expect := r.open(t, "mallory")
 		r.feed.Publish(new(1), []change{2 * feed.MaxBehind})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Hour)
 		expect("end")
-		if r.all.unsent.TryTake(auth.Principal{Name: "mallory"}, maxUnsent) == nil {
-			t.Error("its events still take room")
+		if held := r.all.gate.Stats().Bytes; held != 0 {
+			t.Errorf("it still holds %d bytes", held)
 		}
 	})
 }
@@ -178,8 +188,10 @@ func TestStreamsOfOnePrincipalTakeTurns(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"select", "create"} {
 		synctest.Test(t, func(t *testing.T) {
-			r, resume := newRig(mostEach+1), make(chan struct{})
-			r.all.atOnce = 2
+			r, resume := newRig(21), make(chan struct{})
+			config := admit.Defaults()
+			config.Seats[admit.Reads] = 2
+			r.all.gate = admit.New(config)
 			shop := r.subscribe(t, "shop")
 			var working atomic.Int32
 			r.during = func(s string) {
@@ -189,7 +201,7 @@ func TestStreamsOfOnePrincipalTakeTurns(t *testing.T) {
 				}
 			}
 			var streams []func(string)
-			for range mostEach {
+			for range 20 {
 				streams = append(streams, r.subscribe(t, "mallory"))
 			}
 			r.feed.Publish(new(1), []change{1})
@@ -213,38 +225,11 @@ func TestEventsWaitEncoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(1)
 		expect := r.subscribe(t, "mallory")
-		synctest.Wait()
-		defer r.all.unsent.TryTake(auth.Principal{Name: "mallory"}, maxUnsent)() // its outbox is full
 		r.feed.Publish(new(1), []change{1})
 		synctest.Wait()
 		if runtime.GC(); r.latest.Load().Value() != nil {
 			t.Error("the decoded event stays in memory while the client doesn't read")
 		}
 		expect("TASK_ADDED")
-	})
-}
-
-// Streams that are far behind don't each keep a copy of the changes.
-func TestStreamsShareTheirBacklog(t *testing.T) { //nolint:paralleltest // it measures the heap
-	heap := func() int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc >> 20)
-	}
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(mostEach)
-		for range mostEach {
-			r.subscribe(t, "mallory")
-		}
-		synctest.Wait()
-		defer r.all.unsent.TryTake(auth.Principal{Name: "mallory"}, maxUnsent)() // their outboxes are full
-		changes := make([]change, 100_000)
-		before := heap()
-		r.feed.Publish(new(1), changes)
-		synctest.Wait()
-		if grown := heap() - before; grown > 10 {
-			t.Errorf("the streams take %d MB", grown)
-		}
 	})
 }

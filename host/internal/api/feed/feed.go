@@ -1,7 +1,7 @@
 // Package feed passes the changes of a state machine to subscribers. They share one list of changes, so the memory that
 // it takes doesn't depend on how many there are. The publisher never waits: it drops subscribers who fall behind.
 //
-// It imports nothing of ours.
+// Of ours, it imports only internal/admit.
 package feed
 
 import (
@@ -15,17 +15,9 @@ import (
 // MaxBehind is how far a subscriber may fall behind, in bytes of changes.
 const MaxBehind = 64 << 20
 
-// MaxOwn is how far a subscriber may fall behind the changes to its own principal's objects. There is no grace period: a principal can
-// replace all its objects within a second, and the old ones would stay in memory.
-const MaxOwn = 8 << 20
-
 // grace is how long a subscriber always has to read a change. A tenant can cause more than MaxBehind at once, for example by
 // removing a large framework, and that must not end the subscriptions of others.
 const grace = time.Second
-
-// holdGrace is how long a reader always has to finish with a state, whatever others change. It can be much longer than grace,
-// because what a state keeps in memory doesn't grow.
-const holdGrace = 30 * time.Second
 
 // Reasons why a subscription ends.
 var (
@@ -48,7 +40,7 @@ type Feed[S any, C Change] struct {
 	state       *S        // nil until the first Publish, and after End
 	last        *batch[C] // still empty
 	subscribers map[*Subscription[S, C]]struct{}
-	owned       map[string]int64 // the size of the latest changes, by owner
+	readers     map[string][]*reader // by principal, oldest first
 }
 
 // batch has the changes of one Publish. Only subscribers refer to older batches.
@@ -65,25 +57,20 @@ func (f *Feed[S, C]) Publish(state *S, changes []C) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.state = state
-	if len(changes) == 0 || len(f.subscribers) == 0 {
+	if len(changes) == 0 || len(f.subscribers)+len(f.readers) == 0 {
 		return
 	}
-	next := &batch[C]{offset: f.last.offset, count: f.last.count + int64(len(changes))}
-	clear(f.owned)
+	var size int64
 	for _, c := range changes {
-		size := int64(c.Size())
-		next.offset += size
-		if owner := c.Owner(); owner != "" {
-			f.owned[owner] += size
-		}
+		size += int64(c.Size())
 	}
+	if f.charge(changes, size); len(f.subscribers) == 0 {
+		return
+	}
+	next := &batch[C]{offset: f.last.offset + size, count: f.last.count + int64(len(changes))}
 	f.last.published, f.last.changes, f.last.next = time.Now(), changes, next
 	f.last = next
 	for s := range f.subscribers {
-		if s.own > MaxOwn { // without the new changes, which it couldn't take yet
-			s.end(ErrSlow)
-		}
-		s.own += f.owned[s.principal]
 		s.endIfSlow()
 		s.wake()
 	}
@@ -108,57 +95,31 @@ func (f *Feed[S, C]) End() {
 
 // Subscription is one reader's position in a Feed.
 type Subscription[S any, C Change] struct {
-	feed      *Feed[S, C]
-	at        *batch[C] // the next one to take
-	begun     span[C]   // what Take has left of the batches before that; only Take uses it
-	principal string
-	grace     time.Duration
-	own       int64 // the size of the principal's changes that it hasn't taken
-	ready     chan struct{}
-	warned    bool            // a timer will call endIfSlow
-	ctx       context.Context //nolint:containedctx // ends with the subscription
-	cancel    context.CancelCauseFunc
+	feed   *Feed[S, C]
+	at     *batch[C] // the next one to take
+	begun  span[C]   // what Take has left of the batches before that; only Take uses it
+	ready  chan struct{}
+	warned bool            // a timer will call endIfSlow
+	ctx    context.Context //nolint:containedctx // ends with the subscription
+	cancel context.CancelCauseFunc
 }
 
 // Subscribe returns the current state, and a subscription to all later changes, which lasts until Close or the end of
 // ctx. The error is ErrEnded.
 func (f *Feed[S, C]) Subscribe(ctx context.Context) (*Subscription[S, C], *S, error) {
-	return f.SubscribeAs(ctx, "")
-}
-
-// SubscribeAs is like Subscribe, for a client. MaxOwn applies unless the principal is empty.
-func (f *Feed[S, C]) SubscribeAs(ctx context.Context, principal string) (*Subscription[S, C], *S, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.state == nil {
 		return nil, nil, ErrEnded
 	}
-	return f.subscribe(ctx, principal), f.state, nil
-}
-
-// Hold is for a client that reads the current state and needs no changes. The context ends with ErrSlow when that state is too
-// old to keep in memory. It also ends with ctx, with the feed, and at release. The error is ErrEnded.
-func (f *Feed[S, C]) Hold(ctx context.Context, principal string) (_ context.Context, release func(), err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.state == nil {
-		return nil, nil, ErrEnded
-	}
-	s := f.subscribe(ctx, principal)
-	s.at, s.grace = &batch[C]{offset: s.at.offset, published: time.Now()}, holdGrace // not in the list, so it keeps no changes
-	return s.ctx, s.Close, nil
-}
-
-// subscribe adds a subscription. The caller holds the lock.
-func (f *Feed[S, C]) subscribe(ctx context.Context, principal string) *Subscription[S, C] {
 	if f.last == nil {
-		f.last, f.subscribers, f.owned = &batch[C]{}, map[*Subscription[S, C]]struct{}{}, map[string]int64{}
+		f.last, f.subscribers = &batch[C]{}, map[*Subscription[S, C]]struct{}{}
 	}
-	s := &Subscription[S, C]{feed: f, at: f.last, principal: principal, grace: grace, ready: make(chan struct{}, 1)}
+	s := &Subscription[S, C]{feed: f, at: f.last, ready: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	f.subscribers[s] = struct{}{}
 	context.AfterFunc(s.ctx, s.Close)
-	return s
+	return s, f.state, nil
 }
 
 // Ready returns a channel that has a value when there may be changes, or when the subscription has ended.
@@ -180,7 +141,7 @@ func (s *Subscription[S, C]) Take(most int) (*S, []C, error) {
 	state, err := s.feed.state, context.Cause(s.ctx)
 	if err == nil && !resumed {
 		s.begun = span[C]{from: s.at, to: s.feed.last}
-		s.at, s.own = s.feed.last, 0
+		s.at = s.feed.last
 	}
 	s.feed.mu.Unlock()
 	if err != nil {
@@ -237,7 +198,7 @@ func (s *Subscription[S, C]) endIfSlow() {
 	if s.at == nil || s.feed.last.offset-s.at.offset <= MaxBehind {
 		return
 	}
-	switch left := s.grace - time.Since(s.at.published); {
+	switch left := grace - time.Since(s.at.published); {
 	case left <= 0:
 		s.end(ErrSlow)
 	case !s.warned:

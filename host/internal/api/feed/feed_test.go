@@ -1,11 +1,14 @@
 package feed
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 type size int
@@ -55,26 +58,37 @@ func TestEnd(t *testing.T) {
 	}
 }
 
-// A principal can't keep its own old objects in memory by not reading. That doesn't affect others, or its readers that keep up.
-func TestOwnChanges(t *testing.T) {
+// One reader can take as long as it likes. A principal can't keep many old states, and can't make the readers of others pay at once.
+func TestReadersPayForOldStates(t *testing.T) {
 	t.Parallel()
-	var f Feed[int, size]
-	f.Publish(new(0), nil)
-	slow, _, _ := f.SubscribeAs(t.Context(), "owner")
-	fast, _, _ := f.SubscribeAs(t.Context(), "owner")
-	other, _, _ := f.SubscribeAs(t.Context(), "other")
-	for range 2 {
-		f.Publish(new(1), []size{MaxOwn, 1})
-		if _, _, err := fast.Take(All); err != nil {
-			t.Errorf("the fast subscriber got %v", err)
+	synctest.Test(t, func(t *testing.T) {
+		var f Feed[int, size]
+		gate := admit.New(admit.Defaults())
+		read := func(principal string) (context.Context, func()) {
+			ticket, err := gate.Admit(t.Context(), admit.Reads, principal, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ticket.Pause()
+			t.Cleanup(ticket.Done)
+			return ticket.Context(), f.Keep(ticket.Context(), principal)
 		}
-	}
-	if _, _, err := slow.Take(All); !errors.Is(err, ErrSlow) {
-		t.Errorf("the slow subscriber got %v", err)
-	}
-	if bytes, changes := other.Behind(); bytes != 2*(MaxOwn+1) || changes != 4 {
-		t.Errorf("the other principal's backlog: got %d bytes in %d changes, want %d in 4", bytes, changes, 2*(MaxOwn+1))
-	}
+		first, _ := read("owner")
+		second, release := read("owner")
+		third, _ := read("owner")
+		read("other")
+		other, _ := read("other")
+		f.Publish(new(1), []size{1 << 30})
+		if first.Err() != nil || second.Err() == nil || other.Err() != nil {
+			t.Errorf("the readers got %v, %v and %v; want only the second to be shed", first.Err(), second.Err(), other.Err())
+		}
+		release()
+		time.Sleep(keepGrace)
+		f.Publish(new(2), []size{1})
+		if first.Err() != nil || third.Err() == nil || other.Err() == nil {
+			t.Errorf("later, the readers got %v, %v and %v; want only the first to be left", first.Err(), third.Err(), other.Err())
+		}
+	})
 }
 
 // A reader that takes a few changes at a time gets all of them, in order, and is woken up for each part.

@@ -21,6 +21,32 @@ const (
 	maxAcknowledgements    = 250
 )
 
+// maxUnhandled is how many acknowledgements can be accepted before the state machine has got to them.
+const maxUnhandled = 500
+
+// acknowledge is like send, but returns as soon as the call is queued: nothing about its result is in the response, and an agent repeats an
+// update whose acknowledgement gets lost. Once in a while it waits for the reply, so that acknowledgements can't fill the loop's queue.
+func (e *Endpoint) acknowledge(r *http.Request, c caller, stream master.StreamID, call *scheduler.Call) error {
+	queued := e.queues.join(c.who.Name, c.framework, scheduler.Call_ACKNOWLEDGE)
+	defer queued.done()
+	if err := e.Throttles.wait(r.Context(), c.principal, scheduler.Call_ACKNOWLEDGE); err != nil {
+		return err
+	}
+	call = &scheduler.Call{Type: call.Type, Acknowledge: call.GetAcknowledge()} // it outlives its ticket, and other fields can be large
+	number := e.acknowledged.Add(1)
+	early := number-e.handled.Load() <= maxUnhandled
+	err := e.Changes.Send(context.WithoutCancel(r.Context()), change.Change{
+		Wait: queued.wait, Queued: queued.done, Unanswered: early,
+		Event: func(reply master.ReplyID) master.Event {
+			return master.Call{Framework: c.framework, Stream: stream, Call: call, Principal: c.who.Name, Reply: reply}
+		},
+	})
+	if !early {
+		e.handled.Store(number)
+	}
+	return err
+}
+
 // offerSeveral tells a framework that it may send several acknowledgements at once. With a rate limit, its other calls would have to
 // wait for all of them.
 func (e *Endpoint) offerSeveral(w http.ResponseWriter, principal string) {
@@ -77,7 +103,6 @@ func (e *Endpoint) sendSeveral(r *http.Request, c caller, stream master.StreamID
 	}
 	return e.Changes.Send(context.WithoutCancel(r.Context()), change.Change{
 		Who: c.who, Wait: queued.wait, Queued: queued.done,
-		Authorize: func(context.Context) (change.Decision, error) { return change.Decision{}, nil },
 		Event: func(reply master.ReplyID) master.Event {
 			return master.Call{Framework: c.framework, Stream: stream, Call: calls[0], More: calls[1:], Principal: c.who.Name, Reply: reply}
 		},

@@ -18,10 +18,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// authorizedAtOnce is how many ACCEPT calls of a principal are authorized at a time, and also how many SUBSCRIBE and UPDATE_FRAMEWORK calls.
-// While it waits for the authorizer, each keeps objects for the policies, which can be hundreds of times as large as the call.
-const authorizedAtOnce = 16
-
 // maySubscribe checks whether a framework may subscribe. denied is the reason why not, or empty if it may. err is set
 // if there was no decision.
 func (e *Endpoint) maySubscribe(ctx context.Context, who auth.Principal, info *mesos.FrameworkInfo) (denied, revision string, err error) {
@@ -56,13 +52,6 @@ func (e *Endpoint) mayRegister(ctx context.Context, who auth.Principal, info *me
 	}
 	if len(roles) > master.MaxRoles { // the master refuses this, too, so don't keep the authorizer busy
 		return "Too many roles", "", nil
-	}
-	if who.Name != "" {
-		done, err := e.registering.Take(ctx, who.Name, authorizedAtOnce)
-		if err != nil {
-			return "", "", err
-		}
-		defer done()
 	}
 	objects := make([]auth.Object, len(roles))
 	for i, role := range roles {
@@ -126,13 +115,6 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, event *master.Call) 
 	if !e.Control.Enabled() {
 		event.Trusted = trustAll(accept)
 		return "", nil
-	}
-	if c.who.Name != "" {
-		done, err := e.accepting.Take(ctx, c.who.Name, authorizedAtOnce)
-		if err != nil {
-			return "", err
-		}
-		defer done()
 	}
 	if tasks := launches(launch, accept); len(tasks) > 0 {
 		v, err := e.Control.Decide(ctx, c.who, authorizer.RunTask, tasks.objects()...)

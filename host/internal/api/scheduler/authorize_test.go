@@ -3,11 +3,7 @@ package scheduler
 import (
 	"context"
 	"errors"
-	"runtime"
-	"slices"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -44,32 +40,4 @@ func TestNothingIsLaunchedOnLaterOffers(t *testing.T) {
 	if denied := event.Denied; err != nil || len(denied) != 2 || denied[1].Operation != 1 || denied[1].Task != master.WholeCall {
 		t.Errorf("got denials %v, %v; want both operations denied", denied, err)
 	}
-}
-
-// hanging is an authorizer that never answers.
-type hanging struct{ authorizer.Authorizer }
-
-func (hanging) Filter(ctx context.Context, _ authorizer.FilterRequest) (authorizer.FilterAnswer, error) {
-	<-ctx.Done()
-	return authorizer.FilterAnswer{}, ctx.Err()
-}
-
-func TestWaitingSubscriptionsTakeLittleMemory(t *testing.T) { // not parallel: it measures the heap
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) })
-		e := &Endpoint{Config: Config{Control: auth.NewControl(hanging{})}}
-		info := &mesos.FrameworkInfo{
-			Roles:        slices.Repeat([]string{"web"}, master.MaxRoles),
-			Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
-		}
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		for range 500 {
-			go func() { _, _, _ = e.mayRegister(t.Context(), auth.Principal{Name: "web"}, info) }()
-		}
-		synctest.Wait()
-		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 16<<20 {
-			t.Errorf("they take %d MiB", (after.TotalAlloc-before.TotalAlloc)>>20)
-		}
-	})
 }

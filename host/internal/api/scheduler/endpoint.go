@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/google/uuid"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -39,9 +40,9 @@ type Config struct {
 	// Calls reads the calls of clients.
 	Calls     *endpoint.Calls
 	Throttles Throttles
-	// Limit limits the waiting events of each stream.
-	Limit stream.Limit
-	Log   *slog.Logger
+	// Gate is for work besides that of a call's own ticket. It may be nil.
+	Gate *admit.Gate
+	Log  *slog.Logger
 }
 
 // Endpoint serves the scheduler API. It is safe for concurrent use.
@@ -50,18 +51,13 @@ type Endpoint struct {
 	streams *Streams
 	queues  *callQueues
 	refused refusals
-	// broadcasts counts the descriptions of frameworks that are sent to agents.
-	broadcasts             *auth.Meter
-	decorating             turn.Lines // see tasksAtOnce
-	accepting, registering turn.Lines // see authorizedAtOnce
-	compiling              turn.Lines // see compile
+	// acknowledged counts the single ACKNOWLEDGE calls, and handled is how many of them the state machine is known to have got to.
+	acknowledged, handled atomic.Int64
 }
 
 // New returns an Endpoint.
 func New(c Config) *Endpoint {
-	e := &Endpoint{Config: c, queues: newCallQueues(), broadcasts: auth.NewMeter(broadcastRate, broadcastBurst)}
-	e.streams = NewStreams(c.Limit, e.closed)
-	return e
+	return &Endpoint{Config: c, queues: newCallQueues(), streams: NewStreams()}
 }
 
 // Streams returns the open event streams. The state machine's events are sent there.
@@ -84,7 +80,10 @@ func (e *Endpoint) Handle(w http.ResponseWriter, r *http.Request, who auth.Princ
 	if err != nil {
 		return err
 	}
-	if err := e.check(who, call); err != nil {
+	if err = e.check(who, call); err == nil {
+		err = endpoint.Enter(r.Context(), classOf(call))
+	}
+	if err != nil {
 		done()
 		return err
 	}
@@ -93,6 +92,19 @@ func (e *Endpoint) Handle(w http.ResponseWriter, r *http.Request, who auth.Princ
 	}
 	defer done()
 	return e.call(w, r, who, call)
+}
+
+// classOf returns a call's class at the gate. A call must enter it before it joins its queue, or it could wait for the seats of calls that
+// wait for it.
+func classOf(call *scheduler.Call) admit.Class {
+	switch call.GetType() {
+	case scheduler.Call_ACKNOWLEDGE, scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS:
+		return admit.Agents
+	case scheduler.Call_SUBSCRIBE:
+		return admit.Streams
+	default:
+		return admit.Changes
+	}
 }
 
 // check refuses calls that are invalid whatever the master's state.
@@ -107,8 +119,8 @@ func (e *Endpoint) check(who auth.Principal, call *scheduler.Call) error {
 	return nil
 }
 
-// subscribe serves a subscription until it ends. It calls done once the call has failed, or the master has answered it. That's true even if
-// the client hangs up. Otherwise, a tenant could fill the master's queue with heavy calls.
+// subscribe serves a subscription until it ends. It calls done once the call has failed, or the master has answered it. The call keeps its
+// seats until then, even if the client hangs up. Otherwise, a tenant could fill the master's queue with heavy calls.
 func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who auth.Principal, call *scheduler.Call_Subscribe,
 	done func(),
 ) error {
@@ -122,11 +134,11 @@ func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who auth.Pr
 		return err
 	}
 	id := master.StreamID(uuid.NewString())
-	events := e.streams.begin(id, who.Name)
-	defer e.streams.leave(who.Name)
-	if err := e.sendSubscribe(r, who, call, id, done); err != nil {
-		done()
-		e.streams.forget(id)
+	events := stream.Open(r.Context())
+	sub := e.streams.begin(id, events, &reconciler{endpoint: e, ctx: r.Context(), events: events, principal: who.Name})
+	err = e.sendSubscribe(r, who, call, id, sub.answered)
+	if done(); err != nil {
+		e.streams.end(id)
 		return err
 	}
 	e.forgetCounts()
@@ -150,10 +162,7 @@ func (e *Endpoint) checkSubscriber(r *http.Request, who auth.Principal, info *me
 	if len(r.Header.Values(streamHeader)) > 0 {
 		return endpoint.BadRequest("Subscribe calls should not include the '%s' header", streamHeader)
 	}
-	if err := bindPrincipal(who, info); err != nil {
-		return err
-	}
-	return e.Calls.Budget.CheckStream(who.Name)
+	return bindPrincipal(who, info)
 }
 
 // forgetCounts removes the counts of frameworks that are gone. New frameworks come only with SUBSCRIBE, so it is enough
@@ -177,15 +186,12 @@ func bindPrincipal(who auth.Principal, info *mesos.FrameworkInfo) error {
 	return nil
 }
 
-// sendSubscribe passes a SUBSCRIBE to the state machine, and returns without waiting for the answer. answered is called when that comes.
-func (e *Endpoint) sendSubscribe(r *http.Request, who auth.Principal, sub *scheduler.Call_Subscribe, id master.StreamID, answered func()) error {
+// sendSubscribe passes a SUBSCRIBE to the state machine, and waits until answered is closed.
+func (e *Endpoint) sendSubscribe(r *http.Request, who auth.Principal, sub *scheduler.Call_Subscribe, id master.StreamID, answered <-chan struct{}) error {
 	info := sub.GetFrameworkInfo()
 	queued := e.queues.join(who.Name, info.GetId().GetValue(), scheduler.Call_SUBSCRIBE)
 	defer queued.done()
 	if err := e.Throttles.wait(r.Context(), info.GetPrincipal(), scheduler.Call_SUBSCRIBE); err != nil {
-		return err
-	}
-	if err := e.awaitBroadcast(r.Context(), who, info); err != nil {
 		return err
 	}
 	event := master.Subscribe{Stream: id, Info: info, Suppressed: sub.GetSuppressedRoles(), Principal: who.Name}
@@ -199,21 +205,22 @@ func (e *Endpoint) sendSubscribe(r *http.Request, who auth.Principal, sub *sched
 			}
 			return d, err
 		},
-		Offers: true, Wait: queued.wait, OnStream: func(replied func()) { e.streams.expect(id, func() { replied(); answered() }) },
+		Offers: true, Wait: queued.wait, Unanswered: true, Handled: func() { queued.done(); <-answered },
 		Event: func(master.ReplyID) master.Event { return event },
 	})
 }
 
-// compile compiles offer constraints. A principal's calls take turns, so that its regular expressions use at most one CPU.
+// compile compiles offer constraints. That keeps a CPU busy, so it needs a seat among the reads.
 func (e *Endpoint) compile(ctx context.Context, who auth.Principal, in *scheduler.OfferConstraints) (out master.Constraints, err error) {
 	if in == nil {
 		return out, nil
 	}
-	err = e.compiling.Do(ctx, who.Name, 1, func() error {
-		out = master.CompileConstraints(in)
-		return nil
-	})
-	return out, err
+	seat, err := e.Gate.Await(ctx, admit.Reads, who.Name, 0)
+	if err != nil {
+		return out, err
+	}
+	defer seat.Done()
+	return master.CompileConstraints(in), nil
 }
 
 func (e *Endpoint) call(w http.ResponseWriter, r *http.Request, who auth.Principal, call *scheduler.Call) error {
@@ -222,7 +229,7 @@ func (e *Endpoint) call(w http.ResponseWriter, r *http.Request, who auth.Princip
 		return err
 	}
 	framework := state.Framework(call.GetFrameworkId().GetValue())
-	stream, err := subscribed(r, who, framework, call)
+	id, err := subscribed(r, who, framework, call)
 	if err != nil {
 		return err
 	}
@@ -231,7 +238,14 @@ func (e *Endpoint) call(w http.ResponseWriter, r *http.Request, who auth.Princip
 	}
 	e.streams.counts.call(framework.ID, call)
 	c := caller{who, framework.ID, framework.Principal}
-	err = e.sendTraced(r, c, stream, call)
+	switch {
+	case call.GetType() == scheduler.Call_ACKNOWLEDGE && r.Header.Get(tracing.Header) == "":
+		err = e.acknowledge(r, c, id, call)
+	case call.GetType() == scheduler.Call_RECONCILE && isLarge(state, c.framework, call.GetReconcile()):
+		err = e.reconcile(r, c, id, call.GetReconcile())
+	default:
+		err = e.sendTraced(r, c, id, call)
+	}
 	e.streams.counts.processed(c.framework, 1)
 	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
 		if err == nil {
@@ -254,24 +268,19 @@ func accepted(w http.ResponseWriter, err error) error {
 	return err
 }
 
-// send passes a call to the state machine and waits for the reply. Until then, the framework's next call waits. Once a
-// call has passed the rate limit, it takes effect even if the client disconnects.
-func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call *scheduler.Call) error {
+// send passes a call to the state machine and waits for the reply. The framework's next call waits until this one is queued,
+// or after an UPDATE_FRAMEWORK, until the reply. Once a call has passed the rate limit, it takes effect even if the client disconnects.
+func (e *Endpoint) send(r *http.Request, c caller, id master.StreamID, call *scheduler.Call) error {
 	queued := e.queues.join(c.who.Name, c.framework, call.GetType())
 	defer queued.done()
 	if err := e.Throttles.wait(r.Context(), c.principal, call.GetType()); err != nil {
 		return err
 	}
-	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {
-		if err := e.awaitBroadcast(r.Context(), c.who, call.GetUpdateFramework().GetFrameworkInfo()); err != nil {
-			return err
-		}
-	}
 	if call.GetType() == scheduler.Call_ACCEPT { // policies must see the description that the tasks are launched with
 		queued.awaitUpdates()
 	}
 	kind := typeOf(call)
-	event := master.Call{Framework: c.framework, Stream: stream, Call: call, Principal: c.who.Name}
+	event := master.Call{Framework: c.framework, Stream: id, Call: call, Principal: c.who.Name}
 	if call.GetAccept() != nil && len(c.who.Groups)+len(c.who.Claims) > 0 {
 		event.Caller, _ = json.Marshal(auth.Principal{Groups: c.who.Groups, Claims: c.who.Claims}) // only strings
 	}
@@ -294,7 +303,7 @@ func (e *Endpoint) send(r *http.Request, c caller, stream master.StreamID, call 
 			return event
 		},
 	}
-	if call.GetType() == scheduler.Call_ACKNOWLEDGE { // they take little time, so one round of the loop can handle many
+	if call.GetType() != scheduler.Call_UPDATE_FRAMEWORK { // the state machine keeps their order, and can handle many in one round
 		sent.Queued = queued.done
 	}
 	if kind.object != nil {

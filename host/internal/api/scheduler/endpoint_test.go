@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -69,7 +70,7 @@ func TestWaitingCallsKeepNoState(t *testing.T) {
 	}
 }
 
-// A heavy SUBSCRIBE can take the master milliseconds, so it must count until the master has answered it.
+// A heavy SUBSCRIBE can take the master milliseconds, so it must keep its seats until the master has answered it.
 func TestHeavySubscriptionsCountUntilAnswered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -81,13 +82,18 @@ func TestHeavySubscriptionsCountUntilAnswered(t *testing.T) {
 		})
 		body := `{"type": "SUBSCRIBE", "subscribe": {"framework_info": {"user": "u", "name": "n"}, "offer_constraints": {"role_constraints": {"*":
 			{"groups": [` + strings.Repeat("{},", 3000) + `{}]}}}}}`
+		config := admit.Defaults()
+		config.Seats[admit.Streams] = 2
+		gate := admit.New(config)
 		subscribe := func(ctx context.Context) {
+			ticket, _ := gate.Admit(ctx, admit.Changes, "mallory", 0) // it has room
+			defer ticket.Done()
 			defer func() {
 				if err, _ := recover().(error); err != nil && !errors.Is(err, http.ErrAbortHandler) {
 					t.Error(err)
 				}
 			}()
-			r := httptest.NewRequestWithContext(ctx, http.MethodPost, Path, strings.NewReader(body))
+			r := httptest.NewRequestWithContext(ticket.Context(), http.MethodPost, Path, strings.NewReader(body))
 			r.Header.Set("Content-Type", endpoint.TypeJSON)
 			_ = e.Handle(httptest.NewRecorder(), r, auth.Principal{Name: "mallory"})
 		}
@@ -105,6 +111,8 @@ func TestHeavySubscriptionsCountUntilAnswered(t *testing.T) {
 		}
 		expect("without answers", 2)
 		e.Streams().CloseAll()
+		synctest.Wait()
 		expect("after the answers", 4)
+		e.Streams().CloseAll()
 	})
 }

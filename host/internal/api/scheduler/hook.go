@@ -23,10 +23,6 @@ const (
 	maxDecorated  = 10_000
 )
 
-// tasksAtOnce limits how many of a principal's tasks the hooks handle at a time. An offer stays valid until the master handles an ACCEPT, so a
-// framework could send hundreds of calls for one offer and delay other principals' tasks.
-const tasksAtOnce = 8
-
 // decorate lets the hooks change the tasks of an ACCEPT, and returns those that they refuse. If a hook stays down, the call fails,
 // and the framework keeps its offers.
 func (e *Endpoint) decorate(ctx context.Context, c caller, offer *master.Offer, call *scheduler.Call) (denied []master.Denial, err error) {
@@ -47,12 +43,7 @@ func (e *Endpoint) decorate(ctx context.Context, c caller, offer *master.Offer, 
 			continue
 		}
 		for i, t := range tasks {
-			done, err := e.decorating.Take(ctx, cmp.Or(c.principal, c.framework), tasksAtOnce)
-			if err != nil {
-				return nil, endpoint.Unavailable(time.Second, "The hooks are busy with this principal's other tasks")
-			}
-			err = e.Decorate(ctx, whose, t, operation.GetLaunchGroup().GetExecutor())
-			done()
+			err := e.Decorate(ctx, whose, t, operation.GetLaunchGroup().GetExecutor())
 			if err != nil && !sdk.CodeOf(err).Final() {
 				return nil, endpoint.Unavailable(time.Second, "%v", err)
 			}

@@ -11,76 +11,50 @@ import (
 // Streams holds the open event streams of all frameworks. The state machine's events reach the frameworks through it.
 // All methods are safe for concurrent use, and none of them blocks.
 type Streams struct {
-	limit stream.Limit
-	// lost is called for a stream that ended before the state machine named its framework.
-	lost func(framework string, id master.StreamID)
 	// counts counts the calls and events of each framework.
 	counts *counter
 
 	mu   sync.Mutex
 	open map[master.StreamID]*subscription
-	// pools limit the waiting events of each principal's frameworks.
-	pools map[string]*stream.Pool
 }
-
-// maxUnread limits the events that wait for the frameworks of one principal together, in bytes.
-const maxUnread = 16 << 20
 
 // subscription is the stream of one SUBSCRIBE.
 type subscription struct {
 	events *stream.Stream
-	// framework is empty until the state machine sends the first event.
+	pages  *reconciler
+	// framework is empty until the state machine sends the first event, and if it refuses the subscription.
 	framework string
-	// gone is set if the client disconnected before the first event.
-	gone bool
-	// replied is called with the first event, or when the stream ends without one. It may be called again.
-	replied func()
+	// answered is closed with the first event, or when the stream ends without one.
+	answered chan struct{}
+	answer   func()
 }
 
-// NewStreams returns Streams with none open. If a client disconnects before the state machine has answered its
-// SUBSCRIBE, lost is called in a new goroutine once the framework is known.
-func NewStreams(limit stream.Limit, lost func(framework string, id master.StreamID)) *Streams {
-	return &Streams{limit: limit, lost: lost, counts: newCounter(), open: map[master.StreamID]*subscription{}, pools: map[string]*stream.Pool{}}
+// NewStreams returns Streams with none open.
+func NewStreams() *Streams {
+	return &Streams{counts: newCounter(), open: map[master.StreamID]*subscription{}}
 }
 
-// begin opens a stream for a principal, whose name may be empty. The caller must call leave when it has served the
-// stream.
-func (s *Streams) begin(id master.StreamID, principal string) *stream.Stream {
+// begin adds a stream until end is called, or the state machine closes it.
+func (s *Streams) begin(id master.StreamID, events *stream.Stream, pages *reconciler) *subscription {
+	sub := &subscription{events: events, pages: pages, answered: make(chan struct{})}
+	sub.answer = sync.OnceFunc(func() { close(sub.answered) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	pool := s.pools[principal]
-	if pool == nil {
-		pool = stream.NewPool(maxUnread)
-		s.pools[principal] = pool
-	}
-	pool.Join()
-	events := stream.New(s.limit, pool)
-	s.open[id] = &subscription{events: events, replied: func() {}}
-	return events
+	s.open[id] = sub
+	return sub
 }
 
-// expect calls replied once the state machine has answered the SUBSCRIBE of a stream, or never will.
-func (s *Streams) expect(id master.StreamID, replied func()) {
+// reconciler returns that of a stream, or nil if the stream has ended.
+func (s *Streams) reconciler(id master.StreamID) *reconciler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sub, ok := s.open[id]; ok {
-		sub.replied = replied
-	} else {
-		replied()
+		return sub.pages
 	}
+	return nil
 }
 
-// leave removes a stream from its principal's pool.
-func (s *Streams) leave(principal string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.pools[principal].Leave() {
-		delete(s.pools, principal)
-	}
-}
-
-// end removes a stream and returns its framework. If the framework isn't known yet, end returns "", and the stream
-// stays until the state machine names the framework.
+// end removes a stream. It returns the stream's framework, or "" if the state machine doesn't think that it's open.
 func (s *Streams) end(id master.StreamID) (framework string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,26 +62,12 @@ func (s *Streams) end(id master.StreamID) (framework string) {
 	if !ok {
 		return ""
 	}
-	if sub.framework == "" {
-		sub.gone = true
-		return ""
-	}
 	delete(s.open, id)
 	return sub.framework
 }
 
-// forget removes a stream that the state machine doesn't know about.
-func (s *Streams) forget(id master.StreamID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if sub, ok := s.open[id]; ok {
-		delete(s.open, id)
-		sub.replied()
-	}
-}
-
 // Send queues an event for a framework's stream. It drops the event if the stream is no longer open: the state machine
-// knows this already, or will soon. If mayLose is set, it also drops the event once half of the queue is full.
+// knows this already, or will soon. If mayLose is set, see stream.Stream.SendLosable.
 func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Event, mayLose bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,14 +76,7 @@ func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Ev
 		return
 	}
 	sub.framework = framework
-	sub.replied()
-	if sub.gone {
-		delete(s.open, id)
-		if framework != "" { // empty if the subscription was refused
-			go s.lost(framework, id)
-		}
-		return
-	}
+	sub.answer()
 	send := sub.events.Send
 	if mayLose || losable(event) {
 		send = sub.events.SendLosable
@@ -145,7 +98,7 @@ func (s *Streams) Close(id master.StreamID) {
 	defer s.mu.Unlock()
 	if sub, ok := s.open[id]; ok {
 		delete(s.open, id)
-		sub.replied()
+		sub.answer()
 		sub.events.Close()
 	}
 }
@@ -156,7 +109,7 @@ func (s *Streams) CloseAll() {
 	defer s.mu.Unlock()
 	for id, sub := range s.open {
 		delete(s.open, id)
-		sub.replied()
+		sub.answer()
 		sub.events.Close()
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -62,6 +63,7 @@ func (all Throttles) wait(ctx context.Context, principal string, call scheduler.
 		return endpoint.Unavailable(time.Second, "Message %s dropped: capacity(%d) exceeded; the master's rate_limit allows %.3g calls a second",
 			call, t.capacity, float64(t.limiter.Limit()))
 	}
+	admit.From(ctx).Pause() // for good; see classOf
 	select {
 	case l.scheduled <- struct{}{}:
 	case <-ctx.Done():

@@ -122,7 +122,7 @@ func (a *API) callback(w http.ResponseWriter, r *http.Request) (string, error) {
 	case r.URL.Path != a.callbackPathOf(p), query.Has("iss") && query.Get("iss") != p.Issuer:
 		return "", errors.New("the answer is from another provider")
 	}
-	who, err := p.Exchange(r.Context(), r.RemoteAddr, attempt, a.callbackURL(r, p), query.Get("code"))
+	who, err := p.Exchange(r.Context(), attempt, a.callbackURL(r, p), query.Get("code"))
 	if err != nil {
 		return "", err
 	}

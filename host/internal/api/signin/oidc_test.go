@@ -1,7 +1,6 @@
 package signin
 
 import (
-	"context"
 	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
@@ -33,43 +31,11 @@ func withProvider(t *testing.T, check func(code string)) *API {
 		}
 	}))
 	t.Cleanup(server.Close)
-	p, err := bearer.NewProvider(bearer.JWT{Turns: &bearer.Turns{}, Issuer: server.URL, Audience: "mezzo"}, bearer.Client{}, slog.New(slog.DiscardHandler))
+	p, err := bearer.NewProvider(bearer.JWT{Issuer: server.URL, Audience: "mezzo"}, bearer.Client{}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return New(Config{Providers: []Provider{{Provider: p}}})
-}
-
-// Anybody can make up a sign-in, and the provider can be slow to refuse it.
-func TestStrangersDontTakeAllConnections(t *testing.T) {
-	t.Parallel()
-	for _, addresses := range []string{"192.0.2.1:%d", "[2001:db8::%d]:1"} {
-		flood, end := context.WithCancel(t.Context())
-		asked := make(chan struct{}, 1000)
-		a := withProvider(t, func(code string) {
-			if code == "made-up" {
-				asked <- struct{}{}
-				<-flood.Done()
-			}
-		})
-		signIn := func(from, code string) error {
-			r := httptest.NewRequestWithContext(flood, http.MethodGet, callbackPath+"?state=x&code="+code, nil)
-			r.RemoteAddr = from
-			r.AddCookie(&http.Cookie{Name: attemptCookie.name(r), Value: "provider=0&state=x"})
-			_, err := a.callback(httptest.NewRecorder(), r)
-			return err
-		}
-		var strangers sync.WaitGroup
-		for n := range 100 {
-			strangers.Go(func() { _ = signIn(fmt.Sprintf(addresses, n+1), "made-up") })
-		}
-		<-asked
-		if err := signIn("192.0.2.2:1", "real"); !strings.Contains(fmt.Sprint(err), "checked") || len(asked) >= 7 {
-			t.Errorf("strangers from %s took %d connections, and a user got: %v", addresses, 1+len(asked), err)
-		}
-		end()
-		strangers.Wait()
-	}
 }
 
 // A made-up cookie would stay in memory while its request waits for the provider.

@@ -46,7 +46,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	if !c.more && c.held == nil {
 		return c.Conn.Write(p)
 	}
-	if c.held = append(c.held, p...); c.more && len(c.held) < maxBuffer {
+	if c.held = append(c.held, p...); c.more && len(c.held) < pieceSize {
 		return len(p), nil
 	}
 	all := c.held

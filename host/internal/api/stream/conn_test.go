@@ -28,7 +28,7 @@ func (l pipeListener) Accept() (net.Conn, error) {
 
 func TestWaitingEventsShareAWriteButNoChunk(t *testing.T) {
 	t.Parallel()
-	s := New(DefaultLimit(), NewPool(1<<20))
+	s := Open(t.Context())
 	for range 3 {
 		s.Send(&mesos.TaskID{})
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -27,7 +28,7 @@ func event(message string) *scheduler.Event {
 
 func TestEventsArriveInOrder(t *testing.T) {
 	t.Parallel()
-	s := New(Limit{Records: 10_000, Bytes: 10 << 20}, NewPool(10<<20))
+	s := Open(t.Context())
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := s.Serve(r.Context(), w, endpoint.Protobuf); err != nil {
 			t.Error(err)
@@ -63,60 +64,35 @@ func TestEventsArriveInOrder(t *testing.T) {
 	}
 }
 
-func TestLimits(t *testing.T) {
+// Events that may get lost don't end a stream, however many there are. Others do once the ledger is full.
+func TestLedgerIsTheLimit(t *testing.T) {
 	t.Parallel()
-	for name, limit := range map[string]Limit{"records": {Records: 10, Bytes: 1 << 20}, "bytes": {Records: 1 << 20, Bytes: 10 * sizeOf(event("x"))}} {
-		s := New(limit, NewPool(1<<20))
-		for i := range 10 {
-			if !s.Send(event("x")) {
-				t.Fatalf("%s: event %d was refused", name, i)
-			}
-		}
-		if first, second := s.Send(event("x")), s.Send(event("x")); first || second {
-			t.Errorf("%s: the stream accepted an event beyond the limit", name)
-		}
-		err := s.Serve(t.Context(), httptest.NewRecorder(), endpoint.JSON)
-		if !errors.Is(err, ErrSlow) {
-			t.Errorf("%s: got %v, want %v", name, err, ErrSlow)
-		}
+	const memory = 8 << 20
+	gate := admit.New(admit.Config{Memory: memory})
+	ticket, err := gate.Admit(t.Context(), admit.Streams, "a", 0)
+	if err != nil {
+		t.Fatal(err)
 	}
-}
-
-// Events that may get lost don't end a stream, nor others of the same principal, however many there are.
-func TestLosableEvents(t *testing.T) {
-	t.Parallel()
-	size := sizeOf(event("x"))
-	for name, of := range map[string]struct {
-		limit Limit
-		pool  int
-	}{
-		"records": {Limit{Records: 10, Bytes: 1 << 20}, 1 << 20}, "bytes": {Limit{Records: 1 << 20, Bytes: 10 * size}, 1 << 20},
-		"pool": {Limit{Records: 1 << 20, Bytes: 1 << 20}, 10 * size},
-	} {
-		pool := NewPool(of.pool)
-		pool.Join()
-		s := New(of.limit, pool)
-		accepted := 0
-		for range 100 {
-			if s.SendLosable(event("x")) {
-				accepted++
-			}
-		}
-		if accepted != 5 {
-			t.Errorf("%s: %d events were accepted, want 5", name, accepted)
-		}
-		for range 5 {
-			if !s.Send(event("x")) {
-				t.Errorf("%s: there is no room for other events", name)
-			}
-		}
+	defer ticket.Done()
+	s, e := Open(ticket.Context()), event(string(make([]byte, 10_000)))
+	for range 1000 {
+		s.SendLosable(e)
+	}
+	if held := gate.Stats().Bytes; held > memory/2 || held < memory/3 || !s.Send(e) {
+		t.Fatalf("losable events take %d bytes, want half of %d, and room for others", held, memory)
+	}
+	for range 1000 {
+		s.Send(e)
+	}
+	if _, shed := errors.AsType[*admit.Refusal](s.Serve(ticket.Context(), httptest.NewRecorder(), endpoint.JSON)); !shed {
+		t.Error("the stream wasn't shed")
 	}
 }
 
 func TestServeEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := New(DefaultLimit(), NewPool(1<<20))
+		s := Open(t.Context())
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- s.Serve(ctx, httptest.NewRecorder(), endpoint.JSON) }()
@@ -144,7 +120,7 @@ func (c *chunks) Write(p []byte) (int, error) {
 
 func TestEachRecordIsOneWrite(t *testing.T) {
 	t.Parallel()
-	s := New(DefaultLimit(), NewPool(1<<20))
+	s := Open(t.Context())
 	for range 3 {
 		s.Send(event("x"))
 	}
@@ -162,7 +138,7 @@ func TestEachRecordIsOneWrite(t *testing.T) {
 func TestCloseUnreadStream(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := New(DefaultLimit(), NewPool(1<<20))
+		s := Open(t.Context())
 		served := make(chan error, 1)
 		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			served <- s.Serve(r.Context(), w, endpoint.JSON)
@@ -183,8 +159,8 @@ func TestCloseUnreadStream(t *testing.T) {
 		if err := <-served; !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("got %v, want %v", err, os.ErrDeadlineExceeded)
 		}
-		if waited := time.Since(closed); waited != closeTimeout {
-			t.Errorf("the stream ended after %s, want %s", waited, closeTimeout)
+		if waited := time.Since(closed); waited != maxStall {
+			t.Errorf("the stream ended after %s, want %s", waited, maxStall)
 		}
 	})
 }
@@ -206,62 +182,12 @@ func (l *oneConn) Accept() (net.Conn, error) {
 func (l *oneConn) Close() error   { return nil }
 func (l *oneConn) Addr() net.Addr { return &net.TCPAddr{} }
 
-// Clients that don't read can't exceed the limit of the pool, and those that do read keep their streams.
-func TestPoolDropsTheLargestStreams(t *testing.T) {
+// Short events for a client that is behind arrive unchanged.
+func TestBacklogArrivesUnchanged(t *testing.T) {
 	t.Parallel()
-	size := sizeOf(event("x"))
-	pool := NewPool(100 * size)
-	var streams []*Stream
-	for range 10 {
-		pool.Join()
-		streams = append(streams, New(DefaultLimit(), pool))
-	}
-	refused := 0
-	for range 50 {
-		for _, s := range streams[:5] {
-			if !s.Send(event("x")) {
-				refused++
-			}
-		}
-	}
-	if refused == 0 || pool.bytes > pool.limit {
-		t.Fatalf("%d events were refused, and the pool has %d bytes; the limit is %d", refused, pool.bytes, pool.limit)
-	}
-	for i := range 10 {
-		for _, s := range streams[5:] {
-			if !s.Send(event("x")) {
-				t.Fatalf("a stream with %d events was dropped", i)
-			}
-		}
-	}
-	for _, s := range streams {
-		s.abandon()
-		pool.Leave()
-	}
-	if pool.bytes != 0 || pool.streams != 0 {
-		t.Fatalf("the pool still has %d bytes and %d streams", pool.bytes, pool.streams)
-	}
-}
-
-// A client can't get around the limit of the pool by filling one stream after the other.
-func TestPoolLimitsLaterStreams(t *testing.T) {
-	t.Parallel()
-	pool := NewPool(16 << 20)
-	for n := range 1000 {
-		pool.Join()
-		pool.take(pool.limit/(n+1), 0)
-	}
-	if pool.bytes > 24<<20 {
-		t.Errorf("the pool has %d MiB", pool.bytes>>20)
-	}
-}
-
-// Short events for a client that is behind take little room, and arrive unchanged.
-func TestBacklogIsPacked(t *testing.T) {
-	t.Parallel()
-	const events = 30_000 // 18 MB unless they are encoded
+	const events = 3000
 	for _, media := range []endpoint.Media{endpoint.Protobuf, endpoint.JSON} {
-		s, w := New(DefaultLimit(), NewPool(DefaultLimit().Bytes)), httptest.NewRecorder()
+		s, w := Open(t.Context()), httptest.NewRecorder()
 		var want []byte
 		for i := range events {
 			e := event(string(rune('a' + i%26)))
@@ -276,58 +202,4 @@ func TestBacklogIsPacked(t *testing.T) {
 			t.Errorf("%v: got %d bytes, %v; want %d bytes", media, w.Body.Len(), err, len(want))
 		}
 	}
-}
-
-// A decoded event can take far more memory than its encoding, so a pool's streams keep only a few events decoded.
-func TestPoolLimitsDecodedEvents(t *testing.T) {
-	t.Parallel()
-	pool, decoded := NewPool(DefaultLimit().Bytes), 0
-	for range 100 {
-		s := New(DefaultLimit(), pool)
-		for range 10 {
-			s.Send(event(string(make([]byte, 8<<10))))
-		}
-		for _, q := range s.queue {
-			if q.encoded == nil {
-				decoded += q.size
-			}
-		}
-	}
-	if decoded > 300<<10 {
-		t.Errorf("the streams hold %d KiB of decoded events, want at most 300", decoded>>10)
-	}
-}
-
-// stalled is a response whose writes wait until a channel is closed.
-type stalled struct {
-	*httptest.ResponseRecorder
-
-	until <-chan struct{}
-}
-
-func (s stalled) Write(p []byte) (int, error) {
-	<-s.until
-	return len(p), nil
-}
-
-// In JSON, an event can be six times as long as in the queue, and thousands of streams can each be stuck writing one.
-func TestBuffersOfStalledStreamsCount(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		pool, read, ended := NewPool(1<<20), make(chan struct{}), make(chan error, 50)
-		for range cap(ended) {
-			s := New(DefaultLimit(), pool)
-			s.Send(event(string(make([]byte, 8<<10))))
-			s.Close()
-			go func() { ended <- s.Serve(t.Context(), stalled{httptest.NewRecorder(), read}, endpoint.JSON) }()
-			synctest.Wait()
-		}
-		if waiting := cap(ended) - len(ended); waiting > 16 || waiting == 0 {
-			t.Errorf("%d streams wait with 96 KiB each, in a pool of 1 MiB", waiting)
-		}
-		close(read)
-		if synctest.Wait(); pool.bytes != 0 {
-			t.Errorf("%d bytes still count", pool.bytes)
-		}
-	})
 }

@@ -15,9 +15,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,7 +67,7 @@ func TestBadTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := &JWT{Turns: &Turns{}, Keys: keys, Issuer: "us", Audience: "mezzo", PrincipalClaim: "sub", GroupsClaim: "realm.roles"}
+	j := &JWT{Keys: keys, Issuer: "us", Audience: "mezzo", PrincipalClaim: "sub", GroupsClaim: "realm.roles"}
 	with := func(name string, value any) string {
 		return sign(t, other.SigningMethodEdDSA, key, other.MapClaims{name: value})
 	}
@@ -122,7 +120,7 @@ func TestForgedTokensAreNotDecoded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, encode := &JWT{Turns: &Turns{}, Keys: keys, PrincipalClaim: "sub"}, base64.RawURLEncoding.EncodeToString
+	j, encode := &JWT{Keys: keys, PrincipalClaim: "sub"}, base64.RawURLEncoding.EncodeToString
 	for name, value := range map[string]string{
 		"nested lists": strings.Repeat("[", 2000) + strings.Repeat("]", 2000),
 		"slow numbers": `{"a":[` + strings.Repeat("5e-324,", 2000) + "0]}",
@@ -146,7 +144,7 @@ func TestKeysInHeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := &JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
+	j := &JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
 	encode := base64.RawURLEncoding.EncodeToString
 	payload := strings.Split(sign(t, other.SigningMethodEdDSA, key, nil), ".")[1]
 	const private = `{"kty":"RSA","n":"____","e":"AQAB","d":"Aw","q":"Aw","p":"____"}`
@@ -192,7 +190,7 @@ func TestKindsOfKeys(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		if _, err := present(&JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}, sign(t, c.method, c.key, nil)); (err == nil) != c.accepted {
+		if _, err := present(&JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}, sign(t, c.method, c.key, nil)); (err == nil) != c.accepted {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -210,7 +208,7 @@ func TestKeysAreRotated(t *testing.T) {
 		first, served := newKey()
 		second, next := newKey()
 		reads := 0
-		j := &JWT{Turns: &Turns{}, Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
+		j := &JWT{Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
 			reads++
 			return publicKeys([]byte(`{"keys":[` + served + "]}"))
 		}}}
@@ -263,7 +261,7 @@ func TestEndedRequestsDontWaitForKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		key, public := newKey()
-		j := &JWT{Turns: &Turns{}, Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
+		j := &JWT{Audience: "mezzo", PrincipalClaim: "sub", Keys: &Keys{log: quiet, read: func(context.Context) (*jose.JSONWebKeySet, error) {
 			time.Sleep(time.Second)
 			return publicKeys([]byte(public))
 		}}}
@@ -276,7 +274,7 @@ func TestEndedRequestsDontWaitForKeys(t *testing.T) {
 		ended, end := context.WithTimeout(t.Context(), time.Millisecond)
 		defer end()
 		began := time.Now()
-		_, _, err = j.verify(ended, sender{}, token)
+		_, _, err = j.verify(ended, token)
 		if revoked := who.Revoked(ended); !errors.Is(err, auth.ErrCantAuthenticate) || revoked || time.Since(began) > time.Millisecond {
 			t.Errorf("got %v after %v; revoked: %t", err, time.Since(began), revoked)
 		}
@@ -284,133 +282,4 @@ func TestEndedRequestsDontWaitForKeys(t *testing.T) {
 			t.Error("the token is revoked")
 		}
 	})
-}
-
-// A flood of tokens from one address leaves CPUs to others, and doesn't get ahead of tokens from other addresses.
-func TestTokensTakeTurns(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		k, step, began := &Turns{}, make(chan struct{}), make(chan string, 1000)
-		send := func(from string) {
-			_ = k.inTurn(t.Context(), sender{remote: from}, func() error { began <- from; <-step; return nil })
-		}
-		defer close(step)
-		for range 500 {
-			go send("192.0.2.1:1")
-		}
-		synctest.Wait()
-		if len(began) > max(1, runtime.GOMAXPROCS(0)/2) {
-			t.Errorf("%d tokens are checked at once", len(began))
-		}
-		for len(began) > 0 {
-			<-began
-		}
-		go send("192.0.2.2:1")
-		synctest.Wait()
-		if step <- struct{}{}; <-began != "192.0.2.2:1" {
-			t.Error("the flood goes first")
-		}
-	})
-}
-
-// Once a token has been accepted, it doesn't wait behind a flood from the same address, whether the flood's tokens are forged or valid.
-func TestAcceptedTokensPassFloods(t *testing.T) {
-	t.Parallel()
-	for _, flooder := range []string{"", "mallory"} {
-		synctest.Test(t, func(t *testing.T) {
-			turns := &Turns{}
-			var chain auth.Chain
-			var token string // of the last authenticator
-			for range 2 {
-				key, public := newKey()
-				keys, _ := KeyFile(file(t, public), quiet)
-				chain = append(chain, &JWT{Turns: turns, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"})
-				token = sign(t, other.SigningMethodEdDSA, key, nil)
-			}
-			if _, err := present(chain, token); err != nil {
-				t.Fatal(err)
-			}
-			var flood sync.WaitGroup
-			defer flood.Wait()
-			for range 100 * runtime.GOMAXPROCS(0) {
-				flood.Go(func() {
-					_ = turns.inTurn(t.Context(), sender{principal: flooder}, func() error { time.Sleep(time.Millisecond); return nil })
-				})
-			}
-			synctest.Wait()
-			began := time.Now()
-			if who, err := present(chain, token); err != nil || who.Revoked(t.Context()) || time.Since(began) > 10*time.Millisecond {
-				t.Errorf("behind the tokens of %q: error %v after %v", flooder, err, time.Since(began))
-			}
-		})
-	}
-}
-
-// Anybody may find an old token in a log. If it kept its place, a flood of copies would hold up the principal's current tokens.
-func TestOldTokensAreForgotten(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		wait   time.Duration
-		rotate bool
-	}{"expired": {time.Hour, false}, "key removed": {refreshAfter, true}} {
-		synctest.Test(t, func(t *testing.T) {
-			key, public := newKey()
-			path := file(t, public)
-			keys, _ := KeyFile(path, quiet)
-			j := &JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
-			token := sign(t, other.SigningMethodEdDSA, key, nil)
-			if _, err := present(j, token); err != nil {
-				t.Fatal(err)
-			}
-			if c.rotate {
-				_, public = newKey()
-			}
-			if err := os.WriteFile(path, []byte(public), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(c.wait)
-			if _, err := present(j, token); err == nil || len(j.Turns.accepted)+len(j.Turns.tokens) > 0 {
-				t.Errorf("%s: got error %v; the token is remembered for %q", name, err, j.Turns.senderOf("", token).principal)
-			}
-		})
-	}
-}
-
-// Only a refused token is forgotten. The principal's other tokens stay, even if a client hangs up.
-func TestCurrentTokensAreRemembered(t *testing.T) {
-	t.Parallel()
-	key, public := newKey()
-	keys, _ := KeyFile(file(t, public), quiet)
-	j := &JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
-	token := sign(t, other.SigningMethodEdDSA, key, nil)
-	if _, err := present(j, token); err != nil {
-		t.Fatal(err)
-	}
-	principal := j.Turns.senderOf("", token).principal
-	j.Turns.remember("old", principal)
-	j.Turns.forget("old")
-	ended, end := context.WithCancel(t.Context())
-	end()
-	_, err := j.Authenticate((&http.Request{Header: http.Header{"Authorization": {"Bearer " + token}}}).WithContext(ended))
-	if left := j.Turns.tokens[principal]; err == nil || len(left) != 1 || j.Turns.accepted[left[0]] != principal {
-		t.Errorf("got error %v and remaining tokens %x", err, left)
-	}
-}
-
-func TestFewTokensAreRemembered(t *testing.T) {
-	t.Parallel()
-	var all Turns
-	all.remember("first", "db")
-	for n := range maxAccepted + 10 {
-		all.remember(fmt.Sprint(n), "web")
-	}
-	if len(all.accepted) != maxAccepted || all.senderOf("", fmt.Sprint(maxAccepted+9)).principal != "web" {
-		t.Errorf("the cache has the wrong size (%d), or lacks the newest token", len(all.accepted))
-	}
-	for n := range 10 * maxAccepted {
-		all.remember(fmt.Sprint("more", n), "web")
-	}
-	if all.senderOf("", "first").principal != "db" {
-		t.Error("one principal has pushed out the token of another")
-	}
 }

@@ -59,7 +59,7 @@ func TestEachOfManyKeysIsTried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := &JWT{Turns: &Turns{}, Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
+	j := &JWT{Keys: keys, Audience: "mezzo", PrincipalClaim: "sub"}
 	for i, key := range private {
 		if _, err := present(j, sign(t, other.SigningMethodEdDSA, key, nil)); err != nil {
 			t.Errorf("key %d: %v", i, err)
@@ -93,11 +93,11 @@ func TestLongResponses(t *testing.T) {
 			}
 		}))
 		t.Cleanup(server.Close)
-		p, err := NewProvider(JWT{Turns: &Turns{}, Issuer: server.URL, Audience: "mezzo", PrincipalClaim: "sub"}, Client{}, quiet)
+		p, err := NewProvider(JWT{Issuer: server.URL, Audience: "mezzo", PrincipalClaim: "sub"}, Client{}, quiet)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.Exchange(t.Context(), "192.0.2.1:1", Attempt{Nonce: "once"}, "", "code"); !strings.Contains(fmt.Sprint(err), c.says) {
+		if _, err := p.Exchange(t.Context(), Attempt{Nonce: "once"}, "", "code"); !strings.Contains(fmt.Sprint(err), c.says) {
 			t.Errorf("%s: got error %v, want %s", name, err, c.says)
 		}
 	}

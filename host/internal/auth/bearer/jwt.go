@@ -1,6 +1,6 @@
 // Package bearer authenticates requests with JSON Web Tokens, and gets such tokens from OpenID Connect providers.
 //
-// It may import host/internal/auth and internal/turn, and knows nothing about endpoints or the configuration.
+// It may import host/internal/auth and internal/admit, and knows nothing about endpoints or the configuration.
 package bearer
 
 import (
@@ -23,8 +23,7 @@ import (
 // JWT is an auth.Authenticator for signed tokens. It is safe for concurrent use.
 type JWT struct {
 	Keys *Keys
-	// Turns must be the same for all authenticators of a chain. Otherwise, a token that one of them has accepted would wait
-	// behind forged tokens in those before it.
+	// Turns has no effect.
 	Turns *Turns
 	// Issuer is the claim iss that tokens must have. If it is empty, any will do.
 	Issuer string
@@ -36,6 +35,9 @@ type JWT struct {
 	// ownTokensOnly refuses tokens that were issued to any client but Audience. Some providers list Audience in their claim aud, too.
 	ownTokensOnly bool
 }
+
+// Turns has no effect.
+type Turns struct{}
 
 // clockSkew is how far the issuer's clock may be ahead.
 const clockSkew = time.Minute
@@ -55,36 +57,20 @@ func (j *JWT) Authenticate(r *http.Request) (auth.Principal, error) {
 	if !ok {
 		return auth.Anonymous, auth.ErrNoCredentials
 	}
-	from := j.Turns.senderOf(r.RemoteAddr, text)
-	who, _, err := j.verify(r.Context(), from, text)
-	own := fmt.Sprintf("%p ", j) // another issuer may use the same name for somebody else
+	who, _, err := j.verify(r.Context(), text)
 	if err != nil {
-		if strings.HasPrefix(from.principal, own) && !errors.Is(err, auth.ErrCantAuthenticate) {
-			j.Turns.forget(text)
-		}
 		return auth.Anonymous, err
 	}
-	if from.principal == "" {
-		from.principal = fmt.Sprintf("%s%.255s", own, who.Name) // nobody has checked the name's length yet
-		j.Turns.remember(text, from.principal)
-	}
-	who.Revoked = func(ctx context.Context) bool {
-		return j.Keys.verify(ctx, j.Turns, from, text) != nil && ctx.Err() == nil
-	}
+	who.Revoked = func(ctx context.Context) bool { return j.Keys.verify(ctx, text) != nil && ctx.Err() == nil }
 	return who, nil
 }
 
 // verify checks a token. It looks at the claims before the signature, so that the tokens of one issuer don't wait for the
 // keys of another.
-func (j *JWT) verify(ctx context.Context, from sender, text string) (auth.Principal, claims, error) {
-	var payload []byte
-	var expires time.Time
-	err := j.Turns.inTurn(ctx, from, func() (err error) {
-		payload, expires, err = j.checkClaims(text)
-		return err
-	})
+func (j *JWT) verify(ctx context.Context, text string) (auth.Principal, claims, error) {
+	payload, expires, err := j.checkClaims(text)
 	if err == nil {
-		err = j.Keys.verify(ctx, j.Turns, from, text)
+		err = j.Keys.verify(ctx, text)
 	}
 	if err != nil {
 		return auth.Anonymous, nil, err

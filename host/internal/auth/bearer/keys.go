@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	exactjson "github.com/go-jose/go-jose/v4/json"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 const (
@@ -157,9 +159,9 @@ func partsIn(text []byte) int {
 }
 
 // verify checks a token's signature. The keys determine the algorithms, and keys that the token brings along are ignored.
-func (k *Keys) verify(ctx context.Context, turns *Turns, from sender, token string) error {
-	var sig signature
-	if err := turns.inTurn(ctx, from, func() (err error) { sig, err = signatureOf(token); return err }); err != nil {
+func (k *Keys) verify(ctx context.Context, token string) error {
+	sig, err := signatureOf(token)
+	if err != nil {
 		return err
 	}
 	var tried *jose.JSONWebKeySet
@@ -172,11 +174,8 @@ func (k *Keys) verify(ctx context.Context, turns *Turns, from sender, token stri
 			break
 		}
 		tried = set
-		for _, key := range set.Keys { // one in each turn, because a large key takes milliseconds
-			signed := false
-			if err := turns.inTurn(ctx, from, func() error { signed = sig.madeWith(key); return nil }); err != nil || signed {
-				return err
-			}
+		if slices.ContainsFunc(set.Keys, sig.madeWith) {
+			return nil
 		}
 	}
 	return errors.New("the token isn't signed with a trusted key")
@@ -197,6 +196,9 @@ func (k *Keys) current(ctx context.Context, age time.Duration) (*jose.JSONWebKey
 		}
 		if reading := k.reading; k.set == nil || !k.failing {
 			k.mu.Unlock()
+			if class, _ := admit.From(ctx).Seated(); class == admit.Strangers { // everybody needs those seats to sign in
+				admit.From(ctx).Pause()
+			}
 			select {
 			case <-reading:
 			case <-ctx.Done():

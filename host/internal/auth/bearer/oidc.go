@@ -15,12 +15,8 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
-
-// maxPerSource is how many of the connections to a provider one client can use.
-const maxPerSource = 2
 
 // Provider is an OpenID Connect provider. It accepts its ID tokens, and signs people in with the authorization code flow. It is
 // safe for concurrent use.
@@ -31,8 +27,6 @@ type Provider struct {
 	endpoint atomic.Pointer[oauth2.Endpoint]
 	// Strangers can cause exchanges, so those don't share connections with the keys.
 	reading, exchanging *http.Client
-	sources             strangers.Lines
-	connections         turn.Lines
 }
 
 // Client is how the daemon talks to a provider.
@@ -103,21 +97,9 @@ func (p *Provider) SignInURL(ctx context.Context, a Attempt, callback string) (s
 	return flow.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce)), nil
 }
 
-// Exchange returns the principal that a code stands for. remote is the client's address. Errors are safe to show to the client.
-//
-// Only the provider can tell whether a code is made up. So each source waits in its own line, and a flood doesn't get ahead of
-// other sources. A client that hangs up keeps its turn, because the provider is still working for it.
-func (p *Provider) Exchange(ctx context.Context, remote string, a Attempt, callback, code string) (who auth.Principal, err error) {
-	err = p.sources.Do(ctx, remote, maxPerSource, func() error {
-		return p.connections.Do(ctx, "", maxConnections, func() (err error) {
-			who, err = p.exchange(context.WithoutCancel(ctx), remote, a, callback, code) // each request has a timeout
-			return err
-		})
-	})
-	return who, err
-}
-
-func (p *Provider) exchange(ctx context.Context, remote string, a Attempt, callback, code string) (auth.Principal, error) {
+// Exchange returns the principal that a code stands for. Errors are safe to show to the client.
+func (p *Provider) Exchange(ctx context.Context, a Attempt, callback, code string) (auth.Principal, error) {
+	admit.From(ctx).Pause()
 	flow, err := p.flow(ctx, callback)
 	if err != nil {
 		return auth.Anonymous, err
@@ -130,7 +112,7 @@ func (p *Provider) exchange(ctx context.Context, remote string, a Attempt, callb
 		return auth.Anonymous, fmt.Errorf("ask the provider for a token: %w", err)
 	}
 	text, _ := tokens.Extra("id_token").(string)
-	who, all, err := p.verify(ctx, sender{remote: remote}, text)
+	who, all, err := p.verify(ctx, text)
 	if err == nil && (a.Nonce == "" || all.text("nonce") != a.Nonce) {
 		return auth.Anonymous, errors.New("the provider's token is for another sign-in")
 	}

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/excerpt"
 	"github.com/mezzo-cluster/mezzo/internal/password"
-	"github.com/mezzo-cluster/mezzo/internal/strangers"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authenticatorconv"
@@ -41,7 +41,7 @@ const (
 type Client struct {
 	plugin    *plugin.Plugin
 	scheme    *plugin.Fact[contract.Scheme]
-	sources   strangers.Lines
+	sources   turn.Lines
 	calls     turn.Lines
 	accepted  *lru.Cache[question, accepted]
 	passwords *password.Guard
@@ -106,6 +106,7 @@ func (c *Client) authenticate(r *http.Request, patience time.Duration) (contract
 	}
 	ctx := r.Context()
 	if patience > 0 {
+		admit.From(ctx).Pause() // everybody needs these seats to sign in, so a slow plugin must not keep them
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, patience, fmt.Errorf("%s is busy", c.plugin))
 		defer cancel()
@@ -133,7 +134,7 @@ func credentialsIn(h http.Header, s contract.Scheme) string {
 // ask waits for the client's turn, or until ctx ends, and then calls the plugin. remote is the client's address. A client that hangs up
 // keeps its turn, because the plugin is still working for it.
 func (c *Client) ask(ctx context.Context, remote string, r *authenticatorv1.AuthenticateRequest) (result contract.Result, err error) {
-	err = c.sources.Do(ctx, remote, maxSourceCalls, func() error {
+	err = c.sources.Do(ctx, turn.Source(remote), maxSourceCalls, func() error {
 		return c.calls.Do(ctx, "", maxCalls, func() error {
 			// The plugin's timeout limits the call.
 			response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(context.WithoutCancel(ctx), r)

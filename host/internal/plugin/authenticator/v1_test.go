@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
 
@@ -118,7 +119,7 @@ func takeTurns(t *testing.T, c *Client, remote string) (done func()) {
 	t.Helper()
 	for range maxSourceCalls {
 		var err error
-		if done, err = c.sources.Take(t.Context(), remote, maxSourceCalls); err != nil {
+		if done, err = c.sources.Take(t.Context(), turn.Source(remote), maxSourceCalls); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -22,6 +22,9 @@ const (
 
 // Authorizer calls an authorizer plugin. It is safe for concurrent use.
 type Authorizer struct {
+	// Disconnected is called when Revisions loses the plugin. It may be nil.
+	Disconnected func()
+
 	plugin *plugin.Plugin
 	client authorizerv1.AuthorizerServiceClient
 	watch  authorizerv1.AuthorizerServiceClient
@@ -92,7 +95,9 @@ func (a *Authorizer) Revisions(ctx context.Context, _ contract.RevisionsRequest,
 		if err != nil {
 			return false, nil
 		}
-		err = a.emitAll(stream, emit)
+		if err = a.emitAll(stream, emit); a.Disconnected != nil {
+			a.Disconnected()
+		}
 		return err != nil, err
 	})
 }

@@ -1,0 +1,78 @@
+package feed
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/admit"
+)
+
+// keepGrace is how long a reader doesn't pay for what other principals change. Otherwise, they could get it shed.
+const keepGrace = 30 * time.Second
+
+// reader is a request that keeps a state in memory.
+type reader struct {
+	ticket *admit.Ticket
+	began  time.Time
+	// all is the size of the changes since then, and own that of the changes to its principal's objects.
+	all, own int64
+	held     int64 // on its ticket
+}
+
+// Keep is for a request that reads the current state, and so keeps objects in memory that later changes replace. A principal's oldest
+// reader keeps one state at most, and pays nothing however long it takes. The second oldest pays for the changes since it began, which covers
+// all later readers. The feed may be nil.
+func (f *Feed[S, C]) Keep(ctx context.Context, principal string) (release func()) {
+	if f == nil {
+		return func() {}
+	}
+	one := &reader{ticket: admit.From(ctx), began: time.Now()}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.readers == nil {
+		f.readers = map[string][]*reader{}
+	}
+	f.readers[principal] = append(f.readers[principal], one)
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		one.pay(0)
+		left := slices.DeleteFunc(f.readers[principal], func(r *reader) bool { return r == one })
+		if f.readers[principal] = left; len(left) == 0 {
+			delete(f.readers, principal)
+		} else {
+			left[0].pay(0)
+		}
+	}
+}
+
+// charge counts changes, whose size is all, toward the readers. The caller holds the lock.
+func (f *Feed[S, C]) charge(changes []C, all int64) {
+	for principal, readers := range f.readers {
+		if len(readers) < 2 {
+			continue
+		}
+		var own int64
+		for _, c := range changes {
+			if c.Owner() == principal {
+				own += int64(c.Size())
+			}
+		}
+		for _, r := range readers {
+			r.all, r.own = r.all+all, r.own+own
+		}
+		if r := readers[1]; time.Since(r.began) < keepGrace {
+			r.pay(r.own)
+		} else {
+			r.pay(r.all)
+		}
+	}
+}
+
+func (r *reader) pay(bytes int64) {
+	if bytes != r.held {
+		_ = r.ticket.Hold(bytes - r.held) // a refusal ends its context
+		r.held = bytes
+	}
+}

@@ -1,0 +1,147 @@
+package scheduler
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+// pageSize is how many tasks of a reconciliation the state machine gets at a time.
+const pageSize = 200
+
+// reconciler answers the large RECONCILE calls of one subscription, a page at a time, as fast as the framework reads. The calls are accepted
+// at once, because a framework may not read until then, and its other calls don't wait for the pages. It is safe for concurrent use.
+type reconciler struct {
+	endpoint  *Endpoint
+	ctx       context.Context //nolint:containedctx // the subscription's, with its ticket
+	events    *stream.Stream
+	principal string
+
+	mu      sync.Mutex
+	waiting []master.Reconcile // one without tasks stands for all tasks
+	running bool
+}
+
+// isLarge reports whether a RECONCILE is about more than a page of tasks.
+func isLarge(state *master.State, framework string, call *scheduler.Call_Reconcile) bool {
+	n := len(call.GetTasks())
+	if n == 0 {
+		for range state.Tasks(framework) {
+			if n++; n > pageSize {
+				break
+			}
+		}
+	}
+	return n > pageSize
+}
+
+// reconcile is like send, for a large RECONCILE. The state machine gets it without tasks, and the subscription's reconciler sends those.
+func (e *Endpoint) reconcile(r *http.Request, c caller, id master.StreamID, call *scheduler.Call_Reconcile) error {
+	queued := e.queues.join(c.who.Name, c.framework, scheduler.Call_RECONCILE)
+	defer queued.done()
+	if err := e.Throttles.wait(r.Context(), c.principal, scheduler.Call_RECONCILE); err != nil {
+		return err
+	}
+	err := e.Changes.Send(context.WithoutCancel(r.Context()), change.Change{
+		Wait: queued.wait, Queued: queued.done,
+		Event: func(reply master.ReplyID) master.Event {
+			return master.Reconcile{Framework: c.framework, Stream: id, Reply: reply}
+		},
+	})
+	if state, pages := e.Master.State(), e.streams.reconciler(id); err == nil && state != nil && pages != nil {
+		pages.add(state, master.Reconcile{Framework: c.framework, Stream: id}, call.GetTasks())
+	}
+	return err
+}
+
+// add queues a call that the state machine has accepted.
+func (r *reconciler) add(state *master.State, call master.Reconcile, tasks []*scheduler.Call_Reconcile_Task) {
+	for _, t := range tasks {
+		id := t.GetTaskId().GetValue()
+		call.Tasks = append(call.Tasks, master.Asked{Task: id, Agent: t.GetAgentId().GetValue(), Known: state.Task(call.Framework, id) != nil})
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if call.Tasks == nil && slices.ContainsFunc(r.waiting, func(other master.Reconcile) bool { return other.Tasks == nil }) {
+		return // the one that hasn't begun answers both
+	}
+	if r.hold(call.Tasks, 1) != nil {
+		return
+	}
+	if r.waiting = append(r.waiting, call); !r.running {
+		r.running = true
+		go r.run()
+	}
+}
+
+// hold adds the memory of tasks to the subscription's ticket. With a sign of -1, it gives the memory back.
+func (r *reconciler) hold(tasks []master.Asked, sign int) error {
+	const overhead = 64
+	size := 0
+	for _, t := range tasks {
+		size += overhead + len(t.Task) + len(t.Agent)
+	}
+	return admit.From(r.ctx).Hold(int64(sign * size))
+}
+
+// run answers the waiting calls. It stops for good if the subscription ends.
+func (r *reconciler) run() {
+	for {
+		r.mu.Lock()
+		if r.running = len(r.waiting) > 0; !r.running {
+			r.mu.Unlock()
+			return
+		}
+		call := r.waiting[0]
+		r.waiting = slices.Delete(r.waiting, 0, 1)
+		r.mu.Unlock()
+		if r.answer(call) != nil {
+			return
+		}
+	}
+}
+
+func (r *reconciler) answer(call master.Reconcile) error {
+	tasks := call.Tasks
+	if tasks == nil {
+		state, err := r.endpoint.Changes.State()
+		if err != nil {
+			return err
+		}
+		for t := range state.Tasks(call.Framework) {
+			tasks = append(tasks, master.Asked{Task: t.ID, Known: true})
+		}
+		if err := r.hold(tasks, 1); err != nil {
+			return err
+		}
+	}
+	for call.Tasks = range slices.Chunk(tasks, pageSize) {
+		if err := r.send(call); err != nil {
+			return err
+		}
+	}
+	return r.hold(tasks, -1)
+}
+
+// send waits until the framework has caught up, and then until the state machine has answered a page.
+func (r *reconciler) send(page master.Reconcile) error {
+	if err := r.events.Await(r.ctx); err != nil {
+		return err
+	}
+	ticket, err := r.endpoint.Gate.Await(r.ctx, admit.Changes, r.principal, 0)
+	if err != nil {
+		return err
+	}
+	defer ticket.Done()
+	return r.endpoint.Changes.Send(r.ctx, change.Change{Event: func(reply master.ReplyID) master.Event {
+		page.Reply = reply
+		return page
+	}})
+}

@@ -1,0 +1,42 @@
+package stream
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+)
+
+// maxStall is how long a client may take to read pieceSize bytes.
+const maxStall = 5 * time.Minute
+
+// Watch returns a response whose writes fail if the client makes no progress, or after ctx has ended. Call stop before the handler returns.
+func Watch(ctx context.Context, w http.ResponseWriter) (_ http.ResponseWriter, stop func()) {
+	control := http.NewResponseController(w)
+	leave := endpoint.InterruptWrites(ctx, control)
+	return &watched{w, ctx, control}, func() {
+		if leave(); ctx.Err() == nil {
+			_ = control.SetWriteDeadline(time.Time{}) // the connection may serve other requests
+		}
+	}
+}
+
+type watched struct {
+	http.ResponseWriter
+	ctx     context.Context //nolint:containedctx // it's the request's
+	control *http.ResponseController
+}
+
+// Write implements io.Writer.
+func (w *watched) Write(p []byte) (int, error) {
+	_ = w.control.SetWriteDeadline(time.Now().Add(maxStall * time.Duration(1+len(p)/pieceSize))) // the write reports a broken connection
+	if err := context.Cause(w.ctx); err != nil {
+		_ = w.control.SetWriteDeadline(time.Now()) // the new deadline may have replaced the one that interrupts writes
+		return 0, err
+	}
+	return w.ResponseWriter.Write(p)
+}
+
+// Unwrap is for http.ResponseController.
+func (w *watched) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -1,0 +1,37 @@
+package auth_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// leisurely is an authorizer that takes a second for each request.
+type leisurely struct{ authorizer.Authorizer }
+
+func (leisurely) Authorize(context.Context, authorizer.Request) (authorizer.Answer, error) {
+	time.Sleep(time.Second)
+	return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
+}
+
+// A question holds one of a tunnel's few slots. A principal must not be able to keep it there by queueing other requests.
+func TestQuestionsGoAheadOfWaitingRequests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // requests outlive their callers
+		control, who := auth.NewControl(leisurely{}), auth.Principal{Name: "greedy"}
+		for range 100 {
+			go func() { _ = control.CheckRead(t.Context(), who, "/") }()
+		}
+		synctest.Wait()
+		began := time.Now()
+		o, err := control.Opinion(t.Context(), who, auth.Question{Action: authorizer.GetEndpointWithPath, Object: map[string]any{}})
+		if took := time.Since(began); err != nil || !o.Allowed || took > 2*time.Second {
+			t.Errorf("got %+v and %v after %v, want an answer after one other request", o, err, took)
+		}
+	})
+}
