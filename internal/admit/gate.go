@@ -62,7 +62,8 @@ func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64)
 }
 
 // Await is like Admit, for a message on a connection that is already open. Such a message can't be refused without closing the connection, so
-// it waits as long as it takes. It doesn't count as an open request.
+// it waits as long as it takes. It doesn't count as an open request. Its principal's share is only available while fewer than twice the class's
+// seats are taken.
 func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, false)
 }
@@ -138,6 +139,9 @@ func (g *Gate) start(t *Ticket) bool {
 	c, f, seats := &g.classes[t.class], t.flow(), g.config.Seats[t.class]
 	free := c.taken+t.width <= seats || c.taken == 0
 	ownShare := t.class != Strangers && (f.seats == 0 || f.seats+t.width <= seats/c.active)
+	if !t.request && c.taken >= 2*seats { // thousands of agents can send at once, each with its own certificate
+		ownShare = false
+	}
 	if !free && !ownShare || !g.makeRoom(t) {
 		return false
 	}

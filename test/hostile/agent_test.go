@@ -137,26 +137,3 @@ func TestLongHello(t *testing.T) {
 		}
 	})
 }
-
-// Two agents share a principal's rate. The test checks only a lower bound, so a slow machine can't fail it.
-func TestAgentsShareAPrincipalsRate(t *testing.T) {
-	b := newBystander(t, start(t, cluster.Site{}))
-	agents := []*rogue{newRogue(t, b), newRogue(t, b)}
-	message := &hosttest.FrameworkMessage{FrameworkId: "none", Principal: []byte(mallory.Principal), Data: make([]byte, 4<<20)}
-	ctx, cancel := context.WithTimeout(t.Context(), cluster.Timeout)
-	defer cancel()
-	began := time.Now()
-	for range 6 {
-		for _, r := range agents {
-			r.send(&hosttest.ToMaster{Body: &hosttest.ToMaster_Message{Message: message}})
-		}
-		for _, r := range agents { // as executors do, or the agents would drop messages
-			if err := r.client.AwaitRoom(ctx, mallory.Principal); err != nil {
-				t.Fatal("wait for credit:", err)
-			}
-		}
-	}
-	if took := time.Since(began); took < time.Second {
-		t.Errorf("the agents sent 48 MiB in %v; the limit is 32 MiB per second, after the first 8 MiB", took)
-	}
-}

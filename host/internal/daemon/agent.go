@@ -79,8 +79,6 @@ type agentDaemon struct {
 	local      string // the address for agents of the master in this process; empty if the agent doesn't use it
 	web        *webServer
 	executors  executorService
-	frameworks frameworkCopies
-	inbox      inbox
 	handler    http.Handler // the API
 	feed       agentapi.Feed
 	quota      *agent.Quota

@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/durable"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/trash"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
@@ -47,26 +48,16 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 }
 
 func (l agentLink) Received(conn string, msg *linkv1.ToAgent) {
-	a := l.daemon
-	var release func()
-	if m := msg.GetMessage(); m != nil {
-		var ok bool
-		if release, ok = a.chargeMessage(m); !ok {
-			return
-		}
-	}
-	a.frameworks.share(msg)
-	a.beginTrace(msg)
-	a.inbox.add(a.loop, msg, func() {
-		a.loop.Post(agent.MasterMessage{Conn: agent.ConnID(conn), Msg: msg})
-		if release != nil {
-			go release()
-		}
-	})
+	l.daemon.beginTrace(msg)
+	l.daemon.loop.Post(agent.MasterMessage{Conn: agent.ConnID(conn), Msg: msg})
 }
 
+var _ link.SlowAgent = agentLink{}
+
+// Settle implements link.SlowAgent.
+func (l agentLink) Settle(ctx context.Context) { _ = l.daemon.loop.Settle(ctx) } // the connection or the agent is ending
+
 func (l agentLink) Gone(conn string) {
-	l.daemon.inbox.disconnect()
 	l.daemon.loop.Post(agent.MasterGone{Conn: agent.ConnID(conn)})
 }
 

@@ -35,12 +35,9 @@ type epoch struct {
 	number uint64
 	info   *mesos.MasterInfo
 
-	loop       *masterLoop
-	timers     *timers[master.TimerID]
-	departures departures
-	driver     *pluginallocator.Driver // nil without an allocator
-	// registering has a value for each registration that is on its way to the state machine.
-	registering chan struct{}
+	loop   *masterLoop
+	timers *timers[master.TimerID]
+	driver *pluginallocator.Driver // nil without an allocator
 
 	ctx    context.Context //nolint:containedctx // ends with the epoch
 	cancel context.CancelFunc
@@ -49,7 +46,7 @@ type epoch struct {
 }
 
 func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
-	e := &epoch{daemon: m, id: uuid.NewString(), number: from.Number, failed: make(chan error, 3), registering: make(chan struct{}, mostRegistering)}
+	e := &epoch{daemon: m, id: uuid.NewString(), number: from.Number, failed: make(chan error, 3)}
 	var err error
 	if e.info, err = m.masterInfo(e.id); err != nil {
 		return nil, err
@@ -81,7 +78,6 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 		m.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
 	}, master.EventName)
-	e.departures.loop = e.loop
 	if p := m.plugins.Of("allocator"); len(p) > 0 {
 		e.driver = pluginallocator.New(p[0], allocatorClient{e}, m.Log)
 	} else {
@@ -93,16 +89,21 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 
 func (e *epoch) timerFired(id master.TimerID) {
 	if id.Kind == master.TimerFailover {
-		e.departures.post(master.TimerFired{ID: id})
+		e.depart(master.TimerFired{ID: id})
 		return
 	}
 	e.loop.Post(master.TimerFired{ID: id})
 }
 
+// depart queues an event about a framework that has disconnected or expired, and doesn't wait. A tenant can cause thousands at once.
+func (e *epoch) depart(ev master.Event) {
+	go func() { _ = e.loop.EnqueueBulk(e.ctx, ev) }() // the only error is that the epoch has ended
+}
+
 // enqueue queues an event from the API.
 func (e *epoch) enqueue(ctx context.Context, ev master.Event) error {
 	if _, ok := ev.(master.StreamClosed); ok {
-		e.departures.post(ev)
+		e.depart(ev)
 		return nil
 	}
 	return e.loop.Enqueue(ctx, ev)

@@ -12,7 +12,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/relay"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/executorapi"
-	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
@@ -23,20 +22,6 @@ type executorService struct {
 	web     *webServer
 	sockets *relay.Set      // nil without sockets
 	calls   *endpoint.Calls // shared with the operator API
-}
-
-// chargeMessage counts a message for an executor toward its principal's quota, or returns false if there is no room: messages may get lost,
-// and frameworks can send any number. Call refund after posting the message. It blocks until the loop has handled that, or has stopped.
-func (a *agentDaemon) chargeMessage(m *linkv1.FrameworkMessage) (refund func(), ok bool) {
-	const overhead = 8 << 10
-	principal, size := "", overhead+len(m.GetData()) // an unknown framework has no executor that could get the message
-	if f := a.loop.State().Framework(m.GetFrameworkId()); f != nil {
-		principal = f.Principal
-	}
-	return func() {
-		_ = a.loop.Settle(context.Background())
-		a.quota.Charge(principal, -size)
-	}, a.quota.Claim(principal, size)
 }
 
 // Recovered returns a channel that is closed once the agent has recovered.
@@ -57,8 +42,8 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 }
 
 // AwaitRoom implements executorapi.Agent.
-func (a *agentDaemon) AwaitRoom(ctx context.Context, principal string) error {
-	return a.client.AwaitRoom(ctx, principal)
+func (a *agentDaemon) AwaitRoom(ctx context.Context, _ string) error {
+	return a.client.AwaitRoom(ctx)
 }
 
 // listenForExecutors serves the executor API on Unix sockets. Containers that can't reach the agent's port can connect to them, so

@@ -123,7 +123,7 @@ func (m *masterDaemon) openLink() error {
 	}
 	// Twice as many connections, because a broken one can take a while to end.
 	m.link = link.NewServer(handshake, 2*m.conf.MaxAgentsPerCertificate, m.Log)
-	m.link.Reserve, m.link.Charge = limitUnsent(m.State), limitIncoming()
+	m.link.Gate = m.gate
 	go func() { m.linkErr <- m.link.Serve(l) }()
 	return nil
 }

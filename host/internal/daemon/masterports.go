@@ -30,39 +30,6 @@ func (p agentPort) Send(conn master.ConnID, msg *linkv1.ToAgent) {
 func (p agentPort) Close(conn master.ConnID) { p.daemon.link.Close(string(conn)) }
 func (p agentPort) CloseAll()                { p.daemon.link.Follow() }
 
-// maxUnsent limits the bytes of a principal's queued messages to executors, across all agents. Each agent's queue has a limit too, but
-// a cluster can have many slow agents. One slow agent can use up to 36 MiB, so this limit must be higher than that.
-const maxUnsent = 40 << 20
-
-// limitUnsent returns the function for link.Server.Reserve.
-func limitUnsent(state func() *master.State) func(framework string, bytes int) (release func()) {
-	shares := auth.NewShares(maxUnsent)
-	return func(framework string, bytes int) func() {
-		var f *master.Framework
-		if s := state(); s != nil {
-			f = s.Framework(framework)
-		}
-		switch {
-		case f == nil: // frameworks that have just been removed share one limit
-			return shares.TryTake(auth.Principal{}, int64(bytes))
-		case f.Principal == "": // without authentication, there are no other tenants
-			return func() {}
-		}
-		return shares.TryTake(auth.Principal{Name: f.Principal}, int64(bytes))
-	}
-}
-
-// All agents together can send incomingRate bytes per second of a principal's messages and large updates, with bursts of up to incomingBurst.
-const incomingRate, incomingBurst = 32 << 20, 8 << 20
-
-// limitIncoming returns the function for link.Server.Charge.
-func limitIncoming() func(account string, bytes int) time.Duration {
-	meter := auth.NewMeter(incomingRate, incomingBurst)
-	return func(account string, bytes int) time.Duration {
-		return meter.Charge(auth.Principal{Name: account}, bytes)
-	}
-}
-
 // registryPort commits to the registry.
 type registryPort struct{ epoch *epoch }
 
@@ -136,19 +103,8 @@ func (h linkHandler) Connected(conn, principal, address string, hello *linkv1.He
 	h.enqueue(master.AgentConnected{Conn: master.ConnID(conn), Principal: principal, Address: address, Hello: hello})
 }
 
-// mostRegistering is how many registrations are decoded or in the loop's queue at a time. When all agents come at once, Raft's
-// heartbeats and the calls of frameworks would otherwise wait behind thousands.
-const mostRegistering = 64
-
 // Queue implements link.Handler.
 func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
-	if msg.GetRegister() != nil {
-		h.epoch.registering <- struct{}{}
-		defer func() {
-			h.Settle()
-			<-h.epoch.registering
-		}()
-	}
 	ev := master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg)
 	switch msg.GetBody().(type) {
 	case *linkv1.ToMaster_Update, *linkv1.ToMaster_OperationUpdate, *linkv1.ToMaster_ExecutorExited, *linkv1.ToMaster_Message:

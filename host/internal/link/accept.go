@@ -49,7 +49,7 @@ func (s *Server) accept(raw net.Conn) {
 			who.principal = nameIn(shown[0])
 		}
 	}
-	if conn = s.peers.admit(conn, &who); conn == nil {
+	if conn = s.peers.admit(conn, &who, s.Gate); conn == nil {
 		_ = raw.Close()
 		return
 	}

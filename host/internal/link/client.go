@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +40,13 @@ type Agent interface {
 	Gone(conn string)
 }
 
+// SlowAgent is an Agent that handles messages after Received has returned. The Client stops reading while it's behind, so the rest waits
+// in the master, where repeats are merged and pings go first.
+type SlowAgent interface {
+	// Settle waits until the agent is done with the messages that it has received so far, or until ctx ends.
+	Settle(ctx context.Context)
+}
+
 // Dial connects to the leading master, which it finds with the help of the master at an address. While there's no
 // leader, it returns an error with the code FAILED_PRECONDITION.
 type Dial func(ctx context.Context, master string) (net.Conn, error)
@@ -66,7 +72,6 @@ type connection struct {
 	id            string
 	master        string // the address that was dialed
 	control, data queue[*linkv1.ToMaster]
-	outbox        *outbox
 	cancel        context.CancelCauseFunc
 	over          chan struct{} // closed when the connection has ended
 }
@@ -128,8 +133,7 @@ func (c *Client) Run(ctx context.Context) {
 	}
 }
 
-// Send queues a message on a connection, and never waits. If the connection has ended, the message is dropped. A message
-// that waits for credit can be overtaken; see outbox.
+// Send queues a message on a connection, and never waits. If the connection has ended, the message is dropped.
 func (c *Client) Send(conn string, msg *linkv1.ToMaster) {
 	s := c.connection(conn)
 	if s == nil {
@@ -139,10 +143,9 @@ func (c *Client) Send(conn string, msg *linkv1.ToMaster) {
 		c.log.Error("dropped a message that is too long for the master", "type", fmt.Sprintf("%T", msg.Body), "bytes", size)
 		return
 	}
-	s.outbox.add(msg)
+	s.push(msg)
 }
 
-// push queues a message that has left the outbox.
 func (s *connection) push(msg *linkv1.ToMaster) {
 	q := &s.data
 	if toControl(msg) {
@@ -150,7 +153,7 @@ func (s *connection) push(msg *linkv1.ToMaster) {
 	}
 	if m := msg.GetMessage(); m != nil {
 		// These may get lost, and fill only a part of the queue. Otherwise an executor could get its agent disconnected.
-		q.push(msg, messageOverhead+len(m.GetData()), maxQueuedBytes/4)
+		q.push(msg, messageOverhead+len(m.GetData()), maxQueuedBytes/2)
 		return
 	}
 	// Updates are repeated whenever their framework subscribes.
@@ -164,6 +167,24 @@ func (s *connection) push(msg *linkv1.ToMaster) {
 	if !q.push(msg, 0, maxQueuedBytes) {
 		s.cancel(errClosedByAgent)
 	}
+}
+
+// AwaitRoom waits while too many messages of executors are waiting for the master. It doesn't wait without a connection. It returns an error
+// only if ctx ends first.
+func (c *Client) AwaitRoom(ctx context.Context) error {
+	s := c.current()
+	if s == nil {
+		return nil
+	}
+	if room := s.data.full(); room != nil {
+		select {
+		case <-room:
+		case <-s.over:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // Redial closes a connection. Run then dials again.
@@ -180,7 +201,6 @@ func (c *Client) Finish(ctx context.Context) {
 	if s == nil {
 		return
 	}
-	s.outbox.flush()
 	s.data.finish()
 	select {
 	case <-s.over:
@@ -224,7 +244,6 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 		return false, err
 	}
 	s := &connection{id: first.GetWelcome().GetConnection(), master: addr, cancel: cancel, over: make(chan struct{})}
-	s.outbox = newOutbox(s.push, slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Credits))
 	out := &sender{conn: conn, next: s.next, fail: cancel, quiet: heartbeat}
 	s.control.wake, s.data.wake = out.wake, out.wake
 	out.start()
@@ -272,7 +291,7 @@ func (c *Client) greet(r *receiver) (*linkv1.ToAgent, error) {
 	if err := r.begin(hello); err != nil {
 		return nil, err
 	}
-	first, err := readFromMaster(r)
+	first, _, err := readFromMaster(r)
 	if err == nil && first.GetWelcome() == nil {
 		err = fmt.Errorf("the master answered Hello with %T", first.Body)
 	}
@@ -292,27 +311,30 @@ func (r *receiver) begin(first []byte) error {
 	return nil
 }
 
-func readFromMaster(r *receiver) (*linkv1.ToAgent, error) {
+// readFromMaster returns the next message and its length.
+func readFromMaster(r *receiver) (*linkv1.ToAgent, int, error) {
 	length, err := r.nextMessage()
 	if errors.Is(err, io.EOF) {
 		err = errClosedByMaster
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	data, err := r.take(length)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	msg := &linkv1.ToAgent{}
-	return msg, proto.Unmarshal(data, msg)
+	return msg, length, proto.Unmarshal(data, msg)
 }
 
 // receive passes messages to the agent until the connection ends, and returns why it did.
 func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error {
 	var described lastDescription
-	for {
-		msg, err := readFromMaster(r)
+	var copies frameworkCopies
+	slow, _ := c.agent.(SlowAgent)
+	for ahead := 0; ; {
+		msg, length, err := readFromMaster(r)
 		if err != nil {
 			return err
 		}
@@ -320,14 +342,12 @@ func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error 
 			go c.tunnel(ctx, s.master, open.GetTicket())
 			continue
 		}
-		if credit := msg.GetCredit(); credit != nil {
-			s.outbox.granted(credit)
-			continue
-		}
-		if removed := msg.GetShutdownFramework(); removed != nil {
-			s.outbox.removeFramework(removed.GetFrameworkId())
-		}
 		described.restore(msg)
+		copies.share(msg)
 		c.agent.Received(s.id, msg)
+		if ahead += messageOverhead + length; slow != nil && ahead > maxAhead {
+			slow.Settle(ctx)
+			ahead = 0
+		}
 	}
 }

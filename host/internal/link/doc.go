@@ -2,6 +2,9 @@
 // protobuf messages in frames. Control messages, such as pings, overtake the data that is still queued. Tunnels have connections
 // of their own, to the same listener.
 //
+// Each message from an agent passes the master's gate. The rest is flow control: each direction has a bounded queue, and each end stops
+// reading while its state machine is behind.
+//
 // All that the package knows about messages is which ones can be dropped, merged or held back. It may import the generated messages,
 // and nothing else from the host.
 package link
@@ -28,6 +31,12 @@ const (
 	itemOverhead = 256
 	// reactionWeight multiplies the size of messages that an agent can make the master send, so that they can't take much memory.
 	reactionWeight = 4
+	// maxUnsettled is how far a connection may be ahead of the master's Handler, and maxAhead is the same for an Agent, in bytes of memory.
+	maxUnsettled, maxAhead = 96 << 10, 512 << 10
+	// fullQueue is how many bytes of executors' messages an agent queues before AwaitRoom waits.
+	fullQueue = 4 << 20
+	// maxUnsent limits the bytes of all messages that wait for executors in a master, because a cluster can have many slow agents.
+	maxUnsent = 128 << 20
 	// helloTimeout limits how long a new connection may take to send Hello.
 	helloTimeout = 10 * time.Second
 	// maxHello is the maximum size of a Hello in bytes. The master keeps parts of it.

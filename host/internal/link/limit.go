@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
@@ -20,11 +22,22 @@ const warnAgain = time.Minute
 
 // peers limits how many connections each peer can have. See linkv1.Peer.
 type peers struct {
-	most   int
-	log    *slog.Logger
-	intake intake
-	mu     sync.Mutex
-	open   map[string]*peer
+	most int
+	log  *slog.Logger
+	mu   sync.Mutex
+	open map[string]*peer
+}
+
+// peer is the agents that share a part of the master's memory; see linkv1.Peer.
+type peer struct {
+	gate      *admit.Gate
+	principal string // at the gate
+	// queued is how many bytes wait to be sent to the peer.
+	queued atomic.Int64
+
+	// peers.mu guards these two.
+	connections int
+	warned      time.Time
 }
 
 // identity is who is at the other end of a connection.
@@ -39,9 +52,9 @@ type identity struct {
 
 // admit counts a connection until the returned one is closed, and sets who.peer. If the peer has too many, admit sets who.refused,
 // so that it can be told. If it has twice as many, admit returns nil.
-func (p *peers) admit(conn net.Conn, who *identity) net.Conn {
+func (p *peers) admit(conn net.Conn, who *identity, gate *admit.Gate) net.Conn {
 	name, n := linkv1.Peer(who.principal, who.address), 0
-	if who.peer, n = p.add(name); name != "" && n > p.most {
+	if who.peer, n = p.add(name, gate); name != "" && n > p.most {
 		why := fmt.Sprintf("too many agents connect as %q: the limit is %d connections; "+
 			"give each agent its own certificate, or raise max_agents_per_certificate in the master's configuration", name, p.most)
 		who.refused = status.Error(codes.ResourceExhausted, why)
@@ -55,11 +68,11 @@ func (p *peers) admit(conn net.Conn, who *identity) net.Conn {
 }
 
 // add counts a new connection, and returns the peer and how many it has now.
-func (p *peers) add(name string) (*peer, int) {
+func (p *peers) add(name string, gate *admit.Gate) (*peer, int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[name] == nil {
-		p.open[name] = newPeer(p.most, p.intake)
+		p.open[name] = &peer{gate: gate, principal: name + " (agent)"} // a client can have the same name
 	}
 	p.open[name].connections++
 	return p.open[name], p.open[name].connections
@@ -94,6 +107,9 @@ func (c *countedConn) Close() error {
 	defer c.closed()
 	return c.Conn.Close()
 }
+
+// tinyMessage is the longest message that can do no harm when it's decoded.
+const tinyMessage = 1 << 10
 
 // decodeChecked decodes a message from an agent, unless that would take much more heap or stack than it has bytes.
 func decodeChecked(data []byte, m proto.Message) error {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
@@ -102,21 +101,20 @@ func (a *answerer) answer(t *tunnel, kind byte, length int) error {
 	case <-t.ctx.Done():
 		return errTunnelClosed
 	}
-	data, done, err := a.peer.take(t.ctx, t.r, length)
+	data, ticket, err := a.peer.take(t.ctx, t.r, length)
 	if err != nil {
 		return err
 	}
 	if length < 2 || length < 2+int(data[1]) {
-		done()
+		ticket.Done()
 		return invalidFrame(kind)
 	}
 	end := 2 + int(data[1])
 	slot, request, question := data[0], string(data[2:end]), bytes.Clone(data[end:])
 	go func() {
 		defer func() { <-a.busy }()
-		admitted := sync.OnceFunc(done)
-		text, err := a.handler.Answer(t.ctx, request, question, admitted)
-		admitted() // the agent decides how long writing takes
+		text, err := a.handler.Answer(t.ctx, request, question, ticket.Done)
+		ticket.Done() // the agent decides how long writing takes
 		if err == nil && len(text) >= linkv1.MaxMessage {
 			err = fmt.Errorf("an answer of %d bytes is too long", len(text))
 		}

@@ -26,6 +26,8 @@ type queue[T any] struct {
 	sending func()
 	// shared counts the bytes of all queues that have a limit together. It may be nil.
 	shared *atomic.Int64
+	// room is closed once the queue has less than fullQueue bytes. It's nil unless somebody waits for that.
+	room chan struct{}
 	// wake is called after each change, and must not block.
 	wake func()
 }
@@ -81,6 +83,20 @@ func (q *queue[T]) count(bytes, n int) {
 	if q.bytes += n * bytes; q.shared != nil {
 		q.shared.Add(int64(n * bytes))
 	}
+	if q.room != nil && q.bytes < fullQueue {
+		close(q.room)
+		q.room = nil
+	}
+}
+
+// full returns a channel that is closed once the queue has less than fullQueue bytes, or nil if it has less already.
+func (q *queue[T]) full() <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.room == nil && q.bytes >= fullQueue {
+		q.room = make(chan struct{})
+	}
+	return q.room
 }
 
 // shed drops the messages that may get lost, and reports whether there were any. They must have no key.

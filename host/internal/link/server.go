@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -17,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // Handler handles the events of a master's connections. The calls for one connection come one at a time, Connected
@@ -39,12 +40,8 @@ type Handshake func(net.Conn) (*tls.Conn, error)
 
 // Server is a master's end of the link. Its methods are safe for concurrent use.
 type Server struct {
-	// Reserve charges a framework for a message to an executor, until the Server calls release. If it returns nil, the message is dropped.
-	// Neither Reserve nor release may block. Set it before the first Send, or leave it nil to charge nobody.
-	Reserve func(framework string, bytes int) (release func())
-	// Charge counts bytes that an agent wants to send for a principal, and returns how long they have to wait. account stands for the
-	// principal. Set it before Serve, or leave it nil to let agents send without asking.
-	Charge func(account string, bytes int) time.Duration
+	// Gate admits the agents' messages. Set it before Serve, or leave it nil to admit all at once.
+	Gate *admit.Gate
 
 	handshake Handshake
 	peers     peers
@@ -53,8 +50,8 @@ type Server struct {
 	stop      context.CancelFunc
 	// tickets has the awaited tunnels.
 	tickets sync.Map
-	// creditLines has the requests for credit that are first in their peer's line.
-	creditLines turn.Lines
+	// unsent is how many bytes of messages to executors are queued or being written; see maxUnsent.
+	unsent atomic.Int64
 
 	mu        sync.Mutex
 	term      *term // nil while this master isn't the leader
@@ -100,7 +97,7 @@ var errClosedByMaster = errors.New("connection closed by the master")
 // NewServer returns a server that isn't the leader yet. If handshake is nil, connections aren't encrypted. Each peer can
 // have most connections; see linkv1.Peer.
 func NewServer(handshake Handshake, most int, log *slog.Logger) *Server {
-	s := &Server{handshake: handshake, log: log, peers: peers{most: most, log: log, intake: newIntake(), open: map[string]*peer{}}}
+	s := &Server{handshake: handshake, log: log, peers: peers{most: most, log: log, open: map[string]*peer{}}}
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -191,15 +188,11 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 }
 
 // sendToExecutor queues a framework's message. These may get lost, so they don't count against the agent. Otherwise a framework could get
-// it disconnected.
+// it disconnected. A short message for an agent that keeps up is exempt from maxUnsent.
 func (s *Server) sendToExecutor(c *conn, msg *linkv1.ToAgent, bytes int) {
-	item := queued[*linkv1.ToAgent]{msg: msg, bytes: bytes}
-	if s.Reserve != nil {
-		if item.release = s.Reserve(msg.GetMessage().GetFrameworkId(), bytes); item.release == nil {
-			return
-		}
-	}
-	if !c.data.pushItem(item, maxQueuedBytes/2) {
+	item := queued[*linkv1.ToAgent]{msg: msg, bytes: bytes, release: func() { s.unsent.Add(-int64(bytes)) }}
+	full := s.unsent.Add(int64(bytes)) > maxUnsent && (bytes > messageOverhead+shortMessage || c.data.len() > 0)
+	if full || !c.data.pushItem(item, maxQueuedBytes/2) {
 		item.done()
 	}
 	if c.ctx.Err() != nil { // forget may have emptied the queue already, and nothing else would release the message
@@ -308,9 +301,7 @@ func (s *Server) open(c *conn) (*term, error) {
 		MasterId: s.term.welcome.MasterId, Version: s.term.welcome.Version, Capabilities: s.term.welcome.Capabilities,
 		MasterInfo: s.term.welcome.MasterInfo, Connection: c.id, AnonymousClients: s.term.welcome.AnonymousClients, NoRoot: s.term.welcome.NoRoot,
 	}
-	if s.Charge != nil {
-		w.Capabilities = append(slices.Clone(w.Capabilities), linkv1.Credits)
-	}
+	w.Capabilities = append(slices.Clone(w.Capabilities), linkv1.Credits)
 	c.control.push(&linkv1.ToAgent{Epoch: s.term.epoch, Body: &linkv1.ToAgent_Welcome{Welcome: w}}, 0, maxQueuedBytes)
 	return s.term, nil
 }
@@ -331,37 +322,24 @@ func (c *conn) receive(s *Server, h Handler, r *receiver) bool {
 	if err != nil {
 		return false
 	}
-	data, done, err := c.peer.take(c.ctx, r, length)
+	data, ticket, err := c.peer.take(c.ctx, r, length)
 	if err != nil {
 		return false
 	}
-	defer done()
-	if tinyMessage < length && length <= shortMessage {
-		if c.peer.short.Acquire(c.ctx, int64(length)) != nil {
-			return false
-		}
-		defer c.peer.short.Release(int64(length))
-	}
+	defer ticket.Done()
 	msg := &linkv1.ToMaster{}
 	if decodeChecked(data, msg) != nil {
 		return false
 	}
 	if request := msg.GetCreditRequest(); request != nil {
-		return s.grant(c, request)
+		s.Send(c.id, &linkv1.ToAgent{Body: &linkv1.ToAgent_Credit{Credit: &linkv1.Credit{Account: request.GetAccount()}}})
+		return true
 	}
-	if c.unsettled += c.queue(h, msg, length); length > shortMessage || c.unsettled > maxUnsettled {
+	// Costly messages keep their seats until they're handled. That limits their memory, and how long calls wait behind them.
+	costly := length > shortMessage || msg.GetRegister() != nil
+	if c.unsettled += h.Queue(c.id, msg); costly || c.unsettled > maxUnsettled {
 		h.Settle()
 		c.unsettled = 0
 	}
 	return true
-}
-
-// queue passes a message to the Handler. Even a short message can take milliseconds to read, so a peer's messages take turns. Otherwise,
-// they could keep all CPUs busy. Registrations are exempt: the Handler limits them itself, and may block while it does.
-func (c *conn) queue(h Handler, msg *linkv1.ToMaster, length int) (bytes int) {
-	if tinyMessage < length && length <= shortMessage && msg.GetRegister() == nil {
-		c.peer.handling <- struct{}{}
-		defer func() { <-c.peer.handling }()
-	}
-	return h.Queue(c.id, msg)
 }

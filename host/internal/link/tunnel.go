@@ -27,8 +27,8 @@ type TunnelAgent interface {
 
 // TunnelHandler is a Handler that answers what a TunnelAgent asks.
 type TunnelHandler interface {
-	// Answer is the other end of Ask. Calls are concurrent, and may come from any agent. Long messages of that
-	// agent and its peers wait until Answer returns or calls admitted. Answer must call admitted before it blocks.
+	// Answer is the other end of Ask. Calls are concurrent, and may come from any agent. The question keeps its
+	// seats at the gate until Answer returns or calls admitted. Answer must call admitted before it blocks.
 	Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error)
 }
 

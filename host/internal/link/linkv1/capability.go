@@ -10,7 +10,8 @@ const ImageUsers = "image-users"
 // the previous launch on the same connection.
 const OmittedDescriptions = "omitted-descriptions"
 
-// Credits is the capability in Welcome of masters that answer CreditRequest.
+// Credits is the capability in Welcome of masters that answer CreditRequest. Only older agents ask. The answer comes at once, and tells
+// them that the master has read their earlier messages. Without it, they would drop executors' messages instead of slowing them down.
 const Credits = "credits"
 
 // ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.

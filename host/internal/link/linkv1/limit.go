@@ -8,7 +8,7 @@ import "net"
 const (
 	// MaxMessage is the longest message that agents and masters accept.
 	MaxMessage = 8 << 20
-	// MaxPrompt is the longest message that agents with the same certificate can all send at once. They take turns with longer ones.
+	// MaxPrompt is the longest message that agents send by the thousand. Longer ones can wait longer at the master's gate.
 	MaxPrompt = 256 << 10
 	// MaxPart is the longest task or message to an executor.
 	MaxPart = 4 << 20

@@ -1759,9 +1759,9 @@ type StatusUpdate struct {
 	NextLaunch uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
 	// The principal of the task's framework. It's empty if there is none, if the agent doesn't keep the task, or if the agent is older.
 	Principal []byte `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
-	// Set if the agent has sent this update before. Repeats need credit, because one SUBSCRIBE can make all agents send them at once.
+	// Set if the agent has sent this update before.
 	Repeat bool `protobuf:"varint,8,opt,name=repeat,proto3" json:"repeat,omitempty"`
-	// Set if the framework has been removed. Such an update is short and never needs credit, because it frees resources for other tenants.
+	// Set if the framework has been removed. Such an update is short, because it frees resources for other tenants.
 	FrameworkRemoved bool `protobuf:"varint,9,opt,name=framework_removed,json=frameworkRemoved,proto3" json:"framework_removed,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -2617,7 +2617,7 @@ func (x *OpenTunnel) GetTicket() string {
 }
 
 // CreditRequest asks for permission to send a principal's framework messages and large or repeated updates. An agent has at most one
-// unanswered request for each principal. It's only for masters with the capability Credits.
+// unanswered request for each principal. Only older agents send it, to masters with the capability Credits.
 type CreditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The SHA-256 hash of the principal, whose name can be long.
@@ -2671,7 +2671,7 @@ func (x *CreditRequest) GetBytes() int64 {
 	return 0
 }
 
-// Credit grants a CreditRequest in full, as soon as the principal's rate allows.
+// Credit grants a CreditRequest in full.
 type Credit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // sink is a master that counts messages, and is done with them once settled is closed.
@@ -43,7 +44,8 @@ func (*sink) Answer(_ context.Context, request string, question []byte, _ func()
 }
 
 func newSink(t *testing.T) (*Server, *sink) {
-	s, m := NewServer(nil, 100, slog.New(slog.DiscardHandler)), &sink{conns: make(chan string, 100), settled: make(chan struct{})}
+	s, m := NewServer(nil, 100, slog.New(slog.DiscardHandler)), &sink{conns: make(chan string, 10_000), settled: make(chan struct{})}
+	s.Gate = admit.New(admit.Defaults())
 	s.Lead(1, &linkv1.Welcome{}, m)
 	t.Cleanup(s.Stop)
 	return s, m
@@ -71,92 +73,6 @@ func sendFrom(s *Server, host byte, data []byte) {
 func frameOf(bytes int) []byte {
 	b, _ := appendMessage(nil, &linkv1.ToMaster{Body: &linkv1.ToMaster_Message{Message: &linkv1.FrameworkMessage{Data: make([]byte, bytes)}}})
 	return b
-}
-
-func TestUnfinishedMessageDelaysOnlyLongOnesOfItsPeer(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, m := newSink(t)
-		close(m.settled)
-		sendFrom(s, 1, appendHeader(nil, frameMessage, linkv1.MaxMessage))
-		sendFrom(s, 1, frameOf(linkv1.MaxPrompt))
-		if m.received.Load() != 0 {
-			t.Error("a peer has more than the longest message on its way")
-		}
-		sendFrom(s, 1, frameOf(linkv1.MaxPrompt-100))
-		sendFrom(s, 2, frameOf(linkv1.MaxPrompt))
-		if m.received.Load() != 2 {
-			t.Error("a shorter message or another peer has to wait")
-		}
-		if time.Sleep(patience + time.Second); m.received.Load() != 3 {
-			t.Error("the long message still waits")
-		}
-	})
-}
-
-func TestAgentsWaitForTheHandler(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, m := newSink(t)
-		for range 10 {
-			sendFrom(s, 1, frameOf(maxDecoded/2))
-		}
-		if n := m.received.Load(); n != 1 {
-			t.Errorf("the handler has %d long messages of one peer", n)
-		}
-		sendFrom(s, 2, []byte(strings.Repeat(string(frameOf(0)), 1000)))
-		if n := m.received.Load(); n > 2+maxUnsettled/itemOverhead {
-			t.Errorf("the handler has %d messages", n)
-		}
-		close(m.settled)
-		if synctest.Wait(); m.received.Load() != 1010 {
-			t.Errorf("%d messages have arrived", m.received.Load())
-		}
-	})
-}
-
-// Decoded, short messages can take much memory, too.
-func TestShortMessagesOfOnePeerTakeTurns(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, m := newSink(t)
-		for range 90 {
-			sendFrom(s, 1, []byte(strings.Repeat(string(frameOf(shortMessage-100)), 3)))
-		}
-		if n := m.received.Load(); n > 100*tinyMessage/shortMessage {
-			t.Errorf("the handler has %d messages", n)
-		}
-		close(m.settled)
-		if synctest.Wait(); m.received.Load() != 270 {
-			t.Errorf("%d messages have arrived", m.received.Load())
-		}
-	})
-}
-
-// busySink is a sink that doesn't finish reading messages until it's settled.
-type busySink struct{ *sink }
-
-func (s busySink) Queue(conn string, m *linkv1.ToMaster) int {
-	defer s.Settle()
-	return s.sink.Queue(conn, m)
-}
-
-func TestShortMessagesOfOnePeerTakeOneCPU(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, m := newSink(t)
-		s.Lead(2, &linkv1.Welcome{}, busySink{m})
-		for _, host := range []byte{1, 1, 1, 2} {
-			sendFrom(s, host, frameOf(2*tinyMessage))
-		}
-		if n := m.received.Load(); n != 2 {
-			t.Errorf("the handler reads %d messages of two peers at once", n)
-		}
-		close(m.settled)
-		if synctest.Wait(); m.received.Load() != 4 {
-			t.Errorf("%d messages have arrived", m.received.Load())
-		}
-	})
 }
 
 func TestAgentCannotProvokeManyUnreadMessages(t *testing.T) {
@@ -218,7 +134,7 @@ func TestQuestionsInTunnel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		questions, answers := newAsker(), &answerer{peer: newPeer(1, newIntake()), handler: &sink{}, busy: make(chan struct{}, maxAsking)}
+		questions, answers := newAsker(), &answerer{peer: &peer{}, handler: &sink{}, busy: make(chan struct{}, maxAsking)}
 		agent, master := newTunnel(t.Context(), newReceiver(near), questions.answered), newTunnel(t.Context(), newReceiver(far), answers.answer)
 		go io.Copy(io.Discard, agent)
 		go io.Copy(io.Discard, master)
@@ -249,7 +165,7 @@ func TestQuestionsInTunnel(t *testing.T) {
 
 func TestConnectionFreesTheRoomOfSentUpdates(t *testing.T) {
 	t.Parallel()
-	c := newConn(newPeer(1, newIntake()))
+	c := newConn(&peer{})
 	msg := &linkv1.ToAgent{Body: &linkv1.ToAgent_UpdateFramework{UpdateFramework: &linkv1.UpdateFramework{FrameworkId: "f"}}}
 	for range 2 {
 		if c.replace(msg.GetUpdateFramework()) {
@@ -261,77 +177,37 @@ func TestConnectionFreesTheRoomOfSentUpdates(t *testing.T) {
 	}
 }
 
-// Each peer has its own limit, so only Reserve limits what a tenant sends to many slow agents.
-func TestMessagesToExecutorsAreReservedUntilSent(t *testing.T) {
+// Each peer has its own limit, but a tenant can send to many slow agents.
+func TestMessagesToExecutorsAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const agents, most = 10, 6
 		s, m := newSink(t)
-		var held atomic.Int64
-		s.Reserve = func(string, int) func() {
-			if held.Load() == most {
-				return nil
-			}
-			held.Add(1)
-			return func() { held.Add(-1) }
-		}
-		send := func(conn string, bytes int) {
-			s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{Data: make([]byte, bytes)}}})
-			synctest.Wait()
-		}
-		check := func(when string, want int64) {
-			t.Helper()
-			if synctest.Wait(); held.Load() != want {
-				t.Errorf("%s: %d messages are reserved, want %d", when, held.Load(), want)
-			}
-		}
-
-		near, far := net.Pipe()
-		go s.accept(remote{far, 100})
-		_, _ = io.CopyN(io.Discard, near, int64(len(greeting)))
-		hello, _ := appendMessage([]byte(preface+"\x00"), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{}}})
-		_, _ = near.Write(hello)
-		go io.CopyN(io.Discard, near, pieceSize)
-		send(<-m.conns, 2*pieceSize)
-		check("while one is being written", 1)
-		go io.Copy(io.Discard, near)
-		check("after it was read", 0)
-
-		queued := 0
-		for host := range byte(agents) {
+		data := make([]byte, linkv1.MaxPart)
+		send := func(host byte, n int, data []byte) (queued int) {
 			sendFrom(s, host, nil)
 			conn := <-m.conns
-			send(conn, 1)
+			for range n {
+				s.Send(conn, &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{Data: data}}})
+			}
 			_, c := s.find(conn)
-			queued += c.data.len()
+			return c.data.len()
 		}
-		if check("with slow agents", most); queued != most {
-			t.Errorf("%d messages wait, want %d", queued, most)
+		queued := 0
+		for host := range byte(20) {
+			queued += send(host, 10, data)
+		}
+		if want := maxUnsent/len(data) - 1; queued != want || m.open.Load() != 20 {
+			t.Errorf("%d messages wait for %d agents, want %d for 20", queued, m.open.Load(), want)
+		}
+		send(20, 2000, nil)
+		if n := send(21, 2, nil); n != 1 {
+			t.Errorf("at the limit, an idle agent got %d short messages, want 1", n)
 		}
 		s.Stop()
-		check("after the connections have ended", 0)
+		if synctest.Wait(); s.unsent.Load() != 0 {
+			t.Errorf("%d bytes still count after the connections have ended", s.unsent.Load())
+		}
 	})
-}
-
-func TestDroppedMessagesToExecutorsAreReleased(t *testing.T) {
-	t.Parallel()
-	held, c := 0, newConn(newPeer(1, newIntake()))
-	c.data.wake = func() {}
-	s := &Server{Reserve: func(string, int) func() { held++; return func() { held-- } }}
-	msg := &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{}}}
-	for range 3 {
-		s.sendToExecutor(c, msg, maxQueuedBytes/2)
-	}
-	if held != 1 {
-		t.Errorf("the queue has room for one message, but %d are reserved", held)
-	}
-	if c.data.shed(isLosable); held != 0 {
-		t.Error("a message that has made room for others is still reserved")
-	}
-	c.cancel(nil)
-	if s.sendToExecutor(c, msg, 1); held != 0 {
-		t.Error("a message for a connection that has ended is still reserved")
-	}
 }
 
 // The decoder skips groups recursively, so these would leave each of a peer's connections with a large stack.

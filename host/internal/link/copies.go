@@ -1,10 +1,6 @@
-package daemon
+package link
 
-import (
-	"sync"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-)
+import "github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 
 // maxCopies is how many bytes of descriptions frameworkCopies remembers.
 const maxCopies = 1 << 20
@@ -12,7 +8,6 @@ const maxCopies = 1 << 20
 // frameworkCopies lets the launches of a framework share its description. Each arrives with its own copy, which can be a hundred
 // times as large as the task, and thousands can be waiting for the state machine or the authorizer. The zero value is ready.
 type frameworkCopies struct {
-	mu     sync.Mutex
 	recent map[string][]byte
 	bytes  int
 }
@@ -23,8 +18,6 @@ func (c *frameworkCopies) share(msg *linkv1.ToAgent) {
 	if run == nil {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if same, ok := c.recent[string(run.FrameworkInfo)]; ok {
 		run.FrameworkInfo = same
 		return

@@ -1,0 +1,52 @@
+package link
+
+import (
+	"context"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/admit"
+)
+
+const (
+	// shortMessage is the longest message that is read before it's admitted. Longer ones wait in the kernel and the agent.
+	shortMessage = 8 << 10
+	// slowMessage is how long a message may take to arrive before it gives up its seats.
+	slowMessage = time.Second
+)
+
+// take is like receiver.take, but waits until the gate admits the bytes. Unless there's an error, the caller must end the ticket once it no
+// longer needs the decoded message.
+func (p *peer) take(ctx context.Context, r *receiver, n int) (data []byte, ticket *admit.Ticket, err error) {
+	if n <= shortMessage {
+		if data, err = r.take(n); err != nil {
+			return nil, nil, err
+		}
+	}
+	if ticket, err = p.gate.Await(ctx, admit.Agents, p.principal, int64(n)); err != nil || n <= shortMessage {
+		return data, ticket, err
+	}
+	arrived := make(chan struct{})
+	defer close(arrived)
+	defer time.AfterFunc(slowMessage, func() { watchSlow(ticket, r, arrived) }).Stop()
+	if data, err = r.take(n); err != nil {
+		ticket.Done()
+		return nil, nil, err
+	}
+	return data, ticket, nil
+}
+
+// watchSlow lets others go ahead of a message that arrives slowly. If the gate needs its memory, or the message takes too long, only closing
+// the connection can free that.
+func watchSlow(ticket *admit.Ticket, r *receiver, arrived <-chan struct{}) {
+	ticket.Pause()
+	select {
+	case <-ticket.Context().Done():
+	case <-time.After(patience - slowMessage):
+	case <-arrived:
+	}
+	select {
+	case <-arrived:
+	default:
+		_ = r.conn.Close()
+	}
+}
