@@ -159,8 +159,13 @@ func (r Resources) mapped(change func(*Resource)) Resources {
 		return r
 	}
 	items := slices.Clone(r.items)
+	sorted := true
 	for i := range items {
 		change(&items[i].Resource)
+		sorted = sorted && (i == 0 || compareIdentity(&items[i-1].Resource, &items[i].Resource) < 0)
+	}
+	if sorted { // and there's nothing to merge
+		return Resources{items: items}
 	}
 	out, err := collect(items)
 	if err != nil {

@@ -31,7 +31,12 @@ func (a *Agent) tidy(framework string) {
 
 // offer turns free resources into offered ones. r is allocated to a role and must be free.
 func (a *Agent) offer(framework string, r resource.Resources) {
-	a.Free = subtract(a.Free, r.NonShared().Unallocate())
+	a.offerAs(framework, r.Unallocate(), r)
+}
+
+// offerAs is offer for a caller that has the same resources without their role, too.
+func (a *Agent) offerAs(framework string, free, r resource.Resources) {
+	a.Free = subtract(a.Free, free.NonShared())
 	u := a.editUse(framework)
 	u.Offered = sumOf(u.Offered, r)
 }
@@ -181,6 +186,9 @@ func members(r resource.Resources) (n uint64) {
 
 // subtract subtracts r from resources that must contain it.
 func subtract(from, r resource.Resources) resource.Resources {
+	if from.Equal(r) { // most offers leave nothing
+		return resource.Resources{}
+	}
 	rest, err := from.Sub(r)
 	if err != nil {
 		panic("subtract resources: " + err.Error())

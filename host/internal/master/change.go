@@ -191,12 +191,13 @@ func (m *Master) Changes() (*State, []Change) {
 		m.recordChanges()
 	}
 	changes := slices.DeleteFunc(m.changes, func(c Change) bool { return !c.matters() })
-	m.changes = nil
 	for i, c := range changes {
 		if c, ok := c.(AgentChange); ok && c.Old != nil && c.New != nil {
 			changes[i] = AgentUpdate{c.New.ID, c.Size()}
 		}
 	}
+	m.changes = changes[:0]
+	defer clear(changes)
 	return m.State(), slices.Clone(changes)
 }
 

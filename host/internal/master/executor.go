@@ -86,7 +86,10 @@ func (t *tables) initExecutors(m *Master) {
 }
 
 // executorIDs returns the executors that an offer's framework has on its agent.
-func executorIDs(all *tree[*Executor], o *Offer) (ids []*mesos.ExecutorID) {
+func executorIDs(all *rows[Executor], o *Offer) (ids []*mesos.ExecutorID) {
+	if all.len() == 0 {
+		return nil
+	}
 	for e := range all.below(executorKey(o.Framework, o.Agent, "")) {
 		ids = append(ids, &mesos.ExecutorID{Value: &e.ID})
 	}

@@ -1,6 +1,7 @@
 package master
 
 import (
+	"hash"
 	"log/slog"
 	"time"
 
@@ -43,7 +44,8 @@ type Master struct {
 	refusals  work.Complaints
 	launched  launchedBytes
 	caps      []shareCap
-	secret    []byte // for proofs; empty if the registry has none
+	secret    []byte    // for proofs; empty if the registry has none
+	mac       hash.Hash // has the secret as its key; nil until the first proof
 
 	// roles are committed. nextRoles differ from them while a change is being committed.
 	roles, nextRoles *Roles
@@ -196,6 +198,9 @@ func (m *Master) changed() { m.published = nil }
 
 func (m *Master) emit(e Effect) {
 	m.budget.Touch()
+	if m.out == nil {
+		m.out = make([]Effect, 0, 4) // enough for most steps
+	}
 	m.out = append(m.out, e)
 }
 

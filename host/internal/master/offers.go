@@ -1,7 +1,7 @@
 package master
 
 import (
-	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
@@ -52,7 +52,7 @@ func (m *Master) judge(batch []allocator.Allocation) (judged int) {
 			order = append(order, f)
 		}
 		agent := m.agents.get(o.Agent)
-		msg := offerMessage(f, agent, o, &m.executors.tree)
+		msg := offerMessage(f, agent, o, &m.executors.tree.rows)
 		for range len(msg.GetExecutorIds()) / 20 { // each is only a name
 			m.budget.Touch()
 		}
@@ -76,12 +76,13 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 		return nil, refused
 	}
 	agent = m.editAgent(p.Agent)
-	o = &Offer{
-		ID: fmt.Sprintf("%s-O%d", m.cfg.ID, m.nextOffer), Framework: p.Framework, Agent: p.Agent, Role: p.Role,
-		Resources: agent.asCreated(p.Resources).Allocate(p.Role), Made: m.now.Wall.UnixMilli(), since: m.now.Mono, principal: f.Principal,
+	free := agent.asCreated(p.Resources)
+	o = &Offer{ // the master's own strings compare faster than the allocator's copies
+		ID: m.cfg.ID + "-O" + strconv.FormatUint(m.nextOffer, 10), Framework: f.ID, Agent: agent.ID, Role: p.Role,
+		Resources: free.Allocate(p.Role), Made: m.now.Wall.UnixMilli(), since: m.now.Mono, principal: f.Principal,
 	}
 	m.nextOffer++
-	agent.offer(o.Framework, o.Resources)
+	agent.offerAs(o.Framework, free, o.Resources)
 	agent.lastOffer = o.ID
 	agent.editUse(f.ID).principal, o.watched = f.Principal, m.mayHoard(f, agent, o)
 	m.sizeOffer(o)
@@ -143,17 +144,21 @@ func (m *Master) refusal(f *Framework, a *Agent, p *allocator.Allocation) string
 }
 
 // offerMessage returns the message for the framework.
-func offerMessage(f *Framework, a *Agent, o *Offer, executors *tree[*Executor]) *mesos.Offer {
-	msg := &mesos.Offer{
-		ExecutorIds: executorIDs(executors, o),
-		Id:          &mesos.OfferID{Value: proto.String(o.ID)},
-		FrameworkId: &mesos.FrameworkID{Value: proto.String(o.Framework)},
-		Resources: wire.ToMesos(o.Resources, wire.Format{
-			RefinedReservations: f.Capabilities.RefinedReservations(), AllocationInfo: f.Capabilities.MultiRole(),
-		}),
-	}
+func offerMessage(f *Framework, a *Agent, o *Offer, executors *rows[Executor]) *mesos.Offer {
+	parts := &struct { // one allocation
+		offer      mesos.Offer
+		id         mesos.OfferID
+		framework  mesos.FrameworkID
+		allocation mesos.Resource_AllocationInfo
+	}{}
+	parts.id.Value, parts.framework.Value, parts.allocation.Role = &o.ID, &o.Framework, &o.Role
+	msg := &parts.offer
+	msg.Id, msg.FrameworkId, msg.ExecutorIds = &parts.id, &parts.framework, executorIDs(executors, o)
+	msg.Resources = wire.ToMesos(o.Resources, wire.Format{
+		RefinedReservations: f.Capabilities.RefinedReservations(), AllocationInfo: f.Capabilities.MultiRole(),
+	})
 	if f.Capabilities.MultiRole() {
-		msg.AllocationInfo = &mesos.Resource_AllocationInfo{Role: proto.String(o.Role)}
+		msg.AllocationInfo = &parts.allocation
 	}
 	common := a.offerParts
 	msg.AgentId, msg.Hostname, msg.Url = common.GetAgentId(), common.Hostname, common.GetUrl()
@@ -172,7 +177,7 @@ func (s *State) OfferMessage(id string) *mesos.Offer {
 	if f == nil || a == nil {
 		return nil
 	}
-	return offerMessage(f, a, o, &s.executors)
+	return offerMessage(f, a, o, s.executors)
 }
 
 // dropOffer removes an offer. Its resources stay as they are.

@@ -44,6 +44,9 @@ func (m *Master) hasTooMuchPast(a *account) bool {
 
 // addTo adds to a peer's number, and drops it once it is 0.
 func addTo[K comparable](sizes map[K]int, key K, size int) {
+	if size == 0 {
+		return
+	}
 	if sizes[key] += size; sizes[key] == 0 {
 		delete(sizes, key)
 	}

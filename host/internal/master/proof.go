@@ -60,10 +60,13 @@ func (m *Master) executorProof(principal string, e *Executor) []byte {
 }
 
 func (m *Master) sign(prefix string, data []byte) []byte {
-	h := hmac.New(sha256.New, m.secret)
-	h.Write([]byte(prefix))
-	h.Write(data)
-	return h.Sum(nil)
+	if m.mac == nil {
+		m.mac = hmac.New(sha256.New, m.secret)
+	}
+	m.mac.Reset() // much cheaper than a new one
+	m.mac.Write([]byte(prefix))
+	m.mac.Write(data)
+	return m.mac.Sum(nil)
 }
 
 // condense returns a keyed hash (GMAC) of data. SHA-256 would block the loop for 25 ms on the largest task or group, and GMAC is about twenty times

@@ -14,21 +14,21 @@ import (
 type State struct {
 	leader Leader
 
-	frameworks          tree[*Framework]
-	completedFrameworks tree[*Framework]
-	agents              tree[*Agent]
-	recoveredAgents     tree[*RecoveredAgent]
-	unreachableAgents   tree[*lostAgent]
-	deactivations       tree[*Deactivation]
-	machines            tree[*registry.Machine]
-	inverseOffers       tree[*InverseOffer]
-	goneAgents          tree[*lostAgent]
-	tasks               tree[*Task]
-	completedTasks      tree[*Task]
-	unreachableTasks    tree[*Task]
-	executors           tree[*Executor]
-	operations          tree[*Operation]
-	offers              tree[*Offer]
+	frameworks          *rows[Framework]
+	completedFrameworks *rows[Framework]
+	agents              *rows[Agent]
+	recoveredAgents     *rows[RecoveredAgent]
+	unreachableAgents   *rows[lostAgent]
+	deactivations       *rows[Deactivation]
+	machines            *rows[registry.Machine]
+	inverseOffers       *rows[InverseOffer]
+	goneAgents          *rows[lostAgent]
+	tasks               *rows[Task]
+	completedTasks      *rows[Task]
+	unreachableTasks    *rows[Task]
+	executors           *rows[Executor]
+	operations          *rows[Operation]
+	offers              *rows[Offer]
 	orphans             tree[tree[*Orphan]] // by agent
 
 	roles          *Roles
@@ -90,7 +90,7 @@ func (s *State) RecoveredAgents() iter.Seq[*RecoveredAgent] { return s.recovered
 
 // Unreachable reports whether an agent is unreachable, and since when.
 func (s *State) Unreachable(agent string) (since time.Time, ok bool) {
-	return lostSince(&s.unreachableAgents, agent)
+	return lostSince(s.unreachableAgents, agent)
 }
 
 // UnreachableAgents returns the ids of all unreachable agents, sorted, and when each became unreachable.
@@ -105,9 +105,9 @@ func (s *State) UnreachableAgents() iter.Seq2[string, time.Time] {
 }
 
 // Gone reports whether an agent was marked as gone for good, and when.
-func (s *State) Gone(agent string) (at time.Time, ok bool) { return lostSince(&s.goneAgents, agent) }
+func (s *State) Gone(agent string) (at time.Time, ok bool) { return lostSince(s.goneAgents, agent) }
 
-func lostSince(in *tree[*lostAgent], agent string) (since time.Time, ok bool) {
+func lostSince(in *rows[lostAgent], agent string) (since time.Time, ok bool) {
 	if a := in.get(agent); a != nil {
 		return a.since, true
 	}

@@ -4,7 +4,7 @@ package master
 // that a step touches, and copies an object before it changes if readers may have it.
 type table[T any] struct {
 	m    *Master
-	tree tree[*T]
+	tree editedRows[T]
 	key  func(*T) string
 	// indexes find objects by something else than their key.
 	indexes []*index[T]
@@ -20,7 +20,7 @@ type table[T any] struct {
 }
 
 func newTable[T any](m *Master, key func(*T) string) table[T] {
-	return table[T]{m: m, key: key, tree: newTree[*T]()}
+	return table[T]{m: m, key: key, tree: newRows[T]()}
 }
 
 // get returns an object, or nil. The caller must not modify it.

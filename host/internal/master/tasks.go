@@ -3,7 +3,7 @@ package master
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
+	"encoding/hex"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -97,7 +97,7 @@ func (m *Master) completeTask(t *Task) {
 // nextPlace returns a text that sorts after all earlier ones. It sorts objects that have become part of the past.
 func (m *Master) nextPlace() string {
 	m.nextPast++
-	return fmt.Sprintf("%016x", m.nextPast)
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, m.nextPast))
 }
 
 // keepCompleted adds a task to the completed ones, and forgets the oldest if there are too many.

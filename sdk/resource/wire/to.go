@@ -40,8 +40,10 @@ func ResourceToMesos(r *resource.Resource, f Format) *mesos.Resource {
 		}
 		older = false
 	}
-	m := &mesos.Resource{Name: proto.String(r.Name)}
-	valueTo(m, r)
+	p := &message{name: r.Name, role: r.Role}
+	m := &p.resource
+	m.Name = &p.name
+	p.setValue(r)
 	if older {
 		olderReservationTo(m, r)
 	}
@@ -54,7 +56,7 @@ func ResourceToMesos(r *resource.Resource, f Format) *mesos.Resource {
 		m.ProviderId = &mesos.ResourceProviderID{Value: proto.String(r.Provider)}
 	}
 	if f.AllocationInfo && r.Role != "" {
-		m.AllocationInfo = &mesos.Resource_AllocationInfo{Role: proto.String(r.Role)}
+		m.AllocationInfo, p.allocation.Role = &p.allocation, &p.role
 	}
 	m.Disk = diskTo(r.Disk)
 	if r.Revocable {
@@ -66,17 +68,27 @@ func ResourceToMesos(r *resource.Resource, f Format) *mesos.Resource {
 	return m
 }
 
-func valueTo(m *mesos.Resource, r *resource.Resource) {
+// message is a resource's message with the parts that most have, so that they take one allocation.
+type message struct {
+	resource   mesos.Resource
+	scalar     mesos.Value_Scalar
+	allocation mesos.Resource_AllocationInfo
+	name, role string
+	value      float64
+	kind       mesos.Value_Type
+}
+
+func (p *message) setValue(r *resource.Resource) {
+	m := &p.resource
+	m.Type = &p.kind
 	switch r.Kind {
 	case resource.KindRanges:
-		m.Type = mesos.Value_RANGES.Enum()
-		m.Ranges = rangesTo(r.Ranges)
+		p.kind, m.Ranges = mesos.Value_RANGES, rangesTo(r.Ranges)
 	case resource.KindSet:
-		m.Type = mesos.Value_SET.Enum()
-		m.Set = &mesos.Value_Set{Item: append([]string(nil), r.Set...)}
+		p.kind, m.Set = mesos.Value_SET, &mesos.Value_Set{Item: append([]string(nil), r.Set...)}
 	default:
-		m.Type = mesos.Value_SCALAR.Enum()
-		m.Scalar = scalarTo(r.Scalar.Float())
+		p.kind, p.value = mesos.Value_SCALAR, r.Scalar.Float()
+		m.Scalar, p.scalar.Value = &p.scalar, &p.value
 	}
 }
 

@@ -47,9 +47,9 @@ type Loop[E, F, S any] struct {
 	pushed  uint64        // events queued so far
 	stepped uint64        // events passed to the machine so far
 	done    uint64        // events before the oldest one that is unfinished, or whose effects haven't been carried out
-	settled chan struct{} // closed and replaced after each round
+	settled chan struct{} // closed after the next round; nil unless somebody waits
 	filled  chan struct{} // has a token while events are queued
-	emptied chan struct{} // closed and replaced whenever the queue has been emptied
+	emptied chan struct{} // closed once the queue has been emptied; nil unless somebody waits
 }
 
 // Limits of one round of the loop. The first one reached ends the round, so that effects aren't delayed for long.
@@ -69,8 +69,7 @@ func NewLoop[E, F, S any](m Machine[E, F, S], now func() clock.Time, run func(co
 ) *Loop[E, F, S] {
 	l := &Loop[E, F, S]{
 		machine: m, now: now, run: run, name: name, limit: defaultQueue,
-		filled: make(chan struct{}, 1), emptied: make(chan struct{}),
-		settled: make(chan struct{}), bulkRoom: semaphore.NewWeighted(maxBulk),
+		filled: make(chan struct{}, 1), bulkRoom: semaphore.NewWeighted(maxBulk),
 	}
 	l.state.Store(m.State())
 	return l
@@ -111,7 +110,7 @@ func (l *Loop[E, F, S]) Enqueue(ctx context.Context, event E) error {
 			l.mu.Unlock()
 			return nil
 		}
-		emptied := l.emptied
+		emptied := await(&l.emptied)
 		l.mu.Unlock()
 		select {
 		case <-emptied:
@@ -179,7 +178,7 @@ func (l *Loop[E, F, S]) Run(ctx context.Context) error {
 // round takes as many of the events as fit into one round and carries out their effects. It returns how many it took.
 func (l *Loop[E, F, S]) round(ctx context.Context, events []E) (done int, err error) {
 	began := time.Now()
-	var effects []F
+	effects := make([]F, 0, 2*min(len(events), maxRound))
 	for last := began; done < min(len(events), maxRound) && last.Sub(began) < maxRoundTime; done++ {
 		effects = append(effects, l.machine.Step(l.now(), events[done])...)
 		now := time.Now()
@@ -200,8 +199,7 @@ func (l *Loop[E, F, S]) round(ctx context.Context, events []E) (done int, err er
 	if m, ok := l.machine.(Lagging); ok {
 		l.done -= m.Behind()
 	}
-	close(l.settled)
-	l.settled = make(chan struct{})
+	announce(&l.settled)
 	return done, nil
 }
 
@@ -215,7 +213,7 @@ func (l *Loop[E, F, S]) Settle(ctx context.Context) error {
 			l.mu.Unlock()
 			return ErrStopped
 		}
-		settled, emptied := l.settled, l.emptied
+		settled, emptied := await(&l.settled), await(&l.emptied)
 		l.mu.Unlock()
 		select {
 		case <-settled:
@@ -243,8 +241,22 @@ func (l *Loop[E, F, S]) take() []E {
 func (l *Loop[E, F, S]) wake() {
 	l.bulkRoom.Release(l.bulk)
 	l.bulk = 0
-	close(l.emptied)
-	l.emptied = make(chan struct{})
+	announce(&l.emptied)
+}
+
+// await returns a channel that announce closes. The callers of both hold the lock.
+func await(signal *chan struct{}) <-chan struct{} {
+	if *signal == nil {
+		*signal = make(chan struct{})
+	}
+	return *signal
+}
+
+func announce(signal *chan struct{}) {
+	if *signal != nil {
+		close(*signal)
+		*signal = nil
+	}
 }
 
 func (l *Loop[E, F, S]) stop() {

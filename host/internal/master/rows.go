@@ -1,0 +1,139 @@
+package master
+
+import (
+	"iter"
+	"slices"
+)
+
+// rows are objects that are sorted by key. The tree has only the number of each object's slot, so it changes only when an object is added
+// or removed. Most changes replace one, and then a new snapshot costs three small blocks instead of a path through the tree.
+type rows[T any] struct {
+	keys  tree[uint32]
+	slots []*block[*block[*block[*T]]]
+}
+
+// fanout makes a block 128 bytes long.
+const fanout = 15
+
+// block is a node of a radix tree. Only the generation that made it may modify it.
+type block[E any] struct {
+	generation uint64
+	items      [fanout]E
+}
+
+func (r *rows[T]) at(slot uint32) *T {
+	return r.slots[slot/fanout/fanout/fanout].items[slot/fanout/fanout%fanout].items[slot/fanout%fanout].items[slot%fanout]
+}
+
+// get returns the object with a key, or nil.
+func (r *rows[T]) get(key string) *T {
+	if slot := r.keys.get(key); slot != 0 {
+		return r.at(slot)
+	}
+	return nil
+}
+
+func (r *rows[T]) len() int { return r.keys.len() }
+
+// below is like tree.below.
+func (r *rows[T]) below(prefix string) iter.Seq[*T] {
+	return func(yield func(*T) bool) {
+		r.keys.below(prefix)(func(slot uint32) bool { return yield(r.at(slot)) })
+	}
+}
+
+// next is like tree.next.
+func (r *rows[T]) next(prefix, after string) (key string, v *T, ok bool) {
+	key, slot, ok := r.keys.next(prefix, after)
+	if ok {
+		v = r.at(slot)
+	}
+	return key, v, ok
+}
+
+// editedRows are the rows that the master changes. Unlike their snapshots, they find a key in a hash map.
+type editedRows[T any] struct {
+	rows[T]
+
+	slotOf map[string]uint32 // slot 0 stands for none
+	free   []uint32
+	// generation grows with each snapshot. snapshot is the latest, or nil if the rows have changed since.
+	generation uint64
+	snapshot   *rows[T]
+}
+
+func newRows[T any]() editedRows[T] {
+	return editedRows[T]{rows: rows[T]{keys: newTree[uint32]()}, slotOf: map[string]uint32{}}
+}
+
+func (r *editedRows[T]) get(key string) *T {
+	if slot := r.slotOf[key]; slot != 0 {
+		return r.at(slot)
+	}
+	return nil
+}
+
+// set sets the object of a key, and returns the one that it replaces.
+func (r *editedRows[T]) set(key string, v *T) (old *T, replaced bool) {
+	slot, replaced := r.slotOf[key]
+	if !replaced {
+		slot = uint32(len(r.slotOf) + 1) //nolint:gosec // memory runs out first
+		if n := len(r.free); n > 0 {
+			slot, r.free = r.free[n-1], r.free[:n-1]
+		}
+		r.slotOf[key] = slot
+		r.keys.set(key, slot)
+	}
+	return r.swap(slot, v), replaced
+}
+
+// delete removes a key, and returns its object.
+func (r *editedRows[T]) delete(key string) (old *T, found bool) {
+	slot, found := r.slotOf[key]
+	if !found {
+		return nil, false
+	}
+	delete(r.slotOf, key)
+	r.keys.delete(key)
+	old, r.free = r.swap(slot, nil), append(r.free, slot)
+	if len(r.slotOf) == 0 && len(r.free) > fanout { // neither maps nor slots shrink by themselves
+		r.slotOf, r.free, r.slots = map[string]uint32{}, nil, nil
+	}
+	return old, true
+}
+
+// swap puts an object into a slot, and returns what was there.
+func (r *editedRows[T]) swap(slot uint32, v *T) (old *T) {
+	if r.snapshot != nil {
+		r.snapshot, r.slots = nil, slices.Clone(r.slots)
+	}
+	top := int(slot / fanout / fanout / fanout)
+	if top == len(r.slots) {
+		r.slots = append(r.slots, nil)
+	}
+	upper := writable(&r.slots[top], r.generation)
+	middle := writable(&upper.items[slot/fanout/fanout%fanout], r.generation)
+	leaf := writable(&middle.items[slot/fanout%fanout], r.generation)
+	old, leaf.items[slot%fanout] = leaf.items[slot%fanout], v
+	return old
+}
+
+// writable returns a block that a generation may modify. It makes one if there is none, and copies one that snapshots may have.
+func writable[E any](at **block[E], generation uint64) *block[E] {
+	switch b := *at; {
+	case b == nil:
+		*at = &block[E]{generation: generation}
+	case b.generation != generation:
+		*at = &block[E]{generation, b.items}
+	}
+	return *at
+}
+
+// view returns a copy that never changes.
+func (r *editedRows[T]) view() *rows[T] {
+	if r.snapshot == nil {
+		r.snapshot = &rows[T]{keys: r.keys.view(), slots: r.slots}
+		r.generation++
+	}
+	return r.snapshot
+}
