@@ -73,8 +73,6 @@ func (w *world) traceMasterEvent(who string, event master.Event) {
 		t("AllocatorReady").num("generation", e.Generation).end()
 	case master.AllocatorDown:
 		t("AllocatorDown").end()
-	case master.Borrowed:
-		t("Borrowed").str("principal", e.Principal).end()
 	case master.AuthorizerDown:
 		t("AuthorizerDown").end()
 	case master.AuthorizerReady:

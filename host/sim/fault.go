@@ -245,9 +245,6 @@ func (w *world) stallAllocator(from, to time.Duration) bool {
 	})
 }
 
-// borrowed is how much memory a principal's open requests take after some faults. It leaves room for all tasks.
-const borrowed = 1 << 20
-
 // loseAuthorizer stops the master's authorizer for a while.
 func (l *leader) loseAuthorizer() {
 	if l.unauthorized {
@@ -255,7 +252,6 @@ func (l *leader) loseAuthorizer() {
 	}
 	l.unauthorized = true
 	l.post(master.AuthorizerDown{})
-	l.post(master.Borrowed{Principal: l.w.schedulers[0].principal, Bytes: borrowed}) // requests pile up
 	l.w.after(l.w.between(100*time.Millisecond, 10*time.Second), func() {
 		l.unauthorized = false
 		l.post(master.AuthorizerReady{})
