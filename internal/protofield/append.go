@@ -13,6 +13,13 @@ func appendTag(b []byte, n Number, t protowire.Type) []byte {
 
 // AppendHead appends what comes before the content of a string, bytes or message field of that length.
 func AppendHead(b []byte, n Number, length int) []byte {
+	if n < 16 && length < 128 { // as for most fields, one byte each
+		return append(b, byte(n)<<3|byte(BytesType), byte(length)) //nolint:gosec // they fit
+	}
+	return appendLongHead(b, n, length)
+}
+
+func appendLongHead(b []byte, n Number, length int) []byte {
 	return binary.AppendUvarint(appendTag(b, n, BytesType), uint64(length)) //nolint:gosec // it isn't negative
 }
 
@@ -22,7 +29,12 @@ func AppendBytes[T string | []byte](b []byte, n Number, content T) []byte {
 }
 
 // SizeBytes returns how many bytes AppendBytes appends for content of that length.
-func SizeBytes(n Number, length int) int { return protowire.SizeTag(n) + protowire.SizeBytes(length) }
+func SizeBytes(n Number, length int) int {
+	if n < 16 && length < 128 {
+		return 2 + length
+	}
+	return protowire.SizeTag(n) + protowire.SizeBytes(length)
+}
 
 // AppendVarint appends an integer or enum field.
 func AppendVarint(b []byte, n Number, v uint64) []byte {

@@ -174,6 +174,10 @@ func BenchmarkGetState500(b *testing.B) {
 	}
 }
 
+func BenchmarkGetState50000(b *testing.B) {
+	benchmarkRead(b, 50_000, nil, "POST", "/api/v1", `{"type":"GET_STATE"}`, "application/x-protobuf")
+}
+
 func BenchmarkLegacyState500(b *testing.B) { benchmarkRead(b, 500, nil, "GET", "/state", "", "") }
 
 func BenchmarkGetTasks100000OfOneUser(b *testing.B) {

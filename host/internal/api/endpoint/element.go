@@ -14,9 +14,6 @@ type Element struct {
 	Lists      []List
 }
 
-// maxKeptOfElement is like maxKept, for one Element.
-const maxKeptOfElement = 1 << 20
-
 // measure measures the element as a field with that number.
 func (e Element) measure(number protofield.Number, response *longResponse) (out measured, err error) {
 	out.number = number
@@ -28,7 +25,7 @@ func (e Element) measure(number protofield.Number, response *longResponse) (out 
 		return out, err
 	}
 	out.length = len(out.head) + len(out.tail)
-	m := measurer{left: maxKeptOfElement, response: response}
+	m := measurer{response: response}
 	err = m.lists(&out, e.Head.ProtoReflect().Descriptor(), e.Lists)
 	return out, err
 }

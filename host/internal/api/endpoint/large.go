@@ -99,11 +99,8 @@ func Large(w http.ResponseWriter, r *http.Request, media Media, response proto.M
 	})
 }
 
-// The length of a protobuf message comes before its content. So a response is created twice: first to measure it, and
-// then to write it. Lists that are short enough are kept, and thus created only once.
-
-// maxKept is how many bytes of a response are kept when it is measured.
-const maxKept = 4 << 20
+// The length of a protobuf message comes before its content. So a response is measured before it's written. Its lists are kept meanwhile if
+// there is room, and are otherwise created twice.
 
 // errChanged means that a list had other elements the second time. The client can just try again.
 var errChanged = errors.New("the content changed while it was sent")
@@ -118,21 +115,18 @@ type measured struct {
 	tail   []byte // the encoded fields after the parts
 }
 
-// measuredList is a List with its length. kept has the encoded list, unless the list is too long.
+// measuredList is a List with its length. kept has the encoded list, unless there was no room.
 type measuredList struct {
 	number protofield.Number
 	length int
-	kept   [][]byte // in pieces, because a growing slice leaves several times its size as garbage
+	kept   []*piece
 	list   List
 
 	response *longResponse
 }
 
-// measurer measures a response. left is how many more bytes it may keep.
-type measurer struct {
-	left     int
-	response *longResponse
-}
+// measurer measures a response.
+type measurer struct{ response *longResponse }
 
 // part measures a field of the message holder.
 func (m *measurer) part(holder protoreflect.MessageDescriptor, p Part) (measured, error) {
@@ -170,31 +164,36 @@ func (m *measurer) lists(out *measured, holder protoreflect.MessageDescriptor, a
 }
 
 func (m *measurer) list(number protofield.Number, list List) (measuredList, error) {
-	l, reported := measuredList{number: number, list: list, response: m.response}, 0
+	l, reported, keeping := measuredList{number: number, list: list, response: m.response}, 0, true
 	err := l.encode(func(data []byte) error {
-		if l.length += len(data); l.length <= m.left {
-			l.keep(data)
-		} else {
-			l.kept = nil
-		}
+		keeping = keeping && l.keep(data)
+		l.length += len(data)
 		if piece := l.length - reported; piece >= pieceSize {
 			reported = l.length
 			return m.response.measured(piece)
 		}
 		return nil
 	})
-	if l.kept != nil {
-		m.left -= l.length
-	}
 	return l, err
 }
 
-func (l *measuredList) keep(data []byte) {
-	last := len(l.kept) - 1
-	if last < 0 || len(l.kept[last])+len(data) > cap(l.kept[last]) {
-		l.kept, last = append(l.kept, make([]byte, 0, min(l.length, pieceSize))), last+1
+// keep puts data behind the l.length bytes that are kept. If there is no room, it drops them all and returns false.
+func (l *measuredList) keep(data []byte) bool {
+	for at := l.length % pieceSize; len(data) > 0; at = 0 {
+		if at == 0 {
+			p := l.response.borrow()
+			if p == nil {
+				for _, p := range l.kept {
+					l.response.giveBack(p)
+				}
+				l.kept = nil
+				return false
+			}
+			l.kept = append(l.kept, p)
+		}
+		data = data[copy(l.kept[len(l.kept)-1][at:], data):]
 	}
-	l.kept[last] = append(l.kept[last], data...)
+	return true
 }
 
 // encode calls do with one piece of the encoded list after another, until there is an error.
@@ -245,10 +244,12 @@ func (p *measured) write(b *pieces) error {
 
 func (l *measuredList) write(b *pieces) error {
 	if l.kept != nil || l.length == 0 {
-		for _, piece := range l.kept {
-			if err := b.add(piece); err != nil {
+		for i, p := range l.kept {
+			if err := b.add(p[:min(pieceSize, l.length-i*pieceSize)]); err != nil {
 				return err
 			}
+			l.response.giveBack(p)
+			l.kept[i] = nil
 		}
 		l.kept = nil
 		return nil
@@ -290,6 +291,9 @@ func (b *pieces) add(data []byte) error {
 }
 
 func (b *pieces) flush() error {
+	if len(b.buf) == 0 {
+		return nil
+	}
 	_, err := b.w.Write(b.buf)
 	b.buf = b.buf[:0]
 	return err

@@ -52,10 +52,16 @@ func respond(media endpoint.Media, part endpoint.Part, failed func() error) (*pi
 
 func noError() error { return nil }
 
-// A long list is never in memory as a whole, but the client gets a single message.
-func TestLongLists(t *testing.T) {
-	t.Parallel()
-	const many, few = 50_000, 100
+// A long list is created once if there is room, and twice otherwise. The client gets a single message.
+func TestLongLists(t *testing.T) { //nolint:paralleltest // see TakeAllPieces
+	checkLongLists(t, 1)
+	endpoint.TakeAllPieces(t)
+	checkLongLists(t, 2)
+}
+
+func checkLongLists(t *testing.T, passes int) {
+	t.Helper()
+	const many, few = 5000, 100
 	queued, queuedCreated := tasks("queued_tasks", few)
 	launched, launchedCreated := tasks("launched_tasks", many)
 	state := endpoint.Part{Name: "get_state", Parts: []endpoint.Part{
@@ -70,7 +76,7 @@ func TestLongLists(t *testing.T) {
 	if err != nil || out.largest > 1<<20 || out.Body.Len() < many*200 {
 		t.Errorf("protobuf: got %d bytes in pieces of up to %d, %v", out.Body.Len(), out.largest, err)
 	}
-	if queuedCreated() != 2*few || launchedCreated() != before+2*many {
+	if queuedCreated() != 2*few || launchedCreated() != before+passes*many {
 		t.Errorf("got %d and %d tasks, want the short list to be created once in each format", queuedCreated(), launchedCreated())
 	}
 	got := &agent.Response{}
@@ -104,8 +110,8 @@ func TestLongLists(t *testing.T) {
 }
 
 // If elements are missing, the client must not take the response for a whole one.
-func TestLargeResponsesThatFail(t *testing.T) {
-	t.Parallel()
+func TestLargeResponsesThatFail(t *testing.T) { //nolint:paralleltest // see TakeAllPieces
+	endpoint.TakeAllPieces(t)
 	down := errors.New("the authorizer is down")
 	for _, media := range []endpoint.Media{endpoint.JSON, endpoint.Protobuf} {
 		short, _ := tasks("queued_tasks", 1)
@@ -114,8 +120,8 @@ func TestLargeResponsesThatFail(t *testing.T) {
 			t.Errorf("%s: got %d bytes and %v, want only an error", media, out.Body.Len(), err)
 		}
 	}
-	for _, second := range []int{30_000, 30_001, 29_999} {
-		long, _ := tasks("queued_tasks", 30_000)
+	for _, second := range []int{3000, 3001, 2999} {
+		long, _ := tasks("queued_tasks", 3000)
 		other, _ := tasks("queued_tasks", second)
 		uses := 0
 		changing := endpoint.List{Name: "queued_tasks", Each: func(yield func(proto.Message) bool) {
@@ -127,8 +133,8 @@ func TestLargeResponsesThatFail(t *testing.T) {
 		}}
 		func() {
 			defer func() {
-				if aborted := recover() == http.ErrAbortHandler; aborted != (second != 30_000) {
-					t.Errorf("%d tasks instead of 30,000: aborted is %v", second, aborted)
+				if aborted := recover() == http.ErrAbortHandler; aborted != (second != 3000) {
+					t.Errorf("%d tasks instead of 3,000: aborted is %v", second, aborted)
 				}
 			}()
 			_, _ = respond(endpoint.Protobuf, endpoint.Part{Name: "get_tasks", Lists: []endpoint.List{changing}}, noError)

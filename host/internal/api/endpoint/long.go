@@ -22,8 +22,9 @@ type longResponse struct {
 	begun   bool            // some of the body has been sent
 	written int
 	largest int // of the pieces
-	kept    int // of the measured pieces
 	held    int
+	// borrowed counts the pieces that it has, and own those that are booked.
+	borrowed, own int
 }
 
 // newLongResponse returns a response that writes to w. Call done at its end.
@@ -86,12 +87,6 @@ func (l *longResponse) measured(piece int) error {
 	if err := l.created(piece); err != nil {
 		return err
 	}
-	if more := min(piece, maxKept-l.kept); more > 0 {
-		l.kept += more
-		if err := l.hold(more); err != nil {
-			return err
-		}
-	}
 	t := admit.From(l.ctx)
 	if class, seated := t.Seated(); seated && class == admit.Reads {
 		return t.Resume(class)
@@ -102,6 +97,7 @@ func (l *longResponse) measured(piece int) error {
 // done gives back the memory, and removes the deadline: a stream may follow.
 func (l *longResponse) done() {
 	_ = l.hold(-l.held) // it frees memory
+	lentPieces.Add(-int64(l.borrowed))
 	if l.written > buffered {
 		l.setDeadline(time.Time{})
 	}

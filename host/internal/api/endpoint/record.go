@@ -3,6 +3,7 @@ package endpoint
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -13,7 +14,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
-// LargeRecord begins a stream with a record like the response of Large. The record's length comes first, so a long one is
+// maxKept is the length up to which a record is sent in one piece.
+const maxKept = 4 << 20
+
+// LargeRecord begins a stream with a record like the response of Large. The record's length comes first, so a long one may be
 // created twice. As with Respond, an error after the first byte breaks the connection.
 func LargeRecord(w http.ResponseWriter, media Media, head proto.Message, part Part, failed func() error) error {
 	long := newLongResponse(w)
@@ -48,7 +52,7 @@ func (p Part) measure(media Media, head proto.Message, failed func() error, resp
 	if err != nil {
 		return 0, nil, err
 	}
-	m := measurer{left: maxKept, response: response}
+	m := measurer{response: response}
 	field, err := m.part(head.ProtoReflect().Descriptor(), p)
 	return len(start) + protofield.SizeBytes(field.number, field.length), func(w io.Writer) error {
 		b := &pieces{w: w, buf: start}
@@ -88,7 +92,8 @@ type countingWriter struct {
 // Write implements io.Writer.
 func (c *countingWriter) Write(p []byte) (int, error) {
 	if c.response != nil {
-		if err := c.response.measured(len(p)); err != nil {
+		kept := min(len(p), max(0, c.most-c.n))
+		if err := cmp.Or(c.response.hold(2*kept), c.response.measured(len(p))); err != nil {
 			return 0, err
 		}
 	}

@@ -144,6 +144,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 
 // look calls write with the current state as the caller may see it.
 func (e *Endpoints) look(r *http.Request, who auth.Principal, write func(*view.Viewer) error) error {
+	defer e.Feed.Keep(r.Context(), who.Name)()
 	state, err := e.Changes.State()
 	if err != nil {
 		return err

@@ -28,13 +28,16 @@ type resourceField struct {
 
 func (f *resourceField) append(b []byte, r resource.Resources) []byte {
 	for i := range f.recent {
-		if f.recent[i].Equal(r) && r.PersistentVolumes().IsEmpty() { // equal volumes can have other creators and paths
+		if f.recent[i].Equal(r) {
 			return append(b, f.encoded[i]...)
 		}
 	}
 	start := len(b)
 	for _, m := range wire.ToMesos(r, f.format) {
 		b = appendMessage(protofield.AppendHead(b, f.number, proto.Size(m)), m)
+	}
+	if !r.PersistentVolumes().IsEmpty() { // equal volumes can have other creators and paths
+		return b
 	}
 	f.recent[f.oldest], f.encoded[f.oldest] = r, append(f.encoded[f.oldest][:0], b[start:]...)
 	f.oldest = (f.oldest + 1) % len(f.recent)

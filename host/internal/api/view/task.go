@@ -63,6 +63,7 @@ func EncodedTasks(all iter.Seq[*master.Task]) iter.Seq[[]byte] {
 		for page := range Pages(all) {
 			for few := range slices.Chunk(page, 32) {
 				master.Prefetch(few)
+				prefetchResources(few)
 				for _, t := range few {
 					if b = resources.append(appendTask(b[:0], t), t.Resources); !yield(b) {
 						return
@@ -71,6 +72,16 @@ func EncodedTasks(all iter.Seq[*master.Task]) iter.Seq[[]byte] {
 			}
 		}
 	}
+}
+
+// prefetchResources is like master.Prefetch, for the resources of the tasks.
+//
+//go:noinline
+func prefetchResources(tasks []*master.Task) (sum int) {
+	for _, t := range tasks {
+		sum += t.Resources.Len()
+	}
+	return sum
 }
 
 // appendTask appends a Task without its resources.
@@ -123,9 +134,10 @@ func appendStatus(b []byte, t *master.Task, status []byte) []byte {
 			break
 		}
 	}
-	size := sizeOfID(t.ID) + sizeOfID(t.Agent) + len(status)
+	id := sizeOfID(t.ID)
+	size := id + sizeOfID(t.Agent) + len(status)
 	if ownExecutor {
-		size += sizeOfID(t.ID)
+		size += id
 	}
 	b = appendID(protofield.AppendHead(b, taskStatuses, size), statusTask, t.ID)
 	b = appendID(append(b, status...), statusAgent, t.Agent)

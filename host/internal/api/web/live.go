@@ -128,6 +128,7 @@ func (s *stream) run(ctx context.Context) {
 
 // update sends what has changed. It's a read until it writes. Until it returns, c and the page's views keep old tasks in memory.
 func (s *stream) update(ctx context.Context, c *census.Census) error {
+	defer s.Feed.Keep(ctx, s.who.Name)()
 	ticket := admit.From(ctx)
 	if err := ticket.Resume(admit.Reads); err != nil {
 		return err

@@ -1,0 +1,43 @@
+package endpoint
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// piece has a part of an encoded list, from when it's measured until it's written.
+type piece [pieceSize]byte
+
+const (
+	// maxPieces limits the pieces of all responses to 64 MiB, which is enough for about 130,000 tasks. They aren't booked, because they only save
+	// time: a reader must not be shed for them.
+	maxPieces = 64 << 20 / pieceSize
+	// ownPieces is how many a response can have whatever others have. Those are booked.
+	ownPieces = 8
+)
+
+var (
+	lentPieces atomic.Int64
+	freePieces = sync.Pool{New: func() any { return new(piece) }}
+)
+
+// borrow returns a piece, or nil if there is no room.
+func (l *longResponse) borrow() *piece {
+	switch {
+	case l.borrowed >= ownPieces && lentPieces.Load() >= maxPieces:
+		return nil
+	case l.borrowed == l.own && l.own < ownPieces:
+		if l.own++; l.hold(pieceSize) != nil {
+			return nil
+		}
+	}
+	l.borrowed++
+	lentPieces.Add(1)
+	return freePieces.Get().(*piece) //nolint:forcetypeassert // it has nothing else
+}
+
+func (l *longResponse) giveBack(p *piece) {
+	l.borrowed--
+	lentPieces.Add(-1)
+	freePieces.Put(p)
+}
