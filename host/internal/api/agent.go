@@ -32,7 +32,6 @@ type AgentConfig struct {
 func NewAgent(c AgentConfig) http.Handler {
 	c.fill()
 	daemon := c.about("agent", agentapi.RealmRead, agentMetrics(c.Agent))
-	reading := endpoint.NewAllowance(maxReading)
 	if c.Providers != nil {
 		daemon.AddMetrics = c.addProviderMetrics
 	}
@@ -41,8 +40,7 @@ func NewAgent(c AgentConfig) http.Handler {
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, c.Gate, c.Log),
-		Agent: c.Agent, Control: c.Control, Calls: cmp.Or(c.Calls, endpoint.NewCalls()), Reading: reading, About: daemon,
-		Large:     endpoint.NewAllowance(maxReadingLarge),
+		Agent: c.Agent, Control: c.Control, Calls: cmp.Or(c.Calls, endpoint.NewCalls()), About: daemon,
 		Providers: c.Providers, Log: c.Log,
 	}).Routes()...)
 	mux.Handle(c.Extra...)

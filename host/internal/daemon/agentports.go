@@ -20,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -188,12 +189,11 @@ type authorizerPort struct {
 	daemon *agentDaemon
 	ctx    context.Context //nolint:containedctx // ends with the agent
 	// decoded limits the questions of each principal that are in memory in decoded form, which can be many times as large.
-	decoded *auth.Shares
+	decoded *turn.Lines
 }
 
 func newAuthorizerPort(ctx context.Context, a *agentDaemon) authorizerPort {
-	const atOnce = 16
-	return authorizerPort{daemon: a, ctx: ctx, decoded: auth.NewShares(atOnce)}
+	return authorizerPort{daemon: a, ctx: ctx, decoded: &turn.Lines{}}
 }
 
 func (p authorizerPort) Authorize(q agent.Authorize) {
@@ -217,9 +217,10 @@ func (p authorizerPort) Authorize(q agent.Authorize) {
 
 // ask returns the ways in which the authorizer lets a task run, and waits for the authorizer if it is down.
 func (p authorizerPort) ask(ctx context.Context, q agent.Authorize) (runas.Trusts, error) {
+	const atOnce = 16
 	var down *auth.UnavailableError
 	for {
-		done, err := p.decoded.Take(ctx, auth.Principal{Name: q.Principal}, 1)
+		done, err := p.decoded.Take(ctx, q.Principal, atOnce)
 		switch {
 		case err != nil && down != nil:
 			return 0, down

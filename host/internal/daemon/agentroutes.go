@@ -29,7 +29,7 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 		Calls: a.executors.calls,
 		Common: api.Common{
 			Disabled: a.conf.DisabledEndpoints, Gate: a.gate, Audit: audit,
-			Authenticator: ways.Authenticator, OpenRequests: httpConnections() / 4, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: flags(a.conf), Started: a.started,
+			Authenticator: ways.Authenticator, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: flags(a.conf), Started: a.started,
 			Metrics: []metrics.Source{a.metrics}, Registry: registry, Extra: append(plugins.routes(), a.executorRoute()),
 			Log: a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
 		},

@@ -38,11 +38,11 @@ func (a *agentDaemon) executorRoute() endpoint.Route {
 			guarded = a.durable.Guarded()
 		}
 		return guarded && a.conf.AuthenticateHTTPExecutors
-	}, httpConnections()/4, nil)
+	})
 }
 
 // AwaitRoom implements executorapi.Agent.
-func (a *agentDaemon) AwaitRoom(ctx context.Context, _ string) error {
+func (a *agentDaemon) AwaitRoom(ctx context.Context) error {
 	return a.client.AwaitRoom(ctx)
 }
 
@@ -60,7 +60,7 @@ func (a *agentDaemon) listenForExecutors() (err error) {
 	}
 	a.executors.socket = path
 	l := a.executors.sockets.Listener()
-	handler := a.executors.api.Handler(func() bool { return true }, connectionsOn(l)/4, nil)
+	handler := a.executors.api.Handler(a.gate)
 	a.executors.web, err = serveHTTP(l, handler, a.measured, secured{}, a.Log)
 	return err
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/events"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -57,11 +57,6 @@ type Config struct {
 	Providers *provider.Manager
 	// Calls reads the calls of clients.
 	Calls *endpoint.Calls
-	// Reading limits how many responses with the whole state each principal may be reading at a time. A response that
-	// nobody reads keeps an old state in memory.
-	Reading *endpoint.Allowance
-	// Large limits how many of those responses can contain large tasks or executors; see endpoint.Room. It may be nil.
-	Large *endpoint.Allowance
 	// Feed has the changes of the state machine.
 	Feed        *Feed
 	Subscribers *events.Subscribers
@@ -73,31 +68,13 @@ type Config struct {
 // Endpoints serves the agent's endpoints. It is safe for concurrent use.
 type Endpoints struct {
 	Config
-	calls   []call
-	owners  owners
-	streams *endpoint.Allowance
-	// fast limits the outputs that are sent in large pieces.
-	fast *auth.Shares
-	// listing lets one listing of each principal work at a time; see inTurn.
-	listing *endpoint.Allowance
-	// opening lets each principal look up one path in a sandbox at a time; see openTurn.
-	opening turn.Lines
-	// viewing lets each principal's reads of the state take turns; see pacer.
-	viewing *endpoint.Allowance
-	// downloads is for fileapi.Reader.
-	downloads *endpoint.Allowance
-	// deciding limits how many of a principal's calls about containers are looked up and authorized at a time. Each call adds up the resources of an
-	// executor's tasks, and keeps a decoded framework in memory until the authorizer has answered.
-	deciding *endpoint.Allowance
+	calls  []call
+	owners owners
 }
 
 // New returns Endpoints.
 func New(c Config) *Endpoints {
-	e := &Endpoints{
-		Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}, streams: endpoint.NewAllowance(maxStreams),
-		fast: auth.NewShares(maxFast), listing: endpoint.NewAllowance(1), viewing: endpoint.NewAllowance(1), downloads: endpoint.NewAllowance(1),
-		deciding: endpoint.NewAllowance(int64(endpoint.MaxDecoding())),
-	}
+	e := &Endpoints{Config: c, owners: owners{names: map[string]string{}, mu: new(sync.Mutex)}}
 	e.calls = slices.Concat(e.table(), e.containerCalls(), e.providerCalls()) // these methods copy some of the fields above
 	return e
 }
@@ -105,13 +82,16 @@ func New(c Config) *Endpoints {
 // Routes returns the endpoints.
 func (e *Endpoints) Routes() []endpoint.Route {
 	routes := []endpoint.Route{
-		{Path: "/api/v1", Methods: []string{http.MethodPost}, Realm: RealmWrite, Also: e.executorOf, Body: endpoint.MessageOrStream, Handler: e.operator},
-		{Path: "/api/v1/resource_provider", Methods: []string{http.MethodPost}, Realm: realmProvider, Handler: e.providerCall},
+		{
+			Path: "/api/v1", Methods: []string{http.MethodPost}, Realm: RealmWrite, Also: e.executorOf, Body: endpoint.MessageOrStream,
+			Class: endpoint.ByType, Handler: e.operator,
+		},
+		{Path: "/api/v1/resource_provider", Methods: []string{http.MethodPost}, Realm: realmProvider, Class: endpoint.In(admit.Agents), Handler: e.providerCall},
 		endpoint.Unserved("/profiler/start", RealmWrite),
 		endpoint.Unserved("/profiler/stop", RealmWrite),
 		endpoint.Unserved("/memory-profiler", RealmWrite),
 	}
-	routes = append(routes, endpoint.Route{Path: "/api/v1/events", Methods: []string{http.MethodPost}, Realm: RealmRead, Handler: e.subscribe})
+	routes = append(routes, endpoint.Route{Path: "/api/v1/events", Methods: []string{http.MethodPost}, Realm: RealmRead, Class: endpoint.ByType, Handler: e.subscribe})
 	routes = append(routes, e.volumeRoutes()...)
 	for _, c := range e.calls {
 		if c.older != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
@@ -32,8 +33,8 @@ type call struct {
 	// consume answers a call whose request is a stream of messages.
 	consume func(http.ResponseWriter, *http.Request, auth.Principal, *agent.Call, *callStream) error
 
-	// reads is set if fill can make a long response. It then counts as a read until the client has it.
-	reads bool
+	// class is the call's class at the gate. Calls that take no time have none: they stay where short calls enter.
+	class admit.Class
 	// streamsResponse is set if the response is a stream of messages.
 	streamsResponse bool
 	// executors is set if executors can make the call with their tokens.
@@ -45,24 +46,24 @@ func (e *Endpoints) table() []call {
 	return []call{
 		{kind: agent.Call_GET_HEALTH, fill: e.health},
 		{kind: agent.Call_GET_VERSION, fill: e.version},
-		{kind: agent.Call_GET_METRICS, needs: "get_metrics", write: e.metrics},
+		{kind: agent.Call_GET_METRICS, class: admit.Reads, needs: "get_metrics", write: e.metrics},
 		{kind: agent.Call_GET_FLAGS, fill: e.flags},
 		{kind: agent.Call_GET_LOGGING_LEVEL, fill: e.loggingLevel},
-		{kind: agent.Call_SET_LOGGING_LEVEL, needs: "set_logging_level", write: e.setLoggingLevel},
+		{kind: agent.Call_SET_LOGGING_LEVEL, class: admit.Changes, needs: "set_logging_level", write: e.setLoggingLevel},
 		{kind: agent.Call_GET_AGENT, fill: e.agent},
-		{kind: agent.Call_GET_STATE, path: "/state", list: listState, older: e.state},
-		{kind: agent.Call_GET_OPERATIONS, write: e.operations},
-		{kind: agent.Call_GET_TASKS, list: listTasks},
-		{kind: agent.Call_GET_EXECUTORS, list: listExecutors},
-		{kind: agent.Call_GET_FRAMEWORKS, list: listFrameworks},
-		{kind: agent.Call_GET_CONTAINERS, path: "/containers", write: e.getContainers, older: e.containers},
+		{kind: agent.Call_GET_STATE, class: admit.Reads, path: "/state", list: listState, older: e.state},
+		{kind: agent.Call_GET_OPERATIONS, class: admit.Reads, write: e.operations},
+		{kind: agent.Call_GET_TASKS, class: admit.Reads, list: listTasks},
+		{kind: agent.Call_GET_EXECUTORS, class: admit.Reads, list: listExecutors},
+		{kind: agent.Call_GET_FRAMEWORKS, class: admit.Reads, list: listFrameworks},
+		{kind: agent.Call_GET_CONTAINERS, class: admit.Reads, path: "/containers", write: e.getContainers, older: e.containers},
 		{path: "/monitor/statistics", older: e.statistics},
 		{path: "/containerizer/debug", older: e.pending},
-		{kind: agent.Call_LIST_FILES, needs: "list_files", path: "/files/browse", write: e.listFiles, older: e.browse},
-		{kind: agent.Call_READ_FILE, needs: "read_file", path: "/files/read", fill: e.readFile, reads: true, older: e.files().Read},
+		{kind: agent.Call_LIST_FILES, class: admit.Reads, needs: "list_files", path: "/files/browse", write: e.listFiles, older: e.browse},
+		{kind: agent.Call_READ_FILE, class: admit.Reads, needs: "read_file", path: "/files/read", fill: e.readFile, older: e.files().Read},
 		{path: "/files/download", older: e.files().Download},
 		{path: "/files/debug", older: e.debug},
-		{kind: agent.Call_PRUNE_IMAGES, write: e.pruneImages},
+		{kind: agent.Call_PRUNE_IMAGES, class: admit.Changes, write: e.pruneImages},
 	}
 }
 
@@ -94,11 +95,9 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 	if who.Executor != "" && !c.executors {
 		return endpoint.Errorf(http.StatusForbidden, "An executor's token is only for the containers nested in its own, not for %s", c.kind)
 	}
-	release, err := e.admit(r.Context(), who, c)
-	if err != nil {
+	if err := endpoint.Enter(r.Context(), c.class); err != nil {
 		return err
 	}
-	defer release()
 	response := &agent.Response{Type: agent.Response_Type(agent.Response_Type_value[message.GetType().String()]).Enum()}
 	switch {
 	case c.fill != nil:
@@ -107,7 +106,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 		}
 		return endpoint.Message(w, r, media, response)
 	case c.list != nil:
-		v, done, err := e.viewer(r.Context(), w, who)
+		v, done, err := e.viewer(r.Context(), who)
 		if err != nil {
 			return err
 		}
@@ -129,17 +128,6 @@ func dropOtherFields(c *agent.Call) {
 			m.Clear(field)
 		}
 	}
-}
-
-// admit waits until a call may begin, if its kind has a limit. Call release after the response is written.
-func (e *Endpoints) admit(ctx context.Context, who auth.Principal, c call) (release func(), err error) {
-	switch {
-	case c.streamsResponse:
-		return e.streams.Admit(ctx, who)
-	case c.reads:
-		return e.Reading.Admit(ctx, who)
-	}
-	return func() {}, nil
 }
 
 func (e *Endpoints) health(_ *http.Request, _ auth.Principal, _ *agent.Call, r *agent.Response) error {

@@ -2,7 +2,6 @@ package agentapi
 
 import (
 	"context"
-	"iter"
 	"net/http"
 	"slices"
 
@@ -53,38 +52,19 @@ func messageOf(c container) *v1.Response_GetContainers_Container {
 	return m
 }
 
-// fitting yields each container once the response has room for it: a tenant can make the name of an executor megabytes long. failed
-// returns an error if some are missing.
-func fitting(ctx context.Context, room *endpoint.Room, all []container) (each iter.Seq[container], failed func() error) {
-	var err error
-	return func(yield func(container) bool) {
-		for _, c := range all {
-			if x := c.own(); x != nil && err == nil {
-				err = room.Make(ctx, len(x.Name)+len(x.Source))
-			}
-			if err != nil || !yield(c) {
-				return
-			}
-		}
-	}, func() error { return err }
-}
-
 // running returns the running containers that the caller may see, with what they use.
 func (e *Endpoints) running(ctx context.Context, who auth.Principal, which selection) ([]container, error) {
 	all, ids, err := e.visible(ctx, who, which)
-	if err == nil {
-		e.addUsage(ctx, all, ids)
+	if err != nil || len(ids) == 0 {
+		return all, err
 	}
-	return all, err
+	return all, askPlugins(ctx, func() error { e.addUsage(ctx, all, ids); return nil })
 }
 
 // addUsage adds what the containers use. As in Mesos, it omits what can't be measured and logs why: a list without some
 // figures is better than no list.
 func (e *Endpoints) addUsage(ctx context.Context, all []container, ids []string) {
-	if len(ids) == 0 {
-		return
-	}
-	// Isolators keep measuring if the call is canceled. So a client that hangs up must not get its turn back before they're done.
+	// Isolators keep measuring if the call is canceled. So a client that hangs up must not get its seat back before they're done.
 	usage, err := e.Agent.Usage(context.WithoutCancel(ctx), ids)
 	if err != nil {
 		e.Log.Warn("container usage is incomplete", "error", err)
@@ -136,19 +116,14 @@ func (e *Endpoints) statistics(w http.ResponseWriter, r *http.Request, who auth.
 }
 
 func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who auth.Principal, withStatus bool, which selection) error {
-	room, done, err := e.beginRead(r.Context(), w, who)
-	if err != nil {
-		return err
-	}
-	defer done()
+	defer e.Feed.Keep(r.Context(), who.Name)()
 	all, err := e.running(r.Context(), who, which)
 	if err != nil {
 		return err
 	}
-	each, failed := fitting(r.Context(), room, all)
-	return endpoint.DocumentOrError(w, r, func(doc *document.Writer) error {
+	return endpoint.Document(w, r, func(doc *document.Writer) {
 		doc.BeginList("")
-		for c := range each {
+		for _, c := range all {
 			if !withStatus && c.usage == nil {
 				continue
 			}
@@ -173,27 +148,21 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 			doc.End()
 		}
 		doc.EndList()
-		return failed()
 	})
 }
 
 // getContainers answers GET_CONTAINERS.
 func (e *Endpoints) getContainers(w http.ResponseWriter, r *http.Request, who auth.Principal, call *v1.Call, media endpoint.Media) error {
-	room, done, err := e.beginRead(r.Context(), w, who)
-	if err != nil {
-		return err
-	}
-	defer done()
+	defer e.Feed.Keep(r.Context(), who.Name)()
 	asked := call.GetGetContainers()
 	all, err := e.running(r.Context(), who, selection{nested: asked.GetShowNested(), standalone: asked.GetShowStandalone()})
 	if err != nil {
 		return err
 	}
-	each, failed := fitting(r.Context(), room, all)
 	part := endpoint.Part{Name: "get_containers", Lists: []endpoint.List{
-		{Name: "containers", Each: endpoint.Messages(each, messageOf), OmitEmpty: true},
+		{Name: "containers", Each: endpoint.Messages(slices.Values(all), messageOf), OmitEmpty: true},
 	}}
-	return endpoint.Large(w, r, media, &v1.Response{Type: v1.Response_GET_CONTAINERS.Enum()}, part, failed)
+	return endpoint.Large(w, r, media, &v1.Response{Type: v1.Response_GET_CONTAINERS.Enum()}, part, func() error { return nil })
 }
 
 // writeGPUs lists a container's GPUs next to its statistics, where Mesos has no fields for them.

@@ -16,7 +16,7 @@ import (
 
 // files returns the reader of sandboxes and of the log.
 func (e *Endpoints) files() fileapi.Reader {
-	return fileapi.Reader{Open: e.open, Reading: e.Reading, Downloads: e.downloads}
+	return fileapi.Reader{Open: e.open}
 }
 
 // browse answers /files/browse.
@@ -25,22 +25,12 @@ func (e *Endpoints) browse(w http.ResponseWriter, r *http.Request, who auth.Prin
 	if err != nil {
 		return err
 	}
-	done, err := e.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
 	files, err := e.list(r, who, p)
 	if err != nil {
 		return fileapi.Error(err, "", "browse")
 	}
 	defer files.close()
-	out, err := e.inTurn(w, r, who)
-	if err != nil {
-		return err
-	}
-	defer out.end()
-	return endpoint.DocumentOrError(out, r, func(doc *document.Writer) error {
+	return endpoint.DocumentOrError(w, r, func(doc *document.Writer) error {
 		doc.BeginList("")
 		for file := range files.each {
 			doc.Begin("")
@@ -87,16 +77,11 @@ func (e *Endpoints) debug(w http.ResponseWriter, r *http.Request, who auth.Princ
 	if err != nil {
 		return endpoint.AccessError(err)
 	}
-	done, err := e.Reading.Admit(r.Context(), who)
+	s, err := e.currentState()
 	if err != nil {
 		return err
 	}
-	defer done()
-	s, err := e.currentState() // not before the wait: each request would keep another old state in memory
-	if err != nil {
-		return err
-	}
-	paths, v := map[string]string{}, &viewer{pace: e.pacer(who)}
+	paths, v := map[string]string{}, &viewer{}
 	for box := range sandboxes(s) {
 		if !view.Allows(r.Context(), executorObject(s, v.frameworkObject(box.framework), box.executor)) {
 			continue

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/internal/stdin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -35,6 +36,7 @@ func (e *Endpoints) attachInput(w http.ResponseWriter, r *http.Request, who auth
 	if err != nil {
 		return err
 	}
+	admit.From(r.Context()).Pause()
 	input, err := e.Agent.Attacher().Input(r.Context(), t.id)
 	if errors.Is(err, containerizer.ErrUnknownContainer) || errors.Is(err, containerizer.ErrNoInput) && t.hadInput {
 		input, err = lateInput{}, nil

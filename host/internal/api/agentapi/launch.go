@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -74,6 +75,7 @@ func (e *Endpoints) launch(r *http.Request, who auth.Principal, call *v1.Call, a
 		const free, copies = 8 << 10, 3
 		l.Size = copies * max(proto.Size(asked)-free, 0)
 	}
+	admit.From(r.Context()).Pause() // the launch has its own queues, and may download for minutes
 	c, err := e.Agent.Launched().Launch(r.Context(), l.Launch)
 	switch {
 	case err == nil, errors.Is(err, adhoc.ErrExists):
@@ -89,11 +91,6 @@ func (e *Endpoints) launch(r *http.Request, who auth.Principal, call *v1.Call, a
 // permitLaunch finds a container's parent, and returns an error unless the caller may launch the container. The error is adhoc.ErrExists if
 // a task or an executor already has that name. lacking is the agent's State.Lacking.
 func (e *Endpoints) permitLaunch(r *http.Request, who auth.Principal, call *v1.Call, l *launching) (lacking string, err error) {
-	leave, err := e.deciding.Admit(r.Context(), who)
-	if err != nil {
-		return "", err
-	}
-	defer leave()
 	s, err := e.currentState()
 	if err != nil {
 		return "", err

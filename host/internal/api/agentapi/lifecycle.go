@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
@@ -19,17 +20,17 @@ import (
 // containerCalls returns the calls about one container. Each needs the field with its own name.
 func (e *Endpoints) containerCalls() []call {
 	calls := []call{
-		{kind: v1.Call_LAUNCH_CONTAINER, write: e.launchContainer},
-		{kind: v1.Call_LAUNCH_NESTED_CONTAINER, write: e.launchContainer},
-		{kind: v1.Call_WAIT_CONTAINER, fill: e.waitContainer},
-		{kind: v1.Call_WAIT_NESTED_CONTAINER, fill: e.waitNestedContainer},
-		{kind: v1.Call_KILL_CONTAINER, write: e.killContainer},
-		{kind: v1.Call_KILL_NESTED_CONTAINER, write: e.killContainer},
-		{kind: v1.Call_REMOVE_CONTAINER, write: e.removeContainer},
-		{kind: v1.Call_REMOVE_NESTED_CONTAINER, write: e.removeContainer},
-		{kind: v1.Call_LAUNCH_NESTED_CONTAINER_SESSION, write: e.launchSession, streamsResponse: true},
-		{kind: v1.Call_ATTACH_CONTAINER_OUTPUT, write: e.attachOutput, streamsResponse: true},
-		{kind: v1.Call_ATTACH_CONTAINER_INPUT, consume: e.attachInput},
+		{kind: v1.Call_LAUNCH_CONTAINER, class: admit.Changes, write: e.launchContainer},
+		{kind: v1.Call_LAUNCH_NESTED_CONTAINER, class: admit.Changes, write: e.launchContainer},
+		{kind: v1.Call_WAIT_CONTAINER, class: admit.Streams, fill: e.waitContainer},
+		{kind: v1.Call_WAIT_NESTED_CONTAINER, class: admit.Streams, fill: e.waitNestedContainer},
+		{kind: v1.Call_KILL_CONTAINER, class: admit.Changes, write: e.killContainer},
+		{kind: v1.Call_KILL_NESTED_CONTAINER, class: admit.Changes, write: e.killContainer},
+		{kind: v1.Call_REMOVE_CONTAINER, class: admit.Changes, write: e.removeContainer},
+		{kind: v1.Call_REMOVE_NESTED_CONTAINER, class: admit.Changes, write: e.removeContainer},
+		{kind: v1.Call_LAUNCH_NESTED_CONTAINER_SESSION, class: admit.Streams, write: e.launchSession, streamsResponse: true},
+		{kind: v1.Call_ATTACH_CONTAINER_OUTPUT, class: admit.Streams, write: e.attachOutput, streamsResponse: true},
+		{kind: v1.Call_ATTACH_CONTAINER_INPUT, class: admit.Streams, consume: e.attachInput},
 	}
 	for i, c := range calls {
 		calls[i].needs, calls[i].executors = endpoint.Name(strings.ToLower(c.kind.String())), true
@@ -67,6 +68,7 @@ func (e *Endpoints) wait(r *http.Request, who auth.Principal, call *v1.Call, id 
 	if err != nil {
 		return nil, err
 	}
+	admit.From(r.Context()).Pause()
 	select {
 	case <-life.Ended():
 		return endMessage(life.End()), nil

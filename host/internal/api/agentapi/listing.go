@@ -16,12 +16,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/fileapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
 
 // pageSize is how many files of a directory are in memory at a time.
 const pageSize = 4096
+
+// entryBytes estimates the memory for a file of a page.
+const entryBytes = 512
 
 // listing reads the files in a directory. A task may have created millions, so they are read while the response is
 // written.
@@ -31,6 +35,8 @@ type listing struct {
 	owners   owners
 	canceled func() error // returns an error if the client has disconnected
 	err      error        // why files are missing
+	ticket   *admit.Ticket
+	booked   int // how many files the ticket is charged for
 }
 
 // entry is one file in a listing.
@@ -46,7 +52,7 @@ func (e *Endpoints) list(r *http.Request, who auth.Principal, p string) (*listin
 	if err != nil {
 		return nil, err
 	}
-	l := &listing{dir: f, path: p, owners: e.owners, canceled: r.Context().Err}
+	l := &listing{dir: f, path: p, owners: e.owners, canceled: r.Context().Err, ticket: admit.From(r.Context())}
 	if !info.IsDir() {
 		l.close()
 		l.dir = nil
@@ -68,6 +74,12 @@ func (l *listing) each(yield func(entry) bool) {
 	}
 	for l.dir != nil && l.err == nil {
 		page, err := l.dir.ReadDir(pageSize)
+		if len(page) > l.booked {
+			if l.err = l.ticket.Hold(int64(len(page)-l.booked) * entryBytes); l.err != nil {
+				return
+			}
+			l.booked = len(page)
+		}
 		slices.SortFunc(page, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 		for _, item := range page {
 			info, err := item.Info()
@@ -93,26 +105,16 @@ func (l *listing) each(yield func(entry) bool) {
 
 // listFiles answers LIST_FILES.
 func (e *Endpoints) listFiles(w http.ResponseWriter, r *http.Request, who auth.Principal, c *agent.Call, media endpoint.Media) error {
-	done, err := e.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
 	files, err := e.list(r, who, c.GetListFiles().GetPath())
 	if err != nil {
 		return fileapi.Error(err, "", "list")
 	}
 	defer files.close()
-	out, err := e.inTurn(w, r, who)
-	if err != nil {
-		return err
-	}
-	defer out.end()
 	body := endpoint.Part{Name: "list_files", Lists: []endpoint.List{
 		{Name: "file_infos", Each: endpoint.Messages(files.each, entry.message), OmitEmpty: true},
 	}}
 	response := &agent.Response{Type: agent.Response_LIST_FILES.Enum()}
-	return endpoint.Large(out, r, media, response, body, func() error { return files.err })
+	return endpoint.Large(w, r, media, response, body, func() error { return files.err })
 }
 
 func (e entry) message() *mesos.FileInfo {

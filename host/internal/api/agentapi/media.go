@@ -4,11 +4,11 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
@@ -25,10 +25,10 @@ const maxRecord = 256 << 10
 // A stream is charged recordMemory from the first time that a record exceeds freeRecord, because its reader keeps the buffer.
 const freeRecord, recordMemory = 16 << 10, maxRecord * 5 / 4
 
-// chargedBody is the body of a stream. It calls charge before the reader's buffer grows large.
+// chargedBody is the body of a stream. It charges the request's ticket before the reader's buffer grows large.
 type chargedBody struct {
 	from    io.Reader
-	charge  func() error
+	ticket  *admit.Ticket
 	charged bool
 	read    int // of the current record, give or take what the reader has buffered
 }
@@ -36,7 +36,7 @@ type chargedBody struct {
 // Read implements io.Reader.
 func (b *chargedBody) Read(p []byte) (int, error) {
 	if b.read > freeRecord && !b.charged {
-		if err := b.charge(); err != nil {
+		if err := b.ticket.Hold(recordMemory); err != nil {
 			return 0, err
 		}
 		b.charged = true
@@ -57,7 +57,7 @@ type callStream struct {
 func (s *callStream) next() (call *agent.Call, done func(), err error) {
 	s.body.read = 0
 	record, err := s.records.Next()
-	if refusal, ok := errors.AsType[*endpoint.Error](err); ok {
+	if refusal, ok := errors.AsType[*admit.Refusal](err); ok {
 		return nil, nil, refusal
 	}
 	if errors.Is(err, io.EOF) {
@@ -82,25 +82,13 @@ func (e *Endpoints) readCall(w http.ResponseWriter, r *http.Request, who auth.Pr
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	release, err := e.streams.Admit(r.Context(), who)
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	body := &chargedBody{from: r.Body, charge: func() error { return e.Calls.Budget.AwaitBuffer(r.Context(), who.Name, recordMemory) }}
-	leave := sync.OnceFunc(func() {
-		if release(); body.charged {
-			e.Calls.Budget.AddBuffer(who.Name, -recordMemory)
-		}
-	})
+	body := &chargedBody{from: r.Body, ticket: admit.From(r.Context())}
+	body.ticket.Pause() // until the first record has arrived
 	rest = &callStream{body, recordio.NewReader(body, maxRecord), func(record []byte, into *agent.Call) (func(), error) {
 		return e.Calls.Decode(r.Context(), who, media, record, into)
 	}}
-	call, decoded, err := e.readFirst(http.NewResponseController(w), rest)
-	if err != nil {
-		leave()
-		return nil, nil, nil, err
-	}
-	return call, rest, func() { decoded(); leave() }, nil
+	call, done, err = e.readFirst(http.NewResponseController(w), rest)
+	return call, rest, done, err
 }
 
 // readFirst reads the call at the beginning of a stream. It has as much time as any other call.

@@ -21,7 +21,7 @@ import (
 // the roles of their resources.
 func (e *Endpoints) operations(w http.ResponseWriter, r *http.Request, who auth.Principal, _ *agent.Call, media endpoint.Media) error {
 	ctx := r.Context()
-	v, done, err := e.viewer(ctx, w, who)
+	v, done, err := e.viewer(ctx, who)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,6 @@ func (e *Endpoints) operations(w http.ResponseWriter, r *http.Request, who auth.
 			if !v.owner(ctx, o) {
 				continue
 			}
-			v.count(len(o.Info) + len(o.Converted))
 			if m := operationMessage(o, v.state.AgentID); seesRoles(ctx, roles, m.GetInfo()) && !yield(m) {
 				return
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -21,12 +22,10 @@ import (
 )
 
 const (
-	// maxStreams is how many streams of input and output each principal can have.
-	maxStreams = 128
-	// A record starts with room for firstPiece bytes, and grows to usualPiece if there is more output. Each principal can have maxFast
-	// streams whose records grow further, to lastPiece.
-	firstPiece, usualPiece, lastPiece = 4 << 10, 16 << 10, 128 << 10
-	maxFast                           = 8
+	// A record starts with room for firstPiece bytes, and grows to lastPiece if there is more output.
+	firstPiece, lastPiece = 4 << 10, 128 << 10
+	// pieceCopies is how many times its size a piece takes in memory, with its encoding.
+	pieceCopies = 3
 	// heartbeatInterval is Mesos's default.
 	heartbeatInterval = 30 * time.Second
 )
@@ -46,7 +45,7 @@ func (e *Endpoints) launchSession(w http.ResponseWriter, r *http.Request, who au
 	if err != nil {
 		return attachError(c.Name, err)
 	}
-	e.sendOutput(w, r, who, media, output, c.Life)
+	e.sendOutput(w, r, media, output, c.Life)
 	if status := c.End().WaitStatus; status != nil && r.URL.Query().Get("status") == "true" {
 		w.Header().Set(http.TrailerPrefix+endpoint.WaitStatusTrailer, strconv.Itoa(*status))
 	}
@@ -66,11 +65,12 @@ func (e *Endpoints) attachOutput(w http.ResponseWriter, r *http.Request, who aut
 	if err != nil {
 		return err
 	}
+	admit.From(r.Context()).Pause()
 	output, err := e.Agent.Attacher().Output(r.Context(), t.id, r.URL.Query().Get("replay") == "true")
 	if err != nil {
 		return attachError(t.name, err)
 	}
-	e.sendOutput(w, r, who, media, output, life)
+	e.sendOutput(w, r, media, output, life)
 	return nil
 }
 
@@ -90,16 +90,14 @@ func attachError(name string, err error) error {
 
 // sendOutput streams a container's output, and closes it. Unless all of it was sent and the container has ended, it breaks the
 // connection, so that no client mistakes a part for the whole.
-func (e *Endpoints) sendOutput(w http.ResponseWriter, r *http.Request, who auth.Principal, media endpoint.Media,
-	output containerizer.Output, life *adhoc.Life,
-) {
+func (e *Endpoints) sendOutput(w http.ResponseWriter, r *http.Request, media endpoint.Media, output containerizer.Output, life *adhoc.Life) {
 	w.Header().Set("Content-Type", media.String())
 	if wantsStream(r) {
 		w.Header().Set("Content-Type", endpoint.TypeRecordIO)
 		w.Header().Set(messageContentType, media.String())
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
-	s := &outputStream{w: w, control: http.NewResponseController(w), media: media, fail: cancel, who: who, fast: e.fast}
+	s := &outputStream{w: w, control: http.NewResponseController(w), media: media, fail: cancel, ticket: admit.From(ctx)}
 	s.check(s.control.Flush())
 	var helpers, copying sync.WaitGroup
 	helpers.Go(func() { s.beat(ctx) })
@@ -132,8 +130,7 @@ type outputStream struct {
 	control *http.ResponseController
 	media   endpoint.Media
 	fail    func(error)
-	who     auth.Principal
-	fast    *auth.Shares
+	ticket  *admit.Ticket
 
 	mu     sync.Mutex
 	record []byte
@@ -161,12 +158,8 @@ func (s *outputStream) copy(kind agent.ProcessIO_Data_Type, from io.Reader) {
 		if n < len(piece) || n == lastPiece {
 			continue
 		}
-		if n == usualPiece {
-			release := s.fast.TryTake(s.who, 1)
-			if release == nil {
-				continue
-			}
-			defer release() // only once: the piece grows now
+		if !s.check(s.ticket.Hold(pieceCopies * int64(n))) {
+			return
 		}
 		piece = make([]byte, 2*n)
 	}

@@ -3,6 +3,7 @@ package agentapi
 import (
 	"net/http"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/document"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
@@ -13,16 +14,15 @@ func (e *Endpoints) pending(w http.ResponseWriter, r *http.Request, who auth.Pri
 	if err := e.Control.CheckRead(r.Context(), who, "/containerizer/debug"); err != nil {
 		return endpoint.AccessError(err)
 	}
-	done, err := e.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
 	_, ids, err := e.visible(r.Context(), who, selection{})
 	if err != nil {
 		return err
 	}
-	all, err := e.Agent.Status(r.Context(), ids)
+	var all map[string]containerizer.Status
+	err = askPlugins(r.Context(), func() (err error) {
+		all, err = e.Agent.Status(r.Context(), ids)
+		return err
+	})
 	if err != nil {
 		return err
 	}

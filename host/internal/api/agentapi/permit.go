@@ -64,11 +64,6 @@ func (e *Endpoints) permitted(r *http.Request, who auth.Principal, call *agent.C
 	if err != nil {
 		return nil, err
 	}
-	leave, err := e.deciding.Admit(r.Context(), who)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
 	s, err := e.currentState()
 	if err != nil {
 		return nil, err

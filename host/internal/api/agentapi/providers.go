@@ -20,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
@@ -36,11 +37,11 @@ const (
 
 func (e *Endpoints) providerCalls() []call {
 	return []call{
-		{kind: agent.Call_GET_RESOURCE_PROVIDERS, fill: e.getProviders, reads: true},
-		{kind: agent.Call_ADD_RESOURCE_PROVIDER_CONFIG, needs: "add_resource_provider_config", write: e.configureProvider},
-		{kind: agent.Call_UPDATE_RESOURCE_PROVIDER_CONFIG, needs: "update_resource_provider_config", write: e.configureProvider},
-		{kind: agent.Call_REMOVE_RESOURCE_PROVIDER_CONFIG, needs: "remove_resource_provider_config", write: e.removeProvider},
-		{kind: agent.Call_MARK_RESOURCE_PROVIDER_GONE, needs: "mark_resource_provider_gone", write: e.markProviderGone},
+		{kind: agent.Call_GET_RESOURCE_PROVIDERS, class: admit.Reads, fill: e.getProviders},
+		{kind: agent.Call_ADD_RESOURCE_PROVIDER_CONFIG, class: admit.Changes, needs: "add_resource_provider_config", write: e.configureProvider},
+		{kind: agent.Call_UPDATE_RESOURCE_PROVIDER_CONFIG, class: admit.Changes, needs: "update_resource_provider_config", write: e.configureProvider},
+		{kind: agent.Call_REMOVE_RESOURCE_PROVIDER_CONFIG, class: admit.Changes, needs: "remove_resource_provider_config", write: e.removeProvider},
+		{kind: agent.Call_MARK_RESOURCE_PROVIDER_GONE, class: admit.Changes, needs: "mark_resource_provider_gone", write: e.markProviderGone},
 	}
 }
 
@@ -176,9 +177,7 @@ func (e *Endpoints) subscribeProvider(w http.ResponseWriter, r *http.Request, wh
 	}
 	defer sub.Close()
 	done()
-	pool := stream.NewPool(8 << 20)
-	pool.Join()
-	events := stream.New(stream.DefaultLimit(), pool)
+	events := stream.Open(r.Context())
 	go func() {
 		defer events.Close()
 		for event := range sub.Events {

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/fileapi"
@@ -120,10 +119,6 @@ func find(s *agent.State, p string) (box sandbox, rest string, err error) {
 	return sandbox{}, "", errNoFile
 }
 
-// openTurn is how long a principal's other requests wait for the one that is looking up a path. A task's links can keep a CPU busy for a good
-// part of that. A lookup that takes longer is waiting for a locked folder.
-const openTurn = 250 * time.Millisecond
-
 // open opens the file with the given path if the caller may read the sandbox. Links can't lead out of the sandbox. The
 // caller must close the file.
 func (e *Endpoints) open(ctx context.Context, who auth.Principal, p string) (*os.File, fs.FileInfo, error) {
@@ -145,14 +140,11 @@ func (e *Endpoints) open(ctx context.Context, who auth.Principal, p string) (*os
 	if directory == "" {
 		directory, inside = box.resolve(rest)
 	}
-	return e.openIn(ctx, who, directory, inside)
+	return openIn(directory, inside)
 }
 
-// openIn opens a file in a sandbox during the caller's turn, if the sandbox's owner may read it.
-func (e *Endpoints) openIn(ctx context.Context, who auth.Principal, directory, inside string) (*os.File, fs.FileInfo, error) {
-	// The wait can't fail. It ignores cancellation, because a client that has only stopped sending still gets its file.
-	done, _ := e.opening.TakeBriefly(context.WithoutCancel(ctx), who.Name, 1, openTurn)
-	defer done()
+// openIn opens a file in a sandbox if the sandbox's owner may read it.
+func openIn(directory, inside string) (*os.File, fs.FileInfo, error) {
 	root, err := os.OpenRoot(directory)
 	if err != nil {
 		return nil, nil, errNoFile

@@ -19,7 +19,7 @@ import (
 
 // state answers /state, which has everything in one document.
 func (e *Endpoints) state(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
-	v, done, err := e.viewer(r.Context(), w, who)
+	v, done, err := e.viewer(r.Context(), who)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/events"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -35,15 +36,16 @@ func (e *Endpoints) subscribe(w http.ResponseWriter, r *http.Request, who auth.P
 	if err != nil {
 		return err
 	}
-	room := e.Large.Room(who, w)
+	if err := endpoint.Enter(r.Context(), admit.Reads); err != nil { // for the snapshot
+		return err
+	}
 	return events.Source[agent.State, agent.Change]{
-		Feed: e.Feed, Room: room,
+		Feed: e.Feed,
 		Snapshot: func(ctx context.Context, s *agent.State) (endpoint.Part, func() error, error) {
 			v, err := e.viewOf(ctx, who, s)
 			if err != nil {
 				return endpoint.Part{}, nil, err
 			}
-			v.room, v.pace = room, e.pacer(who)
 			return v.snapshot(ctx), v.Err, nil
 		},
 		Select: func(ctx context.Context, s *agent.State, changes []agent.Change) ([]events.Pending, error) {

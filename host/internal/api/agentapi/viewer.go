@@ -1,16 +1,11 @@
 package agentapi
 
 import (
-	"cmp"
 	"context"
 	"iter"
-	"net/http"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/events"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -21,57 +16,20 @@ import (
 type viewer struct {
 	state                         *agent.State
 	frameworks, executors, tasks_ *auth.View
-	room                          *endpoint.Room
 	err                           error
-	// pace waits for the caller's next turn. It may be nil. unpaced is the size of the objects since the last one.
-	pace    func()
-	unpaced int
 	// latest and decoded cache one framework's description. Caching more would be costly: a description is many times larger
 	// once it's decoded, and no limit counts that.
 	latest  *agent.Framework
 	decoded *mesos.FrameworkInfo
 }
 
-// turnSize is how many bytes of objects a response decodes and encodes in one turn. With many tiny labels, that takes a few milliseconds.
-const turnSize = 16 << 10
-
-// pacer returns a function that makes a principal's reads of the state take turns, and lets other work go first. Otherwise, a few of them
-// would keep all CPUs busy, and each step of a launch would wait for them.
-func (e *Endpoints) pacer(who auth.Principal) func() {
-	return func() { _ = e.viewing.Pace(context.Background(), who) } // as in PaceReads, the response must go on
-}
-
-// count notes that an object of that size is about to be decoded.
-func (v *viewer) count(size int) {
-	if v.unpaced += size; v.unpaced >= turnSize && v.pace != nil {
-		v.unpaced = 0
-		v.pace()
-	}
-}
-
-// beginRead waits until the caller may start another read, and aborts the response if its state becomes too old. The caller must get the state
-// afterwards, and call done when it has written the response.
-func (e *Endpoints) beginRead(ctx context.Context, w http.ResponseWriter, who auth.Principal) (room *endpoint.Room, done func(), err error) {
-	leave, err := e.Reading.Admit(ctx, who)
-	if err != nil {
-		return nil, nil, err
-	}
-	room = e.Large.Room(who, w)
-	stop := events.DropIfBehind(ctx, w, who, room, e.Feed)
-	return room, func() { room.Leave(); stop(); leave() }, nil
-}
-
 // viewer returns the current state as the caller may see it. The caller must call done when it has written the response.
-func (e *Endpoints) viewer(ctx context.Context, w http.ResponseWriter, who auth.Principal) (v *viewer, done func(), err error) {
-	room, done, err := e.beginRead(ctx, w, who)
-	if err != nil {
-		return nil, nil, err
-	}
+func (e *Endpoints) viewer(ctx context.Context, who auth.Principal) (v *viewer, done func(), err error) {
+	done = e.Feed.Keep(ctx, who.Name)
 	if v, err = e.view(ctx, who); err != nil {
 		done()
 		return nil, nil, err
 	}
-	v.room, v.pace = room, e.pacer(who)
 	return v, done, nil
 }
 
@@ -134,7 +92,6 @@ func (v *viewer) frameworkObject(f *agent.Framework) *auth.Framework {
 // describe decodes a framework's description. If it returns nil, v.err says why.
 func (v *viewer) describe(f *agent.Framework) *mesos.FrameworkInfo {
 	if f != v.latest {
-		v.count(len(f.Info))
 		info, err := f.Message()
 		if err != nil {
 			v.err = err
@@ -146,26 +103,7 @@ func (v *viewer) describe(f *agent.Framework) *mesos.FrameworkInfo {
 }
 
 func (v *viewer) executor(ctx context.Context, f *framework, x *agent.Executor) bool {
-	return (v.executors.All() || v.executors.Allows(ctx, executorObject(v.state, f.object, x))) && v.fits(ctx, executorSize(x))
-}
-
-// executorSize returns the size of an executor's message. For a command task, this includes the task's labels.
-func executorSize(x *agent.Executor) int { return len(x.Info) + len(x.Name) + proto.Size(x.Labels) }
-
-func taskSize(t *agent.Task) int {
-	size := len(t.Info)
-	for _, s := range t.Statuses {
-		size += len(s)
-	}
-	return size
-}
-
-// fits waits until the response may have an object of that size in memory. If it returns false, Err says why.
-func (v *viewer) fits(ctx context.Context, size int) bool {
-	err := v.room.Make(ctx, size)
-	v.err = cmp.Or(v.err, err)
-	v.count(size)
-	return err == nil
+	return v.executors.All() || v.executors.Allows(ctx, executorObject(v.state, f.object, x))
 }
 
 func executorObject(s *agent.State, f *auth.Framework, x *agent.Executor) *auth.Executor {
@@ -178,7 +116,7 @@ func executorObject(s *agent.State, f *auth.Framework, x *agent.Executor) *auth.
 func (v *viewer) tasks(ctx context.Context, f *framework, all []*agent.Task) iter.Seq[visibleTask] {
 	return func(yield func(visibleTask) bool) {
 		for _, t := range all {
-			if !v.tasks_.All() && !v.tasks_.Allows(ctx, taskObject(v.state, f.object, t)) || !v.fits(ctx, taskSize(t)) {
+			if !v.tasks_.All() && !v.tasks_.Allows(ctx, taskObject(v.state, f.object, t)) {
 				continue
 			}
 			if m, err := t.Message(); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -25,7 +26,7 @@ func (e *Endpoints) visible(ctx context.Context, who auth.Principal, which selec
 	if err != nil {
 		return nil, nil, err
 	}
-	v := &viewer{pace: e.pacer(who)}
+	v := &viewer{}
 	all := e.selected(s, v, which)
 	actions := []authorizer.Action{authorizer.ViewContainer}
 	if which.standalone {
@@ -45,7 +46,20 @@ func (e *Endpoints) visible(ctx context.Context, who auth.Principal, which selec
 			return nil, nil, endpoint.AccessError(err)
 		}
 	}
-	return out, ids, nil
+	const containerBytes = 2 << 10 // with its usage
+	return out, ids, admit.From(ctx).Hold(int64(len(out)) * containerBytes)
+}
+
+// askPlugins calls ask for a read. Meanwhile, the request has a seat among the streams: there are too few for reads to wait in, and without
+// any, a client could start any number of calls to plugins. It returns an error if ask does, or if the request has ended.
+func askPlugins(ctx context.Context, ask func() error) error {
+	if err := endpoint.Enter(ctx, admit.Streams); err != nil {
+		return err
+	}
+	if err := ask(); err != nil {
+		return err
+	}
+	return endpoint.Enter(ctx, admit.Reads)
 }
 
 // selected returns the running containers of a selection, whoever may see them.

@@ -32,18 +32,17 @@ func (e *Endpoints) listVolumes(w http.ResponseWriter, r *http.Request, who auth
 	if err := e.checkRoute(r, who, authorizer.ViewLocalVolume); err != nil {
 		return endpoint.AccessError(err)
 	}
-	release, err := e.Reading.Admit(ctx, who)
-	if err != nil {
-		return err
-	}
-	defer release()
 	view, err := e.Control.View(ctx, who, authorizer.ViewLocalVolume)
 	if err != nil {
 		return endpoint.AccessError(err)
 	}
 	var all []containerizer.ManagedVolume
 	if volumes := e.Agent.LocalVolumes(); volumes != nil {
-		if all, err = volumes.ListVolumes(ctx); err != nil {
+		err = askPlugins(ctx, func() (err error) {
+			all, err = volumes.ListVolumes(ctx)
+			return err
+		})
+		if err != nil {
 			return volumeError(err)
 		}
 	}

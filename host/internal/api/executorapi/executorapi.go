@@ -7,16 +7,14 @@ package executorapi
 import (
 	"context"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
@@ -25,7 +23,7 @@ import (
 const (
 	path  = "/api/v1/executor"
 	realm = "mesos-agent-executor"
-	// patience is how long a call waits for the agent to recover, and how long an update waits for room. poll is the delay before
+	// patience is how long a call waits for the agent to recover, and how long an update waits for acknowledgements. poll is the delay before
 	// an update's first retry.
 	patience, poll = 5 * time.Second, 10 * time.Millisecond
 )
@@ -38,60 +36,51 @@ type Agent interface {
 	Recovered() <-chan struct{}
 	// Post queues an event. It may be called once there is a state.
 	Post(agent.Event)
-	// AwaitRoom waits while too much of a principal's data is waiting for the master. It returns an error if ctx ends first. It may be
+	// AwaitRoom waits while too much data is waiting for the master. It returns an error if ctx ends first. It may be
 	// called once there is a state.
-	AwaitRoom(ctx context.Context, principal string) error
+	AwaitRoom(ctx context.Context) error
 }
 
 // API is the executor API of an agent. It is safe for concurrent use.
 type API struct {
 	agent             Agent
 	calls             *endpoint.Calls
-	asking            *endpoint.Allowance
-	sending           turn.Lines // see awaitRoom
-	sent              *auth.Meter
+	sending           turn.Lines // by principal; see awaitRoom
 	heartbeatInterval time.Duration
 
 	mu      sync.Mutex
 	last    agent.CallID
 	answers map[agent.CallID]func(agent.Answer)
 	streams map[agent.CallID]*stream.Stream
-	pools   map[string]*stream.Pool // by principal
 }
 
 // New returns the executor API of an agent. It shares calls with the agent's other APIs.
 func New(a Agent, calls *endpoint.Calls, heartbeatInterval time.Duration) *API {
 	return &API{
-		agent: a, calls: calls, asking: endpoint.NewAllowance(maxAsking), sent: auth.NewMeter(sendRate, sendBurst), heartbeatInterval: heartbeatInterval,
-		answers: map[agent.CallID]func(agent.Answer){}, streams: map[agent.CallID]*stream.Stream{}, pools: map[string]*stream.Pool{},
+		agent: a, calls: calls, heartbeatInterval: heartbeatInterval,
+		answers: map[agent.CallID]func(agent.Answer){}, streams: map[agent.CallID]*stream.Stream{},
 	}
 }
 
-// Handler returns a handler with only this API. The executors of one principal can have openRequests together. A token is checked
-// even if none is required.
-func (x *API) Handler(requireToken func() bool, openRequests int, budget *endpoint.Budget) http.Handler {
-	mux := endpoint.NewMux(tokens{x, requireToken}, "slave(1)")
-	mux.LimitOpen(openRequests, budget)
-	mux.PayWithout(ofExecutors)
-	mux.Handle(endpoint.Route{Path: path, Methods: []string{http.MethodPost}, Realm: realm, Handler: x.serve})
+// Route returns the API's route. The credentials of users don't count there. A token is checked even if none is required.
+func (x *API) Route(requireToken func() bool) endpoint.Route {
+	return endpoint.Route{
+		Path: path, Methods: []string{http.MethodPost}, Realm: realm, Class: endpoint.In(admit.Agents), Handler: x.serve,
+		Also: func(r *http.Request) (auth.Principal, error) { return x.authenticate(r, requireToken) },
+	}
+}
+
+// Handler returns a handler with only this API, which always requires a token.
+func (x *API) Handler(gate *admit.Gate) http.Handler {
+	mux := endpoint.NewMux(auth.NoAuthentication{}, "slave(1)")
+	mux.Gate = gate
+	mux.Handle(x.Route(func() bool { return true }))
 	return mux
 }
 
-// Route returns Handler as a route of the agent's API. It has no realm there, because the credentials of users don't count.
-func (x *API) Route(requireToken func() bool, openRequests int, budget *endpoint.Budget) endpoint.Route {
-	h := x.Handler(requireToken, openRequests, budget)
-	return endpoint.Route{Path: path, Handler: func(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
-		h.ServeHTTP(w, r)
-		return nil
-	}}
-}
-
 func (x *API) serve(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
-	if who.Claims[claimRecovering] != "" {
-		return endpoint.Unavailable(time.Second, "Agent has not finished recovery")
-	}
-	call, principal := &executorv1.Call{}, strings.TrimSuffix(who.Name, ofExecutors)
-	size, done, err := x.calls.ReadSized(r, auth.Principal{Name: principal}, call)
+	call := &executorv1.Call{}
+	done, err := x.calls.Read(r, who, call)
 	if err != nil {
 		return err
 	}
@@ -100,10 +89,7 @@ func (x *API) serve(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 		return err
 	}
 	if call.GetType() == executorv1.Call_SUBSCRIBE {
-		return x.subscribe(w, r, who, call, int(size), done)
-	}
-	if err := x.awaitRate(r.Context(), principal, proto.Size(call)); err != nil {
-		return err
+		return x.subscribe(w, r, who, call, done)
 	}
 	if call.GetType() != executorv1.Call_HEARTBEAT {
 		if err := x.forward(r.Context(), who, call); err != nil {
@@ -147,7 +133,10 @@ func (x *API) forward(ctx context.Context, who auth.Principal, call *executorv1.
 		if err != nil {
 			return err
 		}
-		if answer != agent.AnswerFull || time.Now().After(until) || backoff.Sleep(ctx, wait) != nil {
+		if answer != agent.AnswerFull || time.Now().After(until) {
+			return refusal(answer)
+		}
+		if admit.From(ctx).Pause(); backoff.Sleep(ctx, wait) != nil || endpoint.Enter(ctx, admit.Agents) != nil {
 			return refusal(answer)
 		}
 	}
@@ -168,8 +157,8 @@ func refusal(a agent.Answer) error {
 	}
 }
 
-// subscribe serves an event stream. size is the decoded size of the call. It calls done when it no longer needs the call.
-func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who auth.Principal, call *executorv1.Call, size int, done func()) error {
+// subscribe serves an event stream. It calls done when it no longer needs the call.
+func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who auth.Principal, call *executorv1.Call, done func()) error {
 	media, err := endpoint.AcceptMedia(r)
 	if err != nil {
 		return err
@@ -179,11 +168,11 @@ func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who auth.Princip
 		return err
 	}
 	e := &caller{found.Principal, found.Container}
-	if err := x.awaitSubscription(r.Context(), found, f, size); err != nil {
+	if err := endpoint.Enter(r.Context(), subscriptionClass(found, f)); err != nil {
 		return err
 	}
 	id := x.newID()
-	s, leave := x.open(id, e.principal)
+	s, leave := x.open(r.Context(), id)
 	defer leave()
 	defer x.agent.Post(agent.ExecutorGone{Stream: id, Container: e.container})
 	answer, err := x.ask(r.Context(), e, agent.ExecutorCall{ID: id, Container: e.container, Call: call})
@@ -196,6 +185,16 @@ func (x *API) subscribe(w http.ResponseWriter, r *http.Request, who auth.Princip
 	done()
 	x.serveEvents(r.Context(), w, s, media) // also if the executor has left, to give back the stream's memory
 	return nil
+}
+
+// subscriptionClass returns the class of an executor's SUBSCRIBE. The call may be tiny, but the agent decodes the executor's and the framework's
+// descriptions and sends them back, and may repeat a KILL for each task. If that's much work, it's a read, of which only a few run at a time.
+func subscriptionClass(e *agent.Executor, f *agent.Framework) admit.Class {
+	const taskCost, quick = 256, 16 << 10 // in bytes of descriptions
+	if len(e.Info)+len(f.Info)+taskCost*(len(e.Queued)+len(e.Tasks)+len(e.Terminated)) > quick {
+		return admit.Reads
+	}
+	return admit.Agents
 }
 
 // serveEvents writes a stream's events, and heartbeats, until either side ends it.

@@ -18,7 +18,7 @@ func TestHeartbeat(t *testing.T) {
 	t.Parallel()
 	for open, want := range map[time.Duration]int{29 * time.Minute: 0, 61 * time.Minute: 2} {
 		synctest.Test(t, func(t *testing.T) {
-			s, w := stream.New(stream.DefaultLimit(), stream.NewPool(maxQueued)), httptest.NewRecorder()
+			s, w := stream.Open(t.Context()), httptest.NewRecorder()
 			time.AfterFunc(open, s.Close)
 			New(nil, nil, 30*time.Minute).serveEvents(t.Context(), w, s, endpoint.JSON)
 			if got := strings.Count(w.Body.String(), `{"type":"HEARTBEAT"}`); got != want {
@@ -46,13 +46,13 @@ func (r *recovering) State() *agent.State {
 // Thousands of calls can wait, from executors or strangers. They must not take CPU time from the recovery.
 func TestCallsSleepWhileAgentRecovers(t *testing.T) {
 	t.Parallel()
-	for after, want := range map[time.Duration]string{patience / 2: "", 2 * patience: "yes"} {
+	for after, want := range map[time.Duration]bool{patience / 2: false, 2 * patience: true} {
 		synctest.Test(t, func(t *testing.T) {
 			a, began := &recovering{done: make(chan struct{})}, time.Now()
 			defer time.AfterFunc(after, func() { close(a.done) }).Stop()
-			who, err := tokens{New(a, nil, 0), func() bool { return false }}.Authenticate(httptest.NewRequest(http.MethodPost, path, nil))
-			if waited := time.Since(began); err != nil || who.Claims[claimRecovering] != want || waited != min(after, patience) || a.asked > 1 {
-				t.Errorf("with a recovery of %v: got %v, %v after %v and %d looks at the state", after, who.Claims, err, waited, a.asked)
+			_, err := New(a, nil, 0).authenticate(httptest.NewRequest(http.MethodPost, path, nil), func() bool { return false })
+			if waited := time.Since(began); (err != nil) != want || waited != min(after, patience) || a.asked > 1 {
+				t.Errorf("with a recovery of %v: got %v after %v and %d looks at the state", after, err, waited, a.asked)
 			}
 		})
 	}

@@ -7,12 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
-
-// maxQueued limits the events that wait for the executors of one principal, in bytes.
-const maxQueued = 16 << 20
 
 func (x *API) newID() agent.CallID {
 	x.mu.Lock()
@@ -21,25 +17,16 @@ func (x *API) newID() agent.CallID {
 	return x.last
 }
 
-// maxAsking is how many calls of one principal's executors can be in the agent's queue. Everybody else waits behind them.
-const maxAsking = 4
-
 // ask passes an executor's call to the agent and waits for the answer.
 func (x *API) ask(ctx context.Context, from *caller, call agent.ExecutorCall) (agent.Answer, error) {
 	leave, err := x.awaitRoom(ctx, from.principal, call.Call)
 	if err != nil {
 		return 0, err
 	}
-	done, err := x.asking.Take(ctx, auth.Principal{Name: from.principal + ofExecutors}, 1)
-	if err != nil {
-		leave()
-		return 0, err
-	}
 	answer := make(chan agent.Answer, 1)
 	x.mu.Lock()
 	x.answers[call.ID] = func(a agent.Answer) {
-		done() // only now, even if the executor has hung up
-		leave()
+		leave() // only now, even if the executor has hung up
 		answer <- a
 	}
 	x.mu.Unlock()
@@ -48,27 +35,21 @@ func (x *API) ask(ctx context.Context, from *caller, call agent.ExecutorCall) (a
 	case a := <-answer:
 		return a, nil
 	case <-ctx.Done():
-		return 0, endpoint.Unavailable(time.Second, "The agent is busy or stopping")
+		return 0, interrupted()
 	}
 }
 
+func interrupted() error { return endpoint.Unavailable(time.Second, "The agent is busy or stopping") }
+
 // open adds an event stream until leave is called.
-func (x *API) open(id agent.CallID, principal string) (s *stream.Stream, leave func()) {
+func (x *API) open(ctx context.Context, id agent.CallID) (s *stream.Stream, leave func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.pools[principal] == nil {
-		x.pools[principal] = stream.NewPool(maxQueued)
-	}
-	pool := x.pools[principal]
-	pool.Join()
-	x.streams[id] = stream.New(stream.DefaultLimit(), pool)
+	x.streams[id] = stream.Open(ctx)
 	return x.streams[id], func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		delete(x.streams, id)
-		if pool.Leave() {
-			delete(x.pools, principal)
-		}
 	}
 }
 

@@ -3,31 +3,33 @@ package executorapi
 import (
 	"context"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
-// awaitRoom delays a call with a message or a large update while the principal is over its rate for the whole cluster. Call leave once the agent
-// has handled it. A principal's calls go one at a time. Otherwise, all waiting calls would proceed at once and overfill the backlog.
+// smallUpdate is the size up to which an update doesn't wait for the link, so that ordinary ones never do.
+const smallUpdate = 4 << 10
+
+// awaitRoom is the executors' end of the link's flow control. It delays a call with a message or a large update for as long as the link is
+// behind. Call leave once the agent has handled it. A principal's calls go one at a time. Otherwise, all waiting calls would proceed at once,
+// and the link would drop messages.
 func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) (leave func(), err error) {
 	hasData := call.GetType() == executorv1.Call_MESSAGE || isLarge(call.GetUpdate()) ||
 		slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge)
-	if !hasData || principal == "" {
+	if !hasData {
 		return func() {}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
+	admit.From(ctx).Pause()
 	if leave, err = x.sending.Take(ctx, principal, 1); err == nil {
-		if x.agent.AwaitRoom(ctx, principal) == nil {
+		if x.agent.AwaitRoom(ctx) == nil {
 			return leave, nil
 		}
 		leave()
 	}
-	return nil, endpoint.Unavailable(time.Second, "This principal's executors are sending too much data to the master; try again later")
+	return nil, interrupted()
 }
 
-func isLarge(u *executorv1.Call_Update) bool { return proto.Size(u) > freeCall }
+func isLarge(u *executorv1.Call_Update) bool { return proto.Size(u) > smallUpdate }

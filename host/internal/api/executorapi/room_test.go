@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
-// backlogged is an agent that accepts all calls, but never has room for the principal "loud".
+// backlogged is an agent that accepts all calls, but takes an hour to have room.
 type backlogged struct {
 	Agent
 
@@ -20,33 +21,32 @@ type backlogged struct {
 
 func (b *backlogged) Post(agent.Event) { b.api.Answer(0, agent.AnswerAccepted) }
 
-func (*backlogged) AwaitRoom(ctx context.Context, principal string) error {
-	if principal == "loud" {
-		<-ctx.Done()
-	}
+func (*backlogged) AwaitRoom(ctx context.Context) error {
+	time.Sleep(time.Hour)
 	return ctx.Err()
 }
 
+// Calls wait for the link as long as it takes, without a seat, and aren't refused.
 func TestCallsWithDataWaitForRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		a := &backlogged{}
+		a, gate := &backlogged{}, admit.New(admit.Defaults())
 		a.api = New(a, nil, 0)
-		small, large := &executorv1.Call_Update{}, &executorv1.Call_Update{Status: &mesos.TaskStatus{Data: make([]byte, freeCall)}}
+		small, large := &executorv1.Call_Update{}, &executorv1.Call_Update{Status: &mesos.TaskStatus{Data: make([]byte, smallUpdate)}}
 		for call, waits := range map[*executorv1.Call]time.Duration{
-			{Type: executorv1.Call_MESSAGE.Enum()}: patience,
+			{Type: executorv1.Call_MESSAGE.Enum()}: time.Hour,
 			{Update: small}:                        0,
-			{Update: large}:                        patience,
+			{Update: large}:                        time.Hour,
 			{Subscribe: &executorv1.Call_Subscribe{UnacknowledgedUpdates: []*executorv1.Call_Update{small}}}:        0,
-			{Subscribe: &executorv1.Call_Subscribe{UnacknowledgedUpdates: []*executorv1.Call_Update{small, large}}}: patience,
+			{Subscribe: &executorv1.Call_Subscribe{UnacknowledgedUpdates: []*executorv1.Call_Update{small, large}}}: time.Hour,
 		} {
-			for principal, want := range map[string]time.Duration{"loud": waits, "other": 0} {
-				began := time.Now()
-				_, err := a.api.ask(t.Context(), &caller{principal: principal}, agent.ExecutorCall{Call: call})
-				if time.Since(began) != want || (err != nil) != (want > 0) {
-					t.Errorf("%.80v from %s: got %v after %v, want a wait of %v", call, principal, err, time.Since(began), want)
-				}
+			began := time.Now()
+			ticket, _ := gate.Admit(t.Context(), admit.Agents, "loud", 0)
+			_, err := a.api.ask(ticket.Context(), &caller{principal: "loud"}, agent.ExecutorCall{Call: call})
+			if _, seated := ticket.Seated(); time.Since(began) != waits || err != nil || seated != (waits == 0) {
+				t.Errorf("%.80v: got %v after %v (seated: %v), want a wait of %v", call, err, time.Since(began), seated, waits)
 			}
+			ticket.Done()
 		}
 	})
 }
@@ -58,8 +58,8 @@ type busy struct {
 	queue chan agent.Event
 }
 
-func (b busy) Post(e agent.Event)                    { b.queue <- e }
-func (busy) AwaitRoom(context.Context, string) error { return nil }
+func (b busy) Post(e agent.Event)            { b.queue <- e }
+func (busy) AwaitRoom(context.Context) error { return nil }
 
 func TestCallsWithDataDontTakeTheSameRoom(t *testing.T) {
 	t.Parallel()

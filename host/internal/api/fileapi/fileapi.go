@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/document"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // ErrNoFile is the error for a path that can't be read, or that the caller may not know about.
@@ -27,14 +28,9 @@ var ErrNoFile = errors.New("no such file")
 type Reader struct {
 	// Open opens a file or directory if the caller may read it.
 	Open func(ctx context.Context, who auth.Principal, path string) (*os.File, fs.FileInfo, error)
-	// Reading limits how many files each principal may be reading at a time.
-	Reading *endpoint.Allowance
-	// Downloads paces the pieces of downloads; see Allowance.PaceReads.
-	Downloads *endpoint.Allowance
 }
 
-// ReadFile returns the answer to READ_FILE: a part of a file, and the file's size. length may be nil. The caller must hold a
-// slot of Reading until it has written the answer.
+// ReadFile returns the answer to READ_FILE: a part of a file, and the file's size. length may be nil.
 func (e Reader) ReadFile(r *http.Request, who auth.Principal, path string, offset uint64, length *uint64) ([]byte, uint64, error) {
 	if length == nil {
 		length = new(uint64(maxRead))
@@ -87,6 +83,10 @@ func (e Reader) piece(r *http.Request, who auth.Principal, p string, offset, len
 		return nil, info.Size(), nil
 	}
 	data = make([]byte, min(length, maxRead, info.Size()-offset))
+	const copies = 4 // with the encoded response
+	if err := admit.From(r.Context()).Hold(copies * int64(len(data))); err != nil {
+		return nil, 0, err
+	}
 	n, err := f.ReadAt(data, offset)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, 0, fmt.Errorf("read %s: %w", p, err)
@@ -112,11 +112,6 @@ func (e Reader) Read(w http.ResponseWriter, r *http.Request, who auth.Principal)
 	if offset == -1 {
 		ask = math.MaxInt64
 	}
-	done, err := e.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
-	defer done()
 	data, size, err := e.piece(r, who, p, ask, length)
 	if err != nil {
 		return Error(err, "", "read")
@@ -160,12 +155,7 @@ func (e Reader) Download(w http.ResponseWriter, r *http.Request, who auth.Princi
 	if err != nil {
 		return err
 	}
-	done, err := e.Reading.Admit(r.Context(), who)
-	if err != nil {
-		return err
-	}
 	f, info, err := e.Open(r.Context(), who, p)
-	done() // a download can take long, and needs little memory
 	if err != nil {
 		return Error(err, "404 Not Found.", "download")
 	}
@@ -173,12 +163,7 @@ func (e Reader) Download(w http.ResponseWriter, r *http.Request, who auth.Princi
 	if info.IsDir() {
 		return Error(errDirectory, "", "download")
 	}
-	return send(w, r, pacedFile{e.Downloads.PaceReads(f, who), f}, info)
-}
-
-type pacedFile struct {
-	io.Reader
-	io.Seeker
+	return send(w, r, f, info)
 }
 
 func send(w http.ResponseWriter, r *http.Request, f io.ReadSeeker, info fs.FileInfo) error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
 // Ask gets the result of Proxy.Answer.
@@ -32,7 +33,7 @@ type principalKey struct{}
 
 // withCaller adds what the master says about a request to its context.
 func withCaller(api http.Handler, ask Ask) http.Handler {
-	turns, open := auth.NewShares(1), endpoint.NewAllowance(maxOpen)
+	turns := &turn.Lines{}
 	return http.HandlerFunc(func(tunnel http.ResponseWriter, r *http.Request) {
 		w := &reply{ResponseWriter: tunnel, early: http.Header{}}
 		var c caller
@@ -41,13 +42,6 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 			endpoint.Fail(w, endpoint.BadRequest("The master didn't say who is calling"))
 			return
 		}
-		// The master stops counting a request when its client hangs up. But the request keeps its place in the tunnel until the handler returns.
-		leave, err := open.Admit(r.Context(), c.Who)
-		if err != nil {
-			endpoint.Fail(w, err)
-			return
-		}
-		defer leave()
 		ctx := context.WithValue(r.Context(), principalKey{}, c.Who)
 		if c.Request != "" {
 			ctx = auth.WithSecond(ctx, inTurn(secondOpinion(ask, c.Request), turns, c.Who))
@@ -78,14 +72,14 @@ func (b liveBody) Read(p []byte) (int, error) {
 	return b.ReadCloser.Read(p[:min(len(p), maxRead)])
 }
 
-// inTurn lets a principal ask one question at a time. A tunnel has room for only a few, and a principal can make its own
-// take as long as it likes, by keeping the master's authorizer busy. Waiting questions aren't encoded yet, so they take little memory.
-func inTurn(ask auth.Second, turns *auth.Shares, who auth.Principal) auth.Second {
+// inTurn lets a principal ask one question at a time. That's flow control on the link: a tunnel has room for only a few, and a
+// principal's slow ones would lock out all others. Waiting questions aren't encoded yet, so they take little memory.
+func inTurn(ask auth.Second, turns *turn.Lines, who auth.Principal) auth.Second {
 	if who.Name == "" {
 		return ask
 	}
 	return func(ctx context.Context, q auth.Question) (auth.Opinion, error) {
-		release, err := turns.Take(ctx, who, 1)
+		release, err := turns.Take(ctx, who.Name, 1)
 		if err != nil {
 			return auth.Opinion{}, err
 		}

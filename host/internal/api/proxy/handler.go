@@ -34,7 +34,6 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who auth.Principa
 		return err
 	}
 	defer resp.Body.Close()
-	defer endpoint.InterruptWrites(r.Context(), control)()
 	maps.Copy(w.Header(), resp.Header)
 	w.WriteHeader(resp.StatusCode)
 	out := io.Writer(w)
@@ -42,7 +41,7 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who auth.Principa
 		_ = control.Flush()
 		out = flushing{w, control}
 	}
-	if _, err := io.Copy(out, p.pieces.PaceReads(resp.Body, who)); err != nil {
+	if _, err := io.Copy(out, resp.Body); err != nil {
 		panic(http.ErrAbortHandler) // so that the client doesn't take a part for the whole
 	}
 	if status := resp.Trailer.Get(endpoint.WaitStatusTrailer); status != "" {

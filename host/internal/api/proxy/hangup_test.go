@@ -8,13 +8,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // proxyTo returns a Proxy whose agents have this API.
@@ -30,32 +30,21 @@ func proxyTo(t *testing.T, agent http.HandlerFunc) *Proxy {
 	})
 }
 
-// A principal is charged for a request's buffers only once it's admitted, and thousands of its requests can wait for that.
-func TestWaitingStreamIsNotRead(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		p, who := proxyTo(t, nil), auth.Principal{Name: "greedy"}
-		if _, err := p.open.Take(t.Context(), who, maxOpen); err != nil {
-			t.Fatal(err)
-		}
-		body := strings.NewReader("2\n{}")
-		r := httptest.NewRequest(http.MethodPost, Path+"/a/api/v1", struct{ io.Reader }{body}) // a real body has no WriteTo
-		r.Header.Set("Content-Type", endpoint.TypeRecordIO)
-		if err := p.Handle(httptest.NewRecorder(), r, who); err == nil || int64(body.Len()) != body.Size() {
-			t.Errorf("got %v with %d bytes left, want an error and an unread body", err, body.Len())
-		}
-	})
-}
-
 // Some calls, such as REMOVE_CONTAINER, continue after their client has hung up. A principal can't fill the tunnel with such calls.
 func TestAbandonedRequestsLeaveRoomInTheTunnel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := proxyTo(t, func(_ http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/api/v1" {
-				<-t.Context().Done()
-			}
-		})
+		mux := endpoint.NewMux(Callers{auth.NoAuthentication{}})
+		mux.Gate = admit.New(admit.Defaults())
+		for _, path := range []string{"/api/v1", "/version"} {
+			mux.Handle(endpoint.Route{Path: path, Realm: "test", Class: endpoint.In(admit.Changes), Handler: func(http.ResponseWriter, *http.Request, auth.Principal) error {
+				if path == "/api/v1" {
+					<-t.Context().Done()
+				}
+				return nil
+			}})
+		}
+		p := proxyTo(t, mux.ServeHTTP)
 		answered := func(name, path string) bool {
 			ctx, hangUp := context.WithCancel(t.Context())
 			result := make(chan error)
@@ -86,19 +75,28 @@ func TestResponseCountsUntilItIsClosed(t *testing.T) {
 		p, who := proxyTo(t, func(http.ResponseWriter, *http.Request) {}), auth.Principal{Name: "greedy"}
 		ctx, halfClose := context.WithCancel(t.Context())
 		defer halfClose()
-		resp, err := p.Do(who, "a", httptest.NewRequestWithContext(ctx, http.MethodGet, "/files/download", nil))
+		gate := admit.New(admit.Config{Memory: requestMemory + 2*admit.Overhead})
+		ticket, _ := gate.Admit(ctx, admit.Streams, who.Name, 0)
+		defer ticket.Done()
+		resp, err := p.Do(who, "a", httptest.NewRequestWithContext(ticket.Context(), http.MethodGet, "/files/download", nil))
 		if err != nil {
 			t.Fatal(err)
 		}
+		if _, seated := ticket.Seated(); seated {
+			t.Error("the request has a seat while it waits for the agent")
+		}
 		halfClose()
 		synctest.Wait()
-		if release, err := p.open.Take(t.Context(), who, maxOpen); err == nil {
-			release()
+		fits := func() bool {
+			next, err := gate.Admit(t.Context(), admit.Streams, who.Name, requestMemory)
+			next.Done()
+			return err == nil
+		}
+		if fits() {
 			t.Error("the open response doesn't count")
 		}
-		_ = resp.Body.Close()
-		if _, err := p.open.Take(t.Context(), who, maxOpen); err != nil {
-			t.Errorf("after the response was closed: %v", err)
+		if _ = resp.Body.Close(); !fits() {
+			t.Error("the closed response still counts")
 		}
 	})
 }

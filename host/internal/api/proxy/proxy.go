@@ -4,7 +4,7 @@
 // The agent learns who the client is, but never its credentials. Whatever it asks its own authorizer about the request,
 // it also asks the master's. The master doesn't trust its responses.
 //
-// It imports host/internal/auth, host/internal/api/endpoint and sdk/backoff.
+// It imports host/internal/auth, host/internal/api/endpoint, internal/admit and internal/turn.
 package proxy
 
 import (
@@ -23,6 +23,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
 // Path is the route of the proxy.
@@ -50,10 +51,9 @@ type caller struct {
 
 // Limits.
 const (
-	maxOpen     = 256     // requests of each principal
 	maxQuestion = 1 << 20 // bytes
-	// maxAsked limits the memory for the decoded questions about each principal. Short ones don't count: a tunnel has only a few.
-	maxAsked, shortQuestion = 32 << 20, 64 << 10
+	// maxDecoded limits the memory for a decoded question.
+	maxDecoded = 32 << 20
 	// partSize is the memory for each value in a decoded question.
 	partSize = 256
 	// maxDepth limits the stack for decoding a question, and maxExponents the time: a number such as 5e-324 takes about 50 µs.
@@ -69,18 +69,12 @@ type Config struct {
 	// OpenTunnel returns a new tunnel to the agent with that connection. It must have a time limit.
 	OpenTunnel func(ctx context.Context, connection string) (net.Conn, error)
 	Control    *auth.Control
-	// Budget is charged for responses that clients haven't read yet. It may be nil.
-	Budget *endpoint.Budget
 }
 
 // Proxy is the master's end. It is safe for concurrent use.
 type Proxy struct {
 	config   Config
 	tunnels  *tunnels
-	open     *endpoint.Allowance
-	pieces   *endpoint.Allowance // paces the pieces of responses
-	uploads  *auth.Meter
-	asked    *auth.Shares
 	requests sync.Map // *openRequest by caller.Request
 }
 
@@ -92,14 +86,12 @@ type openRequest struct {
 
 // New returns a Proxy.
 func New(c Config) *Proxy {
-	return &Proxy{
-		config: c, tunnels: newTunnels(c.OpenTunnel), open: endpoint.NewAllowance(maxOpen), pieces: endpoint.NewAllowance(1),
-		uploads: newUploadMeter(), asked: auth.NewShares(maxAsked),
-	}
+	return &Proxy{config: c, tunnels: newTunnels(c.OpenTunnel)}
 }
 
 // Do sends a principal's request to an agent. Of the URL, it uses the path and the query. The caller must close the body of
-// the response, and limit how much of it it keeps. The error is an *endpoint.Error, or that of the request's context.
+// the response, and limit how much of it it keeps. Do pauses the request's ticket, and charges it until then. The error is an
+// *endpoint.Error, or the cause of the request's context.
 func (p *Proxy) Do(who auth.Principal, agent string, r *http.Request) (*http.Response, error) {
 	if !paths.MatchString(r.URL.Path) {
 		return nil, endpoint.NotFound()
@@ -108,12 +100,16 @@ func (p *Proxy) Do(who auth.Principal, agent string, r *http.Request) (*http.Res
 	if err != nil {
 		return nil, err
 	}
-	leave, err := p.admit(r.Context(), who)
-	if err != nil {
+	ticket := admit.From(r.Context())
+	if err := ticket.Hold(requestMemory); err != nil {
 		return nil, err
 	}
+	ticket.Pause()
 	ctx, cancel := context.WithCancel(r.Context())
-	end := sync.OnceFunc(func() { cancel(); leave() }) // not when ctx ends: a client can half-close, and leave the response in memory
+	end := sync.OnceFunc(func() { // not when ctx ends: a client can half-close, and leave the response in memory
+		cancel()
+		_ = ticket.Hold(-requestMemory) // it frees memory
+	})
 	resp, err := p.tunnels.roundTrip(connection, p.outgoing(ctx, who, r))
 	if err != nil {
 		end()
@@ -125,22 +121,6 @@ func (p *Proxy) Do(who auth.Principal, agent string, r *http.Request) (*http.Res
 		return nil, err
 	}
 	return resp, nil
-}
-
-// admit waits until a principal may have another request. Like an Allowance, it always admits callers without a name.
-func (p *Proxy) admit(ctx context.Context, who auth.Principal) (leave func(), err error) {
-	release, err := p.open.Admit(ctx, who)
-	if err != nil || who.Name == "" {
-		return release, err
-	}
-	if err := p.config.Budget.AwaitBuffer(ctx, who.Name, requestMemory); err != nil {
-		release()
-		return nil, err
-	}
-	return func() {
-		p.config.Budget.AddBuffer(who.Name, -requestMemory)
-		release()
-	}, nil
 }
 
 // outgoing returns the request for the agent, which can ask about it until ctx ends.
@@ -155,16 +135,13 @@ func (p *Proxy) outgoing(ctx context.Context, who auth.Principal, r *http.Reques
 		Method: r.Method, URL: &url.URL{Scheme: "http", Host: "localhost", Path: r.URL.Path, RawQuery: r.URL.RawQuery},
 		Header: only(r.Header, requestHeaders), Body: r.Body, ContentLength: r.ContentLength,
 	}
-	if r.Body != nil && r.Body != http.NoBody {
-		out.Body = upload{r.Body, ctx, who, p.uploads}
-	}
 	encoded, _ := json.Marshal(c) // agents refuse the request if it's empty
 	out.Header.Set(callerHeader, base64.StdEncoding.EncodeToString(encoded))
 	return out.WithContext(ctx)
 }
 
-// Answer tells an agent what the master's policies say about an open request. That waits for the principal's turn
-// at the authorizer. Before it waits, Answer charges the principal for the memory and calls admitted.
+// Answer tells an agent what the master's policies say about an open request. Before it waits for the authorizer, Answer
+// charges the request's ticket for the memory and calls admitted.
 func (p *Proxy) Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error) {
 	found, _ := p.requests.Load(request)
 	r, ok := found.(*openRequest)
@@ -178,13 +155,14 @@ func (p *Proxy) Answer(ctx context.Context, request string, question []byte, adm
 	if err != nil {
 		return nil, err
 	}
-	if size > shortQuestion {
-		release := p.asked.TryTake(r.who, size)
-		if release == nil {
-			return nil, errors.New("the object has too many parts, or too many of the principal's requests are about large objects")
-		}
-		defer release()
+	if size > maxDecoded {
+		return nil, errors.New("the object has too many parts")
 	}
+	ticket := admit.From(r.ctx)
+	if err := ticket.Hold(size); err != nil {
+		return nil, err
+	}
+	defer func() { _ = ticket.Hold(-size) }() // it frees memory
 	var q auth.Question
 	if err := json.Unmarshal(question, &q); err != nil {
 		return nil, fmt.Errorf("decode question: %w", err)

@@ -15,8 +15,8 @@ const (
 	// A tunnel without requests is closed after idleTime, or at once if there are more than maxIdle tunnels.
 	idleTime = 30 * time.Second
 	maxIdle  = 256
-	// maxStreams is how many requests a tunnel carries at a time. Others wait.
-	maxStreams = 4 * maxOpen
+	// maxStreams is how many requests a tunnel carries at a time. Others wait. The master's ledger has room for fewer, so nobody can take all.
+	maxStreams = 1024
 	// requestMemory is the memory that a request uses on the master if its client doesn't read: the HTTP/2 window plus copy buffers.
 	requestMemory = endpoint.TunnelWindow + 64<<10
 	// maxFrame is small enough that an HTTP/2 frame fits into one link frame.
