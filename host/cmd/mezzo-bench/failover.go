@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -97,14 +98,14 @@ func (f *failover) startSearching(ctx context.Context) error {
 	dialing := make(chan struct{}, mostDialing)
 	add := func(to *crowd.Crowd, n int, when func(link.Dial) link.Dial) error {
 		r, err := f.registration(n)
-		dial, dialErr := daemon.NewDial(&f.agent)
+		finder, dialErr := transport.NewFinder(&f.agent)
 		if err := cmp.Or(err, dialErr); err != nil {
 			return err
 		}
 		return to.Add(ctx, r, addresses, when(func(ctx context.Context, master string) (net.Conn, error) {
 			dialing <- struct{}{}
 			defer func() { <-dialing }()
-			return dial(ctx, master)
+			return finder.Dial(ctx, master)
 		}))
 	}
 	extra := max(0, f.agents-mostWithRaft())

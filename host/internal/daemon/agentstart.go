@@ -26,6 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/internal/version"
@@ -292,12 +293,12 @@ func (a *agentDaemon) agentInfo() (_ *mesos.AgentInfo, ip string, err error) {
 
 // drive starts the event loop and the connection to the master.
 func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
-	find, err := newFinder(a.conf)
+	find, err := transport.NewFinder(a.conf)
 	if err != nil {
 		return err
 	}
-	go find.keepSession(ctx)
-	dial := find.dial
+	go find.KeepSession(ctx)
+	dial := find.Dial
 	if a.local != "" {
 		dial = func(ctx context.Context, _ string) (net.Conn, error) { return find.connect(ctx, a.local) }
 	}

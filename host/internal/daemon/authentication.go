@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/signin"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bearer"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthenticator "github.com/mezzo-cluster/mezzo/host/internal/plugin/authenticator"
@@ -60,7 +61,7 @@ func authenticator(c *config.Authentication, plugins *plugin.Host, turns *bearer
 		}
 		return auth.FromPlugin(pluginauthenticator.New(p), log), nil
 	case "certificate":
-		cas, err := readCAs(c.CAFile)
+		cas, err := tlsconfig.ReadCAs(c.CAFile)
 		return auth.Certificates{CAs: cas, Revoked: c.RevokedSerials}, c.At("ca_file", err)
 	}
 	basic, err := auth.LoadBasic(c.CredentialsFile, log)
@@ -71,7 +72,7 @@ func tokenAuthenticator(c *config.Authentication, turns *bearer.Turns, log *slog
 	var roots *x509.CertPool
 	if c.CAFile != "" {
 		roots = x509.NewCertPool()
-		if err := addCAs(roots, c.CAFile); err != nil {
+		if err := tlsconfig.AddCAs(roots, c.CAFile); err != nil {
 			return nil, c.At("ca_file", err)
 		}
 	}

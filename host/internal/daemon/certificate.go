@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
@@ -52,7 +53,7 @@ func host(address string) string {
 // as an expired certificate, are logged: an agent must be able to restart and supervise its tasks. Until ctx ends, it also
 // warns every day if a certificate is about to expire.
 func (s secured) start(ctx context.Context, log *slog.Logger) error {
-	_, _, tlsErr := mutualTLS(s.tls)
+	_, _, tlsErr := tlsconfig.Mutual(s.tls)
 	_, authErr := authentication(s.auth, nil, slog.New(slog.DiscardHandler)) // newer warnings are logged when the file is used
 	if err := errors.Join(tlsErr, authErr); err != nil {
 		return err
@@ -118,9 +119,9 @@ func (s secured) checkCertificate() (warnings, errs []error) {
 
 // sharedCAs returns a warning for each authentication block that can mistake agents for clients, or the other way around.
 func (s secured) sharedCAs() (warnings []error) {
-	ours, _ := readCAs(s.tls.CAFile) // other checks report unreadable files
+	ours, _ := tlsconfig.ReadCAs(s.tls.CAFile) // other checks report unreadable files
 	for _, a := range s.auth {
-		theirs, _ := readCAs(a.CAFile)
+		theirs, _ := tlsconfig.ReadCAs(a.CAFile)
 		if overlap := overlapOf(ours, theirs); a.Scheme == "certificate" && overlap != "" {
 			warnings = append(warnings, a.At("ca_file", errors.New(overlap+"; use another CA for clients")))
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 )
@@ -82,7 +83,7 @@ func connect(t *testing.T, l net.Listener, conf *tls.Config) {
 func TestFailedHandshakesAreLogged(t *testing.T) {
 	t.Parallel()
 	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")
-	other, _, err := mutualTLS(theirs)
+	other, _, err := tlsconfig.Mutual(theirs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +106,7 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	}
 	out.await(t, "client sent an HTTP request to an HTTPS server")
 
-	handshake, err := linkHandshake(ours, nil, log)
+	handshake, err := tlsconfig.ForAgents(ours, nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,43 +119,4 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	defer server.Stop()
 	connect(t, agents, &tls.Config{InsecureSkipVerify: true, Certificates: other.Certificates}) //nolint:gosec // only the server is to refuse
 	out.await(t, "certificate=stranger", "certificate signed by unknown authority")
-}
-
-// An agent learns why the master refuses its certificate, each time.
-func TestRefusedAgentLearnsWhy(t *testing.T) {
-	t.Parallel()
-	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")
-	log := slog.New(slog.DiscardHandler)
-	handshake, err := linkHandshake(ours, nil, log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := listen("127.0.0.1:0", "a test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := link.NewServer(handshake, 10, log)
-	go func() { _ = server.Serve(l) }()
-	defer server.Stop()
-	connect := func(c *config.TLS) error {
-		f, err := newFinder(&config.Agent{TLS: c})
-		if err != nil {
-			t.Fatal(err)
-		}
-		conn, err := f.connect(t.Context(), l.Addr().String())
-		if err == nil {
-			conn.Close()
-		}
-		return err
-	}
-	for range 20 {
-		err := connect(&config.TLS{CertFile: theirs.CertFile, KeyFile: theirs.KeyFile, CAFile: ours.CAFile})
-		if err == nil || !strings.Contains(err.Error(), "refused the connection: remote error: tls: bad certificate") ||
-			!strings.Contains(err.Error(), "certificate signed by unknown authority") {
-			t.Fatalf("got %v", err)
-		}
-	}
-	if err := connect(ours); err != nil {
-		t.Error(err)
-	}
 }

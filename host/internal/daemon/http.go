@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
@@ -47,7 +48,7 @@ type webServer struct {
 
 // serveHTTP starts an HTTP server. If it stops unexpectedly, the error is sent to failed.
 func serveHTTP(l net.Listener, api http.Handler, measured *metrics.HTTP, conf secured, log *slog.Logger) (*webServer, error) {
-	secure, err := conf.httpTLS(log)
+	secure, err := tlsconfig.ForHTTP(conf.tls, conf.auth, log)
 	if err != nil {
 		return nil, err
 	}

@@ -3,13 +3,12 @@ package daemon
 import (
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
-	"runtime"
-	"runtime/metrics"
-	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
@@ -36,7 +35,7 @@ func (m *masterDaemon) openRegistry() error {
 		return err
 	}
 	m.key, o.Problems = o.Key, m.plugins.Problems
-	o.Member = registry.Member{HTTP: m.advertised, Hostname: m.hostname, Version: version.Mezzo(), Agents: socketPrefix + agentSocket(m.conf.DataDir)}
+	o.Member = registry.Member{HTTP: m.advertised, Hostname: m.hostname, Version: version.Mezzo(), Agents: transport.SocketPrefix + agentSocket(m.conf.DataDir)}
 	o.Member.Region = m.conf.Region
 	if m.conf.AgentListen != "" {
 		o.Member.Agents = m.conf.AgentAddress(m.conf.AgentListen)
@@ -71,11 +70,8 @@ func (m *masterDaemon) memberProblems() []string {
 	return nil
 }
 
-// Response headers with the addresses of all masters, if there are several. With them, clients and agents find the next leader.
-const (
-	mastersHeader   = "Mezzo-Masters"
-	listenersHeader = "Mezzo-Agent-Listeners"
-)
+// mastersHeader has the addresses of all masters, if there are several. With them, clients find the next leader.
+const mastersHeader = "Mezzo-Masters"
 
 // announce sets a header to one address of each master.
 func (m *masterDaemon) announce(w http.ResponseWriter, header string, address func(registry.Member) string) {
@@ -99,59 +95,9 @@ func (m *masterDaemon) announcing(next http.Handler) http.Handler {
 	})
 }
 
-// leaderListener closes the connections of agents unless this master is the leader. So an agent can try all masters for the price
-// of one TLS handshake. During an election, it leaves them waiting, so that they don't have to try again and again.
-type leaderListener struct {
-	net.Listener
-
-	leads func() bool
-	// heard returns when this master last heard from a leader or voted for a candidate.
-	heard func() time.Time
-	// patience is how long after that the election may take.
-	patience time.Duration
-	// Until following, we assume that another master leads.
-	following time.Time
-}
-
-// Accept implements net.Listener. It isn't safe for concurrent use.
-func (l *leaderListener) Accept() (net.Conn, error) {
-	for {
-		// When all agents come at once, most have to stay in the listener's queue. Otherwise Raft's heartbeats would wait behind
-		// thousands of handshakes, and the new leader would be deposed.
-		awaitCalm()
-		conn, err := l.Listener.Accept()
-		if err != nil || l.awaitElection() {
-			return conn, err
-		}
-		_ = conn.Close()
-	}
-}
-
-// awaitElection waits until it's clear whether this master leads, and returns that. Agents notice the end of a leader before the
-// other masters do, so only a new sign of life counts.
-func (l *leaderListener) awaitElection() bool {
-	const poll, trust = 5 * time.Millisecond, time.Second
-	for began := time.Now(); !l.leads(); time.Sleep(poll) {
-		switch heard := l.heard(); {
-		case began.Before(l.following), time.Since(heard) > l.patience:
-			return false
-		case heard.After(began):
-			l.following = heard.Add(trust)
-			return false
-		}
-	}
-	return true
-}
-
-// awaitCalm waits a moment if many goroutines are waiting for a CPU.
-func awaitCalm() {
-	const crowd, mostPauses = 64, 10
-	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
-	for range mostPauses {
-		runtime.Gosched()
-		if metrics.Read(runnable); runnable[0].Value.Uint64() < crowd {
-			return
-		}
-		time.Sleep(time.Millisecond)
-	}
+// agentListener responds with the address that agents have to connect to: host:port, or unix: and a path.
+func (m *masterDaemon) agentListener(w http.ResponseWriter, _ *http.Request, _ auth.Principal) error {
+	m.announce(w, transport.ListenersHeader, func(member registry.Member) string { return member.Agents })
+	endpoint.Text(w, http.StatusOK, m.agents)
+	return nil
 }

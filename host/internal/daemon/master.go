@@ -18,8 +18,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/proxy"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
@@ -119,7 +121,7 @@ func (m *masterDaemon) openLink() error {
 	l = listener.Limit(l, agentConnections(m.conf), m.Log)
 	if m.conf.RaftListen != "" {
 		leads := func() bool { return m.epoch.Load() != nil }
-		l = &leaderListener{Listener: l, leads: leads, heard: m.store.LastContact, patience: 3 * m.conf.ElectionTimeout}
+		l = transport.LeaderOnly(l, leads, m.store.LastContact, 3*m.conf.ElectionTimeout)
 	}
 	// Twice as many connections, because a broken one can take a while to end.
 	m.link = link.NewServer(handshake, 2*m.conf.MaxAgentsPerCertificate, m.Log)
@@ -132,11 +134,11 @@ func (m *masterDaemon) openLink() error {
 func (m *masterDaemon) listenForAgents() (net.Listener, link.Handshake, error) {
 	if m.conf.AgentListen == "" {
 		path := agentSocket(m.conf.DataDir)
-		m.agents = socketPrefix + path
-		l, err := listenSocket(path, m.Log)
+		m.agents = transport.SocketPrefix + path
+		l, err := transport.ListenSocket(path, m.Log)
 		return l, nil, err
 	}
-	handshake, err := linkHandshake(m.conf.TLS, m.key, m.Log)
+	handshake, err := tlsconfig.ForAgents(m.conf.TLS, m.key, m.Log)
 	if err != nil {
 		return nil, nil, err
 	}

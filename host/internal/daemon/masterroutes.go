@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/signin"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 )
 
 // routes creates the master's API.
@@ -42,7 +43,7 @@ func (m *masterDaemon) routes() error {
 			Extra: append(slices.Concat(plugins.routes(), m.memberRoutes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
 			}, endpoint.Route{
-				Path: agentListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),
+				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),
 			}),
 		},
 		MaxSubscribers: m.conf.MaxOperatorEventStreamSubscribers,

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 )
 
 const (
@@ -36,7 +36,7 @@ func each(ctx context.Context, addresses []string, check func(context.Context, s
 // checkMasters connects to each master as the agent would, and compares the clocks.
 func checkMasters(ctx context.Context, a *config.Agent) []Finding {
 	return each(ctx, a.Masters, func(ctx context.Context, master string) []Finding {
-		skew, err := daemon.ReachMaster(ctx, a, master)
+		skew, err := transport.ReachMaster(ctx, a, master)
 		found := []Finding{fine("%s accepts this agent's connection", master)}
 		if err != nil {
 			found = []Finding{unreachable(master, err, "systemctl start mezzo-master    # on that machine")}

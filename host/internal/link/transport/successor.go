@@ -1,4 +1,4 @@
-package daemon
+package transport
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -28,18 +27,9 @@ const (
 	settledTime = 6 * time.Second
 )
 
-// NewDial returns the function with which an agent connects to the leader.
-func NewDial(c *config.Agent) (link.Dial, error) {
-	f, err := newFinder(c)
-	if err != nil {
-		return nil, err
-	}
-	return f.dial, nil
-}
-
 // knocksNext counts an attempt, and reports whether it starts with the known listeners. Two attempts do, and then each master is
 // only asked, in case the listeners are out of date. If agents kept asking, their handshakes would swamp the masters.
-func (f *finder) knocksNext() bool {
+func (f *Finder) knocksNext() bool {
 	const knocking = 2
 	if time.Since(f.dialed) > settledTime || f.attempts >= knocking+f.masters {
 		f.attempts = 0
@@ -53,7 +43,7 @@ func (f *finder) knocksNext() bool {
 //
 // It goes in the order in which the masters stand for election. They keep agents waiting while they elect, so the first attempt
 // usually succeeds. The previous leader comes last if the agent has just lost it, and otherwise first.
-func (f *finder) successor(ctx context.Context) net.Conn {
+func (f *Finder) successor(ctx context.Context) net.Conn {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s := f.newSearch(link.LostMaster(ctx))
@@ -93,10 +83,10 @@ type search struct {
 	wait           backoff.Backoff
 }
 
-func (f *finder) newSearch(lost bool) *search {
+func (f *Finder) newSearch(lost bool) *search {
 	s := &search{began: time.Now(), held: f.held, wait: backoff.Backoff{First: 100 * time.Millisecond, Last: turnTime}}
 	for _, address := range f.listeners {
-		s.all = append(s.all, &knocker{finder: f, address: address, previous: address == f.leader})
+		s.all = append(s.all, &knocker{Finder: f, address: address, previous: address == f.leader})
 	}
 	if i := slices.Index(f.listeners, f.leader); i >= 0 {
 		previous, at := s.all[i], 0
@@ -147,7 +137,7 @@ func (s *search) over() bool {
 
 // knocker tries one master's listener.
 type knocker struct {
-	*finder
+	*Finder
 
 	address string
 	// previous is set for the master of the last connection.
@@ -174,7 +164,7 @@ func (k *knocker) run(ctx context.Context, answers chan<- *knocker) {
 }
 
 func (k *knocker) knock(ctx context.Context) (conn net.Conn, err error) {
-	plain := k.tls == nil || strings.HasPrefix(k.address, socketPrefix)
+	plain := k.tls == nil || strings.HasPrefix(k.address, SocketPrefix)
 	if plain {
 		conn, err = k.connect(ctx, k.address)
 	} else {
@@ -190,7 +180,7 @@ func (k *knocker) knock(ctx context.Context) (conn net.Conn, err error) {
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(refusalTime))
 	if _, err := conn.Read(make([]byte, 1)); !os.IsTimeout(err) {
-		return nil, errors.Join(errNotLeading, conn.Close())
+		return nil, errors.Join(errors.New("this master isn't the leader"), conn.Close())
 	}
 	_ = conn.SetReadDeadline(time.Time{})
 	return startTLS(ctx, k.tls, conn, k.address)

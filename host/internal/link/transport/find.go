@@ -1,4 +1,4 @@
-package daemon
+package transport
 
 import (
 	"context"
@@ -16,15 +16,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
 const (
-	// agentListenerPath is the endpoint with the address that agents have to connect to.
-	agentListenerPath = "/agent-listener"
+	// ListenerPath is the endpoint with the address that agents have to connect to.
+	ListenerPath = "/agent-listener"
+	// ListenersHeader has the listeners of all masters, if there are several. With them, agents find the next leader.
+	ListenersHeader = "Mezzo-Agent-Listeners"
 	// findTimeout is the limit for connecting to one master, so that the agent soon tries the next.
 	findTimeout = 5 * time.Second
 	// maxPatience is how far that limit grows while masters are slow. If thousands of agents kept giving up and starting again, a
@@ -34,15 +34,8 @@ const (
 	connectTimeout = 4 * time.Second
 )
 
-// agentListener responds with the address that agents have to connect to: host:port, or unix: and a path.
-func (m *masterDaemon) agentListener(w http.ResponseWriter, _ *http.Request, _ auth.Principal) error {
-	m.announce(w, listenersHeader, func(member registry.Member) string { return member.Agents })
-	endpoint.Text(w, http.StatusOK, m.agents)
-	return nil
-}
-
-// finder connects an agent to the leading master.
-type finder struct {
+// Finder connects an agent to the leading master.
+type Finder struct {
 	http   *http.Client
 	scheme string
 	tls    *tls.Config // nil without a tls block
@@ -52,10 +45,10 @@ type finder struct {
 	// held is how long the agent waits for one master before it also tries another.
 	held time.Duration
 
-	mu sync.Mutex // held during dial, which tunnels call, too
-	// attempts counts the calls of dial in this search for a leader.
+	mu sync.Mutex // held during Dial, which tunnels call, too
+	// attempts counts the calls of Dial in this search for a leader.
 	attempts int
-	// listeners are those of all masters, if there are several. dialed is when dial last returned.
+	// listeners are those of all masters, if there are several. dialed is when Dial last returned.
 	listeners []string
 	dialed    time.Time
 	// leader is the listener of the last connection, and patience the limit for the next attempt.
@@ -63,12 +56,13 @@ type finder struct {
 	patience time.Duration
 }
 
-func newFinder(c *config.Agent) (*finder, error) {
-	conf, _, err := mutualTLS(c.TLS)
+// NewFinder reads the agent's certificates, if it has any.
+func NewFinder(c *config.Agent) (*Finder, error) {
+	conf, _, err := tlsconfig.Mutual(c.TLS)
 	if err != nil {
 		return nil, err
 	}
-	f := &finder{scheme: "http", insecure: c.Insecure, masters: len(c.Masters), held: heldTime, patience: findTimeout}
+	f := &Finder{scheme: "http", insecure: c.Insecure, masters: len(c.Masters), held: heldTime, patience: findTimeout}
 	transport := &http.Transport{DisableKeepAlives: true, TLSHandshakeTimeout: maxPatience, DialContext: dialMaster}
 	if conf != nil {
 		f.scheme, transport.TLSClientConfig = "https", conf
@@ -79,9 +73,9 @@ func newFinder(c *config.Agent) (*finder, error) {
 	return f, nil
 }
 
-// dial asks a master for the address of the leader's listener for agents, and connects to it. master is the address of
+// Dial asks a master for the address of the leader's listener for agents, and connects to it. master is the address of
 // its HTTP API.
-func (f *finder) dial(ctx context.Context, master string) (net.Conn, error) {
+func (f *Finder) Dial(ctx context.Context, master string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer func() { f.dialed = time.Now() }()
@@ -105,8 +99,8 @@ func (f *finder) dial(ctx context.Context, master string) (net.Conn, error) {
 	return conn, err
 }
 
-func (f *finder) ask(ctx context.Context, master string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.scheme+"://"+master+agentListenerPath, nil)
+func (f *Finder) ask(ctx context.Context, master string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.scheme+"://"+master+ListenerPath, nil)
 	if err != nil {
 		return "", fmt.Errorf("ask the master for its listener: %w", err)
 	}
@@ -127,14 +121,14 @@ func (f *finder) ask(ctx context.Context, master string) (string, error) {
 	case resp.StatusCode != http.StatusOK:
 		return "", fmt.Errorf("this is not a master: it responded with %q; masters use port 5050 by default", resp.Status)
 	}
-	f.listeners = resp.Header.Values(listenersHeader)
+	f.listeners = resp.Header.Values(ListenersHeader)
 	return text, nil
 }
 
 // connect connects to a listener for agents. It returns an error unless the master can be trusted: it must run as root
 // or as the agent's user, or have a certificate from the agent's CA.
-func (f *finder) connect(ctx context.Context, address string) (net.Conn, error) {
-	if path, local := strings.CutPrefix(address, socketPrefix); local {
+func (f *Finder) connect(ctx context.Context, address string) (net.Conn, error) {
+	if path, local := strings.CutPrefix(address, SocketPrefix); local {
 		return connectSocket(ctx, path)
 	}
 	if f.tls != nil {

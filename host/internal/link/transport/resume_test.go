@@ -1,4 +1,4 @@
-package daemon
+package transport
 
 import (
 	"crypto/tls"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 )
@@ -26,7 +27,7 @@ func newGreeter(t *testing.T, files *config.TLS, secret string) greeter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handshake, err := linkHandshake(files, key, slog.New(slog.DiscardHandler))
+	handshake, err := tlsconfig.ForAgents(files, key, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +61,7 @@ func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 			CAFile: filepath.Join(dir, certificate.CAFile),
 		}
 	}
-	f, err := newFinder(&config.Agent{TLS: files("agent1")})
+	f, err := NewFinder(&config.Agent{TLS: files("agent1")})
 	if err != nil {
 		t.Fatal(err)
 	}

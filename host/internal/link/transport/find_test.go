@@ -1,4 +1,4 @@
-package daemon
+package transport
 
 import (
 	"log/slog"
@@ -18,11 +18,11 @@ func connection(t *testing.T, c *config.Agent, told string) error {
 	t.Helper()
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(told)) }))
 	defer master.Close()
-	f, err := newFinder(c)
+	f, err := NewFinder(c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := f.dial(t.Context(), master.Listener.Addr().String())
+	conn, err := f.Dial(t.Context(), master.Listener.Addr().String())
 	if err == nil {
 		_ = conn.Close()
 	}
@@ -32,7 +32,7 @@ func connection(t *testing.T, c *config.Agent, told string) error {
 func TestAgentConnectsToTrustedListenersOnly(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "agents", "socket")
-	l, err := listenSocket(path, slog.New(slog.DiscardHandler))
+	l, err := ListenSocket(path, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +47,8 @@ func TestAgentConnectsToTrustedListenersOnly(t *testing.T) {
 		agent      config.Agent
 		told, says string
 	}{
-		{config.Agent{}, socketPrefix + path, ""},
-		{config.Agent{}, socketPrefix + path + "x", "only accepts agents on its own machine"},
+		{config.Agent{}, SocketPrefix + path, ""},
+		{config.Agent{}, SocketPrefix + path + "x", "only accepts agents on its own machine"},
 		{config.Agent{}, plain, "add a tls block"},
 		{config.Agent{Insecure: true}, plain, ""},
 	} {
@@ -63,7 +63,7 @@ func TestSocketForAgentsIsPrivate(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "agents", "socket")
 	for range 2 { // the second finds what one that was killed has left
-		l, err := listenSocket(path, slog.New(slog.DiscardHandler))
+		l, err := ListenSocket(path, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,9 +74,6 @@ func TestSocketForAgentsIsPrivate(t *testing.T) {
 		}
 		_ = l.Close()
 	}
-	if long := agentSocket("/" + strings.Repeat("long/", 100)); len(long) > 100 {
-		t.Errorf("%s is too long for a socket", long)
-	}
 }
 
 func TestAgentSaysWhatIsWrongWithAMaster(t *testing.T) {
@@ -85,11 +82,11 @@ func TestAgentSaysWhatIsWrongWithAMaster(t *testing.T) {
 		http.StatusServiceUnavailable: "FailedPrecondition", http.StatusNotFound: "port 5050", http.StatusBadRequest: "needs a tls block",
 	} {
 		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
-		f, err := newFinder(&config.Agent{})
+		f, err := NewFinder(&config.Agent{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err = f.dial(t.Context(), master.Listener.Addr().String()); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err = f.Dial(t.Context(), master.Listener.Addr().String()); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("an answer of status %d: %v, want %q", code, err, says)
 		}
 		master.Close()

@@ -1,6 +1,9 @@
-package daemon
+// Package tlsconfig turns a daemon's tls block into the TLS settings of its listeners and clients. It decides which certificates are accepted.
+package tlsconfig
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -27,14 +30,14 @@ func serverTLS(c *config.TLS) (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// mutualTLS returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil without one.
+// Mutual returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil without one.
 // Both sides need a certificate from one of those CAs.
-func mutualTLS(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
+func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 	conf, err := serverTLS(c)
 	if conf == nil || err != nil {
 		return nil, nil, err
 	}
-	cas, err := readCAs(c.CAFile)
+	cas, err := ReadCAs(c.CAFile)
 	if err != nil {
 		return nil, nil, c.At("ca_file", err)
 	}
@@ -42,10 +45,10 @@ func mutualTLS(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 	return conf, cas, nil
 }
 
-// linkHandshake returns the handshake for agents, with the settings of mutualTLS, or nil without a tls block. It logs failures.
+// ForAgents returns the handshake for agents, with the settings of Mutual, or nil without a tls block. It logs failures.
 // With the masters' key, which may be nil, agents can resume sessions that they began with other masters.
-func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handshake, error) {
-	conf, cas, err := mutualTLS(c)
+func ForAgents(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handshake, error) {
+	conf, cas, err := Mutual(c)
 	if conf == nil || err != nil {
 		return nil, err
 	}
@@ -66,24 +69,24 @@ func linkHandshake(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handsha
 	return (&listener.TLS{Config: conf, Log: log}).Handshake, nil
 }
 
-// httpTLS returns the TLS of the HTTP listener, or nil without a tls block. It asks clients for certificates only if it has a use for
+// ForHTTP returns the TLS of the HTTP listener, or nil without a tls block. It asks clients for certificates only if it has a use for
 // them, because browsers prompt the user for one.
-func (s secured) httpTLS(log *slog.Logger) (*listener.TLS, error) {
-	conf, cas, err := mutualTLS(s.tls)
+func ForHTTP(c *config.TLS, auth []*config.Authentication, log *slog.Logger) (*listener.TLS, error) {
+	conf, cas, err := Mutual(c)
 	if conf == nil || err != nil {
 		return nil, err
 	}
-	for _, a := range s.auth {
+	for _, a := range auth {
 		if a.Scheme != "certificate" {
 			continue
 		}
-		more, err := readCAs(a.CAFile)
+		more, err := ReadCAs(a.CAFile)
 		if err != nil {
 			return nil, a.At("ca_file", err)
 		}
 		conf.ClientAuth, cas = tls.RequestClientCert, append(cas, more...)
 	}
-	if s.tls.RequireClientCertificate {
+	if c.RequireClientCertificate {
 		conf.ClientAuth = tls.RequireAnyClientCert
 	}
 	clients := certificate.SignedBy(cas)
@@ -97,8 +100,8 @@ func (s secured) httpTLS(log *slog.Logger) (*listener.TLS, error) {
 	return &listener.TLS{Config: conf, Log: log, Chains: clients.Verify}, nil
 }
 
-// readCAs returns the certificates in a PEM file.
-func readCAs(path string) ([]*x509.Certificate, error) {
+// ReadCAs returns the certificates in a PEM file.
+func ReadCAs(path string) ([]*x509.Certificate, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -115,10 +118,24 @@ func readCAs(path string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-func addCAs(pool *x509.CertPool, path string) error {
-	all, err := readCAs(path)
+// AddCAs adds the certificates in a PEM file to a pool.
+func AddCAs(pool *x509.CertPool, path string) error {
+	all, err := ReadCAs(path)
 	for _, cert := range all {
 		pool.AddCert(cert)
 	}
 	return err
+}
+
+// ticketKeys returns the keys for session tickets. They depend on the CAs, so that an agent can't keep resuming its session after its CA
+// has been removed.
+func ticketKeys(key *peer.Key, cas []*x509.Certificate) (keys [][32]byte) {
+	for _, secret := range key.TicketSecrets() {
+		mac := hmac.New(sha256.New, secret)
+		for _, ca := range cas {
+			mac.Write(ca.Raw)
+		}
+		keys = append(keys, [32]byte(mac.Sum(nil)))
+	}
+	return keys
 }

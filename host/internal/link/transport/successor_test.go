@@ -1,4 +1,4 @@
-package daemon
+package transport
 
 import (
 	"io"
@@ -21,7 +21,7 @@ func loopbackListener(t *testing.T) net.Listener {
 
 func TestAgentReturnsToKnownListeners(t *testing.T) {
 	t.Parallel()
-	f := &finder{masters: 3}
+	f := &Finder{masters: 3}
 	var got []bool
 	for range 7 {
 		got = append(got, f.knocksNext())
@@ -41,7 +41,7 @@ func TestFrozenMastersDontHideTheLeader(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
-	f := &finder{insecure: true, held: turnTime, leader: previous, listeners: []string{previous, follower, leader.Addr().String()}}
+	f := &Finder{insecure: true, held: turnTime, leader: previous, listeners: []string{previous, follower, leader.Addr().String()}}
 	conn := f.successor(t.Context())
 	if conn == nil || f.leader != leader.Addr().String() {
 		t.Fatalf("the agent didn't find the leader at %s", leader.Addr())
@@ -103,7 +103,7 @@ func TestAgentWaitsAtTheLikelySuccessor(t *testing.T) {
 	first, second := newCandidate(t, time.Hour), newCandidate(t, time.Hour)
 	first.once(t, func() { first.leads.Store(true) })
 	const dead = "127.0.0.1:1"
-	f := &finder{insecure: true, held: time.Hour, leader: dead, listeners: []string{first.address, dead, second.address}}
+	f := &Finder{insecure: true, held: time.Hour, leader: dead, listeners: []string{first.address, dead, second.address}}
 	conn := f.successor(t.Context())
 	if conn == nil || f.leader != first.address {
 		t.Fatalf("the agent didn't find the leader at %s", first.address)
@@ -121,7 +121,7 @@ func TestAgentGoesOnIfAnotherMasterWins(t *testing.T) {
 		second.leads.Store(true)
 		first.heard.Store(new(time.Now()))
 	})
-	f := &finder{insecure: true, held: time.Hour, listeners: []string{first.address, second.address}}
+	f := &Finder{insecure: true, held: time.Hour, listeners: []string{first.address, second.address}}
 	conn := f.successor(t.Context())
 	if conn == nil || f.leader != second.address {
 		t.Fatalf("the agent didn't find the leader at %s", second.address)
@@ -144,7 +144,7 @@ func TestMasterRefusesAgentsIfNobodyWins(t *testing.T) {
 
 func TestLostMasterIsTriedLast(t *testing.T) {
 	t.Parallel()
-	f := &finder{leader: "b", listeners: []string{"a", "b", "c"}}
+	f := &Finder{leader: "b", listeners: []string{"a", "b", "c"}}
 	for lost, want := range map[bool]string{false: "bac", true: "acb"} {
 		got := ""
 		for _, k := range f.newSearch(lost).line {

@@ -1,4 +1,4 @@
-package daemon
+package transport
 
 import (
 	"context"
@@ -11,13 +11,13 @@ import (
 // ReachMaster connects to the leader through a master as an agent does, and disconnects before it would register. skew is how far this
 // machine's clock is ahead of that master's, or 0 if it didn't answer.
 func ReachMaster(ctx context.Context, c *config.Agent, master string) (skew time.Duration, err error) {
-	f, err := newFinder(c)
+	f, err := NewFinder(c)
 	if err != nil {
 		return 0, err
 	}
 	clock := &skewMeter{next: f.http.Transport}
 	f.http.Transport = clock
-	conn, err := f.dial(ctx, master)
+	conn, err := f.Dial(ctx, master)
 	if err == nil {
 		_ = conn.Close()
 	}

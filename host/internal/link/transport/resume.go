@@ -1,34 +1,18 @@
-package daemon
+package transport
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // After a failover, signing and checking certificates would be a quarter of the work. So an agent resumes its last TLS session with
 // the next leader. The masters derive the key for the session's ticket from the masters' key, so only they can resume it.
-
-// ticketKeys returns the keys for session tickets. They depend on the CAs, so that an agent can't keep resuming its session after its CA
-// has been removed.
-func ticketKeys(key *peer.Key, cas []*x509.Certificate) (keys [][32]byte) {
-	for _, secret := range key.TicketSecrets() {
-		mac := hmac.New(sha256.New, secret)
-		for _, ca := range cas {
-			mac.Write(ca.Raw)
-		}
-		keys = append(keys, [32]byte(mac.Sum(nil)))
-	}
-	return keys
-}
 
 // lastSession is a tls.ClientSessionCache that has one session for all masters.
 type lastSession struct {
@@ -70,15 +54,15 @@ func forMaster(conf *tls.Config, host string) *tls.Config {
 	return conf
 }
 
-// keepSession gets a new ticket from the leader every day or two, because tickets expire after a week. It returns when ctx ends.
-func (f *finder) keepSession(ctx context.Context) {
+// KeepSession gets a new ticket from the leader every day or two, because tickets expire after a week. It returns when ctx ends.
+func (f *Finder) KeepSession(ctx context.Context) {
 	const day = 24 * time.Hour
 	for f.tls != nil && backoff.Sleep(ctx, day+rand.N(day)) == nil {
 		f.renewSession(ctx)
 	}
 }
 
-func (f *finder) renewSession(ctx context.Context) {
+func (f *Finder) renewSession(ctx context.Context) {
 	f.mu.Lock()
 	leader, several := f.leader, len(f.listeners) > 1
 	f.mu.Unlock()

@@ -1,4 +1,4 @@
-package daemon
+package tlsconfig
 
 import (
 	"crypto/ecdsa"
@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/big"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,7 +23,6 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
@@ -99,7 +99,7 @@ func raw(chain []*issued) (all [][]byte) {
 // showing returns the settings of a client that shows a chain, whatever CAs the server names.
 func showing(chain ...*issued) *tls.Config {
 	return &tls.Config{
-		InsecureSkipVerify: true, ClientSessionCache: &lastSession{}, ServerName: "master", //nolint:gosec // only the server is to refuse
+		InsecureSkipVerify: true, ClientSessionCache: tls.NewLRUClientSessionCache(1), ServerName: "master", //nolint:gosec // only the server is to refuse
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &tls.Certificate{Certificate: raw(chain), PrivateKey: chain[0].key}, nil
 		},
@@ -147,7 +147,7 @@ func masterTrusting(t testing.TB, cas ...*issued) link.Handshake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handshake, err := linkHandshake(trusting(t, cas...), key, slog.New(slog.DiscardHandler))
+	handshake, err := ForAgents(trusting(t, cas...), key, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,21 +196,22 @@ func TestChainsOfClients(t *testing.T) {
 // checkOverHTTP checks that a client's request comes with a chain to the CA, or that its handshake fails for a reason.
 func checkOverHTTP(t *testing.T, root *issued, chain []*issued, reason string) {
 	t.Helper()
-	l, err := listen("127.0.0.1:0", "a test")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, out := trusting(t, root), &logged{}
-	conf := secured{tls: files, auth: []*config.Authentication{{Scheme: "certificate", CAFile: files.CAFile}}}
-	s, err := serveHTTP(l, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	files, out := trusting(t, root), make(lines, 10)
+	secure, err := ForHTTP(files, []*config.Authentication{{Scheme: "certificate", CAFile: files.CAFile}}, slog.New(slog.NewTextHandler(out, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if chains := r.TLS.VerifiedChains; len(chains) != 1 || !chains[0][len(chains[0])-1].Equal(root.Certificate) {
 			t.Errorf("the request has the chains %v", chains)
 		}
-	}), metrics.NewHTTP(), conf, slog.New(slog.NewTextHandler(out, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.stop()
+	})}
+	go s.Serve(secure.Listener(l))
+	defer s.Close()
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: showing(chain...), DisableKeepAlives: true}}
 	for range 2 { // the second one resumes the session
 		resp, err := client.Get("https://" + l.Addr().String())
@@ -221,7 +222,19 @@ func checkOverHTTP(t *testing.T, root *issued, chain []*issued, reason string) {
 			t.Errorf("the request ends with %v, want %q", err, reason)
 		}
 	}
-	out.await(t, reason)
+	if reason != "" {
+		if line := <-out; !strings.Contains(line, reason) {
+			t.Errorf("the log has %q, want %q", line, reason)
+		}
+	}
+}
+
+// lines is a log that a test can wait for.
+type lines chan string
+
+func (l lines) Write(p []byte) (int, error) {
+	l <- string(p)
+	return len(p), nil
 }
 
 func TestSessionEndsWithItsChain(t *testing.T) {
