@@ -108,7 +108,7 @@ const (
 func openAgent(o Options) (_ *agentDaemon, err error) {
 	a := &agentDaemon{
 		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(), ready: make(chan struct{}),
-		gate:   newGate(httpConnections()),
+		gate:   newGate(executorConnections()),
 		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), quota: agent.NewQuota(int(o.Settings.Agent.MaxPrincipalMemory)),
 	}
 	a.Log = o.Log.With("daemon", "agent")

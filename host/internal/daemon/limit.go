@@ -51,10 +51,13 @@ func agentConnections(c *config.Master) int {
 	return min(openFiles()-masterHTTPConnections(c)-raftConnections(c)-min(openFiles(), fewFiles)/8, mostAgents)
 }
 
-// connectionsOn returns the limit of an HTTP listener. An agent serves the sockets for executors in addition to its port, so they get less.
+// executorConnections returns the limit of an agent's sockets for executors. It serves them in addition to its port, so they get less.
+func executorConnections() int { return httpConnections() / 2 }
+
+// connectionsOn returns the default limit of an HTTP listener.
 func connectionsOn(l net.Listener) int {
 	if l.Addr().Network() == "unix" {
-		return httpConnections() / 2
+		return executorConnections()
 	}
 	return httpConnections()
 }
