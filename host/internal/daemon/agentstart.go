@@ -300,7 +300,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	go find.KeepSession(ctx)
 	dial := find.Dial
 	if a.local != "" {
-		dial = func(ctx context.Context, _ string) (net.Conn, error) { return find.connect(ctx, a.local) }
+		dial = func(ctx context.Context, _ string) (net.Conn, error) { return find.Connect(ctx, a.local) }
 	}
 	a.client = link.NewClient(a.masters(), dial, agentLink{a}, a.Log)
 	a.timers = newTimers(func(id agent.TimerID) { a.loop.Post(agent.TimerFired{ID: id}) })

@@ -89,7 +89,7 @@ func (f *Finder) Dial(ctx context.Context, master string) (net.Conn, error) {
 	var conn net.Conn
 	address, err := f.ask(ctx, master)
 	if err == nil {
-		conn, err = f.connect(ctx, address)
+		conn, err = f.Connect(ctx, address)
 	}
 	if err == nil {
 		f.leader, f.patience = address, findTimeout
@@ -125,9 +125,9 @@ func (f *Finder) ask(ctx context.Context, master string) (string, error) {
 	return text, nil
 }
 
-// connect connects to a listener for agents. It returns an error unless the master can be trusted: it must run as root
+// Connect connects to a listener for agents. It returns an error unless the master can be trusted: it must run as root
 // or as the agent's user, or have a certificate from the agent's CA.
-func (f *Finder) connect(ctx context.Context, address string) (net.Conn, error) {
+func (f *Finder) Connect(ctx context.Context, address string) (net.Conn, error) {
 	if path, local := strings.CutPrefix(address, SocketPrefix); local {
 		return connectSocket(ctx, path)
 	}

@@ -48,7 +48,7 @@ func TestRefusedAgentLearnsWhy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn, err := f.connect(t.Context(), l.Addr().String())
+		conn, err := f.Connect(t.Context(), l.Addr().String())
 		if err == nil {
 			conn.Close()
 		}

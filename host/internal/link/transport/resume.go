@@ -71,7 +71,7 @@ func (f *Finder) renewSession(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	if conn, err := f.connect(ctx, leader); err == nil { // without a ticket, the next handshake only takes longer
+	if conn, err := f.Connect(ctx, leader); err == nil { // without a ticket, the next handshake only takes longer
 		_ = conn.Close()
 	}
 }

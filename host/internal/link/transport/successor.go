@@ -166,7 +166,7 @@ func (k *knocker) run(ctx context.Context, answers chan<- *knocker) {
 func (k *knocker) knock(ctx context.Context) (conn net.Conn, err error) {
 	plain := k.tls == nil || strings.HasPrefix(k.address, SocketPrefix)
 	if plain {
-		conn, err = k.connect(ctx, k.address)
+		conn, err = k.Connect(ctx, k.address)
 	} else {
 		conn, err = dialMaster(ctx, "tcp", k.address)
 	}
