@@ -27,12 +27,11 @@ var signInTypes = map[string][]string{
 func authentication(blocks []*config.Authentication, plugins *plugin.Host, log *slog.Logger) (signin.Config, error) {
 	ways := signin.Config{Authenticator: auth.NoAuthentication{}}
 	var chain auth.Chain
-	var turns bearer.Turns
 	for _, c := range blocks {
 		if c.Scheme == "plugin" && plugins == nil {
 			continue
 		}
-		a, err := authenticator(c, plugins, &turns, log)
+		a, err := authenticator(c, plugins, log)
 		if err != nil {
 			return ways, err
 		}
@@ -50,10 +49,10 @@ func authentication(blocks []*config.Authentication, plugins *plugin.Host, log *
 }
 
 // authenticator returns the authenticator for one block.
-func authenticator(c *config.Authentication, plugins *plugin.Host, turns *bearer.Turns, log *slog.Logger) (auth.Authenticator, error) {
+func authenticator(c *config.Authentication, plugins *plugin.Host, log *slog.Logger) (auth.Authenticator, error) {
 	switch c.Scheme {
 	case "jwt", "oidc":
-		return tokenAuthenticator(c, turns, log)
+		return tokenAuthenticator(c, log)
 	case "plugin":
 		p, err := plugins.Plugin("authenticator", c.Name)
 		if err != nil {
@@ -68,7 +67,7 @@ func authenticator(c *config.Authentication, plugins *plugin.Host, turns *bearer
 	return basic, c.At("credentials_file", err)
 }
 
-func tokenAuthenticator(c *config.Authentication, turns *bearer.Turns, log *slog.Logger) (_ auth.Authenticator, err error) {
+func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Authenticator, err error) {
 	var roots *x509.CertPool
 	if c.CAFile != "" {
 		roots = x509.NewCertPool()
@@ -76,7 +75,7 @@ func tokenAuthenticator(c *config.Authentication, turns *bearer.Turns, log *slog
 			return nil, c.At("ca_file", err)
 		}
 	}
-	tokens := &bearer.JWT{Turns: turns, Issuer: c.Issuer, Audience: c.Audience, PrincipalClaim: c.PrincipalClaim, GroupsClaim: c.GroupsClaim}
+	tokens := &bearer.JWT{Issuer: c.Issuer, Audience: c.Audience, PrincipalClaim: c.PrincipalClaim, GroupsClaim: c.GroupsClaim}
 	var secret []byte
 	switch {
 	case c.KeyFile != "":

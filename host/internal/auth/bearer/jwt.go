@@ -23,8 +23,6 @@ import (
 // JWT is an auth.Authenticator for signed tokens. It is safe for concurrent use.
 type JWT struct {
 	Keys *Keys
-	// Turns has no effect.
-	Turns *Turns
 	// Issuer is the claim iss that tokens must have. If it is empty, any will do.
 	Issuer string
 	// Audience must be in a token's claim aud. If it is empty, tokens must have no such claim.
@@ -35,9 +33,6 @@ type JWT struct {
 	// ownTokensOnly refuses tokens that were issued to any client but Audience. Some providers list Audience in their claim aud, too.
 	ownTokensOnly bool
 }
-
-// Turns has no effect.
-type Turns struct{}
 
 // clockSkew is how far the issuer's clock may be ahead.
 const clockSkew = time.Minute

@@ -1,7 +1,0 @@
-//go:build !linux
-
-package strangers
-
-import "net"
-
-func hasBacklog(*net.TCPConn) bool { return false }
