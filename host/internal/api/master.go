@@ -32,10 +32,6 @@ type Common struct {
 	Authenticator auth.Authenticator
 	// Gate admits requests; nil admits all.
 	Gate *admit.Gate
-	// OpenRequests is ignored.
-	OpenRequests int
-	// Budget limits the memory for each principal's open requests; nil means no limit.
-	Budget *endpoint.Budget
 	// Control authorizes requests; nil allows everything.
 	Control *auth.Control
 	// Audit records changes; nil records them in Log.
@@ -96,12 +92,6 @@ type Master struct {
 	mux   *endpoint.Mux
 	calls *scheduler.Endpoint
 }
-
-// maxReading is how many responses with the whole state a principal may be reading at a time.
-const maxReading = 8
-
-// maxReadingLarge is how many of those responses may have large tasks or executors.
-const maxReadingLarge = 1
 
 // NewMaster returns the API of a master.
 func NewMaster(c MasterConfig) *Master {

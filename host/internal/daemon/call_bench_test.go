@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -26,7 +27,7 @@ func (everybodyIsA) Authenticate(*http.Request) (auth.Principal, error) {
 // BenchmarkSmallCalls measures the round trip of one principal's calls, from the socket to their handler and back.
 func BenchmarkSmallCalls(b *testing.B) {
 	mux, calls := endpoint.NewMux(everybodyIsA{}), endpoint.NewCalls()
-	mux.LimitOpen(1000, endpoint.NewBudget(0))
+	mux.Gate = admit.New(admit.Defaults())
 	mux.Handle(endpoint.Route{Path: "/call", Realm: "r", Handler: func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 		done, err := calls.Read(r, who, &scheduler.Call{})
 		if err == nil {

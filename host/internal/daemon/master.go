@@ -50,7 +50,6 @@ type masterDaemon struct {
 	replies *change.Replies
 	feed    masterapi.Feed
 	proxy   *proxy.Proxy
-	budget  *endpoint.Budget
 	gate    *admit.Gate
 
 	listener   net.Listener
@@ -85,8 +84,7 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	m := &masterDaemon{
 		Options: o, conf: o.Settings.Master, started: time.Now().UTC(), plugins: h,
 		replies: change.NewReplies(), linkErr: make(chan error, 1), measured: metrics.NewHTTP(),
-		gate:   newGate(masterHTTPConnections(o.Settings.Master)),
-		budget: endpoint.NewBudget(int(o.Settings.Master.MaxPrincipalMemory)),
+		gate: newGate(masterHTTPConnections(o.Settings.Master)),
 	}
 	m.Log = o.Log.With("daemon", "master")
 	m.control = control(h, m.Options)

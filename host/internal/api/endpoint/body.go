@@ -54,10 +54,7 @@ func tooLong(err *http.MaxBytesError) error {
 const maxDecoded = 64 << 20
 
 // Calls reads the calls of clients. It checks their size and shape, and books their memory on the request's ticket.
-type Calls struct {
-	// Budget isn't charged.
-	Budget *Budget
-}
+type Calls struct{}
 
 // NewCalls returns Calls.
 func NewCalls() *Calls { return &Calls{} }

@@ -64,12 +64,6 @@ func NewMux(auth auth.Authenticator, aliases ...string) *Mux {
 	return &Mux{aliases: aliases, auth: auth, routes: map[string]Route{}}
 }
 
-// LimitOpen does nothing. Set Gate instead.
-func (m *Mux) LimitOpen(int, *Budget) {}
-
-// PayWithout does nothing.
-func (m *Mux) PayWithout(string) {}
-
 // Handle adds routes. It panics if a path is invalid or already has a route, since that is a bug.
 func (m *Mux) Handle(routes ...Route) {
 	for _, r := range routes {

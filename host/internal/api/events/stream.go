@@ -39,8 +39,6 @@ type Source[S any, C feed.Change] struct {
 	Feed *feed.Feed[S, C]
 	// Snapshot returns the field get_state. failed reports whether parts of it were missing when it was written.
 	Snapshot func(ctx context.Context, state *S) (part endpoint.Part, failed func() error, err error)
-	// Room has no effect.
-	Room any
 	// Select asks the authorizer which of the changes are visible now. The result must not keep the state in memory.
 	Select func(ctx context.Context, state *S, changes []C) ([]Pending, error)
 }
