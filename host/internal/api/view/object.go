@@ -2,9 +2,11 @@ package view
 
 import (
 	"sync"
+	"unicode/utf8"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -29,6 +31,38 @@ func TaskObject(s *master.State, t *master.Task, f *auth.Framework) *auth.Task {
 		ID: t.ID, Role: role, State: t.State.String(), Agent: t.Agent, AgentUser: taskUserOn(s, t.Agent), Framework: f, Info: t.Info,
 	}
 }
+
+// lazyTask is a TaskObject that is only built if a policy needs more than the task's ID and framework. Most don't.
+type lazyTask struct {
+	state     *master.State
+	task      *master.Task
+	framework *auth.Framework
+	built     *auth.Task
+}
+
+func (t *lazyTask) whole() *auth.Task {
+	if t.built == nil {
+		t.built = TaskObject(t.state, t.task, t.framework)
+	}
+	return t.built
+}
+
+// Kind returns TaskKind.
+func (*lazyTask) Kind() authorizer.Kind { return authorizer.TaskKind }
+
+// Field implements authorizer.FieldSource.
+func (t *lazyTask) Field(name string) authorizer.Value {
+	switch {
+	case name == "framework":
+		return authorizer.FieldsValue(t.framework)
+	case name == "id" && utf8.ValidString(t.task.ID):
+		return authorizer.OptionalString(t.task.ID)
+	}
+	return t.whole().Field(name)
+}
+
+// Each implements authorizer.FieldSource.
+func (t *lazyTask) Each(yield func(string, authorizer.Value) bool) { t.whole().Each(yield) }
 
 // LaunchObjects returns a function that converts the tasks that a framework launches on an offer to tasks as policies
 // see them.

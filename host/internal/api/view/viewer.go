@@ -124,7 +124,7 @@ func (v *Viewer) tasksOf(ctx context.Context, frameworks iter.Seq[*master.Framew
 		}
 	}
 	return func(yield func(*master.Task) bool) {
-		for t := range auth.Select(ctx, v.tasks, all, func(t task) auth.Object { return TaskObject(v.State, t.Task, t.framework) }) {
+		for t := range auth.Select(ctx, v.tasks, all, func(t task) auth.Object { return &lazyTask{state: v.State, task: t.Task, framework: t.framework} }) {
 			if !yield(t.Task) {
 				return
 			}
