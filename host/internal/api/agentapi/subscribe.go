@@ -97,7 +97,7 @@ func (v *viewer) events(ctx context.Context, changes []agent.Change) []events.Pe
 			f = v.framework(ctx, c.Framework)
 		}
 		if f != nil && (c.Task == nil || v.tasks_.Allows(ctx, taskObject(v.state, f.object, c.Task))) {
-			out = append(out, events.Pending{Size: c.Size(), Events: func() []*operator.Event { return eventsOf(c) }})
+			out = append(out, events.Pending{Events: func() []*operator.Event { return eventsOf(c) }})
 		}
 	}
 	return out

@@ -29,8 +29,6 @@ const (
 
 // Pending creates the events for a change that a subscriber may see.
 type Pending struct {
-	// Size is roughly their length in protobuf.
-	Size   int
 	Events func() []*operator.Event
 }
 

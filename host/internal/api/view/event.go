@@ -67,7 +67,7 @@ func (v *Viewer) taskChanges(ctx context.Context, changes []master.Change) map[m
 func taskEvents(c master.TaskChange) events.Pending {
 	t := c.New
 	if c.Added() {
-		return events.Pending{Size: len(t.Encoded), Events: func() []*operator.Event { return events.TaskAdded(TaskMessage(t)) }}
+		return events.Pending{Events: func() []*operator.Event { return events.TaskAdded(TaskMessage(t)) }}
 	}
 	return events.Pending{Events: func() []*operator.Event {
 		all := statuses(t)
@@ -77,7 +77,7 @@ func taskEvents(c master.TaskChange) events.Pending {
 
 // frameworkEvents leaves out the framework's resources and offers: it takes a pass over the whole cluster to find them.
 func (v *Viewer) frameworkEvents(c master.FrameworkChange) events.Pending {
-	return events.Pending{Size: len(cmp.Or(c.New, c.Old).Encoded), Events: func() []*operator.Event {
+	return events.Pending{Events: func() []*operator.Event {
 		m := v.FrameworkMessage(cmp.Or(c.New, c.Old))
 		m.OfferConstraints, m.UnregisteredTime = nil, cmp.Or(m.GetUnregisteredTime(), Time(time.Unix(0, 0))) // as in Mesos
 		return events.Framework(m, c.Old == nil, c.New == nil)
@@ -85,7 +85,7 @@ func (v *Viewer) frameworkEvents(c master.FrameworkChange) events.Pending {
 }
 
 func (v *Viewer) agentEvents(ctx context.Context, c master.AgentChange) events.Pending {
-	return events.Pending{Size: c.Size(), Events: func() []*operator.Event {
+	return events.Pending{Events: func() []*operator.Event {
 		if c.New == nil {
 			id := &mesos.AgentID{Value: &c.Old.ID}
 			return []*operator.Event{{Type: operator.Event_AGENT_REMOVED.Enum(), AgentRemoved: &operator.Event_AgentRemoved{AgentId: id}}}
