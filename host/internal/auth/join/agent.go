@@ -1,0 +1,208 @@
+package join
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	mathrand "math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+const (
+	// patience is how long one master may take to answer.
+	patience = 30 * time.Second
+	// renewal is the longest time between renewals. An agent can thus be off for nearly the whole lifetime of its certificate, and a new join key
+	// reaches all agents in a day.
+	renewal = 24 * time.Hour
+)
+
+// Agent gets and renews an agent's certificate.
+type Agent struct {
+	Store Store
+	// Token is the token's text, unless there is a TokenFile. That is read for each request, so another program can replace it.
+	Token, TokenFile string
+	// Masters are the host:port addresses of the masters' HTTP APIs.
+	Masters []string
+	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// temporaryError is a failure that may pass without an operator's help.
+type temporaryError struct{ error }
+
+func (e temporaryError) Unwrap() error { return e.error }
+
+func (a *Agent) token() (*Token, error) {
+	if a.TokenFile == "" {
+		return parseToken(a.Token)
+	}
+	data, err := os.ReadFile(a.TokenFile)
+	if err != nil {
+		return nil, fmt.Errorf("read join_token_file: %w", err)
+	}
+	t, err := parseToken(string(data))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", a.TokenFile, err)
+	}
+	return t, nil
+}
+
+// Check returns an error if the agent has neither a valid certificate nor a token that could get it one. It contacts nobody.
+func (a *Agent) Check() error {
+	id, err := a.Store.load()
+	if err != nil || id.cert != nil && time.Now().Before(id.cert.NotAfter) {
+		return err
+	}
+	t, err := a.token()
+	if err == nil {
+		err = t.checkExpiry()
+	}
+	if err != nil && id.cert != nil {
+		return fmt.Errorf("the certificate in %s has expired, and %w", a.Store.File, err)
+	}
+	return err
+}
+
+// Try asks a master whether it would issue a certificate, and changes nothing. It returns the master's time, if it has answered.
+func (a *Agent) Try(ctx context.Context, master string) (time.Time, error) {
+	id, req, err := a.prepare()
+	if err != nil {
+		return time.Time{}, err
+	}
+	req.DryRun = true
+	return a.ask(ctx, master, id.cas, req, &response{})
+}
+
+// Start joins, unless the agent has done so before, and then renews the certificate in the background until ctx ends. Joining waits for masters
+// that are down, and fails if all refuse. An agent that has joined never waits, because it may have tasks to supervise.
+func (a *Agent) Start(ctx context.Context, log *slog.Logger) error {
+	if a.Store.Exists() {
+		if _, err := a.Store.load(); err != nil {
+			return err
+		}
+		go a.keepRenewing(ctx, 0, log)
+		return nil
+	}
+	for pause := (backoff.Backoff{First: 250 * time.Millisecond, Last: 10 * time.Second}); ; {
+		cert, err := a.obtain(ctx)
+		if err == nil {
+			log.Info("agent joined", "certificate", cert.Subject.CommonName, "expires", cert.NotAfter)
+			go a.keepRenewing(ctx, untilRenewal(cert), log)
+			return nil
+		}
+		if !errors.As(err, &temporaryError{}) {
+			return fmt.Errorf("join the cluster: %w", err)
+		}
+		log.Warn("joining failed; trying again", "error", err)
+		if err := backoff.Sleep(ctx, jitter(pause.Next())); err != nil {
+			return err
+		}
+	}
+}
+
+func (a *Agent) keepRenewing(ctx context.Context, wait time.Duration, log *slog.Logger) {
+	pause := backoff.Backoff{First: time.Second, Last: 5 * time.Minute}
+	for backoff.Sleep(ctx, jitter(wait)) == nil {
+		if cert, err := a.obtain(ctx); err == nil {
+			log.Info("certificate renewed", "certificate", cert.Subject.CommonName, "expires", cert.NotAfter)
+			wait = untilRenewal(cert)
+			pause.Reset()
+		} else if wait = pause.Next(); ctx.Err() == nil {
+			log.Warn("certificate renewal failed; trying again", "error", err)
+		}
+	}
+}
+
+func untilRenewal(cert *x509.Certificate) time.Duration {
+	return min(max(time.Until(cert.NotAfter)/2, time.Second), renewal)
+}
+
+// jitter shortens a wait by up to half, so that a group's machines don't all ask at once.
+func jitter(d time.Duration) time.Duration { return d - mathrand.N(d/2+1) }
+
+// obtain asks one master after another for a certificate, and stores it. The error is temporary if any master's is.
+func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
+	id, req, err := a.prepare()
+	if err != nil {
+		return nil, err
+	}
+	var errs []error
+	for _, master := range a.Masters {
+		var resp response
+		if _, err = a.ask(ctx, master, id.cas, req, &resp); err == nil {
+			return a.Store.save(id.key, resp)
+		}
+		errs = append(errs, fmt.Errorf("master %s: %w", master, err))
+	}
+	return nil, errors.Join(errs...)
+}
+
+// prepare returns a request, and the identity that it's for. An agent that has joined also sends its token, in case its certificate is no longer
+// accepted. But it doesn't trust the CAs in an expired one, which may have been retired.
+func (a *Agent) prepare() (id identity, req request, err error) {
+	if id, err = a.Store.load(); err != nil {
+		return id, req, err
+	}
+	t, err := a.token()
+	if id.cert != nil {
+		req.Certificate = id.cert.Raw
+	} else if err != nil {
+		return id, req, err
+	}
+	if t != nil {
+		if req.Token = t.Text; id.cert == nil || t.checkExpiry() == nil {
+			for _, ca := range t.cas {
+				id.cas.AddCert(ca)
+			}
+		}
+	}
+	req.CSR, err = x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, id.key)
+	return id, req, err
+}
+
+// ask sends a request to a master that has a certificate from one of the CAs, and returns the master's time.
+func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req request, into *response) (date time.Time, err error) {
+	body, _ := json.Marshal(req) // it has only text and bytes
+	post, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+master+Path, bytes.NewReader(body))
+	if err != nil {
+		return date, err
+	}
+	post.Header.Set("Content-Type", "application/json")
+	client := http.Client{Timeout: patience, Transport: &http.Transport{
+		DialContext: a.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: patience, TLSClientConfig: &tls.Config{RootCAs: cas, MinVersion: tls.VersionTLS12},
+	}}
+	resp, err := client.Do(post)
+	switch {
+	case errors.As(err, &x509.UnknownAuthorityError{}):
+		return date, errors.New("its certificate isn't from the CA in the join token: the token or the address is for another cluster")
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return date, errors.New("it doesn't accept join tokens: it needs a tls block and join_key_file")
+	case err != nil:
+		return date, temporaryError{err}
+	}
+	defer resp.Body.Close()
+	date, _ = http.ParseTime(resp.Header.Get("Date"))
+	body, err = io.ReadAll(io.LimitReader(resp.Body, maxMessage))
+	switch {
+	case err != nil:
+		return date, temporaryError{err}
+	case resp.StatusCode == http.StatusOK:
+		return date, json.Unmarshal(body, into)
+	case resp.StatusCode == http.StatusNotFound:
+		return date, errors.New("it doesn't accept join tokens: set join_key_file in its configuration, or upgrade it")
+	case resp.StatusCode == http.StatusForbidden:
+		return date, fmt.Errorf("%.500s", bytes.TrimSpace(body))
+	}
+	return date, temporaryError{fmt.Errorf("%s: %.500s", resp.Status, bytes.TrimSpace(body))}
+}

@@ -1,0 +1,153 @@
+package join
+
+import (
+	"crypto/ed25519"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/base64"
+	"fmt"
+	"math/big"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/secretfile"
+)
+
+const (
+	// minKey is the minimum length of a join key.
+	minKey = 32
+	// clockSkew is how early a certificate starts, for masters whose clocks are behind.
+	clockSkew = time.Hour
+)
+
+// Config configures an Authority.
+type Config struct {
+	// KeyFile has the join keys, one on each line. The first one signs, and all are accepted.
+	KeyFile string
+	// ClusterCAs are what agents verify masters with.
+	ClusterCAs []*x509.Certificate
+	// Lifetime is how long a certificate is valid.
+	Lifetime time.Duration
+	// RevokedTokens are the IDs of tokens that no agent can join with.
+	RevokedTokens []string
+	// RevokedAgents are names of agents, and IDs of tokens that stand for all agents that joined with them.
+	RevokedAgents []string
+}
+
+// Authority issues tokens and certificates. It is safe for concurrent use.
+type Authority struct {
+	conf Config
+	keys []key
+}
+
+// key is what is derived from a join key.
+type key struct {
+	tokens []byte
+	signer ed25519.PrivateKey
+	ca     *x509.Certificate
+}
+
+// Open reads the join keys.
+func Open(c Config) (*Authority, error) {
+	data, err := os.ReadFile(c.KeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("read join_key_file: %w", err)
+	}
+	if err := secretfile.Check("join_key_file", c.KeyFile); err != nil {
+		return nil, err
+	}
+	secrets := strings.Fields(string(data))
+	if len(secrets) == 0 || slices.ContainsFunc(secrets, func(s string) bool { return len(s) < minKey }) {
+		return nil, fmt.Errorf("join_key_file %s needs keys of at least %d characters, one on each line: create one with `openssl rand -hex 32`", c.KeyFile, minKey)
+	}
+	a := &Authority{conf: c}
+	for _, secret := range secrets {
+		k, err := derive(secret)
+		if err != nil {
+			return nil, fmt.Errorf("derive a CA from join_key_file: %w", err)
+		}
+		a.keys = append(a.keys, k)
+	}
+	return a, nil
+}
+
+// derive returns the same bytes on every master, because Ed25519 signatures aren't random. TLS sessions can be resumed only with masters
+// that have the same CAs.
+func derive(secret string) (key, error) {
+	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, "mezzo join v1", 2*ed25519.SeedSize)
+	if err != nil {
+		return key{}, err
+	}
+	k := key{tokens: seed[:ed25519.SeedSize], signer: ed25519.NewKeyFromSeed(seed[ed25519.SeedSize:])}
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: fmt.Sprintf("Mezzo join CA %.4x", k.signer.Public())}, SerialNumber: big.NewInt(1),
+		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC),
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, k.signer.Public(), k.signer)
+	if err == nil {
+		k.ca, err = x509.ParseCertificate(der)
+	}
+	return k, err
+}
+
+// CAs returns the CAs of the agents that have joined. Only the listener for agents may trust them.
+func (a *Authority) CAs() (cas []*x509.Certificate) {
+	for _, k := range a.keys {
+		cas = append(cas, k.ca)
+	}
+	return cas
+}
+
+// NewToken returns a token that is valid until expires.
+func (a *Authority) NewToken(expires time.Time) (*Token, error) {
+	id := make([]byte, 6)
+	_, _ = rand.Read(id) // never fails
+	cas := base64.RawURLEncoding.EncodeToString(a.clusterCAs())
+	text := sign(a.keys[0].tokens, fmt.Sprintf("mezzo1.%x.%d.%s", id, expires.Unix(), cas))
+	if len(text) > maxToken {
+		return nil, fmt.Errorf("ca_file is too large for a token of %d bytes: list only the cluster's CAs in it", maxToken)
+	}
+	return parseToken(text)
+}
+
+func (a *Authority) clusterCAs() (der []byte) {
+	for _, ca := range a.conf.ClusterCAs {
+		der = append(der, ca.Raw...)
+	}
+	return der
+}
+
+// CheckRevoked returns an error if a verified certificate belongs to an agent that joined and has been revoked.
+func (a *Authority) CheckRevoked(cert *x509.Certificate) error {
+	return a.checkAgent(cert.Subject.CommonName, cert.Subject.SerialNumber)
+}
+
+func (a *Authority) checkAgent(name, token string) error {
+	if slices.Contains(a.conf.RevokedAgents, name) || slices.Contains(a.conf.RevokedAgents, token) {
+		return fmt.Errorf("%s, with join token %s, has been revoked by revoked_agents", name, token)
+	}
+	return nil
+}
+
+// nameFor returns the name of the agent that has a public key.
+func nameFor(csr *x509.CertificateRequest) string {
+	sum := sha256.Sum256(csr.RawSubjectPublicKeyInfo)
+	return fmt.Sprintf("agent-%x", sum[:16])
+}
+
+// issue signs a certificate. It takes only the key from the request. The subject's serial number is the ID of the token that the agent
+// joined with.
+func (a *Authority) issue(csr *x509.CertificateRequest, token string) ([]byte, error) {
+	name, now := nameFor(csr), time.Now()
+	return x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		Subject: pkix.Name{CommonName: name, SerialNumber: token}, DNSNames: []string{name},
+		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(a.conf.Lifetime),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}, a.keys[0].ca, csr.PublicKey, a.keys[0].signer)
+}

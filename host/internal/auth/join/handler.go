@@ -1,0 +1,130 @@
+package join
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+)
+
+// Path is the masters' endpoint for joining and renewing.
+const Path = "/agent-certificate"
+
+// maxMessage is the maximum length of a request or a response, in bytes.
+const maxMessage = 64 << 10
+
+// request asks for a certificate. It needs a token, or a valid certificate for the same key. Certificates are in DER.
+type request struct {
+	Token       string `json:"token,omitempty"`
+	Certificate []byte `json:"certificate,omitempty"`
+	CSR         []byte `json:"csr"`
+	// DryRun asks only whether the master would issue one.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+type response struct {
+	Certificate []byte `json:"certificate,omitempty"`
+	CAs         []byte `json:"cas,omitempty"`
+}
+
+// Serve answers a request to Path. Any master can, whether or not it's the leader.
+func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Auditor) error {
+	var req request
+	err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxMessage)).Decode(&req)
+	if _, long := errors.AsType[*http.MaxBytesError](err); long {
+		http.Error(w, fmt.Sprintf("the request is longer than %d bytes", maxMessage), http.StatusRequestEntityTooLarge)
+		return nil
+	}
+	csr, csrErr := parseCSR(req.CSR)
+	if err != nil || csrErr != nil {
+		http.Error(w, "the request must be JSON, with a signed certificate request for an ECDSA P-256 key in csr", http.StatusBadRequest)
+		return nil
+	}
+	action, token, err := a.decide(req, csr)
+	entry := auth.Entry{Principal: auth.Principal{Name: "join-token:" + token}, Address: r.RemoteAddr, Action: action, Object: nameFor(csr)}
+	if err != nil {
+		if entry.Denied = err.Error(); token != "" { // strangers can't write to the log
+			audit.Record(r.Context(), entry)
+		}
+		http.Error(w, entry.Denied, http.StatusForbidden)
+		return nil
+	}
+	var resp response
+	if !req.DryRun {
+		if resp.Certificate, err = a.issue(csr, token); err != nil {
+			return fmt.Errorf("sign certificate: %w", err)
+		}
+		resp.CAs = a.clusterCAs()
+		audit.Record(r.Context(), entry)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(resp) // the agent asks again
+	return nil
+}
+
+// parseCSR accepts only one type of key, because a stranger could choose one whose signatures take long to check.
+func parseCSR(der []byte) (*x509.CertificateRequest, error) {
+	csr, err := x509.ParseCertificateRequest(der)
+	if err != nil {
+		return nil, err
+	}
+	if key, ok := csr.PublicKey.(*ecdsa.PublicKey); !ok || key.Curve != elliptic.P256() {
+		return nil, x509.ErrUnsupportedAlgorithm
+	}
+	return csr, csr.CheckSignature()
+}
+
+// decide returns an error if a request must be refused. token is the ID of the token that the agent joins or has joined with. It's empty
+// unless the request has proved that.
+func (a *Authority) decide(req request, csr *x509.CertificateRequest) (action, token string, err error) {
+	const joining, renewing = "JOIN_AGENT", "RENEW_AGENT_CERTIFICATE"
+	old, oldErr := a.previous(req.Certificate, csr)
+	if oldErr == nil {
+		return renewing, old, nil
+	}
+	if token, err = a.checkToken(req.Token); err == nil {
+		return joining, token, a.checkAgent(nameFor(csr), token)
+	}
+	if req.Certificate == nil {
+		return joining, token, err
+	}
+	return renewing, old, fmt.Errorf("%w, and %w", oldErr, err)
+}
+
+// previous checks an agent's certificate for renewal. It returns the ID of the agent's token if the certificate is authentic.
+func (a *Authority) previous(der []byte, csr *x509.CertificateRequest) (token string, err error) {
+	cert, err := x509.ParseCertificate(der)
+	if err != nil || !bytes.Equal(cert.RawSubjectPublicKeyInfo, csr.RawSubjectPublicKeyInfo) ||
+		!slices.ContainsFunc(a.keys, func(k key) bool { return cert.CheckSignatureFrom(k.ca) == nil }) {
+		return "", errors.New("no key in the master's join_key_file has signed a certificate for this agent")
+	}
+	if time.Now().After(cert.NotAfter) {
+		return cert.Subject.SerialNumber, fmt.Errorf("the agent's certificate expired at %s", cert.NotAfter.Format(time.RFC3339))
+	}
+	return cert.Subject.SerialNumber, a.CheckRevoked(cert)
+}
+
+// checkToken checks a token for joining. It returns the token's ID if the token is authentic.
+func (a *Authority) checkToken(text string) (id string, err error) {
+	if text == "" {
+		return "", errors.New("the agent has no valid join token")
+	}
+	t, err := parseToken(text)
+	switch {
+	case err != nil:
+		return "", err
+	case !slices.ContainsFunc(a.keys, func(k key) bool { return t.signedWith(k.tokens) }):
+		return "", fmt.Errorf("no key in the master's join_key_file has signed join token %s: it's for another cluster, or its key was removed", t.ID)
+	case slices.Contains(a.conf.RevokedTokens, t.ID):
+		return t.ID, fmt.Errorf("join token %s has been revoked", t.ID)
+	}
+	return t.ID, t.checkExpiry()
+}

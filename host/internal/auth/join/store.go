@@ -1,0 +1,124 @@
+package join
+
+import (
+	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// Store is where an agent keeps what it gets for a token.
+type Store struct {
+	// File has the agent's certificate and its key, so that one rename replaces both.
+	File string
+	// CAFile has the cluster's CAs.
+	CAFile string
+}
+
+// identity is the contents of a Store. Before the agent has joined, it has only a new key.
+type identity struct {
+	key  any
+	cert *x509.Certificate
+	cas  *x509.CertPool
+}
+
+// Exists reports whether the agent has joined.
+func (s Store) Exists() bool {
+	_, err := os.Stat(s.File)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// Follow makes TLS settings use the stored certificate in place of their own. They read it for each handshake, and so follow renewals.
+func (s Store) Follow(conf *tls.Config) {
+	conf.Certificates = nil
+	conf.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.pair() }
+	conf.GetClientCertificate = func(wanted *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		pair, err := s.pair()
+		if err == nil && wanted.SupportsCertificate(pair) != nil {
+			return &tls.Certificate{}, nil // a master's API may ask for the certificates of clients, and would refuse this one
+		}
+		return pair, err
+	}
+}
+
+func (s Store) pair() (*tls.Certificate, error) {
+	pair, err := tls.LoadX509KeyPair(s.File, s.File)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w (to join again as a new agent, empty work_dir)", s.File, err)
+	}
+	return &pair, nil
+}
+
+func (s Store) load() (id identity, err error) {
+	id.cas = x509.NewCertPool()
+	if !s.Exists() {
+		id.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		return id, err
+	}
+	pair, err := s.pair()
+	if err != nil {
+		return id, err
+	}
+	id.key, id.cert = pair.PrivateKey, pair.Leaf
+	if cas, err := os.ReadFile(s.CAFile); err != nil || !id.cas.AppendCertsFromPEM(cas) {
+		return id, fmt.Errorf("read %s: %w (copy the masters' ca_file there)", s.CAFile, cmp.Or(err, errors.New("it has no certificate")))
+	}
+	return id, nil
+}
+
+// save checks a master's response and stores it. It writes File last: with that, the agent has joined.
+func (s Store) save(key any, resp response) (*x509.Certificate, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("encode key: %w", err)
+	}
+	own := append(encode("CERTIFICATE", resp.Certificate), encode("PRIVATE KEY", der)...)
+	pair, pairErr := tls.X509KeyPair(own, own)
+	cas, err := x509.ParseCertificates(resp.CAs)
+	if err = cmp.Or(pairErr, err); err != nil || len(cas) == 0 {
+		return nil, fmt.Errorf("check the master's response: %w", cmp.Or(err, errors.New("it has no CA")))
+	}
+	var bundle []byte
+	for _, ca := range cas {
+		bundle = append(bundle, encode("CERTIFICATE", ca.Raw)...)
+	}
+	if err = replace(s.CAFile, bundle); err == nil {
+		err = replace(s.File, own)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("store certificate: %w", err)
+	}
+	return pair.Leaf, nil
+}
+
+func encode(kind string, der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+}
+
+// replace writes a private file completely, or not at all.
+func replace(path string, data []byte) error {
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = f.Write(data)
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	if folder, err := os.Open(filepath.Dir(path)); err == nil {
+		_, _ = folder.Sync(), folder.Close() // Windows can't sync a folder
+	}
+	return nil
+}
