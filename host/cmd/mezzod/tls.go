@@ -16,7 +16,7 @@ import (
 
 func newTLS(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{Use: "tls", Short: "Make certificates for a cluster", GroupID: "check"}
-	cmd.AddCommand(newTLSInit(o))
+	cmd.AddCommand(newTLSInit(o), newTLSToken(o))
 	return cmd
 }
 

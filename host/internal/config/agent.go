@@ -37,6 +37,8 @@ func (a *Agent) ownFields() []field {
 		path("resource_provider_config_dir", &a.ResourceProviderConfigDir),
 		path("plugin_dir", &a.PluginDir),
 		boolean("insecure", &a.Insecure),
+		text("join_token", (*string)(&a.JoinToken)),
+		path("join_token_file", &a.JoinTokenFile),
 		text("resources", &a.Resources).and(func() error {
 			_, err := resource.Parse(a.Resources, "*")
 			return example(err, `"cpus:4;mem:4096;disk:10000;ports:[31000-32000]"`)
@@ -159,6 +161,7 @@ func decodeAgent(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]b
 		return a, diags
 	}
 	diags = append(diags, checkDomain(block, a.Region, a.Zone)...)
+	diags = append(diags, a.setJoinTLS(content, sources)...)
 	diags = append(diags, a.checkListeners(content, block)...)
 	return a, diags
 }

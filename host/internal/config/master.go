@@ -15,7 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-func (m *Master) fields() []field {
+func (m *Master) fields() []field { return append(m.ownFields(), m.joinFields()...) }
+
+func (m *Master) ownFields() []field {
 	return []field{
 		address("listen", &m.Listen),
 		address("agent_listen", &m.AgentListen),
@@ -102,6 +104,7 @@ func decodeMaster(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]
 		diags = append(diags, mistake(block.DefRange, "Missing fault domain", "With require_agent_domain, the master needs a region and a zone, too."))
 	}
 	diags = append(diags, checkDomain(block, m.Region, m.Zone)...)
+	diags = append(diags, m.checkJoin(content)...)
 	diags = append(diags, m.checkListeners(content, block)...)
 	return m, diags
 }

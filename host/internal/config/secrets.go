@@ -29,6 +29,7 @@ func (s *Settings) secretWarnings() (warnings []string) {
 	}
 	if a := s.Agent; a != nil {
 		checkBlocks(a.TLS, a.Authentication)
+		check("join_token_file", a.JoinTokenFile)
 		if path := string(a.Images.DockerConfig); filepath.IsAbs(path) {
 			check("docker_config", path)
 		}

@@ -101,6 +101,19 @@ type Master struct {
 	// SessionLifetime is how long a browser stays signed in.
 	SessionLifetime time.Duration
 
+	// JoinKeyFile lets agents join with a token from `mezzo tls token`. All masters need the same file, with one key of at least 32 characters
+	// on each line. The first key signs, and all are accepted. To rotate it, add a new first line and restart the masters; agents move to
+	// that key within a day. Removing a key revokes its tokens and certificates.
+	JoinKeyFile string
+	// JoinCertificateLifetime is how long the certificate of an agent that joined is valid. Agents renew theirs at each start and at least once
+	// a day. One that is off for longer needs a valid token again.
+	JoinCertificateLifetime time.Duration
+	// RevokedJoinTokens are the IDs of tokens that no more agents can join with. Agents that have joined stay.
+	RevokedJoinTokens []string
+	// RevokedAgents refuses agents that have joined. Each entry is the name in an agent's certificate, from the audit log, or the ID of a token,
+	// which revokes the token and all agents that joined with it.
+	RevokedAgents []string
+
 	// AgentPingTimeout is the time between pings to an agent.
 	AgentPingTimeout time.Duration
 	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
@@ -172,6 +185,11 @@ type Agent struct {
 	Insecure       bool
 	TLS            *TLS
 	Authentication []*Authentication // tried in order
+	// JoinToken is a token from `mezzo tls token`, in place of a tls block. The agent trades it for a certificate, which it keeps in work_dir
+	// and renews. Tasks must not be able to read the token.
+	JoinToken Secret
+	// JoinTokenFile is a file with the token, in place of `join_token`. Once the agent has joined, the file may be removed.
+	JoinTokenFile string
 
 	// Resources are what to offer, as in "cpus:4;mem:8192;ports:[31000-32000]", or as Mesos's JSON. By default, the agent offers what
 	// the machine has, minus a reserve. See docs/configure.md.
@@ -327,7 +345,8 @@ type TLS struct {
 	// RequireClientCertificate refuses HTTP clients without a certificate.
 	RequireClientCertificate bool
 
-	where where
+	joined bool
+	where  where
 }
 
 func newMaster() *Master {
@@ -352,6 +371,7 @@ func newMaster() *Master {
 		MaxCompletedTasksPerFramework:   1000,
 		MaxUnreachableTasksPerFramework: 1000,
 		MaxAgentsPerCertificate:         20,
+		JoinCertificateLifetime:         30 * 24 * time.Hour,
 		SessionLifetime:                 12 * time.Hour,
 		RootSubmissions:                 true,
 	}

@@ -182,6 +182,9 @@ func (a *agentDaemon) runtimeDir() string {
 func (a *agentDaemon) run(ctx context.Context, h *plugin.Host, end ending) (err error) {
 	defer func() { err = errors.Join(err, a.close()) }()
 	a.plugins, a.last = h, end == endTasks
+	if err := a.join(ctx); err != nil {
+		return a.unlessStopped(err)
+	}
 	a.control = control(h, a.Options)
 	a.providers, err = provider.Open(provider.Config{
 		Agent: a, WorkDir: a.conf.WorkDir, ConfigDir: a.conf.ResourceProviderConfigDir, Disks: a.disksOf, Log: a.Log,

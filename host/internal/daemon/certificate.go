@@ -53,6 +53,9 @@ func host(address string) string {
 // as an expired certificate, are logged: an agent must be able to restart and supervise its tasks. Until ctx ends, it also
 // warns every day if a certificate is about to expire.
 func (s secured) start(ctx context.Context, log *slog.Logger) error {
+	if s.tls.Joined() { // the agent gets and renews the files itself
+		s.tls = nil
+	}
 	_, _, tlsErr := tlsconfig.Mutual(s.tls)
 	_, authErr := authentication(s.auth, nil, slog.New(slog.DiscardHandler)) // newer warnings are logged when the file is used
 	if err := errors.Join(tlsErr, authErr); err != nil {
@@ -103,7 +106,7 @@ func (s secured) check() (warnings, errs []error) {
 }
 
 func (s secured) checkCertificate() (warnings, errs []error) {
-	if s.tls == nil {
+	if s.tls == nil || s.tls.Joined() {
 		return nil, nil
 	}
 	warnings = s.sharedCAs()

@@ -106,7 +106,7 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	}
 	out.await(t, "client sent an HTTP request to an HTTPS server")
 
-	handshake, err := tlsconfig.ForAgents(ours, nil, log)
+	handshake, err := tlsconfig.ForAgents(ours, nil, nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}

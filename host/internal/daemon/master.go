@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/proxy"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
@@ -56,8 +57,9 @@ type masterDaemon struct {
 	localhost  *os.File // the listener's port on the other loopback address; may be nil
 	advertised string
 	hostname   string
-	agents     string    // the address that agents have to connect to
-	key        *peer.Key // nil without raft_key_file
+	agents     string          // the address that agents have to connect to
+	key        *peer.Key       // nil without raft_key_file
+	joined     *join.Authority // nil without join_key_file
 	store      *raftstore.Store
 	link       *link.Server
 	linkErr    chan error
@@ -98,6 +100,9 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	if m.hostname, err = hostname(m.conf.Hostname); err != nil {
 		return nil, err
 	}
+	if m.joined, err = tlsconfig.JoinAuthority(m.conf); err != nil {
+		return nil, err
+	}
 	if m.listener, err = listen(m.conf.Listen, "the master's HTTP API"); err != nil {
 		return nil, err
 	}
@@ -136,7 +141,7 @@ func (m *masterDaemon) listenForAgents() (net.Listener, link.Handshake, error) {
 		l, err := transport.ListenSocket(path, m.Log)
 		return l, nil, err
 	}
-	handshake, err := tlsconfig.ForAgents(m.conf.TLS, m.key, m.Log)
+	handshake, err := tlsconfig.ForAgents(m.conf.TLS, m.key, m.joined, m.Log)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -40,7 +40,7 @@ func (m *masterDaemon) routes() error {
 			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.memberProblems), Flags: flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
-			Extra: append(slices.Concat(plugins.routes(), m.memberRoutes(), signIn.Routes()), endpoint.Route{
+			Extra: append(slices.Concat(plugins.routes(), m.memberRoutes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
 			}, endpoint.Route{
 				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),

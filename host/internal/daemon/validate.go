@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -43,10 +45,14 @@ func Validate(ctx context.Context, s *config.Settings) (warnings []string, check
 	if s.Master != nil {
 		check(securedMaster(s.Master))
 		_, keyErr := RegistryOptions(s.Master, nil)
-		errs = append(errs, keyErr)
+		_, joinErr := tlsconfig.JoinAuthority(s.Master)
+		errs = append(errs, keyErr, joinErr)
 	}
 	if s.Agent != nil {
 		check(securedAgent(s.Agent))
+		if s.Agent.TLS.Joined() {
+			errs = append(errs, transport.Joiner(s.Agent, nil).Check())
+		}
 	}
 	return warnings, len(specs), errors.Join(errs...)
 }

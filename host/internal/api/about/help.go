@@ -16,6 +16,7 @@ import (
 // described says what the endpoints do.
 var described = map[string]string{
 	"/":                      "Returns the web UI.",
+	"/agent-certificate":     "Gives an agent a certificate for a join token, or renews it.",
 	"/agent-listener":        "Tells agents where to connect.",
 	"/agents":                "Passes a request for /agents/ID/PATH on to PATH on that agent.",
 	"/api/v1":                "Answers the calls of the operator API, in JSON or protobuf.",

@@ -123,7 +123,7 @@ func (a *Authority) clusterCAs() (der []byte) {
 	return der
 }
 
-// CheckRevoked returns an error if a verified certificate belongs to an agent that joined and has been revoked.
+// CheckRevoked returns an error if a certificate belongs to an agent that joined and has been revoked.
 func (a *Authority) CheckRevoked(cert *x509.Certificate) error {
 	return a.checkAgent(cert.Subject.CommonName, cert.Subject.SerialNumber)
 }

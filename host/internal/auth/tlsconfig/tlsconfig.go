@@ -12,6 +12,7 @@ import (
 	"os"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
@@ -27,7 +28,11 @@ func serverTLS(c *config.TLS) (*tls.Config, error) {
 	if err != nil {
 		return nil, c.At("cert_file", fmt.Errorf("read certificate: %w", err))
 	}
-	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
+	conf := &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}
+	if c.Joined() {
+		JoinStore(c).Follow(conf)
+	}
+	return conf, nil
 }
 
 // Mutual returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil without one.
@@ -47,16 +52,25 @@ func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 
 // ForAgents returns the handshake for agents, with the settings of Mutual, or nil without a tls block. It logs failures.
 // With the masters' key, which may be nil, agents can resume sessions that they began with other masters.
-func ForAgents(c *config.TLS, key *peer.Key, log *slog.Logger) (link.Handshake, error) {
+// Unless joined is nil, it also accepts the agents that have joined with a token.
+func ForAgents(c *config.TLS, key *peer.Key, joined *join.Authority, log *slog.Logger) (link.Handshake, error) {
 	conf, cas, err := Mutual(c)
 	if conf == nil || err != nil {
 		return nil, err
+	}
+	if joined != nil {
+		cas = append(cas, joined.CAs()...)
 	}
 	agents := certificate.SignedBy(cas)
 	conf.MinVersion = tls.VersionTLS13 // TLS 1.2 lets a stranger pause after its certificates, before they're verified
 	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
 	conf.VerifyPeerCertificate = listener.SmallChain
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		if joined != nil && len(s.PeerCertificates) > 0 {
+			if err := joined.CheckRevoked(s.PeerCertificates[0]); err != nil {
+				return err
+			}
+		}
 		if s.DidResume && agents.StillValid(s.PeerCertificates) {
 			return nil
 		}

@@ -147,7 +147,7 @@ func masterTrusting(t testing.TB, cas ...*issued) link.Handshake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handshake, err := ForAgents(trusting(t, cas...), key, slog.New(slog.DiscardHandler))
+	handshake, err := ForAgents(trusting(t, cas...), key, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

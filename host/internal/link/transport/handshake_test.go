@@ -32,7 +32,7 @@ func TestRefusedAgentLearnsWhy(t *testing.T) {
 	t.Parallel()
 	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")
 	log := slog.New(slog.DiscardHandler)
-	handshake, err := tlsconfig.ForAgents(ours, nil, log)
+	handshake, err := tlsconfig.ForAgents(ours, nil, nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}

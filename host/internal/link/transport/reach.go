@@ -5,12 +5,27 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
+// Joiner returns what gets the certificate of an agent that has a join token.
+func Joiner(c *config.Agent, masters []string) *join.Agent {
+	return &join.Agent{Store: tlsconfig.JoinStore(c.TLS), Token: string(c.JoinToken), TokenFile: c.JoinTokenFile, Masters: masters, Dial: dialMaster}
+}
+
 // ReachMaster connects to the leader through a master as an agent does, and disconnects before it would register. skew is how far this
-// machine's clock is ahead of that master's, or 0 if it didn't answer.
+// machine's clock is ahead of that master's, or 0 if it didn't answer. For an agent that has yet to join, it only asks whether the master
+// accepts the token.
 func ReachMaster(ctx context.Context, c *config.Agent, master string) (skew time.Duration, err error) {
+	if c.TLS.Joined() && !tlsconfig.JoinStore(c.TLS).Exists() {
+		date, err := Joiner(c, nil).Try(ctx, master)
+		if !date.IsZero() {
+			skew = time.Since(date)
+		}
+		return skew, err
+	}
 	f, err := NewFinder(c)
 	if err != nil {
 		return 0, err

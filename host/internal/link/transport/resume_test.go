@@ -27,7 +27,7 @@ func newGreeter(t *testing.T, files *config.TLS, secret string) greeter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handshake, err := tlsconfig.ForAgents(files, key, slog.New(slog.DiscardHandler))
+	handshake, err := tlsconfig.ForAgents(files, key, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,80 @@
+package config
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/hashicorp/hcl/v2"
+)
+
+// Secret is a setting that must not be shown.
+type Secret string
+
+// String hides the secret.
+func (s Secret) String() string {
+	if s == "" {
+		return ""
+	}
+	return "(hidden)"
+}
+
+var (
+	tokenID    = regexp.MustCompile(`^[0-9a-f]{12}$`)
+	joinedName = regexp.MustCompile(`^([0-9a-f]{12}|agent-[0-9a-f]{32})$`)
+)
+
+func (m *Master) joinFields() []field {
+	// An entry with a typo would revoke nothing. Errors don't repeat it, because it may be a whole token.
+	list := func(name string, to *[]string, format *regexp.Regexp, what string) field {
+		return texts(name, to).and(func() error {
+			for i, entry := range *to {
+				if !format.MatchString(entry) {
+					return fmt.Errorf("entry %d is not %s", i+1, what)
+				}
+			}
+			return nil
+		})
+	}
+	const id = "the ID of a join token (the 12 characters after \"mezzo1.\")"
+	return []field{
+		path("join_key_file", &m.JoinKeyFile),
+		duration("join_certificate_lifetime", &m.JoinCertificateLifetime).between(&m.JoinCertificateLifetime, 5*time.Second, 365*24*time.Hour),
+		list("revoked_join_tokens", &m.RevokedJoinTokens, tokenID, id),
+		list("revoked_agents", &m.RevokedAgents, joinedName, "the name in a joined agent's certificate (\"agent-\" and 32 characters), or "+id),
+	}
+}
+
+func (m *Master) checkJoin(content *hcl.BodyContent) hcl.Diagnostics {
+	switch at := content.Attributes["join_key_file"]; {
+	case at == nil:
+		return nil
+	case m.TLS == nil || m.AgentListen == "":
+		return hcl.Diagnostics{mistake(at.Range, "Agents can't join", "join_key_file needs a tls block and agent_listen.")}
+	case m.TLS.RequireClientCertificate:
+		return hcl.Diagnostics{mistake(at.Range, "Agents can't join", "An agent that joins has no certificate for the API. Remove require_client_certificate.")}
+	}
+	return nil
+}
+
+// setJoinTLS gives an agent with a join token the tls block for the files that it will store.
+func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) hcl.Diagnostics {
+	at, file := content.Attributes["join_token"], content.Attributes["join_token_file"]
+	if at == nil {
+		at, file = file, nil
+	}
+	switch {
+	case at == nil:
+		return nil
+	case file != nil || a.TLS != nil:
+		return hcl.Diagnostics{mistake(at.NameRange, "Conflicting settings", "Use only one of join_token, join_token_file and a tls block.")}
+	}
+	own := filepath.Join(a.WorkDir, "joined.pem")
+	a.TLS = &TLS{CertFile: own, KeyFile: own, CAFile: filepath.Join(a.WorkDir, "joined-ca.pem"), joined: true}
+	a.TLS.where = where{at: content.Attributes["work_dir"].Range, sources: sources} // an error at the token would quote it
+	return nil
+}
+
+// Joined reports whether the files are those that an agent gets for a join token, and may not exist yet. t may be nil.
+func (t *TLS) Joined() bool { return t != nil && t.joined }
