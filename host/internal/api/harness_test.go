@@ -77,6 +77,8 @@ type options struct {
 	limits   endpoint.Limits
 	hosts    []string
 	noOffers bool
+	// memory is max_principal_memory, and agents get room for that. 0 means the defaults.
+	memory int
 	// taskUser is the user that all tasks run as. If it is empty, each task has its own.
 	taskUser string
 }
@@ -92,7 +94,7 @@ func newCluster(t *testing.T, o options) *cluster {
 	began := time.Now()
 	now := func() clock.Time { return clock.Time{Wall: time.Now().UTC(), Mono: time.Since(began)} }
 	machine := master.New(master.Config{
-		ID: masterID, Epoch: 1, Started: began, AllocationInterval: 10 * time.Millisecond,
+		ID: masterID, Epoch: 1, Started: began, AllocationInterval: 10 * time.Millisecond, MaxPrincipalBytes: o.memory, MaxAgentBytes: 4 * o.memory,
 		Info: &mesos.MasterInfo{
 			Id: proto.String(masterID), Ip: proto.Uint32(16777343), Port: proto.Uint32(5050),
 			Pid: proto.String("master@127.0.0.1:5050"), Hostname: proto.String("localhost"),
@@ -102,9 +104,14 @@ func newCluster(t *testing.T, o options) *cluster {
 	}, registry.NewState(), now())
 
 	var executor *effect.MasterExecutor
-	c.loop = effect.NewLoop[master.Event, master.Effect, master.State](machine, now,
-		func(ctx context.Context, all []master.Effect) error { return executor.Run(ctx, all) }, master.EventName)
-	config := api.MasterConfig{
+	var config api.MasterConfig
+	c.loop = effect.NewLoop[master.Event, master.Effect, master.State](machine, now, func(ctx context.Context, all []master.Effect) error {
+		if config.Feed != nil {
+			config.Feed.Publish(machine.Changes())
+		}
+		return executor.Run(ctx, all)
+	}, master.EventName)
+	config = api.MasterConfig{
 		Common: api.Common{
 			Control: auth.NewControl(o.auth), Authenticator: o.authn, Started: began,
 			Flags: map[string]string{"port": "5050"}, Log: testLog(t),
