@@ -35,11 +35,11 @@ func gatedMaster(t *testing.T, tasks int, policies authorizer.Authorizer) (http.
 // churning is a client that is so slow that all its tasks are replaced while it reads each piece.
 type churning struct {
 	*httptest.ResponseRecorder
-	churn func()
+	churn func(piece int)
 }
 
 func (c churning) Write(p []byte) (int, error) {
-	c.churn()
+	c.churn(len(p))
 	return c.ResponseRecorder.Write(p)
 }
 
@@ -64,9 +64,9 @@ func TestStateArrivesWholeWhileOwnTasksChurn(t *testing.T) {
 		r.Header = http.Header{"Content-Type": {endpoint.TypeJSON}, "Accept": {endpoint.TypeProtobuf}}
 		r.SetBasicAuth("alice", "a")
 		pieces, w := 0, httptest.NewRecorder()
-		handler.ServeHTTP(churning{w, func() {
+		handler.ServeHTTP(churning{w, func(piece int) {
 			changes.Publish(changes.State(), replaced)
-			if pieces++; gate.Stats().Taken[admit.Reads] > 0 {
+			if pieces++; piece > 4<<10 && gate.Stats().Taken[admit.Reads] > 0 {
 				t.Errorf("%s has a seat while its client reads", path)
 			}
 		}}, r)

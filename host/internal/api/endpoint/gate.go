@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
@@ -50,6 +51,9 @@ func (route *Route) class(r *http.Request) admit.Class {
 
 // address returns the name of a stranger. A machine with IPv6 has a whole /64 network.
 func address(r *http.Request) string {
+	if port := strings.LastIndexByte(r.RemoteAddr, ':'); port > 0 && r.RemoteAddr[0] != '[' {
+		return r.RemoteAddr[:port]
+	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
 		return r.RemoteAddr
