@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -52,6 +53,20 @@ func classOf(r *http.Request) string {
 func tellClass(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	Text(w, http.StatusOK, classOf(r))
 	return nil
+}
+
+func TestHalfClosedReadIsAnswered(t *testing.T) {
+	t.Parallel()
+	mux := narrowMux(named{}, Route{Path: "/state", Realm: "r", Handler: tellClass}, Route{Path: "/live", Realm: "r", Class: In(admit.Streams), Handler: tellClass})
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for path, want := range map[string]int{"/state": http.StatusOK, "/live": statusHungUp} {
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ended, http.MethodGet, path, nil)
+		r.Close = true
+		if mux.ServeHTTP(w, r); w.Code != want {
+			t.Errorf("%s: got %d, want %d", path, w.Code, want)
+		}
+	}
 }
 
 func TestRequestsHaveClasses(t *testing.T) {

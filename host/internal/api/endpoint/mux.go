@@ -116,6 +116,7 @@ func explainCancel(ctx context.Context, err error) error {
 
 // serve answers a request. Strangers need another connection for each request, so that they can't keep idle ones.
 func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
+	r = m.allowHalfClose(r)
 	route, who, err := m.identify(w, r)
 	if err != nil || route.Realm == "" {
 		w.Header().Set("Connection", "close")
@@ -141,6 +142,17 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 		defer route.Body.admit(w, r)()
 	}
 	return refusalOr(ticket.Context(), route.Handler(gated, r, who))
+}
+
+// allowHalfClose lets a plain read go on when its client has shut down its side of the connection, as nc does. net/http takes that for
+// a hang-up. If the client is really gone, writing fails. Streams must notice sooner, and so do requests on connections that stay open.
+func (m *Mux) allowHalfClose(r *http.Request) *http.Request {
+	if r.Close && r.Method == http.MethodGet {
+		if route, _ := m.find(r.URL.Path); route.Class == nil {
+			return r.WithContext(context.WithoutCancel(r.Context()))
+		}
+	}
+	return r
 }
 
 // identify returns the route and the caller of a request.
