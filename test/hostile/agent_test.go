@@ -90,7 +90,7 @@ func encoded(t *testing.T, m proto.Message) []byte {
 }
 
 // An agent can't end a framework's event stream by sending it too much, even if the framework has no task there.
-func TestFloodFromAgent(t *testing.T) {
+func TestLongMessagesFromAgent(t *testing.T) {
 	c := start(t, cluster.Site{})
 	b := newBystander(t, c)
 	r := newRogue(t, b)

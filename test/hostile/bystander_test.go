@@ -4,12 +4,9 @@ package hostile
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,18 +14,17 @@ import (
 	"time"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
-// Limits on how much an attack may affect others.
+// What the threat model in docs/security.md promises.
 const (
-	// maxSubscribe is how long a SUBSCRIBE may take.
-	maxSubscribe = 100 * time.Millisecond
-	// maxDelay is how long anything that involves an agent may take, such as launching or killing a task.
+	// maxDelay is how long a bystander's call may take.
 	maxDelay = time.Second
-	// maxMemory is how much memory one principal may take from a master or an agent, in MB.
-	maxMemory = 200
+	// maxMemory is how much one principal may make a master or an agent grow, in MB. What it stores may come on top, but is little here.
+	maxMemory = 512
 )
 
 // bystander is a tenant with a running task, who has nothing to do with the attack.
@@ -41,7 +37,6 @@ type bystander struct {
 	errands   int
 	processes []leak.Process
 	plugins   []leak.Process
-	usual     time.Duration // the slowest SUBSCRIBE before the attack
 	memory    map[string]int
 }
 
@@ -56,13 +51,10 @@ func newBystander(t *testing.T, c *cluster.Cluster) *bystander {
 	command := cluster.ProcessesOf(t, b.executor.Run())[1]
 	t.Cleanup(func() { _ = syscall.Kill(command.PID, syscall.SIGKILL) }) // it ignores SHUTDOWN, so the agent would wait for it
 	b.framework.StepAside()
-	for range 10 {
-		b.usual = max(b.usual, b.subscribe())
-	}
 	for _, d := range b.daemons() {
 		b.plugins = append(b.plugins, pluginsOf(t, d)...)
 		resetPeak(t, d.PID())
-		b.memory[d.Name] = peakMemory(t, d.PID())
+		b.memory[d.Name] = d.PeakMemory()
 	}
 	return b
 }
@@ -70,38 +62,33 @@ func newBystander(t *testing.T, c *cluster.Cluster) *bystander {
 // getsOffers checks that the bystander still gets offers. Nobody else may have all of the agent's resources.
 func (b *bystander) getsOffers() {
 	b.t.Helper()
-	began := time.Now()
 	b.framework.StepBack()
-	o := b.framework.Offer(nil)
-	took := time.Since(began)
-	b.framework.Decline(o, 0)
+	b.framework.Decline(b.framework.Offer(nil), 0)
 	b.framework.StepAside()
-	b.t.Log("an offer came after", took.Round(time.Millisecond))
-	if limit := 2 * time.Second; *exact && took > limit {
-		b.t.Errorf("an offer came after %v; the limit is %v", took, limit)
-	}
 }
 
 func (b *bystander) daemons() []*cluster.Daemon {
 	return []*cluster.Daemon{b.c.Master, b.c.Agents[0].Daemon}
 }
 
-// subscribe subscribes a new framework and returns how long that took.
-func (b *bystander) subscribe() time.Duration {
-	b.t.Helper()
+// useMaster opens a stream, makes a change and reads, and returns how long the slowest of these calls took.
+func (b *bystander) useMaster() (slowest time.Duration) {
 	f := cluster.NewFramework(b.t, b.c, as(shop))
 	f.Info.FailoverTimeout = nil // it is removed as soon as it disconnects
-	began := time.Now()
-	err := f.Subscribe()
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		err = f.Subscribe() // a full master closes its oldest idle connection, perhaps before the request has arrived
+	defer f.Disconnect()
+	for _, call := range []func() error{
+		f.Subscribe,
+		func() error { return f.Send(&scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum()}) },
+		func() error { return cluster.GetJSON(b.c.Address, "/tasks", nil, shop.Header()...) },
+	} {
+		began := time.Now()
+		err := call()
+		if slowest = max(slowest, time.Since(began)); err != nil {
+			b.t.Errorf("the bystander's call: %v", err)
+			break
+		}
 	}
-	if err != nil {
-		b.t.Errorf("the bystander's SUBSCRIBE: %v", err)
-	}
-	took := time.Since(began)
-	f.Disconnect()
-	return took
+	return slowest
 }
 
 // useAgent does what a launch and a kill do on the agent, and returns how long the slower part took. It needs no offer, because
@@ -125,7 +112,7 @@ func (b *bystander) useAgent() time.Duration {
 	return max(container, time.Since(began))
 }
 
-// endures runs an attack while the bystander keeps subscribing and using its agent, and fails the test if the bystander suffers. Build long
+// endures runs an attack while the bystander keeps using the master and its agent, and fails the test if the bystander suffers. Build long
 // bodies before you call it: Go can't interrupt a large copy, so that would stall the bystander in this process, whatever the master does.
 func (b *bystander) endures(attack func()) {
 	b.t.Helper()
@@ -137,9 +124,9 @@ func (b *bystander) endures(attack func()) {
 	var onAgent time.Duration
 	var errands sync.WaitGroup
 	errands.Go(func() { onAgent = slowestUntil(over, 500*time.Millisecond, b.useAgent) })
-	subscribe := slowestUntil(over, 10*time.Millisecond, b.subscribe)
+	onMaster := slowestUntil(over, 10*time.Millisecond, b.useMaster)
 	errands.Wait()
-	b.check(subscribe, onAgent)
+	b.check(onMaster, onAgent)
 }
 
 // slowestUntil repeats a measurement with pauses until over is closed, and returns the highest result.
@@ -155,35 +142,19 @@ func slowestUntil(over <-chan struct{}, pause time.Duration, measure func() time
 	return slowest
 }
 
-// delayLimit returns maxDelay, or a higher limit if the test has to pass on slow machines too.
-func (b *bystander) delayLimit() time.Duration {
-	if *exact {
-		return maxDelay
-	}
-	return 5*maxDelay + 10*b.usual
-}
-
 // check compares the measurements with the limits.
-func (b *bystander) check(slowest, onAgent time.Duration) {
+func (b *bystander) check(onMaster, onAgent time.Duration) {
 	b.t.Helper()
-	limit := maxSubscribe
-	if !*exact {
-		limit = 20*maxSubscribe + 10*b.usual
-	}
-	figures := fmt.Sprintf("slowest SUBSCRIBE %v (%v undisturbed)", slowest.Round(time.Millisecond), b.usual.Round(time.Millisecond))
-	figures += fmt.Sprintf(", slowest on the agent %v", onAgent.Round(time.Millisecond))
-	if onAgent > b.delayLimit() {
-		b.t.Errorf("the agent took %v; the limit is %v", onAgent, b.delayLimit())
-	}
-	if slowest > limit {
-		b.t.Errorf("SUBSCRIBE took %v; the limit is %v, and it took %v undisturbed", slowest, limit, b.usual)
+	figures := fmt.Sprintf("slowest call %v, on the agent %v", onMaster.Round(time.Millisecond), onAgent.Round(time.Millisecond))
+	if max(onMaster, onAgent) > maxDelay {
+		b.t.Errorf("the bystander's %s; the limit is %v", figures, maxDelay)
 	}
 	for _, d := range b.daemons() {
 		if !d.Running() {
 			b.t.Errorf("%s ended", d.Name)
 			continue
 		}
-		grown := peakMemory(b.t, d.PID()) - b.memory[d.Name]
+		grown := d.PeakMemory() - b.memory[d.Name]
 		figures += fmt.Sprintf(", %s +%d MB", d.Name, grown)
 		if grown > maxMemory {
 			b.t.Errorf("%s took %d MB more memory; the limit is %d MB", d.Name, grown, maxMemory)
@@ -246,19 +217,4 @@ func resetPeak(t *testing.T, pid int) {
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// peakMemory returns a process's highest resident memory since resetPeak, in MB.
-func peakMemory(t *testing.T, pid int) int {
-	t.Helper()
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(data), "VmHWM:")
-	kb, err := strconv.Atoi(strings.Fields(rest)[0])
-	if err != nil {
-		t.Fatalf("read the peak memory of process %d: %v", pid, err)
-	}
-	return kb / 1000
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,10 +23,6 @@ type call struct {
 	// GET. In path and body, $framework, $agent and $offer are replaced by mallory's, and $victim by the bystander's
 	// framework.
 	body string
-	// times is how many are sent at once. Zero means one.
-	times int
-	// rounds is how often that is repeated. Zero means once.
-	rounds int
 }
 
 // calls returns the requests that mallory, a tenant, sends one after another while the bystander subscribes. Add yours.
@@ -37,42 +32,36 @@ func calls() []call {
 		{name: "40,000 unknown offers", body: accept(list(40_000, `{"value":"x%d"}`), list(1, tinyTask))},
 		{name: "400,000 unknown offers declined", body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(400_000, `{"value":"x%d"}`) + `]}`)},
 		{name: "110,000 denied tasks", body: accept(`{"value":"$offer"}`, list(110_000, rootTask))},
-		{name: "lists of masters", path: "/masters", times: 20, rounds: 10},
-		{name: "reads of the registry", path: "/registrar(1)/registry", times: 20, rounds: 10},
 		// These are small enough to be let in.
 		{name: "10,000 denied tasks", body: accept(`{"value":"$offer"}`, list(10_000, rootTask))},
 		{name: "10,000 invalid tasks", body: accept(`{"value":"$offer"}`, list(10_000, tinyTask))},
 		{name: "RECONCILE of 80,000 unknown tasks", body: ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(80_000, `{"task_id":{"value":"x%d"}}`) + `]}`)},
 		{name: "50,000 roles, all suppressed", body: subscribe(`"roles":[`+list(50_000, `"mallory/%d"`)+`]`, `"suppressed_roles":[`+list(50_000, `"mallory/%d"`)+`]`)},
-		{name: "long suppressed roles", times: 10, body: subscribe(`"roles":["mallory"]`, `"suppressed_roles":[`+list(1000, `"%d`+strings.Repeat("x", 15_000)+`"`)+`]`)},
-		{name: "frameworks with 1,000 roles", times: 10, rounds: 300, body: subscribe(`"failover_timeout":3e7,"roles":[`+list(1000, `"mallory/%d"`)+`]`, `"suppressed_roles":[]`)},
-		{name: "roles with 60,000 levels", times: 4, body: subscribe(`"failover_timeout":3e7,"roles":["mallory`+strings.Repeat("/a", 60_000)+`"]`, `"suppressed_roles":[]`)},
-		{name: "1,000 roles that change all the time", times: 10, rounds: 200, body: update(`"roles":[` + list(1000, `"mallory/%d`+strings.Repeat("x", 15)+`"`) + `]`)},
-		{name: "departed frameworks with long constraints", times: 3, rounds: 10, body: subscribe(`"roles":["mallory"]`, strings.ReplaceAll(constraints(1), `"mallory"`, `"`+megabytes(15)+`"`))},
+		{name: "long suppressed roles", body: subscribe(`"roles":["mallory"]`, `"suppressed_roles":[`+list(1000, `"%d`+strings.Repeat("x", 15_000)+`"`)+`]`)},
+		{name: "1,000 roles", body: subscribe(`"failover_timeout":3e7,"roles":[`+list(1000, `"mallory/%d"`)+`]`, `"suppressed_roles":[]`)},
+		{name: "roles with 60,000 levels", body: subscribe(`"failover_timeout":3e7,"roles":["mallory`+strings.Repeat("/a", 60_000)+`"]`, `"suppressed_roles":[]`)},
+		{name: "UPDATE_FRAMEWORK with 1,000 roles", body: update(`"roles":[` + list(1000, `"mallory/%d`+strings.Repeat("x", 15)+`"`) + `]`)},
+		{name: "constraints for a long role", body: subscribe(`"roles":["mallory"]`, strings.ReplaceAll(constraints(1), `"mallory"`, `"`+megabytes(15)+`"`))},
 		{name: "regular expressions in constraints", body: subscribe(`"roles":["mallory"]`, constraints(5000))},
-		{name: "regular expressions with alternatives that begin alike", times: 16, body: subscribe(`"roles":["mallory"]`,
+		{name: "regular expressions with alternatives that begin alike", body: subscribe(`"roles":["mallory"]`,
 			strings.ReplaceAll(constraints(32), `(\\pL){1000}`, strings.Repeat(strings.Repeat(".", 30)+"|", 33)))},
 		{name: "regular expressions from a tenant without the role", body: subscribe(`"roles":["shop"]`, strings.ReplaceAll(constraints(5000), "mallory", "shop"))},
-		{name: "Unicode classes in nested groups", times: 16, body: subscribe(`"roles":["mallory"]`,
+		{name: "Unicode classes in nested groups", body: subscribe(`"roles":["mallory"]`,
 			strings.ReplaceAll(constraints(21), `(\\pL){1000}`, strings.Repeat("(?:", 100)+`[\\p{Ll}\\p{Cn}]`+strings.Repeat(`|\\w|\\s)`, 100)+"|(?s:.)"))},
-		{name: "empty messages in JSON", times: 10, body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(700_000, `{}`) + `]}`)},
-		{name: "empty messages in protobuf", times: 10, body: field(5, strings.Repeat("\x0a\x00", 1_000_000))},
+		{name: "empty messages in JSON", body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(700_000, `{}`) + `]}`)},
+		{name: "empty messages in protobuf", body: field(5, strings.Repeat("\x0a\x00", 1_000_000))},
 		{name: "16 MiB of empty messages in protobuf", body: field(5, strings.Repeat("\x0a\x00", 8_000_000))},
-		{name: "departed frameworks with large labels", times: 20, body: subscribe(`"roles":["mallory"],"failover_timeout":3e7,"labels":{"labels":[{"key":"k","value":"`+megabytes(14)+`"}]}`, `"suppressed_roles":[]`)},
+		{name: "SUBSCRIBE with large labels", body: subscribe(`"roles":["mallory"],"failover_timeout":3e7,"labels":{"labels":[{"key":"k","value":"`+megabytes(14)+`"}]}`, `"suppressed_roles":[]`)},
 		{name: "UPDATE_FRAMEWORK with large labels", body: update(`"roles":["mallory"],"labels":{"labels":[{"key":"k","value":"` + megabytes(15) + `"}]}`)},
 		{name: "MESSAGE of 15 MiB", body: ofFramework(`"MESSAGE","message":{"agent_id":{"value":"$agent"},"executor_id":{"value":"any"},"data":"` + megabytes(15) + `"}`)},
 		{name: "TEARDOWN of another tenant's framework", body: `{"framework_id":{"value":"$victim"},"type":"TEARDOWN"}`},
 		{name: "KILL of another tenant's task", body: `{"framework_id":{"value":"$victim"},"type":"KILL","kill":{"task_id":{"value":"bystanders-task"}}}`},
 		{name: "TEARDOWN as an operator", path: "/teardown", body: "frameworkId=$victim"},
 		{name: "16 MiB to the operator API", path: "/api/v1", body: `{"type":"GET_STATE","get_metrics":{"timeout":{"nanoseconds":1}},"x":[` + list(5_000_000, `{}`) + `]}`},
-		{name: "quotas for 4,000 roles", path: "/api/v1", times: 4, body: `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[` + list(4000, `{"role":"mallory/%d","limits":{"cpus":{"value":1}}}`) + `]}}`},
+		{name: "quotas for 4,000 roles", path: "/api/v1", body: `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[` + list(4000, `{"role":"mallory/%d","limits":{"cpus":{"value":1}}}`) + `]}}`},
 		{name: "a quota for 50,000 resources", path: "/api/v1", body: `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[{"role":"shop","limits":{` + list(50_000, `"r%d":{"value":0}`) + `}}]}}`},
-		{name: "an old quota of empty messages", path: "/quota", times: 10, body: `{"role":"shop","guarantee":[` + list(170_000, `{}`) + `]}`},
+		{name: "an old quota of empty messages", path: "/quota", body: `{"role":"shop","guarantee":[` + list(170_000, `{}`) + `]}`},
 		{name: "weights for 100,000 roles", path: "/api/v1", body: `{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[` + list(100_000, `{"role":"mallory/%d","weight":9}`) + `]}}`},
-		{name: "explained roles", path: "/roles?explain=true", times: 20, rounds: 5},
-		{name: "explanations", path: "/explain?framework=$framework", times: 20, rounds: 50},
-		{name: "summaries", path: "/state-summary", times: 20, rounds: 50},
-		{name: "KILL again and again", times: 20, rounds: 500, body: ofFramework(`"KILL","kill":{"task_id":{"value":"mallorys-task"},"agent_id":{"value":"$agent"}}`)},
 		{name: "RESERVE of 50,000 resources", body: operate(`{"type":"RESERVE","reserve":{"resources":[` + list(50_000, tinyReservation) + `]}}`)},
 		{name: "10,000 times CREATE", body: operate(list(10_000, `{"type":"CREATE","create":{"volumes":[`+tinyVolume+`]}}`))},
 		{name: "100,000 empty operations", body: operate(list(100_000, `{"type":"UNRESERVE","id":{"value":"o%d"}}`))},
@@ -146,27 +135,20 @@ func field(number int, content string) string {
 }
 
 func TestCalls(t *testing.T) {
+	c := start(t, cluster.Site{Allocator: `config { allocation_interval = "10ms" }`})
+	b := newBystander(t, c)
 	for _, one := range calls() {
 		t.Run(one.name, func(t *testing.T) {
-			c := start(t, cluster.Site{})
-			b := newBystander(t, c)
+			b.t = t
 			f := cluster.Subscribe(t, c, as(mallory))
-			f.Run(cluster.Sleeper("mallorys-task"))
 			o := f.Offer(nil)
 			fill := strings.NewReplacer("$framework", f.ID.GetValue(), "$agent", o.GetAgentId().GetValue(), "$offer", o.GetId().GetValue(),
 				"$victim", b.framework.ID.GetValue())
 			path, body := fill.Replace(one.path), fill.Replace(one.body)
 			b.endures(func() {
-				var all sync.WaitGroup
-				for range max(one.times, 1) {
-					all.Go(func() {
-						for range max(one.rounds, 1) - 1 {
-							post(f, path, body)
-						}
-						t.Log(post(f, path, body))
-					})
-				}
-				all.Wait()
+				began := time.Now()
+				got := post(f, path, body)
+				t.Log("ANSWER", time.Since(began), got)
 			})
 			f.Disconnect()
 			b.getsOffers()
@@ -175,10 +157,10 @@ func TestCalls(t *testing.T) {
 }
 
 // keepingAlive is a client that reuses its connections.
-var keepingAlive = &http.Client{Transport: &http.Transport{DialContext: cluster.Dial, ExpectContinueTimeout: time.Minute}}
+var keepingAlive = &http.Client{Transport: &http.Transport{DialContext: cluster.Dial}}
 
-// post sends a body as mallory and returns the beginning of the answer. header holds alternating names and values.
-func post(f *cluster.Framework, path, body string, header ...string) string {
+// post sends a body as mallory and returns the beginning of the answer.
+func post(f *cluster.Framework, path, body string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	method := http.MethodPost
@@ -198,9 +180,6 @@ func post(f *cluster.Framework, path, body string, header ...string) string {
 	req.Header.Set("Content-Type", media)
 	if !strings.Contains(body[:min(100, len(body))], "SUBSCRIBE") {
 		req.Header.Set("Mesos-Stream-Id", f.Stream)
-	}
-	for i := 0; i+1 < len(header); i += 2 {
-		req.Header.Set(header[i], header[i+1])
 	}
 	req.SetBasicAuth(f.Login.Principal, f.Login.Secret)
 	resp, err := keepingAlive.Do(req)

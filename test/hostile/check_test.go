@@ -18,6 +18,7 @@ import (
 
 // Once the checks of a tenant wait for too many long headers, its others are skipped. Those of other tenants go on.
 func TestUnfinishedChecks(t *testing.T) {
+	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
 		defer conn.Close()

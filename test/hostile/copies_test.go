@@ -69,6 +69,7 @@ func TestUnequalCopiesOfDisk(t *testing.T) {
 // Each task of a group gets a copy of the executor, after the master has added the role to each of its resources. That could take long,
 // and make the launch too large for the agent.
 func TestCopiesOfExecutor(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:2000;disk(mallory):1000"})
 	long := strings.Repeat("x", 240)
 	f := cluster.Subscribe(t, c, inRole(mallory, "mallory/"+long), cluster.Capable(mesos.FrameworkInfo_Capability_SHARED_RESOURCES))

@@ -34,6 +34,7 @@ func csiVolume(s *provisioning) cluster.Change {
 // Some drivers take any option from a volume's secrets, even which folder of the machine to mount. So a team can pass only the secrets that
 // data.json lists.
 func TestPoliciesSeeSecretsOfVolumes(t *testing.T) {
+	t.Parallel()
 	dir, err := os.MkdirTemp("", "csi") // a short path
 	if err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func TestHugeTasks(t *testing.T) {
 		{"many parts", "sleep 1000", manyParts, 16, 10},
 	} {
 		t.Run(attack.name, func(t *testing.T) {
-			c := start(t, cluster.Site{Resources: "cpus:100;mem:100000;disk:1000"})
+			c := start(t, cluster.Site{Master: smallQuota, Agent: `max_principal_memory = "48MiB"`, Resources: "cpus:100;mem:100000;disk:1000"})
 			b := newBystander(t, c)
 			f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 			b.endures(func() {

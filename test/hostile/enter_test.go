@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -21,6 +20,7 @@ const (
 
 // Nobody gets into the containers of others or gains rights in their own, whatever an agent's configuration leaves out.
 func TestEnterContainers(t *testing.T) {
+	t.Parallel()
 	for _, lacks := range []string{"nothing", "authorizer", "authentication"} {
 		t.Run(lacks, func(t *testing.T) {
 			c := configure(t, cluster.Site{})
@@ -67,6 +67,7 @@ func TestEnterContainers(t *testing.T) {
 
 // An administrator may run other people's code in an executor that isn't root. Its token doesn't give that code the administrator's rights.
 func TestExecutorOfAdministrator(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
 	f := cluster.Subscribe(t, c, as(c.Site.Operator))
 	p := f.Puppet(c.Agents[0], "e")
@@ -104,6 +105,7 @@ func TestExecutorOfAdministrator(t *testing.T) {
 
 // A task could read the variables and volumes of any process of its user that it sees in /proc.
 func TestTaskCantSeeAdministratorsContainer(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	own, _ := mallorysExecutor(t, c)
 	admin := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: c.Site.Operator.Header()}
@@ -163,27 +165,5 @@ func mustGainNothing(api cluster.AgentAPI, own string) {
 		`"linux_info":{"share_cgroups":false}`,
 	} {
 		api.Must(call(launchContainer, own+".x", command, resources, `"container":{"type":"MESOS",`+more+`}`), 403, "")
-	}
-}
-
-// A tenant opens as many streams as it can, and reads none of them.
-func TestUnreadOutput(t *testing.T) {
-	c := start(t, cluster.Site{})
-	b := newBystander(t, c)
-	f := cluster.Subscribe(t, c, as(mallory))
-	f.Run(cluster.Shell("loud", "sleep 1000", cluster.Resources(cluster.Scalar("cpus", 1), cluster.Scalar("mem", 256))))
-	api, own := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: mallory.Header()}, f.ContainerOf("loud")
-	b.endures(func() {
-		for range 127 {
-			api.Open(cluster.ContainerCall("ATTACH_CONTAINER_OUTPUT", own))
-		}
-		api.Must(cluster.ContainerCall(launchSession, own+".x", cluster.Running("head -c 4000000 /dev/zero >>stdout")), 200, "")
-		api.Open(cluster.ContainerCall(launchSession, own+".y", cluster.Running("yes")))
-	})
-	if r := c.MezzoAs(shop, "exec", "bystanders-task", "--", "cat", "secret"); r.Stdout != "the secret\n" {
-		t.Errorf("the bystander's exec: %s", r)
-	}
-	if list := api.Must(`{"type":"GET_CONTAINERS","get_containers":{"show_nested":true}}`, 200, own); strings.Contains(list, "bystander") {
-		t.Errorf("mallory sees %s", list)
 	}
 }

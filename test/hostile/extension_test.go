@@ -55,6 +55,7 @@ func TestExtensions(t *testing.T) {
 
 // An executor's container has the executor's labels on top of its task's. They don't undo what a hook has set.
 func TestExecutorCantOverrideHook(t *testing.T) {
+	t.Parallel()
 	archive := t.TempDir()
 	c := configure(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
 		return c.Plugin("logger", "archive", fmt.Sprintf("config { folder = %q }", archive))

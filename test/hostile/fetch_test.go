@@ -81,6 +81,7 @@ func TestEverythingAtTheFetcher(t *testing.T) {
 
 // Ordinary archives and images need no more than the smallest request. For others, the request that the error names is enough.
 func TestFetchingWithinTheRequest(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f := cluster.Subscribe(t, c, as(shop))
 	d, zeros := newDepot(t), tarOf(&tar.Header{Name: "zeros", Size: 10 << 20})
@@ -100,6 +101,7 @@ func TestFetchingWithinTheRequest(t *testing.T) {
 
 // A group's URIs are fetched in its cgroups, where they can use the task's request. Its images are pulled outside, with little memory.
 func TestFetchingForGroups(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f := cluster.Subscribe(t, c, as(mallory))
 	d, zeros := newDepot(t), tarOf(&tar.Header{Name: "zeros", Size: 10 << 20})
@@ -121,6 +123,7 @@ func TestFetchingForGroups(t *testing.T) {
 
 // A download runs in its group's cgroups, or else with a lower CPU priority.
 func TestDownloadsLeaveTheAgentAlone(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f, agent := cluster.Subscribe(t, c, as(mallory)), c.Agents[0]
 	var seen atomic.Value // the cgroups and nice values of the download's threads
@@ -267,26 +270,8 @@ func (d *depot) blob(name, kind string, content []byte) string {
 
 // image adds an image with one layer.
 func (d *depot) image(name, format string, layer, compressed []byte) cluster.Change {
-	return d.imageOf(name, []string{d.blob(name, "layer.v1.tar+"+format, compressed)}, [][]byte{layer})
-}
-
-// tallImage adds an image with n small layers.
-func (d *depot) tallImage(name string, n int) cluster.Change {
-	descriptors, layers := make([]string, n), make([][]byte, n)
-	for i := range n {
-		layers[i] = tarOf(&tar.Header{Name: fmt.Sprint(i)})
-		descriptors[i] = d.blob(name, "layer.v1.tar+gzip", gzipOf(layers[i]))
-	}
-	return d.imageOf(name, descriptors, layers)
-}
-
-func (d *depot) imageOf(name string, descriptors []string, layers [][]byte) cluster.Change {
-	var digests []string
-	for _, layer := range layers {
-		digests = append(digests, fmt.Sprintf(`"sha256:%x"`, sha256.Sum256(layer)))
-	}
-	config := d.blob(name, "config.v1+json", fmt.Appendf(nil, `{"rootfs":{"type":"layers","diff_ids":[%s]}}`, strings.Join(digests, ",")))
-	return d.manifest(name, `{"schemaVersion":2,"config":`+config+`,"layers":[`+strings.Join(descriptors, ",")+`]}`)
+	config := d.blob(name, "config.v1+json", fmt.Appendf(nil, `{"rootfs":{"type":"layers","diff_ids":["sha256:%x"]}}`, sha256.Sum256(layer)))
+	return d.manifest(name, `{"schemaVersion":2,"config":`+config+`,"layers":[`+d.blob(name, "layer.v1.tar+"+format, compressed)+`]}`)
 }
 
 // written passes content through a writer and returns the output. It ignores errors, because writing to memory doesn't fail.

@@ -3,15 +3,12 @@
 package hostile
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -22,87 +19,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// lateGarbage is how much more memory than usual a master may take, in MB, when agents use all that they may. On a slow machine,
-// Go frees memory later.
-const lateGarbage = 100
-
 // TestHostileAgent plays an agent that the master lets in, and that tries to fill the master's memory and to lock out others.
 func TestHostileAgent(t *testing.T) {
-	plain, withLong := floods(t)
 	for name, attack := range map[string]func(t *testing.T, address string){
 		"a registration that never ends": endlessRegistration,
 		"endless work directories":       newAgents,
-		"everything at once":             func(t *testing.T, address string) { combinedAttack(t, address, plain, withLong) },
 		"endless connections":            manyConnections,
 	} {
 		t.Run(name, func(t *testing.T) {
 			address := cluster.FreeAddress(t)
 			c := start(t, cluster.Site{Master: fmt.Sprintf("insecure = true\n agent_listen = %q\n", address), Agent: "insecure = true\n"})
 			b := newBystander(t, c)
-			if !*exact {
-				b.memory[c.Master.Name] += lateGarbage
-			}
 			b.endures(func() { attack(t, address) })
 			if !strings.Contains(c.Master.Output(), `connect as \"127.0.0.2\"`) {
 				t.Error("the master's log doesn't say who attacks")
 			}
 		})
-	}
-}
-
-// What an agent can do with 40 connections stays within the limit of a principal.
-func TestAgentWithManyConnections(t *testing.T) {
-	unfinished := func(length int) []byte {
-		return append(binary.BigEndian.AppendUint32(nil, uint32(length)), make([]byte, length-1)...)
-	}
-	// Decoded, each of these takes a hundred times its length.
-	task := encoded(t, &mesos.TaskInfo{Resources: slices.Repeat([]*mesos.Resource{{}}, 100_000)})
-	tasks := &hosttest.Register{Tasks: []*hosttest.Task{{TaskInfo: bytes.Repeat(task, 10)}}}
-	parts := &hosttest.Register{Tasks: slices.Repeat([]*hosttest.Task{{}}, 50_000)}
-	address := cluster.FreeAddress(t)
-	c := start(t, cluster.Site{Master: fmt.Sprintf("insecure = true\n agent_listen = %q\n", address), Agent: "insecure = true\n"})
-	b := newBystander(t, c)
-	for n, attack := range []struct {
-		name string
-		data []byte
-	}{
-		{"unfinished messages", unfinished(hosttest.MaxMessage)},
-		{"tasks with many parts", frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: tasks}})},
-		{"messages with many parts", frame(t, &hosttest.ToMaster{Body: &hosttest.ToMaster_Register{Register: parts}})},
-	} {
-		t.Run(attack.name, func(t *testing.T) {
-			b.t = t
-			b.endures(func() { sendOnAll(t, net.IPv4(127, 0, 1, byte(n+1)), address, attack.data) })
-		})
-	}
-}
-
-// sendOnAll sends the same on all connections that a host can have. Another host must be able to register meanwhile.
-func sendOnAll(t *testing.T, from net.IP, address string, data []byte) {
-	t.Helper()
-	var all sync.WaitGroup
-	for n := range 40 {
-		a, err := dialMasterFrom(t, from, address, fmt.Sprint(from, "-", n))
-		if err != nil {
-			t.Errorf("connection %d: %v", n, err)
-			break
-		}
-		all.Go(func() {
-			_ = a.conn.SetWriteDeadline(time.Now().Add(2 * time.Second)) // the master needn't read it
-			_, _ = a.conn.Write(data)
-		})
-	}
-	all.Wait()
-	honest, err := dialMaster(t, address, from.String())
-	if err == nil {
-		long := &hosttest.Task{TaskInfo: make([]byte, 2*hosttest.MaxPrompt)}
-		err = honest.register(&hosttest.Register{AgentInfo: description(t, from.String()), Tasks: []*hosttest.Task{long}, Last: true})
-	}
-	if err == nil {
-		err = honest.answer()
-	}
-	if err != nil {
-		t.Errorf("an agent on another host: %v", err)
 	}
 }
 

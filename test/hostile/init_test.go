@@ -18,6 +18,7 @@ import (
 
 // A task can reach mezzo-init's executable by running /proc/self/exe. While the task has the file open for writing, no container can start.
 func TestInitIsReadOnly(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	info, err := os.Stat(fmt.Sprintf("/proc/%d/exe", newBystander(t, c).status.GetContainerStatus().GetExecutorPid()))
 	if err != nil {
@@ -30,6 +31,7 @@ func TestInitIsReadOnly(t *testing.T) {
 
 // A task can make mezzo-init's work for it as expensive as it likes. Outside of the task's cgroups, that would take CPU time from the agent.
 func TestTaskPaysForItsInit(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory))
 	const write = "head -c 2000000 /dev/zero; exec sleep 1000"
@@ -72,6 +74,7 @@ time.sleep(1000)'`, func(t *mesos.TaskInfo) {
 
 // mezzo-init keeps a copy of the task's variables for each command check. The task's memory limit must cover those.
 func TestTaskPaysForItsVariables(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory))
 	command, never := &mesos.CommandInfo{Value: new("true")}, new(1e6)
@@ -102,6 +105,7 @@ func TestTaskPaysForItsVariables(t *testing.T) {
 
 // When a nested container ends, mezzo-init looks at all processes of the group. With thousands of zombies, that takes long.
 func TestGroupPaysForSearches(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f := cluster.Subscribe(t, c, as(mallory))
 	f.LaunchGroup(cluster.DefaultExecutor("group"), cluster.Sleeper("long"), cluster.Shell("short", "true"))
@@ -114,6 +118,7 @@ func TestGroupPaysForSearches(t *testing.T) {
 
 // A task can keep the namespaces of its group's other tasks open after they have ended, so the agent must not pay for those.
 func TestGroupPaysForNamespaces(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f := cluster.Subscribe(t, c, as(mallory))
 	f.LaunchGroup(cluster.DefaultExecutor("group"), cluster.Sleeper("first"))

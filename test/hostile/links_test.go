@@ -15,6 +15,7 @@ import (
 // A task's links can lead through 76,000 names. With a large ACL on their folder, one lookup keeps the kernel busy for over half a second, and
 // no cgroup of the task pays for that. So nothing that works for a task follows them.
 func TestLongLinks(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	dir, err := os.MkdirTemp("", "links")
 	if err != nil {

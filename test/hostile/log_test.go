@@ -16,6 +16,7 @@ import (
 
 // Calls that the master drops don't fill its log, but auditors still see each KILL, and other tenants their own mistakes.
 func TestDroppedCallsInTheLog(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	began := time.Now()
 	for who, times := range map[cluster.Login]int{mallory: 200, shop: 1} {

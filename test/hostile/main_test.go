@@ -3,7 +3,6 @@
 package hostile
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,12 +12,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
-
-// exact compares the measurements with the targets in docs/benchmarks.md. By default, slow machines get more time.
-var exact = flag.Bool("exact", false, "fail if a measurement misses its target, even on a slow machine")
-
-// masterDisk tells delays in the master apart from those of the disk, which it otherwise shares with the agents and their tasks.
-var masterDisk = flag.String("master-disk", "", "keep the master's data below this `folder`, for example on another disk or in /dev/shm")
 
 func TestMain(m *testing.M) {
 	switch {
@@ -36,6 +29,9 @@ var (
 	shop    = cluster.Login{Principal: "shop", Secret: "shops-secret"}
 	mallory = cluster.Login{Principal: "mallory", Secret: "mallorys-secret"}
 )
+
+// smallQuota is for tests that fill a principal's quota on the master. The default depends on the machine's memory.
+const smallQuota = "max_principal_memory = \"64MiB\"\n"
 
 // start configures and starts a cluster.
 func start(t *testing.T, s cluster.Site) *cluster.Cluster {
@@ -73,24 +69,7 @@ func configure(t *testing.T, s cluster.Site) *cluster.Cluster {
 	}
 	authentication := fmt.Sprintf("\n  authentication \"basic\" {\n    credentials_file = %q\n  }", file)
 	s.Master, s.Agent, s.AgentAuthorizer = s.Master+authentication, s.Agent+authentication, true
-	c := cluster.New(t, s)
-	if *masterDisk != "" {
-		linkToMasterDisk(t, filepath.Join(c.Dir, "master"))
-	}
-	return c
-}
-
-// linkToMasterDisk makes path a link to a temporary folder below masterDisk.
-func linkToMasterDisk(t *testing.T, path string) {
-	t.Helper()
-	dir, err := os.MkdirTemp(*masterDisk, "mezzo-master")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := os.Symlink(dir, path); err != nil {
-		t.Fatal(err)
-	}
+	return cluster.New(t, s)
 }
 
 // as returns an option that sets a framework's tenant, with the tenant's role and an ordinary user.

@@ -13,6 +13,7 @@ import (
 
 // A tenant can neither change the masters nor get their secret.
 func TestOnlyAdministratorsManageMasters(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	for _, path := range []string{"/masters/join?master=127.0.0.1:1", "/masters/leave?dry_run=true&master=" + c.Address, "/registry/backup", "/master/registry/backup/"} {
 		for method, want := range map[string]int{http.MethodPost: http.StatusForbidden, http.MethodGet: http.StatusMethodNotAllowed} {
@@ -27,6 +28,7 @@ func TestOnlyAdministratorsManageMasters(t *testing.T) {
 }
 
 func TestEveryBackupIsAudited(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	if r := cluster.Ask(t, http.MethodPost, c.Address, "/registry/backup?dry_run=true&master=x", "", nil, c.Site.Operator.Header()...); r.Status != http.StatusOK {
 		t.Fatal(r)
@@ -38,6 +40,7 @@ func TestEveryBackupIsAudited(t *testing.T) {
 
 // Each list needs new connections to all masters, so a tenant that asks nonstop could use up the machine's ports.
 func TestListsOfMastersArePaced(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	const lists, each = 25, 20 * time.Millisecond
 	began := time.Now()

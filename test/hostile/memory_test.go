@@ -16,6 +16,7 @@ import (
 // When memory runs out, the kernel kills the largest process, unless others have a higher oom_score_adj. So every process that can
 // use more than its request needs one. Otherwise a tenant could fill the machine with small ones, and have others' tasks killed.
 func TestBorrowersAreKilledFirst(t *testing.T) {
+	t.Parallel()
 	c := configure(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
 	cluster.Write(t, c.Site.Policies, "data.json",
 		`{"admins": ["operator"], "teams": {"mallory": {"roles": ["mallory"], "users": ["nobody"], "limits": ["mem"]}}}`)

@@ -16,6 +16,7 @@ import (
 // A tenant names its task and its framework after the short IDs that tables show for another's. It must not get the files that an
 // administrator copies to those IDs.
 func TestNamedAfterShortID(t *testing.T) {
+	t.Parallel()
 	const short = "database.3f2"
 	c := start(t, cluster.Site{})
 	victim := cluster.Subscribe(t, c, as(shop))
@@ -50,6 +51,7 @@ func TestNamedAfterShortID(t *testing.T) {
 
 // A tenant copies the names of another's task and framework, and waits for the real ones to end.
 func TestNamedAfterEnded(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	named := func(name string) cluster.Option { return cluster.With(func(i *mesos.FrameworkInfo) { i.Name = &name }) }
 	victim := cluster.Subscribe(t, c, as(shop), named("shop"))
@@ -92,6 +94,7 @@ func TestNamedAfterEnded(t *testing.T) {
 // A tenant pads its IDs with spaces, so that tables show the names of another's task and framework in their place. An administrator who
 // passes what the tenant's row shows must not end the other's task.
 func TestPaddedIDs(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	victim := cluster.Subscribe(t, c, as(shop), cluster.With(func(i *mesos.FrameworkInfo) { i.Name = new("store") }))
 	victim.Run(cluster.Shell("3f2a9c41", "exec sleep 1000", func(t *mesos.TaskInfo) { t.Name = new("db") }))
@@ -117,6 +120,7 @@ func TestPaddedIDs(t *testing.T) {
 
 // A task's output tries to overwrite the clipboard of whoever reads it.
 func TestEscapesInLogs(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	cluster.Subscribe(t, c, as(mallory)).Run(cluster.Shell("loud", `printf '\033]52;c;cm0=\a\n'; exec sleep 1000`))
 	logs := c.Cmd(t, "logs", "-f", "loud", "--principal", mallory.Principal, "--secret-file", cluster.Write(t, t.TempDir(), "secret", mallory.Secret))
@@ -128,6 +132,7 @@ func TestEscapesInLogs(t *testing.T) {
 
 // The command of `mezzo run` can come from a stranger's image.
 func TestEscapesInRun(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	run := []string{"run", "-q", "--user", "nobody", "--role", mallory.Principal, "--principal", mallory.Principal,
 		"--secret-file", cluster.Write(t, t.TempDir(), "secret", mallory.Secret), "--"}

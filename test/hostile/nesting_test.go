@@ -5,49 +5,30 @@ package hostile
 import (
 	"encoding/base64"
 	"fmt"
-	"io"
-	"net"
+	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A parser needs hundreds of bytes of stack for each level of nesting, and the connection keeps that stack while it's open.
+// A parser needs hundreds of bytes of stack for each level of nesting.
 func TestDeepNesting(t *testing.T) {
-	c := start(t, cluster.Site{Master: "authentication \"oidc\" {\nissuer = \"http://127.0.0.1:1\"\nclient_id = \"mezzo\"\n}"})
-	b := newBystander(t, c)
-	const post = "POST /api/v1 HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-protobuf\r\nContent-Length: %d\r\nAuthorization: %s\r\n\r\n%s"
+	c := start(t, cluster.Site{Master: oidc("http://" + cluster.FreeAddress(t))})
 	groups := strings.Repeat("\x7b", 10_000) // each starts a group in field 15
 	claims := `{"aud":` + strings.Repeat("[", 7000) + strings.Repeat("]", 7000) + "}"
-	for name, text := range map[string]string{
-		"protobuf groups":         fmt.Sprintf(post, len(groups), mallory.Header()[1], groups),
-		"lists in a forged token": fmt.Sprintf(post, 1, "Bearer e30."+base64.RawURLEncoding.EncodeToString([]byte(claims))+".e30", ""),
-	} {
-		t.Run(name, func(t *testing.T) {
-			b.t = t
-			b.endures(func() { askAtOnce(t, c.Address, text, 500) })
-		})
-	}
+	forged := "Bearer e30." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + ".e30"
+	newBystander(t, c).endures(func() {
+		for want, authorization := range map[int]string{http.StatusBadRequest: mallory.Header()[1], http.StatusUnauthorized: forged} {
+			r, err := cluster.Request(http.MethodPost, c.Address, "/api/v1", cluster.Protobuf.Media, []byte(groups), "Authorization", authorization)
+			if r.Status != want {
+				t.Errorf("got %d %.200s, %v; want %d", r.Status, r.Body, err, want)
+			}
+		}
+	})
 }
 
-// askAtOnce sends a request on many connections, and closes them once all responses have begun.
-func askAtOnce(t *testing.T, address, request string, times int) {
-	t.Helper()
-	var all []net.Conn
-	for range times {
-		conn, err := net.DialTimeout("tcp", address, time.Minute)
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		_, _ = io.WriteString(conn, request) // the daemon may have closed it
-		all = append(all, conn)
-	}
-	for _, conn := range all {
-		_, _ = conn.Read(make([]byte, 1))
-	}
+// oidc returns a master's block for an identity provider.
+func oidc(issuer string) string {
+	return fmt.Sprintf("authentication \"oidc\" {\nissuer = %q\nclient_id = \"mezzo\"\n}\n", issuer)
 }

@@ -15,8 +15,8 @@ import (
 // A task that takes every other port splits the rest, and so makes its agent's offers larger for everybody.
 func TestSplitPortsOnManyAgents(t *testing.T) {
 	const maxRanges = 1 << 16
-	agents, address := map[bool]int{false: 150, true: 850}[*exact], cluster.FreeAddress(t)
-	c := start(t, cluster.Site{Master: fmt.Sprintf("insecure = true\n agent_listen = %q\n", address), Agent: "insecure = true\n"})
+	agents, address := 150, cluster.FreeAddress(t)
+	c := start(t, cluster.Site{Master: smallQuota + fmt.Sprintf("insecure = true\n agent_listen = %q\n", address), Agent: "insecure = true\n"})
 	addSimulatedAgents(t, address, agents)
 	other := cluster.Subscribe(t, c, as(shop), cluster.Speaking(cluster.Protobuf))
 	other.StepAside()

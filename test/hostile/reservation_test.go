@@ -16,6 +16,7 @@ import (
 
 // A role is offered what is reserved for the roles above it. Its team must not keep that for good, or it could get another team's disks.
 func TestReservationsOfTheRoleAbove(t *testing.T) {
+	t.Parallel()
 	c := configure(t, cluster.Site{Allocator: `config { allocation_interval = "20ms" }`})
 	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
 		"shop": {"roles": ["eng"], "users": ["nobody"], "reserve": true}, "mallory": {"roles": ["eng/web"], "users": ["nobody"], "reserve": true}}}`)

@@ -14,6 +14,7 @@ import (
 // The end of a task is on its way to the master again while a new task gets the same ID. If the master took it for the end of the new
 // task, that would run outside of all quotas, on resources that others are offered.
 func TestReusedTaskID(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	a := c.Agents[0]
 	f := cluster.Subscribe(t, c, as(mallory), cluster.NotAcknowledging, cluster.With(func(i *mesos.FrameworkInfo) { i.FailoverTimeout = new(60.0) }))

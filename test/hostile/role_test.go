@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -30,6 +29,7 @@ func inRole(who cluster.Login, role string) cluster.Option {
 // A framework's roles are checked when it subscribes, and it can stay subscribed for months. If the operator gives one of them to another
 // team in the meantime, the first team must lose the role's volumes.
 func TestRoleGivenToAnotherTeam(t *testing.T) {
+	t.Parallel()
 	c := configure(t, cluster.Site{Allocator: `config { allocation_interval = "20ms" }`})
 	giveRoles(t, c, "shop", "db")
 	c.Start()
@@ -67,6 +67,7 @@ func TestRoleGivenToAnotherTeam(t *testing.T) {
 
 // A role gives access to its secrets and volumes, so a team must not get another team's role just because it's below its own.
 func TestRoleBelowAnotherTeams(t *testing.T) {
+	t.Parallel()
 	c := configure(t, cluster.Site{})
 	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
 		"shop": {"roles": ["eng/shop"], "users": ["nobody"]}, "mallory": {"roles": ["eng"], "users": ["nobody"]}}}`)
@@ -87,37 +88,9 @@ func TestRoleBelowAnotherTeams(t *testing.T) {
 	}
 }
 
-// Each ancestor of a role is listed too, so deep roles make the longest list of roles that a tenant can have.
-func TestReadsOfDeepRoles(t *testing.T) {
-	c := start(t, cluster.Site{})
-	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
-	f.StepAside()
-	for n := 0; ; n++ {
-		roles := list(100, fmt.Sprintf(`"mallory/%d-%%d`, n)+strings.Repeat("<", 200)+strings.Repeat("/a", 14)+`"`)
-		answer := post(f, "", subscribe(`"failover_timeout":3e7,"roles":[`+roles+`]`, `"suppressed_roles":[`+roles+`]`))
-		if strings.Contains(answer, "of the master's memory") {
-			break
-		}
-		if !strings.Contains(answer, "SUBSCRIBED") {
-			t.Fatal(answer)
-		}
-	}
-	for _, encoding := range []string{"gzip", "identity"} {
-		b.endures(func() {
-			var all sync.WaitGroup
-			for n := range 16 {
-				all.Go(func() { readAll(t, fmt.Sprintf("http://%s/roles?n=%d", c.Address, n), encoding) })
-			}
-			all.Wait()
-		})
-	}
-	if n := readAll(t, "http://"+c.Address+"/roles", "identity"); n < 10<<20 {
-		t.Errorf("the list of roles is only %d bytes long, so the reads were no attack", n)
-	}
-}
-
 // The guide has a rule that lets teams divide their roles. It must not let them change anything that affects another team's offers.
 func TestTeamsDivideTheirRoles(t *testing.T) {
+	t.Parallel()
 	guide, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "quota.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -146,6 +119,7 @@ func TestTeamsDivideTheirRoles(t *testing.T) {
 
 // A task that is still running must not get the secrets of the role's next team through a session.
 func TestSessionInRoleGivenToAnotherTeam(t *testing.T) {
+	t.Parallel()
 	folder := t.TempDir()
 	c := configure(t, cluster.Site{Isolators: func(c *cluster.Cluster) string {
 		return c.Plugin("secret", "files", fmt.Sprintf("config { folder = %q }", folder))

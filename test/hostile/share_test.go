@@ -22,6 +22,7 @@ func withPorts(first, last uint64) cluster.Change {
 }
 
 func TestTinyTaskCannotTakeAllPorts(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f := cluster.Subscribe(t, c, as(mallory))
 	f.Launch(cluster.Shell("all", "sleep 1000", withPorts(31000, 32000)))
@@ -35,6 +36,7 @@ func TestTinyTaskCannotTakeAllPorts(t *testing.T) {
 
 // Quotas count only requests. With a higher limit, a tiny task can fill the machine's memory.
 func TestPoliciesDenyLimits(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	limited := func(mem float64) []cluster.Change {
 		return []cluster.Change{cluster.Resources(cluster.Scalar("cpus", 0.1), cluster.Scalar("mem", 64)), func(t *mesos.TaskInfo) {

@@ -49,7 +49,7 @@ func TestMessagesToManySlowAgents(t *testing.T) {
 	}
 
 	stalled.Store(true)
-	before, data := peakMemory(t, c.Master.PID()), make([]byte, size)
+	before, data := c.Master.PeakMemory(), make([]byte, size)
 	send := func(to *mesos.AgentID, data []byte) {
 		message := &scheduler.Call_Message{AgentId: to, ExecutorId: &mesos.ExecutorID{Value: new("x")}, Data: data}
 		if err := f.Send(&scheduler.Call{Type: scheduler.Call_MESSAGE.Enum(), Message: message}); err != nil {
@@ -66,7 +66,7 @@ func TestMessagesToManySlowAgents(t *testing.T) {
 	for i := range agents * messages {
 		send(ids[i%agents], data)
 	}
-	grown := peakMemory(t, c.Master.PID()) - before
+	grown := c.Master.PeakMemory() - before
 	t.Logf("master +%d MB", grown)
 	if grown > maxMemory {
 		t.Errorf("the master took %d MB more memory; the limit is %d MB", grown, maxMemory)

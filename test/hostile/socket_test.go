@@ -111,3 +111,12 @@ func pretendOldKernel(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// mustReturn checks that a task's executor has subscribed again after a restart.
+func mustReturn(t *testing.T, f *cluster.Framework, task string) {
+	t.Helper()
+	f.Kill(task, 0)
+	if s := f.Await(task, mesos.TaskState_TASK_KILLED); s.GetSource() != mesos.TaskStatus_SOURCE_EXECUTOR {
+		t.Errorf("its executor didn't return: %v", s)
+	}
+}

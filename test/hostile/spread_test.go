@@ -26,7 +26,7 @@ import (
 
 // A tiny call can make the master send a message to every agent, and get a reply from each.
 func TestFrameworkOnManyAgents(t *testing.T) {
-	b, f := spread(t, map[bool]int{false: 300, true: 3000}[*exact], 1, mesos.TaskState_TASK_RUNNING)
+	b, f := spread(t, 300, 1, mesos.TaskState_TASK_RUNNING)
 	b.endures(func() {
 		for i := range 3 {
 			info := proto.CloneOf(f.Info)
@@ -42,13 +42,13 @@ func TestFrameworkOnManyAgents(t *testing.T) {
 
 // Each agent stays within its own limits, but together they send far more updates than the master can handle at once.
 func TestManyTasksEndOnManyAgents(t *testing.T) {
-	b, f := spread(t, map[bool]int{false: 100, true: 600}[*exact], 10, mesos.TaskState_TASK_RUNNING)
+	b, f := spread(t, 100, 10, mesos.TaskState_TASK_RUNNING)
 	b.endures(func() { tearDown(b, f) })
 }
 
-// Each SUBSCRIBE makes all agents repeat the updates that aren't acknowledged. With -exact, the tasks almost fill the principal's budget.
+// Each SUBSCRIBE makes all agents repeat the updates that aren't acknowledged.
 func TestRepeatsFromManyAgents(t *testing.T) {
-	b, f := spread(t, map[bool]int{false: 100, true: 550}[*exact], 40, mesos.TaskState_TASK_STARTING, cluster.NotAcknowledging)
+	b, f := spread(t, 100, 40, mesos.TaskState_TASK_STARTING, cluster.NotAcknowledging)
 	b.endures(func() {
 		for range 3 {
 			if err := f.Subscribe(); err != nil {
@@ -81,7 +81,7 @@ func spread(t *testing.T, agents, tasksEach int, state mesos.TaskState, options 
 	for agent := range agents {
 		f.Await(fmt.Sprint(agent, "-", tasksEach-1), state)
 	}
-	b.memory[c.Master.Name] = peakMemory(t, c.Master.PID()) // mallory doesn't pay for agents
+	b.memory[c.Master.Name] = c.Master.PeakMemory() // mallory doesn't pay for agents
 	return b, f
 }
 

@@ -65,6 +65,7 @@ func awaitSome(t *testing.T, what string, n *atomic.Int32) {
 
 // A tiny task keeps a starting executor alive. Its downloads must not keep the memory of a large task that was killed.
 func TestStalledExecutorLosesMemory(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Agent: "fetcher_spare_memory = 0"}) // as in hardened.hcl
 	f, zeros := cluster.Subscribe(t, c, as(mallory)), tarOf(&tar.Header{Name: "zeros", Size: 10 << 20})
 	for id, fetch := range map[string]func(*staller) cluster.Change{
@@ -84,6 +85,7 @@ func TestStalledExecutorLosesMemory(t *testing.T) {
 
 // The other tasks still run. The executor starts without the killed task's volume.
 func TestStalledExecutorStartsWithLess(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:100;disk(mallory):1000"})
 	f, s, v := cluster.Subscribe(t, c, as(mallory)), newStaller(t), mallorysVolume("v", 10)
 	e := stalledExecutor("e", exampleExecutor("e").GetCommand().GetValue(), s.uri("file", []byte("content")))
@@ -99,6 +101,7 @@ func TestStalledExecutorStartsWithLess(t *testing.T) {
 
 // A download that starts over must not find the files of its first attempt. They could be read-only, and wouldn't count toward its limits.
 func TestStalledExecutorFetchesAgain(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f, s := cluster.Subscribe(t, c, as(mallory)), newStaller(t)
 	var archive bytes.Buffer
@@ -162,6 +165,7 @@ func (d mountDisk) storeSecret(t *testing.T) {
 
 // By the time a stalled executor mounts the disk of a killed task, another tenant has a volume there.
 func TestStalledExecutorLosesMountDisk(t *testing.T) {
+	t.Parallel()
 	d, s := startWithMountDisk(t), newStaller(t)
 	f, space, v := d.subscribe(t, mallory)
 	e := stalledExecutor("e", "cat d/secret", s.uri("file", nil))
@@ -183,6 +187,7 @@ func TestStalledExecutorLosesMountDisk(t *testing.T) {
 
 // An executor keeps the MOUNT disk of an ended task for a few seconds. A nested container would find the next owner's volume at the same path.
 func TestNestedContainerMissesNextVolume(t *testing.T) {
+	t.Parallel()
 	d := startWithMountDisk(t)
 	f, space, v := d.subscribe(t, mallory)
 	e := exampleExecutor("e")

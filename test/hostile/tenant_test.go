@@ -27,6 +27,7 @@ import (
 
 // After a restart, the master doesn't give a framework to whoever asks for its ID first.
 func TestTakeover(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	b := newBystander(t, c)
 	c.Master.Kill()
@@ -54,6 +55,7 @@ func TestTakeover(t *testing.T) {
 // Tasks of a removed framework can take a while to end. Until then, nobody else gets their resources, or hears of them by
 // claiming the framework's ID.
 func TestRemovedFramework(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Master: "max_completed_frameworks = 0\n", Agent: `executor_shutdown_grace_period = "1m"`})
 	dir := t.TempDir()
 	if err := os.Chmod(dir, 0o777); err != nil {
@@ -85,6 +87,7 @@ func TestRemovedFramework(t *testing.T) {
 
 // An agent doesn't tell a new master about the tasks of a removed framework, so that master can't know whose they were.
 func TestRemovedFrameworkAfterFailover(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "1m"`})
 	old := cluster.Subscribe(t, c, as(shop))
 	old.Run(cluster.Shell("stubborn", "trap 'echo asked' TERM; echo ready; while true; do sleep 0.1; done"))
@@ -120,6 +123,7 @@ func TestRemovedFrameworkAfterFailover(t *testing.T) {
 
 // A tenant can't take all machines away from the others for good by reserving them.
 func TestHoard(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{})
 	f := cluster.Subscribe(t, c, as(mallory))
 	o := f.Offer(nil)
@@ -138,6 +142,7 @@ func TestHoard(t *testing.T) {
 
 // A tenant can't have the master repeat a long text in events that nobody reads. In JSON, this one would take six times as much.
 func TestLongEvents(t *testing.T) {
+	t.Parallel()
 	f := cluster.Subscribe(t, start(t, cluster.Site{}), as(mallory), cluster.Speaking(cluster.Protobuf))
 	long := strings.Repeat("\x01", 3<<20)
 	err := f.Send(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{
@@ -146,6 +151,12 @@ func TestLongEvents(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "TaskID has 3145728 bytes") {
 		t.Errorf("RECONCILE with a long ID: %v", err)
 	}
+	o := f.Offer(nil)
+	err = f.Accept(o, cluster.Shell("binary", "true", func(t *mesos.TaskInfo) { t.Name = &long }))
+	if err == nil || !strings.Contains(err.Error(), "control characters") {
+		t.Fatalf("a task with a long name: %v", err)
+	}
+	f.Decline(o, 0)
 	long = strings.Repeat(`"`, longestString)
 	f.Launch(cluster.Shell("invalid", "true", func(t *mesos.TaskInfo) {
 		t.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: &long}}}
@@ -218,6 +229,7 @@ func (zeros) Read(p []byte) (int, error) {
 
 // A tenant can tamper with its own downloads, so nobody else gets them from the cache, even with the same user.
 func TestCacheIsNotShared(t *testing.T) {
+	t.Parallel()
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
 	t.Cleanup(server.Close)

@@ -15,6 +15,7 @@ func checkpointing(f *cluster.Framework) { f.Info.Checkpoint = new(true) }
 
 // A tenant can have only a few containers and sessions that it hasn't requested memory for, even after the agent restarts.
 func TestTinyTasks(t *testing.T) {
+	t.Parallel()
 	const advice = "request at least 32 MB"
 	c := start(t, cluster.Site{})
 	a, f := c.Agents[0], cluster.Subscribe(t, c, as(mallory), checkpointing)
@@ -64,6 +65,7 @@ func TestTinyTasks(t *testing.T) {
 
 // Cgroups don't count the memory of a network namespace. So a tiny task with its own network counts as small, even in a group.
 func TestTinyTasksWithNetworks(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Agent: "max_small_containers_per_principal = 1", Isolators: func(c *cluster.Cluster) string {
 		return c.Plugin("isolator", "cni", fmt.Sprintf("config {\n    config_dir = %q\n  }", t.TempDir()))
 	}})
@@ -87,4 +89,19 @@ func TestTinyTasksWithNetworks(t *testing.T) {
 	f.Kill("small", 0)
 	f.Await("small", mesos.TaskState_TASK_KILLED)
 	runs("replacement")
+}
+
+// A container's description no longer counts once the container has ended, or if its launch is refused.
+func TestLargeLaunchesAreRefunded(t *testing.T) {
+	t.Parallel()
+	c := start(t, cluster.Site{Agent: `max_principal_memory = "16MiB"`})
+	f := cluster.Subscribe(t, c, as(mallory))
+	f.Run(cluster.Sleeper("task"))
+	api := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: mallory.Header()}
+	command := cluster.Running("true #" + strings.Repeat("x", 125_000))
+	for i := range 140 {
+		name := fmt.Sprint(f.ContainerOf("task"), ".", i)
+		api.Must(cluster.ContainerCall(launchContainer, name, command, `"resources":[{"name":"cpus","type":"SCALAR","scalar":{"value":99}}]`), 400, "has only")
+		api.Must(cluster.ContainerCall(launchContainer, name, command), 200, "")
+	}
 }

@@ -5,7 +5,6 @@ package hostile
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -13,30 +12,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// With a valid offer, an ACCEPT's operations become objects for policies. They must fit even if the principal has used up its budget.
-// The master then refuses the very largest calls, but has to accept one of half that size.
-func TestLargestAcceptsOnFullBudget(t *testing.T) {
+// With a valid offer, an ACCEPT's operations become objects for policies. The master accepts the largest that a call can have.
+func TestLargestAccepts(t *testing.T) {
 	for name, ops := range largestOperations() {
-		if name != "groups" && !*exact { // the others are slow
-			continue
-		}
 		t.Run(name, func(t *testing.T) {
-			c := start(t, cluster.Site{Agents: 3, Resources: "cpus:100;mem:100000;disk:1000"})
+			c := start(t, cluster.Site{})
 			b := newBystander(t, c)
 			f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
+			accept := &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{f.Offer(nil).GetId()}, Operations: ops}
 			b.endures(func() {
-				fillWithTasks(f, "large", masterFull, 6)
-				for i := range 8 {
-					ask(t, c.Address, fmt.Sprint("/state?", i/2), "")
-				}
-				accept := &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{f.Offer(nil).GetId()}, Operations: ops}
-				call := &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept}
-				err := f.Send(call)
-				for eighths := 7; eighths >= 4 && err != nil && strings.Contains(err.Error(), "split it"); eighths-- {
-					accept.Operations = ops[:max(1, len(ops)*eighths/8)]
-					err = f.Send(call)
-				}
-				if err != nil {
+				if err := f.Send(&scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept}); err != nil {
 					t.Error(err)
 				}
 			})

@@ -25,6 +25,7 @@ func mallorysVolume(id string, mb float64) *mesos.Resource {
 
 // A volume keeps its data when it shrinks, so a tenant could fill the same space again and again.
 func TestPoliciesDenyShrinking(t *testing.T) {
+	t.Parallel()
 	c := start(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:100;disk(mallory):1000"})
 	f, more := cluster.Subscribe(t, c, as(mallory)), cluster.Scalar("disk", 500)
 	more.Role = new("mallory")
@@ -41,6 +42,7 @@ func TestPoliciesDenyShrinking(t *testing.T) {
 
 // A role is offered the volumes of the roles above it, and those may be another team's.
 func TestVolumeOfTheRoleAbove(t *testing.T) {
+	t.Parallel()
 	c := configure(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:100;disk(mallory):1000"})
 	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
 		"mallory": {"roles": ["mallory"], "users": ["nobody"]}, "shop": {"roles": ["mallory/shop"], "users": ["nobody"]}}}`)
@@ -74,7 +76,7 @@ func TestVolumeOfTheRoleAbove(t *testing.T) {
 // Every offer and every role repeats the shared volumes, so a few hundred volumes can turn into tens of thousands of copies.
 func TestSharedVolumesInManyRoles(t *testing.T) {
 	const volumes, roles, volumesOfTask = 200, 100, 64
-	c := start(t, cluster.Site{Resources: "cpus:4;mem:2048;disk:2000;cpus(mallory):60;mem(mallory):20000;disk(mallory):1000"})
+	c := start(t, cluster.Site{Master: smallQuota, Resources: "cpus:4;mem:2048;disk:2000;cpus(mallory):60;mem(mallory):20000;disk(mallory):1000"})
 	b := newBystander(t, c)
 	sharing := cluster.Capable(mesos.FrameworkInfo_Capability_SHARED_RESOURCES)
 	var shared []*mesos.Resource

@@ -19,10 +19,3 @@ func (d *Daemon) PeakMemory() int {
 	}
 	return kb / 1000
 }
-
-// EndlessHello returns the longest first message of TLS that a server waits for, without its end.
-func EndlessHello() string {
-	const record = "\x16\x03\x01\x40\x00"
-	data := strings.Repeat("x", 16<<10)
-	return record + "\x01\x00\xff\xff" + data[4:] + strings.Repeat(record+data, 3)
-}
