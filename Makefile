@@ -144,10 +144,6 @@ mutations: programs ## send 5,000 randomly grown calls to a cluster (SEED=5000 f
 	$(GOTEST) ./test/hostile -run 'TestMutatedCalls|TestGarbledBodies' -count 1 -timeout 90m \
 		-mutations 5000 -seed $(or $(SEED),0)
 
-.PHONY: sweep
-sweep: programs ## send every call 1,800 times at once while the authorizer is blocked (ONLY=agent/GET_STATE for some; needs root)
-	$(GOTEST) ./test/hostile -run 'TestSweep/$(ONLY)' -count 1 -timeout 90m -v -sweep -calls 1800
-
 faults: programs ## kill agents and plugins at 500 steps of launches (SEED=2 for others; needs root)
 	$(GOTEST) ./test/network -run 'TestFaults$$' -count 1 -timeout 90m -v -faults 500 -seed $(or $(SEED),1)
 
