@@ -18,7 +18,10 @@ import (
 // call is a hostile request.
 type call struct {
 	name string
-	path string // empty for the scheduler API
+	// status is that of the response. limit is how a refusal names the limit, if the call is past one.
+	status int
+	limit  string
+	path   string // empty for the scheduler API
 	// body is JSON if it begins with a brace. Otherwise it's protobuf, or a form if path is set. An empty body makes it a
 	// GET. In path and body, $framework, $agent and $offer are replaced by mallory's, and $victim by the bystander's
 	// framework.
@@ -28,48 +31,48 @@ type call struct {
 // calls returns the requests that mallory, a tenant, sends one after another while the bystander subscribes. Add yours.
 func calls() []call {
 	return []call{
-		{name: "1,000 tasks on 1,000 unknown offers", body: accept(list(1000, `{"value":"x%d"}`), list(1000, tinyTask))},
-		{name: "40,000 unknown offers", body: accept(list(40_000, `{"value":"x%d"}`), list(1, tinyTask))},
-		{name: "400,000 unknown offers declined", body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(400_000, `{"value":"x%d"}`) + `]}`)},
-		{name: "110,000 denied tasks", body: accept(`{"value":"$offer"}`, list(110_000, rootTask))},
+		{name: "1,000 tasks on 1,000 unknown offers", status: 202, body: accept(list(1000, `{"value":"x%d"}`), list(1000, tinyTask))},
+		{name: "40,000 unknown offers", status: 202, body: accept(list(40_000, `{"value":"x%d"}`), list(1, tinyTask))},
+		{name: "400,000 unknown offers declined", status: 413, limit: "67108864 bytes", body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(400_000, `{"value":"x%d"}`) + `]}`)},
+		{name: "110,000 denied tasks", status: 413, limit: "67108864 bytes", body: accept(`{"value":"$offer"}`, list(110_000, rootTask))},
 		// These are small enough to be let in.
-		{name: "10,000 denied tasks", body: accept(`{"value":"$offer"}`, list(10_000, rootTask))},
-		{name: "10,000 invalid tasks", body: accept(`{"value":"$offer"}`, list(10_000, tinyTask))},
-		{name: "RECONCILE of 80,000 unknown tasks", body: ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(80_000, `{"task_id":{"value":"x%d"}}`) + `]}`)},
-		{name: "50,000 roles, all suppressed", body: subscribe(`"roles":[`+list(50_000, `"mallory/%d"`)+`]`, `"suppressed_roles":[`+list(50_000, `"mallory/%d"`)+`]`)},
-		{name: "long suppressed roles", body: subscribe(`"roles":["mallory"]`, `"suppressed_roles":[`+list(1000, `"%d`+strings.Repeat("x", 15_000)+`"`)+`]`)},
-		{name: "1,000 roles", body: subscribe(`"failover_timeout":3e7,"roles":[`+list(1000, `"mallory/%d"`)+`]`, `"suppressed_roles":[]`)},
-		{name: "roles with 60,000 levels", body: subscribe(`"failover_timeout":3e7,"roles":["mallory`+strings.Repeat("/a", 60_000)+`"]`, `"suppressed_roles":[]`)},
-		{name: "UPDATE_FRAMEWORK with 1,000 roles", body: update(`"roles":[` + list(1000, `"mallory/%d`+strings.Repeat("x", 15)+`"`) + `]`)},
-		{name: "constraints for a long role", body: subscribe(`"roles":["mallory"]`, strings.ReplaceAll(constraints(1), `"mallory"`, `"`+megabytes(15)+`"`))},
-		{name: "regular expressions in constraints", body: subscribe(`"roles":["mallory"]`, constraints(5000))},
-		{name: "regular expressions with alternatives that begin alike", body: subscribe(`"roles":["mallory"]`,
+		{name: "10,000 denied tasks", status: 202, body: accept(`{"value":"$offer"}`, list(10_000, rootTask))},
+		{name: "10,000 invalid tasks", status: 202, body: accept(`{"value":"$offer"}`, list(10_000, tinyTask))},
+		{name: "RECONCILE of 80,000 unknown tasks", status: 202, body: ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(80_000, `{"task_id":{"value":"x%d"}}`) + `]}`)},
+		{name: "50,000 roles, all suppressed", status: 400, limit: "the limit is 32768", body: subscribe(`"roles":[`+list(50_000, `"mallory/%d"`)+`]`, `"suppressed_roles":[`+list(50_000, `"mallory/%d"`)+`]`)},
+		{name: "long suppressed roles", status: 400, limit: "the limit is 524288", body: subscribe(`"roles":["mallory"]`, `"suppressed_roles":[`+list(1000, `"%d`+strings.Repeat("x", 15_000)+`"`)+`]`)},
+		{name: "1,000 roles", status: 200, body: subscribe(`"failover_timeout":3e7,"roles":[`+list(1000, `"mallory/%d"`)+`]`, `"suppressed_roles":[]`)},
+		{name: "roles with 60,000 levels", status: 400, limit: "the limit is 32768", body: subscribe(`"failover_timeout":3e7,"roles":["mallory`+strings.Repeat("/a", 60_000)+`"]`, `"suppressed_roles":[]`)},
+		{name: "UPDATE_FRAMEWORK with 1,000 roles", status: 200, body: update(`"roles":[` + list(1000, `"mallory/%d`+strings.Repeat("x", 15)+`"`) + `]`)},
+		{name: "constraints for a long role", status: 400, limit: "the limit is 131072", body: subscribe(`"roles":["mallory"]`, strings.ReplaceAll(constraints(1), `"mallory"`, `"`+megabytes(15)+`"`))},
+		{name: "regular expressions in constraints", status: 200, body: subscribe(`"roles":["mallory"]`, constraints(5000))},
+		{name: "regular expressions with alternatives that begin alike", status: 200, body: subscribe(`"roles":["mallory"]`,
 			strings.ReplaceAll(constraints(32), `(\\pL){1000}`, strings.Repeat(strings.Repeat(".", 30)+"|", 33)))},
-		{name: "regular expressions from a tenant without the role", body: subscribe(`"roles":["shop"]`, strings.ReplaceAll(constraints(5000), "mallory", "shop"))},
-		{name: "Unicode classes in nested groups", body: subscribe(`"roles":["mallory"]`,
+		{name: "regular expressions from a tenant without the role", status: 200, body: subscribe(`"roles":["shop"]`, strings.ReplaceAll(constraints(5000), "mallory", "shop"))},
+		{name: "Unicode classes in nested groups", status: 200, body: subscribe(`"roles":["mallory"]`,
 			strings.ReplaceAll(constraints(21), `(\\pL){1000}`, strings.Repeat("(?:", 100)+`[\\p{Ll}\\p{Cn}]`+strings.Repeat(`|\\w|\\s)`, 100)+"|(?s:.)"))},
-		{name: "empty messages in JSON", body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(700_000, `{}`) + `]}`)},
-		{name: "empty messages in protobuf", body: field(5, strings.Repeat("\x0a\x00", 1_000_000))},
-		{name: "16 MiB of empty messages in protobuf", body: field(5, strings.Repeat("\x0a\x00", 8_000_000))},
-		{name: "SUBSCRIBE with large labels", body: subscribe(`"roles":["mallory"],"failover_timeout":3e7,"labels":{"labels":[{"key":"k","value":"`+megabytes(14)+`"}]}`, `"suppressed_roles":[]`)},
-		{name: "UPDATE_FRAMEWORK with large labels", body: update(`"roles":["mallory"],"labels":{"labels":[{"key":"k","value":"` + megabytes(15) + `"}]}`)},
-		{name: "MESSAGE of 15 MiB", body: ofFramework(`"MESSAGE","message":{"agent_id":{"value":"$agent"},"executor_id":{"value":"any"},"data":"` + megabytes(15) + `"}`)},
-		{name: "TEARDOWN of another tenant's framework", body: `{"framework_id":{"value":"$victim"},"type":"TEARDOWN"}`},
-		{name: "KILL of another tenant's task", body: `{"framework_id":{"value":"$victim"},"type":"KILL","kill":{"task_id":{"value":"bystanders-task"}}}`},
-		{name: "TEARDOWN as an operator", path: "/teardown", body: "frameworkId=$victim"},
-		{name: "16 MiB to the operator API", path: "/api/v1", body: `{"type":"GET_STATE","get_metrics":{"timeout":{"nanoseconds":1}},"x":[` + list(5_000_000, `{}`) + `]}`},
-		{name: "quotas for 4,000 roles", path: "/api/v1", body: `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[` + list(4000, `{"role":"mallory/%d","limits":{"cpus":{"value":1}}}`) + `]}}`},
-		{name: "a quota for 50,000 resources", path: "/api/v1", body: `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[{"role":"shop","limits":{` + list(50_000, `"r%d":{"value":0}`) + `}}]}}`},
-		{name: "an old quota of empty messages", path: "/quota", body: `{"role":"shop","guarantee":[` + list(170_000, `{}`) + `]}`},
-		{name: "weights for 100,000 roles", path: "/api/v1", body: `{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[` + list(100_000, `{"role":"mallory/%d","weight":9}`) + `]}}`},
-		{name: "RESERVE of 50,000 resources", body: operate(`{"type":"RESERVE","reserve":{"resources":[` + list(50_000, tinyReservation) + `]}}`)},
-		{name: "10,000 times CREATE", body: operate(list(10_000, `{"type":"CREATE","create":{"volumes":[`+tinyVolume+`]}}`))},
-		{name: "100,000 empty operations", body: operate(list(100_000, `{"type":"UNRESERVE","id":{"value":"o%d"}}`))},
-		{name: "DESTROY_VOLUMES of 20,000 volumes", path: "/api/v1", body: `{"type":"DESTROY_VOLUMES","destroy_volumes":{"agent_id":{"value":"$agent"},"volumes":[` + list(20_000, tinyVolume) + `]}}`},
-		{name: "SHRINK_VOLUME with a long ID", body: operate(`{"type":"SHRINK_VOLUME","shrink_volume":{"subtract":{"value":1},"volume":` + strings.ReplaceAll(tinyVolume, "%d", megabytes(15)) + `}}`)},
-		{name: "a provider with a long name", path: "/agents/$agent/api/v1", body: `{"type":"REMOVE_RESOURCE_PROVIDER_CONFIG","remove_resource_provider_config":{"type":"t","name":"` + megabytes(3) + `"}}`},
-		{name: "a task with 50,000 resources", body: accept(`{"value":"$offer"}`, `{"name":"","task_id":{"value":"t"},"agent_id":{"value":"$agent"},"command":{"value":""},"resources":[`+list(50_000, tinyResource)+`]}`)},
-		{name: "RECONCILE of 150,000 unknown tasks", body: ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(150_000, `{"task_id":{"value":"x%d"}}`) + `]}`)},
+		{name: "empty messages in JSON", status: 413, limit: "67108864 bytes", body: ofFramework(`"DECLINE","decline":{"offer_ids":[` + list(700_000, `{}`) + `]}`)},
+		{name: "empty messages in protobuf", status: 413, limit: "67108864 bytes", body: field(5, strings.Repeat("\x0a\x00", 1_000_000))},
+		{name: "16 MiB of empty messages in protobuf", status: 400, limit: "More than 1048576 messages", body: field(5, strings.Repeat("\x0a\x00", 8_000_000))},
+		{name: "SUBSCRIBE with large labels", status: 400, limit: "the limit is 32768", body: subscribe(`"roles":["mallory"],"failover_timeout":3e7,"labels":{"labels":[{"key":"k","value":"`+megabytes(14)+`"}]}`, `"suppressed_roles":[]`)},
+		{name: "UPDATE_FRAMEWORK with large labels", status: 400, limit: "the limit is 32768", body: update(`"roles":["mallory"],"labels":{"labels":[{"key":"k","value":"` + megabytes(15) + `"}]}`)},
+		{name: "MESSAGE of 15 MiB", status: 400, limit: "the limit is 4194304", body: ofFramework(`"MESSAGE","message":{"agent_id":{"value":"$agent"},"executor_id":{"value":"any"},"data":"` + megabytes(15) + `"}`)},
+		{name: "TEARDOWN of another tenant's framework", status: 400, body: `{"framework_id":{"value":"$victim"},"type":"TEARDOWN"}`},
+		{name: "KILL of another tenant's task", status: 400, body: `{"framework_id":{"value":"$victim"},"type":"KILL","kill":{"task_id":{"value":"bystanders-task"}}}`},
+		{name: "TEARDOWN as an operator", status: 400, path: "/teardown", body: "frameworkId=$victim"},
+		{name: "16 MiB to the operator API", status: 413, limit: "67108864 bytes", path: "/api/v1", body: `{"type":"GET_STATE","get_metrics":{"timeout":{"nanoseconds":1}},"x":[` + list(5_000_000, `{}`) + `]}`},
+		{name: "quotas for 4,000 roles", status: 403, path: "/api/v1", body: `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[` + list(4000, `{"role":"mallory/%d","limits":{"cpus":{"value":1}}}`) + `]}}`},
+		{name: "a quota for 50,000 resources", status: 400, limit: "more than 16 kinds", path: "/api/v1", body: `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[{"role":"shop","limits":{` + list(50_000, `"r%d":{"value":0}`) + `}}]}}`},
+		{name: "an old quota of empty messages", status: 400, path: "/quota", body: `{"role":"shop","guarantee":[` + list(170_000, `{}`) + `]}`},
+		{name: "weights for 100,000 roles", status: 400, limit: "limit of 4000", path: "/api/v1", body: `{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[` + list(100_000, `{"role":"mallory/%d","weight":9}`) + `]}}`},
+		{name: "RESERVE of 50,000 resources", status: 202, body: operate(`{"type":"RESERVE","reserve":{"resources":[` + list(50_000, tinyReservation) + `]}}`)},
+		{name: "10,000 times CREATE", status: 202, body: operate(list(10_000, `{"type":"CREATE","create":{"volumes":[`+tinyVolume+`]}}`))},
+		{name: "100,000 empty operations", status: 400, limit: "the limit is 10000", body: operate(list(100_000, `{"type":"UNRESERVE","id":{"value":"o%d"}}`))},
+		{name: "DESTROY_VOLUMES of 20,000 volumes", status: 400, limit: "too many resources", path: "/api/v1", body: `{"type":"DESTROY_VOLUMES","destroy_volumes":{"agent_id":{"value":"$agent"},"volumes":[` + list(20_000, tinyVolume) + `]}}`},
+		{name: "SHRINK_VOLUME with a long ID", status: 400, limit: "the limit is 131072", body: operate(`{"type":"SHRINK_VOLUME","shrink_volume":{"subtract":{"value":1},"volume":` + strings.ReplaceAll(tinyVolume, "%d", megabytes(15)) + `}}`)},
+		{name: "a provider with a long name", status: 400, limit: "the limit is 131072", path: "/agents/$agent/api/v1", body: `{"type":"REMOVE_RESOURCE_PROVIDER_CONFIG","remove_resource_provider_config":{"type":"t","name":"` + megabytes(3) + `"}}`},
+		{name: "a task with 50,000 resources", status: 400, limit: "more than 10000 parts", body: accept(`{"value":"$offer"}`, `{"name":"","task_id":{"value":"t"},"agent_id":{"value":"$agent"},"command":{"value":""},"resources":[`+list(50_000, tinyResource)+`]}`)},
+		{name: "RECONCILE of 150,000 unknown tasks", status: 413, limit: "67108864 bytes", body: ofFramework(`"RECONCILE","reconcile":{"tasks":[` + list(150_000, `{"task_id":{"value":"x%d"}}`) + `]}`)},
 	}
 }
 
@@ -134,6 +137,9 @@ func field(number int, content string) string {
 	return string(append(out, byte(n))) + content
 }
 
+// maxRefusal is how long it may take to send a call of 16 MiB and get its refusal.
+const maxRefusal = 3 * time.Second
+
 func TestCalls(t *testing.T) {
 	c := start(t, cluster.Site{Allocator: `config { allocation_interval = "10ms" }`})
 	b := newBystander(t, c)
@@ -148,7 +154,12 @@ func TestCalls(t *testing.T) {
 			b.endures(func() {
 				began := time.Now()
 				got := post(f, path, body)
-				t.Log("ANSWER", time.Since(began), got)
+				if !strings.HasPrefix(got, fmt.Sprint(one.status)) || !strings.Contains(got, one.limit) {
+					t.Errorf("got %s; want %d %s", got, one.status, one.limit)
+				}
+				if took := time.Since(began); one.limit != "" && took > maxRefusal {
+					t.Errorf("the refusal took %v; the limit is %v", took, maxRefusal)
+				}
 			})
 			f.Disconnect()
 			b.getsOffers()
@@ -157,7 +168,7 @@ func TestCalls(t *testing.T) {
 }
 
 // keepingAlive is a client that reuses its connections.
-var keepingAlive = &http.Client{Transport: &http.Transport{DialContext: cluster.Dial}}
+var keepingAlive = &http.Client{Transport: &http.Transport{}}
 
 // post sends a body as mallory and returns the beginning of the answer.
 func post(f *cluster.Framework, path, body string) string {
@@ -187,7 +198,7 @@ func post(f *cluster.Framework, path, body string) string {
 		return err.Error()
 	}
 	defer resp.Body.Close()
-	text := make([]byte, 200)
+	text := make([]byte, 300)
 	n, _ := io.ReadAtLeast(resp.Body, text, 1)
 	return fmt.Sprintf("%d %s", resp.StatusCode, text[:n])
 }

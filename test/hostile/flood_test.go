@@ -52,6 +52,7 @@ func (b *bystander) flood(address, class, principal string, requests ...request)
 		DialContext:         (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 3)}}).DialContext,
 		MaxIdleConnsPerHost: floodClients, MaxConnsPerHost: floodClients, ExpectContinueTimeout: time.Minute, DisableCompression: true,
 	}}
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	var mu sync.Mutex
 	outcomes := map[string]int{}
 	b.endures(func() {
@@ -67,7 +68,7 @@ func (b *bystander) flood(address, class, principal string, requests ...request)
 					outcomes[outcome]++
 					mu.Unlock()
 					if outcome == refused { // otherwise, the clients would take all CPU time
-						time.Sleep(100 * time.Millisecond)
+						time.Sleep(500 * time.Millisecond)
 					}
 				}
 			})
@@ -184,7 +185,9 @@ func sendOnAll(t *testing.T, from net.IP, address string, messages [][]byte) {
 
 // On an agent, executors are in the class of agents.
 func TestFloodOfExecutor(t *testing.T) {
-	c := start(t, cluster.Site{Agent: fewConnections + `executor_shutdown_grace_period = "100ms"`})
+	c := configure(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"`})
+	c.Agents[0].OpenFiles = 2700 // for about as many connections as fewConnections
+	c.Start()
 	b := newBystander(t, c)
 	f := cluster.Subscribe(t, c, as(mallory), cluster.With(func(i *mesos.FrameworkInfo) { i.FailoverTimeout = new(60.0) }))
 	p := f.Puppet(c.Agents[0], "flood")
@@ -239,10 +242,9 @@ func TestFloodOfStreams(t *testing.T) {
 	c := start(t, cluster.Site{Master: fewConnections})
 	b, f := newBystander(t, c), cluster.Subscribe(t, c, as(mallory))
 	f.StepAside()
-	requests := slices.Repeat([]request{
-		{method: http.MethodPost, path: "/api/v1", body: `{"type":"SUBSCRIBE"}`, header: mallory.Header(), status: http.StatusOK, unread: true},
-		{method: http.MethodGet, path: "/ui/live?view=frameworks", header: mallory.Header(), status: http.StatusOK, unread: true},
-	}, 50)
+	events := request{method: http.MethodPost, path: "/api/v1", body: `{"type":"SUBSCRIBE"}`, header: mallory.Header(), status: http.StatusOK, unread: true}
+	page := request{method: http.MethodGet, path: "/ui/live?view=frameworks", header: mallory.Header(), status: http.StatusOK, unread: true}
+	requests := slices.Repeat([]request{events, events, events, events, events, page}, 30)
 	f.Info.Id = f.ID
 	for n := range 2 {
 		f.Info.Labels = labels(30_000 + n)
@@ -270,7 +272,7 @@ func TestFloodOfStrangers(t *testing.T) {
 		signIn(mallory)
 	}
 	guess := cluster.Login{Principal: strings.Repeat("x", 10_000), Secret: "guess"}
-	requests := slices.Repeat([]request{{method: http.MethodGet, path: "/auth/oidc/start?provider=0", status: http.StatusFound}}, 50)
+	requests := slices.Repeat([]request{{method: http.MethodGet, path: "/auth/oidc/start?provider=0", status: http.StatusSeeOther}}, 50)
 	requests = append(requests, request{method: http.MethodGet, path: "/state", header: guess.Header(), status: http.StatusUnauthorized})
 	newBystander(t, c).flood(c.Address, "strangers", "(others)", requests...)
 	if err := cluster.GetJSON(c.Address, "/state", nil, "Cookie", cookie); err != nil {
