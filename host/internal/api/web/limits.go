@@ -31,7 +31,10 @@ func (l *limits) enter(who auth.Principal, slots []*slot) error {
 	defer l.mu.Unlock()
 	if o := l.add(who.Name, slots, 1); o.streams > maxStreams || len(o.views) > maxViews {
 		l.add(who.Name, slots, -1)
-		return endpoint.Errorf(http.StatusTooManyRequests, "You have too many pages open. Close some of them.")
+		refusal := endpoint.Errorf(http.StatusTooManyRequests,
+			"You have too many pages open: the limit is %d, with %d different views. Close some of them.", maxStreams, maxViews)
+		refusal.Header = http.Header{"Retry-After": {"10"}}
+		return refusal
 	}
 	return nil
 }
