@@ -95,6 +95,9 @@ func (m *Mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("X-Frame-Options", "DENY")
 	if err := m.serve(w, r); err != nil {
+		if r.Header.Get("Expect") != "" { // otherwise, net/http waits for a body that the client hasn't been asked to send
+			w.Header().Set("Connection", "close")
+		}
 		Fail(w, explainCancel(r.Context(), err))
 	}
 }
