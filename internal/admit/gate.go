@@ -47,6 +47,7 @@ type account struct {
 // flow is a principal's requests in one class.
 type flow struct {
 	seats  int
+	wide   int           // how many of its seated requests have several seats
 	queue  list.List     // of *Ticket
 	place  *list.Element // in class.waiting
 	active bool
@@ -107,19 +108,12 @@ func (g *Gate) wait(t *Ticket, impatient bool) error {
 	if f.place == nil {
 		f.place = c.waiting.PushBack(f)
 	}
+	if f.wide > 0 {
+		g.dispatch()
+	}
 	g.mu.Unlock()
 
-	var late <-chan time.Time
-	if impatient {
-		timer := time.NewTimer(MaxWait)
-		defer timer.Stop()
-		late = timer.C
-	}
-	select {
-	case <-ready:
-	case <-late:
-	case <-t.ctx.Done():
-	}
+	g.await(t, ready, impatient)
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -134,6 +128,30 @@ func (g *Gate) wait(t *Ticket, impatient bool) error {
 	return context.Cause(t.ctx)
 }
 
+// await returns when a queued ticket has started, has timed out or has ended.
+func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
+	second := time.NewTicker(time.Second)
+	defer second.Stop()
+	for waited := time.Second; ; waited += time.Second {
+		select {
+		case <-ready:
+			return
+		case <-t.ctx.Done():
+			return
+		case <-second.C:
+		}
+		if impatient && waited >= MaxWait {
+			return
+		}
+		g.mu.Lock()
+		if t.queued != nil && t.cost > 0 && t == t.flow().next() { // what fills the ledger isn't about to end
+			g.makeRoom(t, 0)
+			g.dispatch()
+		}
+		g.mu.Unlock()
+	}
+}
+
 // start gives a ticket its seats and its cost, and reports whether it could. Its flow must be active.
 func (g *Gate) start(t *Ticket) bool {
 	c, f, seats := &g.classes[t.class], t.flow(), g.config.Seats[t.class]
@@ -142,12 +160,13 @@ func (g *Gate) start(t *Ticket) bool {
 	if !t.request && c.taken >= 2*seats { // thousands of agents can send at once, each with its own certificate
 		ownShare = false
 	}
-	if !free && !ownShare || !g.makeRoom(t) {
+	if !free && !ownShare || !g.makeRoom(t, g.config.Memory/4) {
 		return false
 	}
 	g.book(t, t.cost)
 	t.cost, t.seated = 0, true
 	c.taken, f.seats = c.taken+t.width, f.seats+t.width
+	f.wide += min(t.width-1, 1)
 	return true
 }
 
@@ -169,10 +188,13 @@ func (g *Gate) startNext(c *class) bool {
 			}
 		}
 	}
-	if fewest == nil || !g.start(fewest.next()) {
+	if fewest == nil {
 		return false
 	}
 	t := fewest.next()
+	if !g.start(t) {
+		return false
+	}
 	c.waiting.MoveToBack(fewest.place)
 	g.dequeue(t)
 	close(t.ready)
@@ -193,6 +215,7 @@ func (g *Gate) dequeue(t *Ticket) {
 func (g *Gate) leaveSeats(t *Ticket) {
 	if c, f := &g.classes[t.class], t.flow(); t.seated {
 		t.seated, c.taken, f.seats = false, c.taken-t.width, f.seats-t.width
+		f.wide -= min(t.width-1, 1)
 		c.setActive(f, f.seats > 0 || f.queue.Len() > 0)
 	}
 }
@@ -207,4 +230,15 @@ func (c *class) setActive(f *flow, active bool) {
 	f.active = active
 }
 
-func (f *flow) next() *Ticket { return f.queue.Front().Value.(*Ticket) } //nolint:forcetypeassert // it has nothing else
+// next returns the request that starts next: the oldest. While a large one runs, which may be a slow upload, small ones go ahead of
+// other large ones.
+//
+//nolint:forcetypeassert // the queue has nothing else
+func (f *flow) next() *Ticket {
+	for e := f.queue.Front(); e != nil && f.wide > 0; e = e.Next() {
+		if t := e.Value.(*Ticket); t.width == 1 {
+			return t
+		}
+	}
+	return f.queue.Front().Value.(*Ticket)
+}

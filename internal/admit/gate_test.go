@@ -107,6 +107,7 @@ func TestLargeRequestsTakeMoreSeats(t *testing.T) {
 		large := func() *attempt { return try(t, g, Changes, "a", 16*mib) }
 		expect(t, "runs:3", large(), large(), try(t, g, Changes, "a", 100))
 		expect(t, "waits:1", large())
+		expect(t, "runs:1", try(t, g, Changes, "a", 100))
 		expect(t, "runs:1", try(t, g, Changes, "b", 16*mib))
 		expect(t, "too_large:1", try(t, g, Changes, "b", 200*mib))
 	})
@@ -160,6 +161,22 @@ func TestLargestIsShed(t *testing.T) {
 		if streams[0].Hold(60*mib) == nil || other.Hold(mib) != nil {
 			t.Error("the wrong stream has to give way")
 		}
+	})
+}
+
+func TestWaiterShedsStreamsThatStay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := New(small())
+		var streams []*attempt
+		for i := range 6 {
+			streams = append(streams, try(t, g, Streams, fmt.Sprint(i), 10*mib))
+		}
+		call := try(t, g, Agents, "agent", 8*mib)
+		expect(t, "waits:1", call)
+		time.Sleep(time.Second)
+		expect(t, "runs:1", call)
+		expect(t, "memory:1 runs:5", streams...)
 	})
 }
 

@@ -28,7 +28,7 @@ func (g *Gate) enter(t *Ticket, cost int64) {
 		g.shed(t, tooLarge(cost, g.config.Memory))
 	} else if g.config.Open > 0 && g.open > g.config.Open {
 		most := g.largest(a, func(a *account) int64 { return int64(a.open) })
-		g.shed(most.newest(func(*Ticket) int64 { return 0 }), tooManyOpen(g.config.Open))
+		g.shed(most.newest(requestsOf), tooManyOpen(g.config.Open))
 	}
 	if t.request {
 		g.hold(t, Overhead)
@@ -50,12 +50,12 @@ func (g *Gate) hold(t *Ticket, bytes int64) {
 	}
 }
 
-// makeRoom reports whether a ticket's cost fits. It sheds another account for that only if that has over a quarter of the ledger, and
-// more than the ticket's would have. Otherwise, the ledger is full of many small requests, which will soon be done.
-func (g *Gate) makeRoom(t *Ticket) bool {
+// makeRoom reports whether a ticket's cost fits. It sheds another account for that only if that has more than least bytes, and
+// more than the ticket's would have.
+func (g *Gate) makeRoom(t *Ticket, least int64) bool {
 	for t.cost > 0 && !g.fits(t.cost) {
 		most := g.largest(t.account, bytesOf)
-		if most.bytes <= max(g.size/4, t.account.bytes+t.cost) {
+		if most.bytes <= max(least, t.account.bytes+t.cost) {
 			return false
 		}
 		g.shedLargest(most)
@@ -83,6 +83,13 @@ func (g *Gate) unlist(t *Ticket) {
 	if t.listed = nil; t.request {
 		t.account.open, g.open = t.account.open-1, g.open-1
 	}
+}
+
+func requestsOf(t *Ticket) int64 {
+	if t.request {
+		return 1
+	}
+	return 0
 }
 
 func bytesOf(a *account) int64 { return a.bytes }

@@ -76,6 +76,12 @@ func (c *Calls) ReadSized(r *http.Request, _ auth.Principal, call proto.Message)
 	if err != nil {
 		return 0, nil, err
 	}
+	if t := admit.From(r.Context()); r.ContentLength < 0 && len(body) < 32*shortBody { // it has the seats of the longest body
+		class, _ := t.Seated()
+		if err := t.Resume(class); err != nil {
+			return 0, nil, err
+		}
+	}
 	return decodeHeld(r.Context(), media, body, call, bodyCost(r))
 }
 

@@ -45,6 +45,9 @@ func (e *Endpoints) restRoutes() (routes []endpoint.Route) {
 func (e *Endpoints) submitJSON(c call) endpoint.Handler {
 	before, after := `{"`+strings.ReplaceAll(c.body, ".", `":{"`)+`":`, strings.Repeat("}", 1+strings.Count(c.body, "."))
 	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+		if r.Header.Get("Content-Type") == endpoint.TypeRecordIO { // the gate hasn't booked such a body
+			return endpoint.Errorf(http.StatusUnsupportedMediaType, "Expecting JSON, not %s", endpoint.TypeRecordIO)
+		}
 		whole, message := r.Clone(r.Context()), &operator.Call{}
 		var value io.Reader = r.Body
 		if r.Method == http.MethodDelete { // the rest of the path takes the place of a body
