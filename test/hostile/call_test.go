@@ -141,7 +141,7 @@ func field(number int, content string) string {
 const maxRefusal = 3 * time.Second
 
 func TestCalls(t *testing.T) {
-	c := start(t, cluster.Site{Allocator: `config { allocation_interval = "10ms" }`})
+	c := start(t, cluster.Site{Authorizer: patient, Allocator: `config { allocation_interval = "10ms" }`})
 	b := newBystander(t, c)
 	for _, one := range calls() {
 		t.Run(one.name, func(t *testing.T) {

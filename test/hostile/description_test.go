@@ -55,7 +55,7 @@ func TestHugeTasks(t *testing.T) {
 
 // The largest description that a framework can have isn't copied for each of its tasks, metrics and requests.
 func TestHugeFramework(t *testing.T) {
-	c := start(t, cluster.Site{})
+	c := start(t, cluster.Site{Authorizer: patient})
 	b := newBystander(t, c)
 	f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf), cluster.With(func(info *mesos.FrameworkInfo) {
 		info.Name, info.User = proto.String(strings.Repeat(" ", 1024)), proto.String(strings.Repeat("u", 512))

@@ -33,6 +33,9 @@ var (
 // smallQuota is for tests that fill a principal's quota on the master. The default depends on the machine's memory.
 const smallQuota = "max_principal_memory = \"64MiB\"\n"
 
+// patient is for an authorizer that decides about thousands of tasks at once, perhaps on a slow machine.
+const patient = `timeout = "1m"`
+
 // start configures and starts a cluster.
 func start(t *testing.T, s cluster.Site) *cluster.Cluster {
 	t.Helper()

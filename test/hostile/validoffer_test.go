@@ -16,7 +16,7 @@ import (
 func TestLargestAccepts(t *testing.T) {
 	for name, ops := range largestOperations() {
 		t.Run(name, func(t *testing.T) {
-			c := start(t, cluster.Site{})
+			c := start(t, cluster.Site{Authorizer: patient})
 			b := newBystander(t, c)
 			f := cluster.Subscribe(t, c, as(mallory), cluster.Speaking(cluster.Protobuf))
 			accept := &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{f.Offer(nil).GetId()}, Operations: ops}
