@@ -32,6 +32,10 @@ func (c *masterCheck) init(l *leader) {
 // before records an event that the leader is about to handle.
 func (c *masterCheck) before(ev master.Event) {
 	switch ev := ev.(type) {
+	case master.Reconcile:
+		if ev.Reply != 0 {
+			c.replies[ev.Reply] = true
+		}
 	case master.Call:
 		if ev.Reply != 0 {
 			c.replies[ev.Reply] = true

@@ -39,6 +39,8 @@ func (w *world) traceMasterEvent(who string, event master.Event) {
 	case master.Call:
 		t("Call").str("framework", e.Framework).str("type", e.Call.GetType().String()).num("denied", uint64(len(e.Denied))).
 			message(e.Call).end()
+	case master.Reconcile:
+		t("Reconcile").str("framework", e.Framework).num("tasks", uint64(len(e.Tasks))).end()
 	case master.AgentConnected:
 		t("AgentConnected").str("conn", string(e.Conn)).end()
 	case master.AgentMessage:

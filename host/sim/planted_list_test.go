@@ -82,7 +82,7 @@ var plantedBugs = []planted{
 	},
 	{
 		"offered resources stay free", "master/offers.go",
-		"agent.offer(o.Framework, o.Resources)", "agent.offer(o.Framework, o.Resources)\n\tagent.Free = sumOf(agent.Free, o.Resources.Unallocate())",
+		"agent.offerAs(o.Framework, free, o.Resources)", "agent.offerAs(o.Framework, free, o.Resources)\n\tagent.Free = sumOf(agent.Free, free)",
 	},
 	{
 		"an ended task keeps its resources until its end is acknowledged", "master/tasks.go",

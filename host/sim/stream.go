@@ -90,6 +90,14 @@ func (st *stream) call(data []byte, denied []master.Denial, reply master.ReplyID
 		st.sever(st.w.latency(), 0)
 		return
 	}
+	if tasks := call.GetReconcile().GetTasks(); len(tasks) > 2 && len(denied) == 0 { // the endpoint does this for much longer lists
+		page := master.Reconcile{Framework: id, Stream: st.id, Reply: reply}
+		for _, t := range tasks {
+			page.Tasks = append(page.Tasks, master.Asked{Task: t.GetTaskId().GetValue(), Agent: t.GetAgentId().GetValue()})
+		}
+		l.post(page)
+		return
+	}
 	l.post(master.Call{
 		Framework: id, Stream: st.id, Call: call, Principal: st.s.principal, Denied: denied, Reply: reply,
 		Constraints: master.CompileConstraints(call.GetUpdateFramework().GetOfferConstraints()),
