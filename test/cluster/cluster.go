@@ -50,6 +50,9 @@ func New(t *testing.T, s Site) *Cluster {
 		c.Site.Policies = filepath.Join(c.Dir, "policies")
 		copyFolder(t, filepath.Join(Suite.Root, "configs", "policies"), c.Site.Policies)
 	}
+	if s.TLS {
+		c.useTLS()
+	}
 	config := Write(t, c.Dir, "master.hcl", c.MasterConfig())
 	c.Master = NewDaemon(t, "master", c.Dir, "master", config)
 	for i := range s.Agents {
@@ -96,6 +99,9 @@ func (c *Cluster) Mezzo(args ...string) Result {
 func (c *Cluster) MezzoAs(who Login, args ...string) Result {
 	c.T.Helper()
 	global := []string{"--master", c.Address}
+	if c.Site.TLS {
+		global = append(global, "--ca-file", filepath.Join(c.certificates(), "ca.pem"))
+	}
 	if who.Principal != "" {
 		global = append(global, "--principal", who.Principal, "--secret-file", Write(c.T, c.T.TempDir(), "secret", who.Secret+"\n"))
 	}
@@ -106,6 +112,9 @@ func (c *Cluster) newAgent(i int) *Agent {
 	a := &Agent{Dir: filepath.Join(c.Dir, fmt.Sprintf("agent%d", i)), Address: FreeAddress(c.T)}
 	if err := os.Mkdir(a.Dir, 0o755); err != nil {
 		c.T.Fatal(err)
+	}
+	if c.Site.TLS {
+		c.secure(a.Address)
 	}
 	a.Config = Write(c.T, a.Dir, "agent.hcl", c.AgentConfig(a))
 	a.Daemon = NewDaemon(c.T, filepath.Base(a.Dir), c.Dir, "agent", a.Config)

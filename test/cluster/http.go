@@ -4,19 +4,42 @@ package cluster
 
 import (
 	"bytes"
+	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 )
 
 // Client is for requests whose response is complete at once. Each request gets its own connection.
-var Client = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+var Client = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: Dial}}
+
+// secured has a *tls.Config for each address of a cluster with Site.TLS.
+var secured sync.Map
+
+// Secure wraps a connection in TLS if its daemon has Site.TLS. That lets tests use the same URLs with and without TLS.
+func Secure(conn net.Conn) net.Conn {
+	if conf, ok := secured.Load(conn.RemoteAddr().String()); ok {
+		return tls.Client(conn, conf.(*tls.Config)) //nolint:forcetypeassert // the map holds nothing else
+	}
+	return conn
+}
+
+// Dial connects and calls Secure. Use it as the DialContext of an http.Transport.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return Secure(conn), nil
+}
 
 // Reply is an HTTP response whose body has been read.
 type Reply struct {

@@ -34,6 +34,8 @@ type Site struct {
 	NoAuthorizer bool
 	// NoIsolator leaves out isolator-cgroups.
 	NoIsolator bool
+	// TLS gives the HTTP listeners of all daemons a certificate.
+	TLS bool
 	// Operator is who the tests log in as.
 	Operator Login
 }
