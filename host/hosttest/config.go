@@ -6,6 +6,8 @@ import (
 )
 
 // Configurations and certificates.
+//
+//nolint:revive // the originals have the comments
 type (
 	CertificateMachine = certificate.Machine
 	ConfigAttribute    = config.Attribute

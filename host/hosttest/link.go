@@ -6,6 +6,8 @@ import (
 )
 
 // The link, for tests that pose as agents.
+//
+//nolint:revive // the originals have the comments
 type (
 	LinkAgent                 = link.Agent
 	LinkClient                = link.Client

@@ -10,6 +10,8 @@ import (
 )
 
 // The plugin host, for the tests on Windows.
+//
+//nolint:revive // the originals have the comments
 type (
 	PluginHost       = plugin.Host
 	PluginOptions    = plugin.Options

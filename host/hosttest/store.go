@@ -10,6 +10,8 @@ import (
 )
 
 // What the daemons store.
+//
+//nolint:revive // the originals have the comments
 type (
 	RecordContents   = record.Contents
 	RecordExecutor   = record.Executor
