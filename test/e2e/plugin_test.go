@@ -412,6 +412,12 @@ func TestAgentAuthorizerKilled(t *testing.T) {
 	p := ready(t, a.Address, "authorizer", 0)
 	back := hide(t, dir, "authorizer-opa")
 	p.send(t, syscall.SIGKILL)
+	cluster.Eventually(t, "the agent knows, and no longer decides from its cache", func() error {
+		if err := healthy(a.Address); err == nil || !strings.Contains(err.Error(), "backing off") {
+			return fmt.Errorf("its health is %w", err)
+		}
+		return nil
+	})
 	f.Launch(cluster.Shell("waits", "exit 0"))
 	meanwhile(t, time.Second, "the task waits", func() error {
 		if h := f.History("waits"); len(h) > 0 {
