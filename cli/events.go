@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/safejson"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -86,7 +86,7 @@ func (p *eventPrinter) print(e *master.Event) error {
 		if err != nil {
 			return err
 		}
-		line = safejson.Escape(string(data))
+		line = display.EscapeJSON(string(data))
 	}
 	_, err := fmt.Fprintln(p.w, line)
 	return err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/safejson"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -117,7 +117,7 @@ func (f *killFlags) kill(cmd *cobra.Command, o *Options, c *client.Client, names
 		}
 	}
 	if o.Output == "json" {
-		failures = append(failures, safejson.Print(cmd.OutOrStdout(), ended))
+		failures = append(failures, display.PrintJSON(cmd.OutOrStdout(), ended))
 	}
 	return errors.Join(failures...)
 }

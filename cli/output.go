@@ -10,7 +10,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"github.com/mezzo-cluster/mezzo/internal/safejson"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // tableWidth is how wide a table may be, in characters, without -o wide.
@@ -54,7 +54,7 @@ func (r *Rows) Fact(name, value string) {
 // Print writes the rows in the format that --output selects.
 func (o *Options) Print(w io.Writer, r Rows) error {
 	if o.Output == "json" {
-		return safejson.Print(w, r.Value)
+		return display.PrintJSON(w, r.Value)
 	}
 	r.colors = paletteOf(w)
 	_, err := io.WriteString(w, r.table(o.Output == "wide"))

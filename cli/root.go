@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -136,7 +136,7 @@ func onlySubcommands(c *cobra.Command) {
 		for _, sub := range cmd.Commands() {
 			names = append(names, sub.Name())
 		}
-		return UsageError{fmt.Errorf("unknown command %[2]q for %[1]s%[3]s", cmd.CommandPath(), a[0], suggest.Meant(a[0], names))}
+		return UsageError{fmt.Errorf("unknown command %[2]q for %[1]s%[3]s", cmd.CommandPath(), a[0], display.Suggest(a[0], names))}
 	}
 }
 

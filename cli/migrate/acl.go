@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // policies decide as Mesos does, once the ACLs are added as their data.
@@ -70,7 +70,7 @@ func checkList(name, value string, lists map[string]aclList) error {
 	}
 	l, ok := lists[name]
 	if !ok {
-		return fmt.Errorf("there is no such list%s", suggest.Meant(name, append(slices.Sorted(maps.Keys(lists)), "permissive")))
+		return fmt.Errorf("there is no such list%s", display.Suggest(name, append(slices.Sorted(maps.Keys(lists)), "permissive")))
 	}
 	var entries []map[string]entity
 	if err := decode(value, &entries); err != nil {

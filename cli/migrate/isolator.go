@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 const portMapping = "instead of network/port_mapping, use a CNI network with the plugins portmap and bandwidth"
@@ -99,7 +99,7 @@ func (m *Migration) isolators() {
 }
 
 func (m *Migration) unknownIsolator(name string) {
-	if meant := suggest.Meant(name, slices.Concat(slices.Sorted(maps.Keys(isolatorBlocks)), optionalControllers, builtIn)); meant != "" {
+	if meant := display.Suggest(name, slices.Concat(slices.Sorted(maps.Keys(isolatorBlocks)), optionalControllers, builtIn)); meant != "" {
 		m.say(Mistake, "isolation", "there is no isolator %q%s", name, meant)
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // flag is the value of a flag or a variable, and where it is set.
@@ -84,7 +84,7 @@ func currentName(name string) string {
 }
 
 func (m *Migration) meant(name string) string {
-	return suggest.Meant(name, slices.Sorted(maps.Keys(m.rules)))
+	return display.Suggest(name, slices.Sorted(maps.Keys(m.rules)))
 }
 
 func (m *Migration) takeArgument(arg, from string) {

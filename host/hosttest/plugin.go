@@ -6,7 +6,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 )
 
 // The plugin host, for the tests on Windows.
@@ -25,7 +24,7 @@ type (
 // The plugin host, for the tests on Windows.
 const (
 	PluginStrict = plugin.Strict
-	PluginReady  = supervise.Ready
+	PluginReady  = plugin.Ready
 )
 
 // The plugin host, for the tests on Windows.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
@@ -163,8 +163,8 @@ func (w *world) violate(format string, args ...any) {
 }
 
 // at returns the time on a machine whose wall clock is off by skew.
-func (w *world) at(skew time.Duration) clock.Time {
-	return clock.Time{Wall: epochStart.Add(w.now + skew), Mono: w.now}
+func (w *world) at(skew time.Duration) loop.Time {
+	return loop.Time{Wall: epochStart.Add(w.now + skew), Mono: w.now}
 }
 
 func (w *world) chance(p float64) bool { return w.rng.Float64() < p }

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 func TestForbidSetID(t *testing.T) {
@@ -26,7 +26,7 @@ func TestForbidSetID(t *testing.T) {
 		"mknod":     func(mode uint32) error { return unix.Mknod(folder+"/node", unix.S_IFREG|mode, 0) },
 		"chmod":     func(mode uint32) error { return unix.Chmod(folder, mode) },
 	}
-	err := osthread.Run(func() error {
+	err := kernel.OnOwnThread(func() error {
 		if err := errors.Join(unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), callfilter.ForbidSetID()); err != nil {
 			return err
 		}

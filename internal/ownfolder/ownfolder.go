@@ -1,5 +1,6 @@
 // Package ownfolder checks that other users can't put anything into a daemon's folders. With a link there, they could make the daemon
-// overwrite any of its user's files. With forged state, they could make it run programs. The package imports only the standard library.
+// overwrite any of its user's files. With forged state, they could make it run programs.
+// It also checks who can open the files that have secrets. The package imports only the standard library.
 package ownfolder
 
 import (

@@ -17,7 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/sharedkey"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -166,11 +166,11 @@ func (c *Config) StoreOptions(log *slog.Logger) (store.Options, error) {
 	if c.RaftKeyFile == "" {
 		return o, nil
 	}
-	keys, err := sharedkey.Read(c.RaftKeyFile)
+	keys, err := listener.ReadSharedKeys(c.RaftKeyFile)
 	if err != nil {
 		return o, err
 	}
-	if o.TLS, err = sharedkey.TLS("mezzo jobs v1", "a job scheduler", keys); err != nil {
+	if o.TLS, err = listener.SharedKeyTLS("mezzo jobs v1", "a job scheduler", keys); err != nil {
 		return o, fmt.Errorf("read raft_key_file: %w", err)
 	}
 	return o, nil

@@ -21,10 +21,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/keptport"
 	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/ram"
-	"github.com/mezzo-cluster/mezzo/internal/secretfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -72,11 +71,11 @@ func (c *Config) warn(log *slog.Logger) {
 	if c.Insecure {
 		log.Warn("insecure = true: whoever can reach this scheduler or its network may be able to run jobs")
 	}
-	if err := secretfile.Check("key_file", c.KeyFile); err != nil {
+	if err := ownfolder.CheckSecret("key_file", c.KeyFile); err != nil {
 		log.Warn(err.Error())
 	}
 	for _, t := range c.Teams {
-		if err := secretfile.Check("secret_file", t.SecretFile); err != nil {
+		if err := ownfolder.CheckSecret("secret_file", t.SecretFile); err != nil {
 			log.Warn(err.Error(), "team", t.Name)
 		}
 	}
@@ -163,7 +162,7 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 	if err != nil {
 		return err
 	}
-	keptport.Localhost(l.Addr(), log, func(port *os.File) error {
+	listener.KeepLocalhost(l.Addr(), log, func(port *os.File) error {
 		context.AfterFunc(ctx, func() { port.Close() })
 		return nil
 	})

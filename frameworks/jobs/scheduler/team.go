@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -141,7 +141,7 @@ func (t *Team) logSubmission(s job.Submission, r job.Receipt) {
 		versions = append(versions, fmt.Sprintf("%s:%d", name, r.Versions[name]))
 	}
 	t.Log.Info("jobs submitted", "principal", s.Author,
-		"versions", excerpt.List(versions), "stop", excerpt.List(s.Stop), "kill", excerpt.List(s.Kill), "secrets", len(s.Secrets))
+		"versions", display.List(versions), "stop", display.List(s.Stop), "kill", display.List(s.Kill), "secrets", len(s.Secrets))
 }
 
 // Plan says what Submit would do.

@@ -11,22 +11,22 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/mezzo-cluster/mezzo/internal/sharedkey"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // startFollower returns a new store, and a function that plays its leader. That function sends the entries up to last, says which are
 // committed, and waits until the store has applied what it can.
 func startFollower(t *testing.T) (s *Store, replicate func(last, committed uint64)) {
-	listener, err := net.Listen("tcp", "127.0.55.4:0")
+	socket, err := net.Listen("tcp", "127.0.55.4:0")
 	must(t, err)
-	address := listener.Addr().String()
-	listener.Close()
+	address := socket.Addr().String()
+	socket.Close()
 	o := Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Listen: address, Address: address, Peers: []string{"leader", address}}
-	o.TLS, _ = sharedkey.TLS("test", "a test", []string{strings.Repeat("k", 32)})
+	o.TLS, _ = listener.SharedKeyTLS("test", "a test", []string{strings.Repeat("k", 32)})
 	s, err = Open(o)
 	must(t, err)
 	t.Cleanup(func() { s.Close() })
-	links := newLinks(s, listener, nil)
+	links := newLinks(s, socket, nil)
 	close(links.accepted) // it only dials
 	network := raft.NewNetworkTransport(links, 1, time.Minute, io.Discard)
 	t.Cleanup(func() { network.Close() })

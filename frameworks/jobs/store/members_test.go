@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/sharedkey"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // relay passes connections on to an address, as anybody can at the port of a scheduler that is down. It returns its own address.
@@ -35,7 +35,7 @@ func TestRelayedAnswerDoesNotCount(t *testing.T) {
 	own := free.Addr().String()
 	free.Close()
 	o := Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Listen: own, Address: own, Peers: []string{own, relay(t, own)}}
-	o.TLS, _ = sharedkey.TLS("test", "a test", []string{strings.Repeat("k", 32)})
+	o.TLS, _ = listener.SharedKeyTLS("test", "a test", []string{strings.Repeat("k", 32)})
 	s, err := Open(o)
 	must(t, err)
 	defer s.Close()

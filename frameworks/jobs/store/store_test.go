@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/sharedkey"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 func must(t *testing.T, err error) {
@@ -95,7 +95,7 @@ func TestNothingCommittedIsLost(t *testing.T) {
 	must(t, alone.raft.Snapshot().Error())
 	stop()
 
-	o.TLS, _ = sharedkey.TLS("test", "a test", []string{strings.Repeat("k", 32)})
+	o.TLS, _ = listener.SharedKeyTLS("test", "a test", []string{strings.Repeat("k", 32)})
 	for n := range 3 {
 		free, err := net.Listen("tcp", fmt.Sprintf("127.0.55.%d:0", n+1))
 		must(t, err)

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
@@ -86,9 +86,9 @@ func newBenchMaster(ctx context.Context, agents, frameworks, roles int, makes fu
 	return b, nil
 }
 
-func (b *benchMaster) now() clock.Time {
+func (b *benchMaster) now() loop.Time {
 	now := time.Now()
-	return clock.Time{Wall: now, Mono: now.Sub(b.started)}
+	return loop.Time{Wall: now, Mono: now.Sub(b.started)}
 }
 
 func (b *benchMaster) populate(ctx context.Context, agents, frameworks, roles int) error {

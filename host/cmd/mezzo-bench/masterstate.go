@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
@@ -40,7 +40,7 @@ func masterBytesPerTask(tasks int) (float64, error) {
 
 // filledMaster returns a state machine with so many tasks.
 func filledMaster(tasks int) (*master.Master, error) {
-	now := clock.Time{Wall: time.Now()}
+	now := loop.Time{Wall: time.Now()}
 	info := &mesos.MasterInfo{Id: proto.String("bench"), Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
 	m := master.New(master.Config{ID: "bench", Epoch: 1, Info: info, Started: now.Wall}, registry.NewState(), now)
 	m.Step(now, master.Started{})
@@ -61,7 +61,7 @@ func heap() uint64 {
 }
 
 // registerFull registers an agent with its tasks, committing what the master wants committed.
-func registerFull(m *master.Master, now clock.Time, n int) error {
+func registerFull(m *master.Master, now loop.Time, n int) error {
 	id := fmt.Sprintf("bench-S%d", n)
 	conn := master.ConnID(id)
 	r, err := fullRegistration(id, n)

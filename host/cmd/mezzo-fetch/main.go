@@ -15,7 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 func main() {
@@ -76,4 +76,4 @@ func run(job *fetcher.Job) error {
 }
 
 // shortened keeps an error to a length that fits a status message: a server may have written part of it.
-func shortened(text string) string { return excerpt.Of(text, 4096) }
+func shortened(text string) string { return display.Excerpt(text, 4096) }

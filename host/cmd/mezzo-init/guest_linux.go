@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // guests are the nested containers whose commands are children of this process; see initproto.Host.
@@ -106,7 +106,7 @@ func execGuest(request initproto.Guest, files []int) (pid int, err error) {
 	if len(files) > initproto.GuestCgroup {
 		attributes.Sys.UseCgroupFD, attributes.Sys.CgroupFD = true, files[initproto.GuestCgroup]
 	}
-	err = osthread.Run(func() (err error) {
+	err = kernel.OnOwnThread(func() (err error) {
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(10*time.Millisecond), 0, 0, 0) // as the agent does; see resetTimers
 		if err = enterNamespace(files[initproto.GuestMounts], unix.CLONE_NEWNS); err == nil {
 			pid, err = syscall.ForkExec(request.Program, []string{"mezzo-init", initproto.GuestArg}, attributes)

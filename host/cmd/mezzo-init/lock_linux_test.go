@@ -8,7 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // Without user namespaces, a container still gets /proc, and /proc/sys is read-only even without the mount that covers it.
@@ -17,7 +17,7 @@ func TestProcWithoutUserNamespaces(t *testing.T) { //nolint:paralleltest // anot
 		t.Fatal("this test needs root and seccomp")
 	}
 	folder := t.TempDir()
-	err := osthread.Run(func() error {
+	err := kernel.OnOwnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return err
 		}

@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
-	"github.com/mezzo-cluster/mezzo/internal/overlay"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // makeOverlays mounts the image volumes, but doesn't attach them to the container. Only mount(2) takes the paths of more than a few layers,
@@ -18,7 +17,7 @@ func makeOverlays(plan *initproto.Plan, trees []tree) error {
 	if !slices.ContainsFunc(plan.Volumes, func(v initproto.Mount) bool { return v.Type == "overlay" }) {
 		return nil
 	}
-	return osthread.Run(func() (err error) {
+	return kernel.OnOwnThread(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return errors.New("make a mount namespace: " + err.Error())
 		}
@@ -32,7 +31,7 @@ func makeOverlays(plan *initproto.Plan, trees []tree) error {
 			if v.Type != "overlay" {
 				continue
 			}
-			if err = overlay.Mount(v.Source, plan.Dir, v.Type, uintptr(v.Flags), v.Data); err == nil { // on top of the previous one
+			if err = kernel.MountOverlay(v.Source, plan.Dir, v.Type, uintptr(v.Flags), v.Data); err == nil { // on top of the previous one
 				trees[i], err = copyFrom(unix.AT_FDCWD, plan.Dir, v)
 			}
 			if err != nil {

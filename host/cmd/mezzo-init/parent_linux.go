@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // enterNamespace moves this thread.
@@ -64,7 +64,7 @@ func shareParentIPC(plan *initproto.Plan) error {
 	}
 	defer closeAll(mounts)
 	var shm tree
-	err = osthread.Run(func() error {
+	err = kernel.OnOwnThread(func() error {
 		if err := enterNamespace(mounts, unix.CLONE_NEWNS); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // With cgroups version 1, the container pays only for the thread that sets it up. The test gives that thread its own
@@ -20,7 +20,7 @@ func TestPathInParentIsOpenedOnThisThread(t *testing.T) {
 		owner = 65534
 	}
 	var made, later unix.Stat_t
-	err := osthread.Run(func() error {
+	err := kernel.OnOwnThread(func() error {
 		if err := errors.Join(os.Chown(plan.ParentDir, owner, -1), unix.Unshare(unix.CLONE_FS)); err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func TestPathInParentWithUserNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	var later unix.Stat_t
-	err := osthread.Run(func() error {
+	err := kernel.OnOwnThread(func() error {
 		if err := createAs(mappedRoot); err != nil {
 			return err
 		}

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 )
 
 // verbosities names the levels of package logging.
-var verbosities = []string{logging.Normal: "normal", logging.Debug: "debug", logging.Requests: "requests"}
+var verbosities = []string{telemetry.Normal: "normal", telemetry.Debug: "debug", telemetry.Requests: "requests"}
 
 // askDaemon gets a path from the leading master, or from the daemon that --agent names.
 func askDaemon(ctx context.Context, o *cli.Options, agent, path string) ([]byte, error) {
@@ -54,7 +54,7 @@ also adds every HTTP request. The daemon goes back to normal by itself.`,
 			if err := json.Unmarshal(answer, &now); err != nil {
 				return fmt.Errorf("decode the log level: %w", err)
 			}
-			name := verbosities[min(now, logging.Requests)]
+			name := verbosities[min(now, telemetry.Requests)]
 			if o.Output == "json" {
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]any{"level": now, "name": name})
 			}

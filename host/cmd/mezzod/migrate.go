@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/cli/migrate"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/safejson"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 func newMigrate(o *cli.Options) *cobra.Command {
@@ -52,7 +52,7 @@ func runMigration(o *cli.Options, cmd *cobra.Command, what migrate.Options) erro
 		return err
 	}
 	if o.Output == "json" {
-		err = safejson.Print(cmd.OutOrStdout(), m.Report)
+		err = display.PrintJSON(cmd.OutOrStdout(), m.Report)
 	} else {
 		_, err = fmt.Fprint(cmd.OutOrStdout(), m.Report)
 	}

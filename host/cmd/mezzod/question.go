@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -64,7 +64,7 @@ func (q question) actionInfo() (contract.ActionInfo, error) {
 	for _, a := range contract.Actions() {
 		known = append(known, string(a.Action))
 	}
-	meant := cmp.Or(suggest.Meant(name, known), "; docs/reference/policy-input.md lists the actions")
+	meant := cmp.Or(display.Suggest(name, known), "; docs/reference/policy-input.md lists the actions")
 	return info, cli.UsageError{Err: fmt.Errorf("unknown --action %q%s", q.action, meant)}
 }
 
@@ -197,7 +197,7 @@ func fieldOf(kind contract.Kind, at, name string) (contract.FieldInfo, error) {
 	if len(known) == 0 {
 		return contract.FieldInfo{}, fmt.Errorf("%s%s objects have no fields, so no %q", at, kind, name)
 	}
-	meant := suggest.Meant(name, known)
+	meant := display.Suggest(name, known)
 	if meant == "" {
 		meant = "; its fields are " + strings.Join(known, ", ")
 	}

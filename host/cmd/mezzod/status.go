@@ -16,7 +16,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -98,7 +97,7 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 	}
 	for _, p := range plugins {
 		name, why := fmt.Sprintf("%s %q", p.Kind, p.Name), cli.FirstLine(cmp.Or(p.Error, p.Problem, string(p.State)))
-		s.problem((p.State != supervise.Ready || p.Problem != "") && !strings.Contains(reported, name), name+": "+why+" (see `mezzo plugin list`)")
+		s.problem((p.State != plugin.Ready || p.Problem != "") && !strings.Contains(reported, name), name+": "+why+" (see `mezzo plugin list`)")
 	}
 	return nil
 }

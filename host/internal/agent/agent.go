@@ -9,8 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -19,7 +18,7 @@ import (
 // Agent is the state machine. All calls must come from one goroutine.
 type Agent struct {
 	cfg Config
-	now clock.Time // when the current event happened
+	now loop.Time // when the current event happened
 
 	agentID string
 	info    *mesos.AgentInfo // with the id; replaced, never changed
@@ -31,7 +30,7 @@ type Agent struct {
 
 	frameworks map[string]*framework
 	quota      *Quota
-	refusals   work.Complaints
+	refusals   loop.Complaints
 	sandboxes  map[string][]*sandbox // of ended tasks, by principal, oldest first
 	sandboxAt  map[string]*sandbox   // by directory: those, and the ones that are being removed
 	undeleted  map[string]int        // by principal: how many of sandboxAt it has
@@ -65,8 +64,8 @@ type Agent struct {
 
 	// A step may touch only so many objects: records, effects, and tasks that it visits. If an event needs more, the
 	// work continues in later steps, and other events wait until it's done.
-	budget  *work.Budget
-	backlog work.Backlog[numbered]
+	budget  *loop.Budget
+	backlog loop.Backlog[numbered]
 	busy    bool
 	steps   uint64 // the number of steps so far
 	current uint64 // the arrival step of the event that the agent most recently began to handle
@@ -80,11 +79,11 @@ type Agent struct {
 
 // New returns an Agent that continues where an earlier one stopped, or a new one if rec is zero. Its first event must
 // be Started.
-func New(cfg Config, rec Recovered, t clock.Time) *Agent {
+func New(cfg Config, rec Recovered, t loop.Time) *Agent {
 	cfg = cfg.withDefaults()
 	a := &Agent{
 		cfg:        cfg,
-		budget:     work.NewBudget(cfg.StepBudget, maxStepBytes),
+		budget:     loop.NewBudget(cfg.StepBudget, maxStepBytes),
 		now:        t,
 		agentID:    rec.AgentID,
 		epoch:      rec.Contents.Epoch,
@@ -118,7 +117,7 @@ func (a *Agent) State() *State {
 
 // Step handles an event, and returns the effects to carry out, in order. The caller owns the slice. The caller may run several steps in a row,
 // but must publish State before it carries out their effects.
-func (a *Agent) Step(t clock.Time, ev Event) []Effect {
+func (a *Agent) Step(t loop.Time, ev Event) []Effect {
 	a.now, a.view.state = t, nil
 	a.budget.Begin()
 	a.take(ev)
@@ -181,7 +180,7 @@ func (a *Agent) handle(ev numbered) {
 	a.current = ev.step
 	switch e := ev.Event.(type) {
 	case Started:
-		work.Each(a.budget, a.onStart, func(do func()) { do() })
+		loop.Each(a.budget, a.onStart, func(do func()) { do() })
 		a.onStart = nil
 	case MasterConnected:
 		a.masterConnected(e)
@@ -331,7 +330,7 @@ func (a *Agent) sortedFrameworks() []*framework {
 // eachTask calls do for every task, sorted by framework and task id. That may take several steps.
 func (a *Agent) eachTask(do func(*task)) {
 	for _, f := range a.sortedFrameworks() {
-		work.Each(a.budget, f.sortedTasks(), do)
+		loop.Each(a.budget, f.sortedTasks(), do)
 	}
 }
 

@@ -9,11 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/executortoken"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/secret"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -144,14 +143,14 @@ func (f *framework) currentExecutors() []*executor {
 func (a *Agent) eachExecutor(do func(*executor)) {
 	for _, f := range a.sortedFrameworks() {
 		if len(f.current) > 0 {
-			work.Each(a.budget, f.currentExecutors(), do)
+			loop.Each(a.budget, f.currentExecutors(), do)
 		}
 	}
 }
 
 // eachLiveTask calls do for each of the tasks that hasn't ended when its turn comes.
 func (a *Agent) eachLiveTask(tasks []*task, do func(*task)) {
-	work.Each(a.budget, slices.Clone(tasks), func(t *task) {
+	loop.Each(a.budget, slices.Clone(tasks), func(t *task) {
 		if !terminal(t.state) {
 			do(t)
 		}
@@ -192,7 +191,7 @@ func (a *Agent) settleAll() {
 			a.unsettled = nil
 			return true
 		}
-		e := work.Pop(&a.unsettled)
+		e := loop.Pop(&a.unsettled)
 		e.unsettled = false
 		a.settle(e)
 		a.limitKept(e)
@@ -260,7 +259,7 @@ func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 	if e.allowed = !a.cfg.AuthorizeTasks; !e.allowed {
 		a.authorize(c.id, f, first, encode(runas.Judged(ti)), e.trusts)
 	}
-	_ = secret.Give(ti, t.secrets) // it worked when the task arrived
+	_ = taskinfo.GiveSecrets(ti, t.secrets) // it worked when the task arrived
 	e.first, t.first = runas.Executor(ti), true
 	e.role, e.user = t.facts.role(), runas.Task(e.first, x.user, a.cfg.TaskUser)
 	for e.custom && len(e.tokenKey) < 32 {
@@ -291,7 +290,7 @@ func (a *Agent) launchExecutor(e *executor) {
 	s := a.spec(c, ti)
 	s.Resources, s.Limits, s.Idle = e.sized.resources, e.sized.limits, !e.custom
 	if e.custom {
-		token := executortoken.Claims{Framework: e.framework.id, Executor: e.id, Container: c.id}.Sign(e.tokenKey)
+		token := TokenClaims{Framework: e.framework.id, Executor: e.id, Container: c.id}.Sign(e.tokenKey)
 		s.Socket = a.cfg.ExecutorSocket
 		s.Command.Environment = append([]containerizer.Variable{
 			{Name: "MESOS_EXECUTOR_AUTHENTICATION_TOKEN", Value: token, Secret: true},

@@ -3,7 +3,7 @@ package agent
 import (
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 )
 
 // Forgetting thousands of tasks takes a second. So when a framework is removed, the agent forgets only forgetAtOnce of its ended tasks right away.
@@ -21,7 +21,7 @@ func (a *Agent) forgetSoon(f *framework, ended []*task) {
 		a.ended[f.principal] = append(a.ended[f.principal], ended[forgetAtOnce:]...)
 		ended = ended[:forgetAtOnce]
 	}
-	work.Each(a.budget, ended, a.forgetEnded)
+	loop.Each(a.budget, ended, a.forgetEnded)
 	a.budget.Then(func() { a.completeFramework(f) })
 }
 
@@ -43,7 +43,7 @@ func (a *Agent) forgetOldest(principal string, n int) {
 		delete(a.ended, principal)
 		a.cancelTimer(forgetTimer(principal))
 	}
-	work.Each(a.budget, queue[:n], a.forgetEnded)
+	loop.Each(a.budget, queue[:n], a.forgetEnded)
 	a.budget.Then(func() { clear(queue[:n]) }) // the rest of the queue would keep them in memory
 }
 

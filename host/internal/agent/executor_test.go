@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
@@ -433,7 +433,7 @@ func TestProofsAreReturned(t *testing.T) {
 func TestExecutorsEndWhileAuthorizing(t *testing.T) {
 	t.Parallel()
 	for room := 1; room <= 20; room++ {
-		r := newRig(t, func(c *Config) { c.AuthorizeTasks, c.StepBudget = true, work.MaxPiece+room })
+		r := newRig(t, func(c *Config) { c.AuthorizeTasks, c.StepBudget = true, loop.MaxPiece+room })
 		r.register()
 		for _, id := range []string{"a", "b", "c"} {
 			r.say(inExecutor(id, true, with(func(ti *mesos.TaskInfo) { ti.Executor.ExecutorId.Value = &id })))

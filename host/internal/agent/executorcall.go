@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
@@ -114,7 +114,7 @@ func (a *Agent) subscribe(e *executor, stream CallID, call *executorv1.Call_Subs
 	for _, ti := range call.GetUnacknowledgedTasks() {
 		has[ti.GetTaskId().GetValue()] = true
 	}
-	work.Each(a.budget, call.GetUnacknowledgedUpdates(), func(u *executorv1.Call_Update) {
+	loop.Each(a.budget, call.GetUnacknowledgedUpdates(), func(u *executorv1.Call_Update) {
 		has[u.GetStatus().GetTaskId().GetValue()] = true
 		a.executorUpdate(e, u.GetStatus())
 	})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
@@ -22,7 +22,7 @@ func TestMachineWithExecutors(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(rt, rapid.Uint64().Draw(rt, "seed"))
 		w.cfg.Resources = resources
-		w.cfg.StepBudget = work.MaxPiece + rapid.SampledFrom([]int{2, 10, 900}).Draw(rt, "room") // so that the agent can die in the middle of an event
+		w.cfg.StepBudget = loop.MaxPiece + rapid.SampledFrom([]int{2, 10, 900}).Draw(rt, "room") // so that the agent can die in the middle of an event
 		w.restart()
 		w.calm()
 		actions := w.actions()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -136,9 +136,9 @@ func (a *Agent) shutdownFramework(id string) {
 	if f.recorded {
 		a.recordFramework(f)
 	}
-	work.Each(a.budget, f.currentExecutors(), a.shutDown)
+	loop.Each(a.budget, f.currentExecutors(), a.shutDown)
 	var ended []*task
-	work.Each(a.budget, f.sortedTasks(), func(t *task) {
+	loop.Each(a.budget, f.sortedTasks(), func(t *task) {
 		if !terminal(t.state) {
 			a.endTask(t, kill{cause: causeShutdown}, a.shutdownGrace(t.executor))
 		} else if f.tasks[t.id] == t {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -176,7 +176,7 @@ func TestCallsOfTheNextOwner(t *testing.T) {
 // An agent can die before it has killed all tasks of a large framework.
 func TestRestartFinishesRemoval(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.StepBudget = work.MaxPiece + 2 })
+	r := newRig(t, func(c *Config) { c.StepBudget = loop.MaxPiece + 2 })
 	r.register()
 	var found []containerizer.Recovered
 	for i := range 4 {

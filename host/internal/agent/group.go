@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/secret"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
@@ -91,7 +91,7 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 		t.executor = g.executor
 	}
 	a.holdTasks(g.tasks...)
-	work.Each(a.budget, slices.Clone(g.tasks), func(t *task) {
+	loop.Each(a.budget, slices.Clone(g.tasks), func(t *task) {
 		a.addTask(g.executor, t)
 		a.chargeUpdates(t)
 		a.recordTask(t)
@@ -116,8 +116,8 @@ func (x *arrival) add(m *linkv1.RunTask, ti *mesos.TaskInfo, agentUser string) {
 	}
 	var err error
 	t.facts, err = readFacts(ti)
-	err = cmp.Or(err, t.refuseCheckUsers(ti, x.user), secret.Give(ti, t.secrets))
-	secret.Take(ti)
+	err = cmp.Or(err, t.refuseCheckUsers(ti, x.user), taskinfo.GiveSecrets(ti, t.secrets))
+	taskinfo.TakeSecrets(ti)
 	if err != nil && x.invalid == nil {
 		x.invalid = fmt.Errorf("task %q: %w", t.id, err)
 	}
@@ -159,7 +159,7 @@ func (x *arrival) needs() (all resource.Resources, size int, err error) {
 		all, err = wire.FromMesos(x.info.GetResources())
 	}
 	for _, t := range x.tasks {
-		if size += reservedForUpdates + sizeOf(t.info) + 2*secret.Size(t.secrets); err == nil {
+		if size += reservedForUpdates + sizeOf(t.info) + 2*taskinfo.SecretsSize(t.secrets); err == nil {
 			all, err = all.Add(t.facts.resources)
 		}
 	}
@@ -298,7 +298,7 @@ func (a *Agent) deliver(g *group) {
 	for _, t := range g.tasks {
 		a.budget.Weigh(t.size)
 		ti := t.decoded()
-		_ = secret.Give(ti, t.secrets) // it worked when the task arrived
+		_ = taskinfo.GiveSecrets(ti, t.secrets) // it worked when the task arrived
 		infos, t.secrets = append(infos, ti), nil
 	}
 	ev := &executorv1.Event{Type: executorv1.Event_LAUNCH.Enum(), Launch: &executorv1.Event_Launch{Task: infos[0]}}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -105,7 +105,7 @@ func (a *Agent) countKept(e *executor) *keepers {
 	}
 	if waiting := k.waiting; len(waiting) > 0 && k.ending <= k.peak {
 		k.waiting = nil
-		work.Each(a.budget, waiting, func(e *executor) {
+		loop.Each(a.budget, waiting, func(e *executor) {
 			a.cancelTimer(e.timer(TimerHold))
 			a.unsettle(e)
 		})
@@ -169,7 +169,7 @@ func (a *Agent) endHold(e *executor) {
 // holdTimedOut refuses the tasks of an executor that has been held back for too long.
 func (a *Agent) holdTimedOut(e *executor) {
 	a.endHold(e)
-	work.Each(a.budget, slices.Clone(e.queue), func(g *group) {
+	loop.Each(a.budget, slices.Clone(e.queue), func(g *group) {
 		a.refuseGroup(g, noRoom("this principal has executors that were killed but haven't exited, and they keep too much memory"))
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/secret"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -160,7 +160,7 @@ func (a *Agent) authorized(e Authorized) {
 
 func (a *Agent) launch(c *container, ti *mesos.TaskInfo) {
 	a.budget.Weigh(c.task.size)
-	err := secret.Give(ti, c.task.secrets)
+	err := taskinfo.GiveSecrets(ti, c.task.secrets)
 	c.task.secrets = nil
 	if err != nil {
 		a.refuse(c.task, agentStatus(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,

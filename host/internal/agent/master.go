@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -179,7 +179,7 @@ func (a *Agent) obey() {
 		if len(a.link.held) == 0 {
 			return true
 		}
-		a.command(work.Pop(&a.link.held).msg)
+		a.command(loop.Pop(&a.link.held).msg)
 		return false
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/task/network"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -24,7 +24,7 @@ func checkNetworks(c *mesos.ContainerInfo, has resource.Resources) error {
 	if size := proto.Size(&mesos.ContainerInfo{NetworkInfos: c.GetNetworkInfos()}) + len(c.GetHostname()); size > largest {
 		return fmt.Errorf("network_infos and hostname have %d bytes, and at most %d are allowed", size, largest)
 	}
-	all := network.Of(c)
+	all := taskinfo.Networks(c)
 	if d := c.GetDocker(); c.GetType() == mesos.ContainerInfo_DOCKER && d.GetNetwork() == mesos.ContainerInfo_DockerInfo_USER && len(all) != 1 {
 		return fmt.Errorf("the Docker network USER needs the name of one network in network_infos, which has %d", len(all))
 	}
@@ -70,7 +70,7 @@ func mapsPorts(c *mesos.ContainerInfo) bool {
 // mappedPorts returns the ports of the machine that lead to a container.
 func mappedPorts(c *mesos.ContainerInfo) resource.Ranges {
 	ports := map[resource.Range]bool{} // a port can be mapped for both protocols
-	for _, n := range network.Of(c) {
+	for _, n := range taskinfo.Networks(c) {
 		for _, p := range n.Ports {
 			ports[resource.Range{Begin: uint64(p.HostPort), End: uint64(p.HostPort)}] = true
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/persistent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -124,7 +124,7 @@ func (a *Agent) operate(first *linkv1.ToAgent) {
 	clear(held[:n-len(skipped)])
 	a.providers.due = true
 	b := a.newBatch()
-	work.Each(a.budget, batch, b.add)
+	loop.Each(a.budget, batch, b.add)
 	a.budget.Then(b.save)
 }
 
@@ -331,7 +331,7 @@ func (a *Agent) resendOperation(key string) {
 
 // resumeOperations reports all operations again, because the master may have missed it.
 func (a *Agent) resumeOperations() {
-	work.Each(a.budget, sortedKeys(a.operations), func(key string) {
+	loop.Each(a.budget, sortedKeys(a.operations), func(key string) {
 		if o := a.operations[key]; o != nil {
 			o.backoff = 0
 			a.sendOperation(o)

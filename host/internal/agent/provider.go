@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
@@ -137,7 +137,7 @@ func (a *Agent) hearProviders() {
 	b := a.newBatch()
 	for n := 0; n < maxOperations/2 && len(a.providers.events) > 0; n++ {
 		a.budget.Touch()
-		work.Pop(&a.providers.events).handle(b)
+		loop.Pop(&a.providers.events).handle(b)
 	}
 	b.save()
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -180,10 +180,10 @@ func (a *Agent) recover(rec Recovered) {
 	a.onStart = append(a.onStart, func() {
 		a.dropAll(dropped, rec.Contents)
 		found := a.sortFound(rec.Containers)
-		work.Each(a.budget, executors, func(e *executor) { e.locate(found) })
-		work.Each(a.budget, tasks, func(t *task) { a.resume(t, found) })
-		work.Each(a.budget, executors, func(e *executor) { a.resumeExecutor(e, found) })
-		work.Each(a.budget, sortedKeys(rec.Contents.Frameworks), func(id string) {
+		loop.Each(a.budget, executors, func(e *executor) { e.locate(found) })
+		loop.Each(a.budget, tasks, func(t *task) { a.resume(t, found) })
+		loop.Each(a.budget, executors, func(e *executor) { a.resumeExecutor(e, found) })
+		loop.Each(a.budget, sortedKeys(rec.Contents.Frameworks), func(id string) {
 			if rec.Contents.Frameworks[id].Removed != 0 {
 				a.shutdownFramework(id)
 			}
@@ -274,14 +274,14 @@ func (a *Agent) recoverKill(k record.Kill) *kill {
 // dropAll deletes the records that aren't kept, and schedules the removal of sandboxes that nobody needs anymore. Then
 // it records the present boot id, because the remaining records are still true after the reboot.
 func (a *Agent) dropAll(dropped []record.TaskContents, contents record.Contents) {
-	work.Each(a.budget, contents.Unread, func(key string) { a.write(key, nil) })
-	work.Each(a.budget, dropped, func(t record.TaskContents) { a.eraseTask(t.Framework, t.ID, t.Dropped, len(t.Updates)) })
-	work.Each(a.budget, sortedExecutors(contents), func(id record.ExecutorID) {
+	loop.Each(a.budget, contents.Unread, func(key string) { a.write(key, nil) })
+	loop.Each(a.budget, dropped, func(t record.TaskContents) { a.eraseTask(t.Framework, t.ID, t.Dropped, len(t.Updates)) })
+	loop.Each(a.budget, sortedExecutors(contents), func(id record.ExecutorID) {
 		if f := a.frameworks[id.Framework]; f == nil || f.executors[id.ID] == nil {
 			a.write(record.ExecutorKey(id.Framework, id.ID), nil)
 		}
 	})
-	work.Each(a.budget, sortedKeys(contents.Containers), func(id string) {
+	loop.Each(a.budget, sortedKeys(contents.Containers), func(id string) {
 		c := contents.Containers[id]
 		switch {
 		case a.containers[id] != nil:
@@ -292,7 +292,7 @@ func (a *Agent) dropAll(dropped []record.TaskContents, contents record.Contents)
 			a.scheduleRemoval(c)
 		}
 	})
-	work.Each(a.budget, sortedKeys(contents.Frameworks), func(id string) {
+	loop.Each(a.budget, sortedKeys(contents.Frameworks), func(id string) {
 		if a.frameworks[id] == nil {
 			a.write(record.FrameworkKey(id), nil)
 		}
@@ -315,7 +315,7 @@ func (a *Agent) sortFound(all []containerizer.Recovered) map[string]containerize
 			stray = append(stray, c)
 		}
 	}
-	work.Each(a.budget, stray, func(c containerizer.Recovered) {
+	loop.Each(a.budget, stray, func(c containerizer.Recovered) {
 		a.log(slog.LevelWarn, "destroying a container that belongs to no task", slog.String("container", c.ID),
 			slog.String("state", c.State.String()))
 		a.emit(Destroy{Container: c.ID})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -128,7 +128,7 @@ func (a *Agent) resumeRunningExecutor(e *executor) {
 	for _, t := range e.tasks {
 		t.group.ending = false
 	}
-	work.Each(a.budget, slices.Clone(e.tasks), func(t *task) {
+	loop.Each(a.budget, slices.Clone(e.tasks), func(t *task) {
 		switch {
 		case terminal(t.state):
 			a.endGroupWith(t)

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -32,18 +32,18 @@ func (a *Agent) register() {
 			continue
 		}
 		a.budget.Then(func() { r.addFramework(f) })
-		work.Each(a.budget, sortedKeys(f.current), func(id string) {
+		loop.Each(a.budget, sortedKeys(f.current), func(id string) {
 			m := &linkv1.Executor{FrameworkId: f.id, ExecutorInfo: f.current[id].info, Proof: f.current[id].proof}
 			c := r.room(proto.Size(m))
 			c.Executors = append(c.Executors, m)
 		})
-		work.Each(a.budget, f.sortedTasks(), func(t *task) {
+		loop.Each(a.budget, f.sortedTasks(), func(t *task) {
 			m := t.linkMessage()
 			c := r.room(proto.Size(m))
 			c.Tasks = append(c.Tasks, m)
 		})
 	}
-	work.Each(a.budget, sortedKeys(a.operations), func(key string) {
+	loop.Each(a.budget, sortedKeys(a.operations), func(key string) {
 		if o := a.operations[key]; o.waits() && !o.named && o.conversion.ReservedSource().IsEmpty() {
 			return // no framework expects an update, and it doesn't affect quotas
 		}

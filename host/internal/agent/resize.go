@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -248,7 +248,7 @@ func (a *Agent) resized(ev Resized) {
 		wait = e.memoryGrace.end - a.now.Mono
 	}
 	a.setTimer(e.timer(TimerResize), wait)
-	work.Each(a.budget, slices.Clone(e.queue), func(g *group) {
+	loop.Each(a.budget, slices.Clone(e.queue), func(g *group) {
 		a.refuseGroup(g, e.framework.dropped(mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED, "Failed to update resources for container: "+ev.Err))
 	})
 }

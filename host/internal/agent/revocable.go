@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/oversubscription"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -68,7 +68,7 @@ func (a *Agent) estimated(e Estimated) {
 		a.revocable = e.Revocable
 		a.totalChanged()
 	}
-	work.Each(a.budget, e.Preempt, a.preempt)
+	loop.Each(a.budget, e.Preempt, a.preempt)
 }
 
 // preempt ends a container without a grace period, if it still runs and holds revocable resources.

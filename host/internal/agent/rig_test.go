@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -37,7 +37,7 @@ type rig struct {
 	t      failer
 	cfg    Config
 	a      *Agent
-	now    clock.Time
+	now    loop.Time
 	values map[string][]byte
 	// durable is the agent id on disk.
 	durable string
@@ -65,7 +65,7 @@ func newRig(t failer, change ...func(*Config)) *rig {
 	for _, c := range change {
 		c(&cfg)
 	}
-	r := &rig{t: t, cfg: cfg, now: clock.Time{Wall: testStart, Mono: time.Hour}, values: map[string][]byte{}}
+	r := &rig{t: t, cfg: cfg, now: loop.Time{Wall: testStart, Mono: time.Hour}, values: map[string][]byte{}}
 	r.start()
 	return r
 }

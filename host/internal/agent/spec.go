@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/network"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/internal/stdin"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -45,7 +45,7 @@ func askedFor(ti *mesos.TaskInfo) containerizer.Spec {
 		LocalVolumes: localVolumes(ti.GetContainer().GetVolumes()),
 		ImageVolumes: imageVolumes(ti.GetContainer().GetVolumes()),
 		Image:        image(ti.GetContainer()),
-		Networks:     network.Of(ti.GetContainer()),
+		Networks:     taskinfo.Networks(ti.GetContainer()),
 		Stdin:        stdin.Wanted(ti.GetLabels()),
 		Terminal:     TerminalOf(ti.GetContainer().GetTtyInfo()),
 		Hostname:     ti.GetContainer().GetHostname(),

@@ -12,8 +12,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -57,7 +57,7 @@ func (u *update) brief() []byte {
 	_ = proto.Unmarshal(u.status, &s) // the agent has encoded it
 	s.Labels, s.ContainerStatus, s.Limitation, s.Data = nil, nil, nil, nil
 	if len(s.GetMessage()) > shortMessage {
-		s.Message = proto.String(excerpt.Of(s.GetMessage(), shortMessage))
+		s.Message = proto.String(display.Excerpt(s.GetMessage(), shortMessage))
 	}
 	return encode(&s)
 }
@@ -102,7 +102,7 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 	a.explainDrain(t, status)
 	t.labelImageCheck(status)
 	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.quota.room(t.framework().principal) < 0 {
-		status.Message = proto.String(excerpt.Of(status.GetMessage(), shortMessage))
+		status.Message = proto.String(display.Excerpt(status.GetMessage(), shortMessage))
 	}
 	uuid := a.randomUUID()
 	copy(uuid[:], status.GetUuid()) // a custom executor chooses its own
@@ -131,7 +131,7 @@ func (a *Agent) newUpdate(task, executor string, uuid [16]byte, status *mesos.Ta
 	status.TaskId = &mesos.TaskID{Value: proto.String(task)}
 	status.ExecutorId = &mesos.ExecutorID{Value: proto.String(executor)}
 	if text := status.GetMessage(); len(text) > maxStatusMessage {
-		status.Message = proto.String(excerpt.Of(text, maxStatusMessage))
+		status.Message = proto.String(display.Excerpt(text, maxStatusMessage))
 	} else if !utf8.ValidString(text) { // such as the name of a file; masters refuse it
 		status.Message = proto.String(strings.ToValidUTF8(text, "\uFFFD"))
 	}
@@ -180,7 +180,7 @@ func (a *Agent) resumeUpdates(f *framework) {
 	}
 	f.nextResume = a.now.Mono + resumeEvery
 	a.cancelTimer(f.resumeTimer())
-	work.Each(a.budget, f.sortedTasks(), a.repeatSoon)
+	loop.Each(a.budget, f.sortedTasks(), a.repeatSoon)
 }
 
 // A principal's updates are repeated in batches, at about 500 KB per second. The master takes seconds to handle thousands of large ones, and

@@ -7,7 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/secret"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -89,7 +89,7 @@ func (f *framework) sortedTasks() []*task {
 
 // addTask adds a task to an executor.
 func (a *Agent) addTask(e *executor, t *task) {
-	t.executor, t.size = e, sizeOf(t.info)+2*secret.Size(t.secrets)
+	t.executor, t.size = e, sizeOf(t.info)+2*taskinfo.SecretsSize(t.secrets)
 	a.charge(e.framework, t.size+a.overhead(t))
 	e.tasks = append(e.tasks, t)
 	e.framework.tasks[t.id] = t

@@ -2,13 +2,11 @@ package agent
 
 import (
 	"errors"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/executortoken"
 )
 
 // ExecutorOf returns the executor that a token speaks for. A token is valid until the executor's container has ended.
 func (s *State) ExecutorOf(token string) (*Executor, error) {
-	claims := executortoken.Peek(token)
+	claims := PeekToken(token)
 	if f := s.Framework(claims.Framework); f != nil {
 		e := f.Executor(claims.Executor)
 		if e != nil && e.State != ExecutorTerminated && e.Container == claims.Container && claims.Verify(token, e.tokenKey) {

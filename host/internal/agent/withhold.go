@@ -3,7 +3,7 @@ package agent
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -34,7 +34,7 @@ func (e *executor) withheldTasks() []*task {
 
 // sendWithheld sends the updates that have waited for the end of an executor.
 func (a *Agent) sendWithheld(e *executor) {
-	work.Each(a.budget, e.withheldTasks(), func(t *task) {
+	loop.Each(a.budget, e.withheldTasks(), func(t *task) {
 		a.release(t.facts.resources, &t.withheld)
 		if a.sendNew(t); e.framework.terminating {
 			a.forget(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -23,7 +23,7 @@ type world struct {
 	t      failer
 	a      *Agent
 	cfg    Config
-	now    clock.Time
+	now    loop.Time
 	values map[string][]byte
 	id     string // the agent id on disk
 
@@ -82,7 +82,7 @@ type simTask struct {
 
 func newWorld(t failer, seed uint64) *world {
 	w := &world{
-		t: t, cfg: testConfig(t), now: clock.Time{Wall: testStart, Mono: time.Hour}, values: map[string][]byte{},
+		t: t, cfg: testConfig(t), now: loop.Time{Wall: testStart, Mono: time.Hour}, values: map[string][]byte{},
 		containers: map[string]*simContainer{}, statuses: map[string]int{}, tasks: map[string]*simTask{}, crashAfter: -1,
 	}
 	w.cfg.Random = rand.New(rand.NewPCG(seed, 1))

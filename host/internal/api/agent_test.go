@@ -26,7 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -127,8 +127,8 @@ func newMachine(t *testing.T, policies authorizer.Authorizer) *machine {
 	return m
 }
 
-func (m *machine) clock() clock.Time {
-	return clock.Time{Wall: time.Now(), Mono: time.Duration(m.steps) * time.Millisecond}
+func (m *machine) clock() loop.Time {
+	return loop.Time{Wall: time.Now(), Mono: time.Duration(m.steps) * time.Millisecond}
 }
 
 // step passes events to the state machine and confirms its writes to disk.

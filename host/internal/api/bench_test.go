@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
@@ -39,7 +39,7 @@ func (f frozen) Enqueue(context.Context, master.Event) error { return effect.Err
 // Each task has two updates.
 func withTasks(b testing.TB, n, others int) *master.State {
 	b.Helper()
-	now := clock.Time{Wall: time.Now()}
+	now := loop.Time{Wall: time.Now()}
 	m := master.New(master.Config{ID: masterID, Epoch: 1, Info: &mesos.MasterInfo{Id: proto.String(masterID)}}, registry.NewState(), now)
 	step := func(e master.Event) {
 		for _, effect := range m.Step(now, e) {

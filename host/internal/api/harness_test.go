@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
@@ -33,12 +33,12 @@ import (
 
 const masterID = "11111111-2222-3333-4444-555555555555"
 
-type loop = effect.Loop[master.Event, master.Effect, master.State]
+type masterLoop = effect.Loop[master.Event, master.Effect, master.State]
 
 // cluster is a real master with its real API. The test provides the agents and the allocator.
 type cluster struct {
 	t      *testing.T
-	loop   *loop
+	loop   *masterLoop
 	api    *api.Master
 	server *httptest.Server
 	leader *leadership
@@ -92,7 +92,7 @@ func newCluster(t *testing.T, o options) *cluster {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
 	began := time.Now()
-	now := func() clock.Time { return clock.Time{Wall: time.Now().UTC(), Mono: time.Since(began)} }
+	now := func() loop.Time { return loop.Time{Wall: time.Now().UTC(), Mono: time.Since(began)} }
 	machine := master.New(master.Config{
 		ID: masterID, Epoch: 1, Started: began, AllocationInterval: 10 * time.Millisecond, MaxPrincipalBytes: o.memory, MaxAgentBytes: 4 * o.memory,
 		Info: &mesos.MasterInfo{

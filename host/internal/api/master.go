@@ -18,8 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/proxy"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 )
 
@@ -44,7 +43,7 @@ type Common struct {
 	// LogFile is the path of the log. It is empty if there is no file.
 	LogFile string
 	// Level is the level of Log, which clients can raise. It may be nil.
-	Level *logging.Level
+	Level *telemetry.Level
 	// Started is when the process started.
 	Started time.Time
 	// Metrics are sources of metrics with Mesos's names, in addition to the state machine's.
@@ -78,7 +77,7 @@ type MasterConfig struct {
 	// Throttles are the rate limits of frameworks.
 	Throttles scheduler.Throttles
 	// Tracer traces the calls of frameworks. It is nil if tracing is off.
-	Tracer *tracing.Tracer
+	Tracer *telemetry.Tracer
 	// Considered waits until the allocator has considered all changes so far; nil doesn't wait.
 	Considered func(context.Context)
 	// Replies delivers the state machine's replies to the requests that wait for them.
@@ -178,7 +177,7 @@ func (c *Common) about(name, realm string, machine metrics.Source) *about.Daemon
 		func() float64 { return float64(len(c.Problems())) }))
 	return &about.Daemon{
 		Name: name, Realm: realm, Control: c.Control, Problems: c.Problems, Flags: c.Flags,
-		LogFile: c.LogFile, Level: cmp.Or(c.Level, &logging.Level{}), Audit: c.Audit, Gate: c.Gate,
+		LogFile: c.LogFile, Level: cmp.Or(c.Level, &telemetry.Level{}), Audit: c.Audit, Gate: c.Gate,
 		Started: c.Started, Metrics: snapshot, Prometheus: c.Registry,
 	}
 }

@@ -14,7 +14,7 @@ import (
 	apiview "github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -58,7 +58,7 @@ func addFrameworkMetrics(m change.Master, calls *scheduler.Endpoint, control *au
 			counts := calls.Counts(f.ID)
 			counts.AddTo(into, prefix)
 			if f.Principal != "" {
-				name := "frameworks/" + excerpt.Of(f.Principal, 255)
+				name := "frameworks/" + display.Excerpt(f.Principal, 255)
 				into[name+"/messages_received"] += float64(counts.Received)
 				into[name+"/messages_processed"] += float64(counts.Processed)
 			}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // maxText is the maximum length of a text in a record, in bytes. Clients can send texts of any length.
@@ -63,7 +63,7 @@ func (a *Auditor) Record(ctx context.Context, e Entry) {
 	a.log.LogAttrs(ctx, slog.LevelInfo, "audit", attrs...)
 }
 
-func short(text string) string { return excerpt.Of(text, maxText) }
+func short(text string) string { return display.Excerpt(text, maxText) }
 
 // ID returns an ID for a record. Tenants choose theirs, so one that could be read as several words is in quotes.
 func ID(id string) string {

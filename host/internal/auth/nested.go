@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/network"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -63,7 +63,7 @@ func (t NestedTask) Field(name string) authorizer.Value {
 	switch c := t.info().GetContainer(); {
 	case name == "privileges" && !c.GetLinuxInfo().GetShareCgroups():
 		return list([]string{"own_cgroups"}) // it uses resources in addition to its parent's, and no master counts them
-	case name == "privileges", name == "networks" && len(network.Of(c)) == 0:
+	case name == "privileges", name == "networks" && len(taskinfo.Networks(c)) == 0:
 		return authorizer.Value{}
 	}
 	return t.Task.Field(name)

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/network"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -77,7 +77,7 @@ func (t *Task) Field(name string) authorizer.Value {
 	case "images":
 		return images(t.info())
 	case "networks":
-		return authorizer.StringsValue(valid(network.Names(t.info())))
+		return authorizer.StringsValue(valid(taskinfo.NetworkNames(t.info())))
 	}
 	return authorizer.Value{}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // Authentication is an authentication block. Its scheme determines which fields it has.
@@ -120,7 +120,7 @@ func decodeAuthentication(block *hcl.Block, eval *hcl.EvalContext, sources map[s
 	a := newAuthentication(block.Labels[0])
 	if !slices.Contains(schemes, a.Scheme) {
 		return a, hcl.Diagnostics{mistake(block.LabelRanges[0], "Unknown authentication",
-			"%s", sentence(fmt.Errorf("%q is not one of %s%s", a.Scheme, quoted(schemes), suggest.Meant(a.Scheme, schemes))))}
+			"%s", sentence(fmt.Errorf("%q is not one of %s%s", a.Scheme, quoted(schemes), display.Suggest(a.Scheme, schemes))))}
 	}
 	content, diags := decode(block.Body, eval, a.fields())
 	a.where = newWhere(block, content, sources)

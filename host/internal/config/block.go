@@ -1,6 +1,6 @@
 package config
 
-import "github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
+import "github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 
 // Block is a kind of block that a configuration can have.
 type Block struct {
@@ -44,7 +44,7 @@ func Blocks() []Block {
 	}
 	add("plugin", &plugin, plugin.fields())
 	add("cgroup", cgroup, cgroup.fields())
-	add("log", (*logging.Config)(&log), log.fields())
+	add("log", (*telemetry.LogConfig)(&log), log.fields())
 	add("tracing", tracing, tracing.fields())
 	return all
 }

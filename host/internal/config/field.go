@@ -14,7 +14,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
 
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
@@ -94,7 +94,7 @@ func text(name string, to *string) field {
 func oneOf(name string, to *string, allowed ...string) field {
 	return text(name, to).as(quoted(allowed)).and(func() error {
 		if !slices.Contains(allowed, *to) {
-			return fmt.Errorf("%q is not one of %s%s", *to, quoted(allowed), suggest.Meant(*to, allowed))
+			return fmt.Errorf("%q is not one of %s%s", *to, quoted(allowed), display.Suggest(*to, allowed))
 		}
 		return nil
 	})

@@ -6,11 +6,11 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 )
 
 // Log is the log block.
-type Log logging.Config
+type Log telemetry.LogConfig
 
 func newLog() Log { return Log{Level: "info", Format: "text", MaxSize: 100 << 20, MaxFiles: 10} }
 

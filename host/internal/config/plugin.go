@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -166,7 +166,7 @@ func (r *reader) checkLabels(p Plugin, block *hcl.Block) hcl.Diagnostics {
 	k, known := kind.Find(p.Kind)
 	if !known {
 		diags = append(diags, mistake(block.LabelRanges[0], "Unknown kind of plugin", "%s",
-			sentence(fmt.Errorf("%q is not one of %s%s", p.Kind, quoted(kind.Names()), suggest.Meant(p.Kind, kind.Names())))))
+			sentence(fmt.Errorf("%q is not one of %s%s", p.Kind, quoted(kind.Names()), display.Suggest(p.Kind, kind.Names())))))
 	}
 	if len(p.Name) > 63 || !namePattern.MatchString(p.Name) {
 		diags = append(diags, mistake(block.LabelRanges[1], "Invalid plugin name",

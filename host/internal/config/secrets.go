@@ -4,13 +4,13 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/secretfile"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 )
 
 // secretWarnings returns a warning for each file with secrets that all users can read. Such files still work, as in Mesos.
 func (s *Settings) secretWarnings() (warnings []string) {
 	check := func(setting, path string) {
-		if err := secretfile.Check(setting, path); err != nil && !slices.Contains(warnings, err.Error()) {
+		if err := ownfolder.CheckSecret(setting, path); err != nil && !slices.Contains(warnings, err.Error()) {
 			warnings = append(warnings, err.Error())
 		}
 	}

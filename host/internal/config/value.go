@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 
-	"github.com/mezzo-cluster/mezzo/internal/suggest"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -86,7 +86,7 @@ func scalar(t *pluginv1.Type, v cty.Value) (any, error) {
 		return parseBytes(v.AsString())
 	case kind == pluginv1.Kind_KIND_ENUM && isText:
 		if !slices.Contains(t.GetValues(), v.AsString()) {
-			return nil, fmt.Errorf("%q is not one of %s%s", v.AsString(), quoted(t.GetValues()), suggest.Meant(v.AsString(), t.GetValues()))
+			return nil, fmt.Errorf("%q is not one of %s%s", v.AsString(), quoted(t.GetValues()), display.Suggest(v.AsString(), t.GetValues()))
 		}
 		return v.AsString(), nil
 	}
@@ -208,7 +208,7 @@ func (c *converter) object(t *pluginv1.Type, v cty.Value, expr hcl.Expression, a
 			if pair, ok := exprs[name]; ok {
 				where = pair.Key.Range()
 			}
-			c.fail(where, "the object has no member %q%s", name, suggest.Meant(name, known))
+			c.fail(where, "the object has no member %q%s", name, display.Suggest(name, known))
 		}
 	}
 	out := map[string]any{}

@@ -33,7 +33,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
@@ -50,7 +50,7 @@ type agentDaemon struct {
 	started time.Time
 	plugins *plugin.Host
 	control *auth.Control
-	tracer  *tracing.Tracer // nil if tracing is off
+	tracer  *telemetry.Tracer // nil if tracing is off
 	hooks   agentHooks
 
 	isolators []*agentIsolator

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -239,7 +239,7 @@ func (p authorizerPort) askOnce(ctx context.Context, q agent.Authorize) (runas.T
 	if err := errors.Join(proto.Unmarshal(q.Framework, framework), proto.Unmarshal(q.Task, task)); err != nil {
 		return 0, fmt.Errorf("decode task: %w", err)
 	}
-	ctx = p.daemon.tracer.Resume(ctx, tracing.Key{Framework: framework.GetId().GetValue(), Task: task.GetTaskId().GetValue()})
+	ctx = p.daemon.tracer.Resume(ctx, telemetry.SpanKey{Framework: framework.GetId().GetValue(), Task: task.GetTaskId().GetValue()})
 	object := taskObject(framework, task, p.daemon.loop.State().TaskUser)
 	object.AgentAttributes, _ = p.daemon.attributes() // the agent has started with them
 	// Without authentication, anybody could use the framework's principal, so ignore it.

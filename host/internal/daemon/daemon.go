@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -172,7 +172,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { o.end(err) }()
-	osthread.Reserve()
+	kernel.Reserve()
 	if err := securedAgent(o.Settings.Agent).start(ctx, o.Log); err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { o.end(err) }()
-	osthread.Reserve()
+	kernel.Reserve()
 	if err := errors.Join(securedMaster(o.Settings.Master).start(ctx, o.Log), securedAgent(o.Settings.Agent).start(ctx, o.Log)); err != nil {
 		return err
 	}

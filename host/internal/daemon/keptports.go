@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/keptport"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/spawn"
 )
 
@@ -48,7 +48,7 @@ func (k *keptPorts) keepOwn(l net.Listener) error {
 	if port == nil || err != nil {
 		return err
 	}
-	keptport.Localhost(l.Addr(), k.log, k.put)
+	listener.KeepLocalhost(l.Addr(), k.log, k.put)
 	return k.put(port)
 }
 
@@ -63,7 +63,7 @@ func (k *keptPorts) keepMaster(master string) {
 	if port == nil {
 		return
 	}
-	keptport.Localhost(address, k.log, k.put)
+	listener.KeepLocalhost(address, k.log, k.put)
 	if err := k.put(port); err != nil {
 		k.log.Warn("a task could take the master's port while the master is down", "master", master, "error", err)
 		return

@@ -28,9 +28,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/keptport"
 	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
@@ -44,7 +43,7 @@ type masterDaemon struct {
 	started time.Time
 	plugins *plugin.Host
 	control *auth.Control
-	tracer  *tracing.Tracer // nil if tracing is off
+	tracer  *telemetry.Tracer // nil if tracing is off
 	hooks   pluginhook.Chain
 	audit   *auth.Auditor
 	ui      *web.UI
@@ -106,7 +105,7 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	if m.listener, err = listen(m.conf.Listen, "the master's HTTP API"); err != nil {
 		return nil, err
 	}
-	keptport.Localhost(m.listener.Addr(), m.Log, func(port *os.File) error { m.localhost = port; return nil })
+	listener.KeepLocalhost(m.listener.Addr(), m.Log, func(port *os.File) error { m.localhost = port; return nil })
 	m.advertised = advertised(m.conf.Advertise, m.listener)
 	// Lock the registry before listening for agents: the socket belongs to this data_dir, too.
 	if err := m.openRegistry(); err != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -129,7 +128,7 @@ func (m *masterDaemon) considered(ctx context.Context) {
 }
 
 // isReady reports whether a plugin is ready.
-func isReady(p *plugin.Plugin) bool { return p.Status().State == supervise.Ready }
+func isReady(p *plugin.Plugin) bool { return p.Status().State == plugin.Ready }
 
 // addAllocator adds the allocator's metrics.
 func (e *epoch) addAllocator(into map[string]float64) {

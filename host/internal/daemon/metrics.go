@@ -6,7 +6,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 )
 
 // pluginCollector collects the plugins' metrics for Prometheus.
@@ -40,7 +39,7 @@ func (c *pluginCollector) Describe(chan<- *prometheus.Desc) {}
 func (c *pluginCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, p := range c.host.List() {
 		up := 0.0
-		if p.State == supervise.Ready {
+		if p.State == plugin.Ready {
 			up = 1
 		}
 		gauge := func(d *prometheus.Desc, v float64, labels ...string) {

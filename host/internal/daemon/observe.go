@@ -14,21 +14,20 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"golang.org/x/time/rate"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 // observers are the log and the exporter of traces. A master and an agent in one process share them.
 type observers struct {
 	Log   *slog.Logger
-	logs  *logging.Log
+	logs  *telemetry.Log
 	spans sdktrace.SpanProcessor // nil if tracing is off
 }
 
 // observe opens the observers.
 func (o *Options) observe(ctx context.Context) (err error) {
-	if o.logs, err = logging.Open(o.Stderr, logging.Config(o.Settings.Log)); err != nil {
+	if o.logs, err = telemetry.OpenLog(o.Stderr, telemetry.LogConfig(o.Settings.Log)); err != nil {
 		return err
 	}
 	o.Log = o.logs.Logger
@@ -60,7 +59,7 @@ func (o *Options) end(err error) {
 }
 
 // newTracer returns the tracer of a master or an agent, or nil if tracing is off.
-func (o *Options) newTracer(service, configuredHostname string) *tracing.Tracer {
+func (o *Options) newTracer(service, configuredHostname string) *telemetry.Tracer {
 	if o.spans == nil {
 		return nil
 	}
@@ -71,7 +70,7 @@ func (o *Options) newTracer(service, configuredHostname string) *tracing.Tracer 
 	limits := sdktrace.NewSpanLimits()
 	limits.AttributeValueLengthLimit = 255
 	host, _ := hostname(configuredHostname) // the daemon doesn't start without one
-	return tracing.New(sdktrace.NewTracerProvider(
+	return telemetry.NewTracer(sdktrace.NewTracerProvider(
 		sdktrace.WithSpanProcessor(o.spans), sdktrace.WithSampler(sdktrace.ParentBased(sampler)), sdktrace.WithRawSpanLimits(limits),
 		sdktrace.WithResource(resource.NewSchemaless(
 			attribute.String("service.name", service), attribute.String("service.version", version.Mezzo()), attribute.String("host.name", host),

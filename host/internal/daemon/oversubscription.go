@@ -7,7 +7,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	pluginoversubscription "github.com/mezzo-cluster/mezzo/host/internal/plugin/oversubscription"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/oversubscription"
 )
@@ -54,7 +53,7 @@ func (a *agentDaemon) estimate(ctx context.Context, p *plugin.Plugin) (agent.Est
 	for i, id := range ids {
 		request.Containers[i].Usage = usageForEstimate(usage[id])
 	}
-	e, revocable, err := pluginoversubscription.Estimate(ctx, p, request)
+	e, revocable, err := plugin.Estimate(ctx, p, request)
 	if err != nil {
 		return agent.Estimated{}, 0, err
 	}

@@ -9,8 +9,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
-	pluginlogger "github.com/mezzo-cluster/mezzo/host/internal/plugin/logger"
-	pluginsecret "github.com/mezzo-cluster/mezzo/host/internal/plugin/secret"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -51,10 +49,10 @@ func (a *agentDaemon) addPlugins(c *launcher.Config) {
 		c.Hooks = a.hooks.Chain
 	}
 	for _, p := range a.plugins.Of(kind.Secret) {
-		c.Secrets = pluginsecret.New(p)
+		c.Secrets = plugin.NewSecretResolver(p)
 	}
 	c.Loggers = map[string]logger.Logger{}
 	for _, p := range a.plugins.Of(kind.Logger) {
-		c.Loggers[p.Spec().Name] = pluginlogger.New(p)
+		c.Loggers[p.Spec().Name] = plugin.NewLogger(p)
 	}
 }

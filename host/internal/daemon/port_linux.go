@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/keptport"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // listenShared listens on an address that another socket of this user may have been bound to, but on which nobody listens. Only
@@ -24,7 +24,7 @@ func listenShared(address string) (net.Listener, error) {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: os.NewSyscallError("bind", unix.EADDRINUSE)}
 	}
 	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return withDescriptor(c, keptport.Share)
+		return withDescriptor(c, listener.SharePort)
 	}}
 	return config.Listen(context.Background(), "tcp", address)
 }
@@ -32,17 +32,17 @@ func listenShared(address string) (net.Listener, error) {
 // keepPort returns a socket that is bound to a listener's address and doesn't listen. While some process has it, only this user
 // can listen there. It returns nil where the user can't be relied on.
 func keepPort(l net.Listener) (*os.File, error) {
-	listener, ok := l.(*net.TCPListener)
+	tcp, ok := l.(*net.TCPListener)
 	if os.Geteuid() != 0 || !ok {
 		return nil, nil //nolint:nilnil // as said above
 	}
-	raw, err := listener.SyscallConn()
+	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
 	var kept *os.File
 	err = withDescriptor(raw, func(fd int) (err error) {
-		kept, err = keptport.BindLike(fd)
+		kept, err = listener.KeepPortOf(fd)
 		return err
 	})
 	if err != nil {
@@ -61,7 +61,7 @@ func keepMasterPort(address string) (*os.File, *net.TCPAddr) {
 	if err != nil {
 		return nil, nil
 	}
-	kept, err := keptport.Bind(to)
+	kept, err := listener.KeepPort(to)
 	if err != nil {
 		return nil, nil
 	}

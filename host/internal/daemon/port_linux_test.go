@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/keptport"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // bindAs binds a socket to an address as another user would.
@@ -33,7 +33,7 @@ func bindAs(uid int, address *net.TCPAddr) error {
 		}
 		defer unix.Close(fd)
 		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
-		_ = keptport.Share(fd)
+		_ = listener.SharePort(fd)
 		result <- unix.Bind(fd, to)
 	}()
 	return <-result

@@ -4,13 +4,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 )
 
 // now returns the current time on both clocks.
-func now() clock.Time {
+func now() loop.Time {
 	t := time.Now()
-	return clock.Time{Wall: t.UTC(), Mono: t.Sub(origin)}
+	return loop.Time{Wall: t.UTC(), Mono: t.Sub(origin)}
 }
 
 var origin = time.Now()

@@ -12,17 +12,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // launchedBy returns the tasks that a message launches, and their executor, whose ID is empty for command tasks.
-func launchedBy(msg *linkv1.ToAgent) (tasks []tracing.Key, executor tracing.Key) {
+func launchedBy(msg *linkv1.ToAgent) (tasks []telemetry.SpanKey, executor telemetry.SpanKey) {
 	framework, id, launched := msg.Launches()
 	for _, task := range launched {
-		tasks = append(tasks, tracing.Key{Framework: framework, Task: task})
+		tasks = append(tasks, telemetry.SpanKey{Framework: framework, Task: task})
 	}
-	return tasks, tracing.Key{Framework: framework, Executor: id}
+	return tasks, telemetry.SpanKey{Framework: framework, Executor: id}
 }
 
 // passTrace adds the trace of a framework's call to the message that launches its task.
@@ -32,7 +32,7 @@ func (m *masterDaemon) passTrace(msg *linkv1.ToAgent) {
 	}
 	tasks, _ := launchedBy(msg)
 	for _, task := range tasks {
-		if parent := tracing.Parent(m.tracer.Take(context.Background(), task)); parent != "" {
+		if parent := telemetry.TraceParent(m.tracer.Take(context.Background(), task)); parent != "" {
 			msg.Traceparent = parent
 		}
 	}
@@ -63,21 +63,21 @@ func (a *agentDaemon) endTrace(u *linkv1.StatusUpdate) {
 	if proto.Unmarshal(u.GetStatus(), s) != nil || s.GetState() != mesos.TaskState_TASK_RUNNING && !master.Terminal(s.GetState()) {
 		return
 	}
-	span := trace.SpanFromContext(a.tracer.Take(context.Background(), tracing.Key{Framework: u.GetFrameworkId(), Task: s.GetTaskId().GetValue()}))
+	span := trace.SpanFromContext(a.tracer.Take(context.Background(), telemetry.SpanKey{Framework: u.GetFrameworkId(), Task: s.GetTaskId().GetValue()}))
 	var failure error
 	if s.GetState() != mesos.TaskState_TASK_RUNNING && s.GetState() != mesos.TaskState_TASK_FINISHED {
 		failure = fmt.Errorf("%v: %s", s.GetState(), s.GetMessage())
 	}
-	tracing.End(span, failure)
+	telemetry.EndSpan(span, failure)
 }
 
 // tracedContainers launches containers in the traces of their tasks.
 type tracedContainers struct {
 	effect.Containers
-	tracer *tracing.Tracer // may be nil
+	tracer *telemetry.Tracer // may be nil
 }
 
 func (c tracedContainers) Launch(ctx context.Context, s containerizer.Spec) error {
-	ctx = c.tracer.Take(ctx, tracing.Key{Framework: s.Framework, Executor: s.Executor})
-	return c.Containers.Launch(c.tracer.Resume(ctx, tracing.Key{Framework: s.Framework, Task: s.Task}), s)
+	ctx = c.tracer.Take(ctx, telemetry.SpanKey{Framework: s.Framework, Executor: s.Executor})
+	return c.Containers.Launch(c.tracer.Resume(ctx, telemetry.SpanKey{Framework: s.Framework, Task: s.Task}), s)
 }

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -121,7 +121,7 @@ func (m *Master) connectAgent(a *Agent, id ConnID, again bool) {
 // recoverFrameworks adds the agent's frameworks that the master doesn't know.
 func (m *Master) recoverFrameworks(agent string, r *registration) {
 	r.principals = map[string]string{}
-	work.Each(m.budget, r.frameworks, func(rf *reportedFramework) {
+	loop.Each(m.budget, r.frameworks, func(rf *reportedFramework) {
 		info := rf.info
 		r.principals[info.GetId().GetValue()] = info.GetPrincipal()
 		m.evictClaimant(info, r.peer)
@@ -158,7 +158,7 @@ func (m *Master) recoverFramework(agent string, rf *reportedFramework) {
 // tellFrameworks tells a returning agent which of its frameworks have been removed, and sends the new
 // description of those that have changed. It skips frameworks whose id belongs to another principal.
 func (m *Master) tellFrameworks(agent string, r *registration) {
-	work.Each(m.budget, r.frameworks, func(rf *reportedFramework) {
+	loop.Each(m.budget, r.frameworks, func(rf *reportedFramework) {
 		id := rf.info.GetId().GetValue()
 		f := m.frameworks.get(id)
 		if f == nil {
@@ -183,7 +183,7 @@ func (m *Master) tellFrameworks(agent string, r *registration) {
 func (m *Master) adoptTasks(agent string, r *registration, back *[]taskRef) {
 	m.budget.Then(func() { m.forgetOrphans(agent) }) // the agent has just reported the current ones
 	m.reconcileExecutors(agent, r)
-	work.Each(m.budget, r.tasks, func(rt *reportedTask) {
+	loop.Each(m.budget, r.tasks, func(rt *reportedTask) {
 		ref := rt.taskRef
 		f := m.frameworks.get(ref.framework)
 		if rt.proven = m.isProven(f, agent, rt); rt.proven {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -108,7 +108,7 @@ func (m *Master) callOf(f *Framework, ev Call) {
 	case scheduler.Call_ACKNOWLEDGE:
 		m.acknowledge(f, c.GetAcknowledge())
 		if len(ev.More) > 0 {
-			work.Each(m.budget, ev.More, func(c *scheduler.Call) { m.acknowledge(f, c.GetAcknowledge()) })
+			loop.Each(m.budget, ev.More, func(c *scheduler.Call) { m.acknowledge(f, c.GetAcknowledge()) })
 		}
 	case scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS:
 		m.acknowledgeOperation(f, c.GetAcknowledgeOperationStatus())
@@ -249,7 +249,7 @@ func (m *Master) message(f *Framework, call *scheduler.Call_Message) {
 // request forwards a framework's resource requests to the allocator.
 func (m *Master) request(f *Framework, requests []*mesos.Request) {
 	m.count(countResourceRequest)
-	work.Each(m.budget, requests, func(r *mesos.Request) {
+	loop.Each(m.budget, requests, func(r *mesos.Request) {
 		parts := conversion.Parts(r.GetResources())
 		m.weighParts(parts)
 		if parts > conversion.MaxParts || proto.Size(r) > linkv1.MaxOrder { // it has to fit into a message to the allocator

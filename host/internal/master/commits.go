@@ -1,7 +1,7 @@
 package master
 
 import (
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
@@ -45,7 +45,7 @@ func (ev Committed) handle(m *Master) {
 		c.then()
 	}
 	if len(c.replies) > 0 {
-		work.Each(m.budget, c.replies, func(id ReplyID) { m.reply(id, ReplyOK, "") })
+		loop.Each(m.budget, c.replies, func(id ReplyID) { m.reply(id, ReplyOK, "") })
 	}
 }
 
@@ -88,7 +88,7 @@ func (m *Master) takeTurn(agent string, do func()) {
 		case len(t.waiting) == 0:
 			delete(m.turns, agent)
 		default:
-			m.takeTurn(agent, work.Pop(&t.waiting))
+			m.takeTurn(agent, loop.Pop(&t.waiting))
 		}
 		return true
 	})

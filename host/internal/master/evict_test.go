@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -93,7 +93,7 @@ func TestEventsDuringEviction(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			for after := 0; ; after++ {
-				r, conn, agent, thief := stolen(t, tasks, func(c *Config) { c.StepBudget = work.MaxPiece + 5 })
+				r, conn, agent, thief := stolen(t, tasks, func(c *Config) { c.StepBudget = loop.MaxPiece + 5 })
 				r.paced = true
 				c := r.connect("instance-h2")
 				r.say(c, registering(agentInfo("", "h2"), linkTasks("F1", "", tasks), of("web", "F1")))

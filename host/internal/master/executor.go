@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -181,14 +181,14 @@ func (r *report) readExecutors(all []*linkv1.Executor) error {
 // reconcileExecutors makes the master's executors on a returning agent those that the agent reports.
 func (m *Master) reconcileExecutors(agent string, r *registration) {
 	reported := make(map[string]bool, len(r.executors))
-	work.Each(m.budget, r.executors, func(e reportedExecutor) { reported[executorKey(e.Framework, agent, e.ID)] = true })
+	loop.Each(m.budget, r.executors, func(e reportedExecutor) { reported[executorKey(e.Framework, agent, e.ID)] = true })
 	m.executorsOn.each(agent, func(e *Executor) {
 		if !reported[e.key()] || !m.isOwners(r, m.frameworks.get(e.Framework)) {
 			m.dropExecutor(e)
 			m.executorFailure(m.agents.get(agent), e.Framework, e.ID, -1)
 		}
 	})
-	work.Each(m.budget, r.executors, func(re reportedExecutor) {
+	loop.Each(m.budget, r.executors, func(re reportedExecutor) {
 		e := re.Executor
 		e.Agent = agent
 		f := m.frameworks.get(e.Framework)

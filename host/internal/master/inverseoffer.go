@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/allocator"
@@ -69,7 +69,7 @@ func (m *Master) inverseTimer(string) {
 		if a := m.agents.get(*id); a == nil || a.Maintenance == nil {
 			m.scheduledAgents.remove(*id)
 		} else {
-			work.Each(m.budget, slices.Clone(a.Uses), func(u Use) { m.askToLeave(u.Framework, *id) })
+			loop.Each(m.budget, slices.Clone(a.Uses), func(u Use) { m.askToLeave(u.Framework, *id) })
 		}
 		m.inverseOffersOn.each(*id, func(o *InverseOffer) {
 			if m.isObsolete(o) {
@@ -139,7 +139,7 @@ type inverseAnswer interface {
 
 // answerInverseOffers records an answer for operators. It ignores inverse offers that the framework doesn't hold.
 func (m *Master) answerInverseOffers(f *Framework, call inverseAnswer, answer allocatorv1.InverseOfferStatus_Status) {
-	work.Each(m.budget, call.GetInverseOfferIds(), func(id *mesos.OfferID) {
+	loop.Each(m.budget, call.GetInverseOfferIds(), func(id *mesos.OfferID) {
 		if held := m.inverseOffersOf.find(f.ID, id.GetValue()); held != nil && held.Outstanding {
 			o := *held
 			o.Outstanding, o.Answer, o.At, o.again = false, answer, m.now.Wall, m.now.Mono+m.filter(call.GetFilters()).Refuse

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 )
 
 // shutDownOrphans shuts a framework down on the agents where it has only orphans. It may take several steps.
 func (m *Master) shutDownOrphans(f *Framework) {
-	work.Each(m.budget, slices.Sorted(maps.Keys(m.orphans)), func(agent string) {
+	loop.Each(m.budget, slices.Sorted(maps.Keys(m.orphans)), func(agent string) {
 		a := m.agents.get(agent)
 		if a == nil || m.runsOn(f.ID, agent) {
 			return
@@ -26,7 +26,7 @@ func (m *Master) shutDownOrphans(f *Framework) {
 func (m *Master) killOrphan(ev KillTask) {
 	ref := taskRef{ev.Framework, ev.Task}
 	code, message := ReplyNotFound, NoTask
-	work.Each(m.budget, slices.Sorted(maps.Keys(m.orphans)), func(agent string) {
+	loop.Each(m.budget, slices.Sorted(maps.Keys(m.orphans)), func(agent string) {
 		o, a := m.orphans[agent], m.agents.get(agent)
 		if o == nil || a == nil {
 			return

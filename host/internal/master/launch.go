@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/secret"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -66,11 +66,11 @@ var stored = wire.Format{RefinedReservations: true, AllocationInfo: true}
 // add adds a valid task, and takes its secrets out of info.
 func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resources) {
 	info.Resources = wire.ToMesos(need, stored)
-	secrets := secret.Take(info)
+	secrets := taskinfo.TakeSecrets(info)
 	t := &Task{
 		Framework: x.f.ID, ID: info.GetTaskId().GetValue(), Agent: x.agent.ID, Encoded: encode(info), account: x.f.account,
 		Offered: x.offered, Launched: x.m.now.Wall.UnixMilli(), sent: x.f.sent,
-		extra:     int32(secret.Size(secrets) + len(x.caller)), //nolint:gosec // a call's size is limited
+		extra:     int32(taskinfo.SecretsSize(secrets) + len(x.caller)), //nolint:gosec // a call's size is limited
 		Resources: x.m.intern(need), State: mesos.TaskState_TASK_STAGING, UpdateState: mesos.TaskState_TASK_STAGING,
 		acknowledged: true, // there's nothing to acknowledge yet, and an executor could choose the zero UUID
 	}

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
@@ -53,7 +53,7 @@ func (ChangeMaintenance) subject(*Master) subject { return agentSubject(schedule
 func (ev ChangeMaintenance) handle(m *Master) {
 	m.inTurn(scheduleTurn, func() {
 		c, named := &scheduleChange{}, map[string]bool{}
-		work.Each(m.budget, ev.Machines, func(x registry.Machine) {
+		loop.Each(m.budget, ev.Machines, func(x registry.Machine) {
 			named[x.Key()] = true
 			c.add(ev.Action, x, m.machines.get(x.Key()))
 		})
@@ -115,8 +115,8 @@ func (m *Master) changeSchedule(c *scheduleChange, reply ReplyID) {
 	default:
 		m.commitSchedule(c.Pages(machinesPerCommit), func() {
 			m.info("maintenance schedule changed", slog.Int("changed", len(c.Put)), slog.Int("removed", len(c.Drop)))
-			work.Each(m.budget, c.Put, func(x registry.Machine) { m.machines.put(&x) })
-			work.Each(m.budget, c.Drop, func(key string) { m.machines.remove(key) })
+			loop.Each(m.budget, c.Put, func(x registry.Machine) { m.machines.put(&x) })
+			loop.Each(m.budget, c.Drop, func(key string) { m.machines.remove(key) })
 			m.agents.each("", func(a *Agent) { m.followSchedule(a.ID) })
 			m.replyWhenCommitted(reply)
 		})

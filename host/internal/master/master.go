@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -20,7 +19,7 @@ import (
 // for concurrent use.
 type Master struct {
 	cfg Config
-	now clock.Time
+	now loop.Time
 	out []Effect
 	// stopped is set once the epoch has ended. The master then ignores all events.
 	stopped bool
@@ -41,7 +40,7 @@ type Master struct {
 	sequence  uint64 // of the latest AllocatorUpdate
 	counted   *Counters
 	accounts  map[holder]*account
-	refusals  work.Complaints
+	refusals  loop.Complaints
 	launched  launchedBytes
 	caps      []shareCap
 	secret    []byte    // for proofs; empty if the registry has none
@@ -84,9 +83,9 @@ type Master struct {
 	interned   [8]resource.Resources
 	nextIntern int
 
-	budget *work.Budget
+	budget *loop.Budget
 	// backlogs has the unfinished work by subject, and queue the order in which subjects get their next step.
-	backlogs map[subject]*work.Backlog[Event]
+	backlogs map[subject]*loop.Backlog[Event]
 	queue    []queued
 	// reconcilingAgents counts the agents with a backlog.
 	reconcilingAgents int
@@ -97,10 +96,10 @@ const maxStepBytes = 1 << 20
 
 // New returns a Master for one epoch that starts with the contents of the registry. The first event should be
 // Started.
-func New(cfg Config, reg *registry.State, t clock.Time) *Master {
+func New(cfg Config, reg *registry.State, t loop.Time) *Master {
 	cfg = cfg.withDefaults()
 	m := &Master{
-		cfg: cfg, now: t, rev: 1, fresh: true, budget: work.NewBudget(cfg.StepBudget, maxStepBytes),
+		cfg: cfg, now: t, rev: 1, fresh: true, budget: loop.NewBudget(cfg.StepBudget, maxStepBytes),
 		leader: Leader{ID: cfg.ID, Epoch: cfg.Epoch, Info: cfg.Info, Started: cfg.Started, Elected: t.Wall},
 		region: cfg.Info.GetDomain().GetFaultDomain().GetRegion().GetName(), counted: &Counters{}, caps: capsOf(cfg.MaxAgentShare),
 		launched: launchedBytes{
@@ -110,7 +109,7 @@ func New(cfg Config, reg *registry.State, t clock.Time) *Master {
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),
 		waiting: map[string]int{}, excess: map[string]int{},
-		timers: map[TimerID]time.Duration{}, backlogs: map[subject]*work.Backlog[Event]{},
+		timers: map[TimerID]time.Duration{}, backlogs: map[subject]*loop.Backlog[Event]{},
 	}
 	m.tables.init(m)
 	m.recover(reg)
@@ -151,7 +150,7 @@ func (m *Master) recover(reg *registry.State) {
 
 // Step handles one event and returns the effects to carry out, in order. The caller may take several steps in a
 // row, but must publish State before it carries out their effects.
-func (m *Master) Step(t clock.Time, ev Event) []Effect {
+func (m *Master) Step(t loop.Time, ev Event) []Effect {
 	if m.stopped {
 		return nil
 	}

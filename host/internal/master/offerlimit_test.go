@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -180,7 +180,7 @@ func TestDestroyEndsWithASmallBudget(t *testing.T) {
 	shared, _ := json.Marshal(volume)
 	destroy := &mesos.Offer_Operation{Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: wire.ToMesos(volume, refined)}}
 	for _, room := range []int{5, 10, 20} {
-		r := newRig(t, func(c *Config) { c.StepBudget = work.MaxPiece + room })
+		r := newRig(t, func(c *Config) { c.StepBudget = loop.MaxPiece + room })
 		conn, agent := r.agent("h1")
 		info := tenant("shop")
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_SHARED_RESOURCES.Enum()})

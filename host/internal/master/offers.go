@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -193,7 +193,7 @@ func (m *Master) returnOffers(of *index[Offer], owner string, rescind bool) {
 
 // returnHeld takes back the listed offers if the framework holds them.
 func (m *Master) returnHeld(framework string, ids []*mesos.OfferID, filter *allocator.Filter) {
-	work.Each(m.budget, ids, func(id *mesos.OfferID) {
+	loop.Each(m.budget, ids, func(id *mesos.OfferID) {
 		if o := m.offers.get(id.GetValue()); o != nil && o.Framework == framework {
 			m.returnOffer(o, false, filter)
 		}

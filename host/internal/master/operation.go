@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -75,4 +75,4 @@ func (m *Master) failOperation(f *Framework, op *mesos.Offer_Operation, agent, m
 const maxMessage = 4096
 
 // truncate shortens a message that quotes too much of a call.
-func truncate(message string) string { return excerpt.Of(message, maxMessage) }
+func truncate(message string) string { return display.Excerpt(message, maxMessage) }

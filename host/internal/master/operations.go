@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -291,7 +291,7 @@ func (m *Master) end(before *Operation, s *linkv1.OperationStatus) *Operation {
 		m.counters().add(m.rev, "operations/"+state)
 		m.counters().add(m.rev, "operations/"+kind+"/"+state)
 	}
-	o.State, o.Message = endOf(s.GetState()), excerpt.Of(s.GetMessage(), maxOperationMessage)
+	o.State, o.Message = endOf(s.GetState()), display.Excerpt(s.GetMessage(), maxOperationMessage)
 	if len(s.GetUuid()) == len(o.StatusUUID) {
 		o.StatusUUID = [16]byte(s.GetUuid())
 	}
@@ -434,7 +434,7 @@ func (m *Master) reconcileOperations(f *Framework, ops []*scheduler.Call_Reconci
 		m.operationsOf.each(f.ID, func(o *Operation) { m.sendOperationStatus(o, o.Status()) })
 		return
 	}
-	work.Each(m.budget, ops, func(op *scheduler.Call_ReconcileOperations_Operation) {
+	loop.Each(m.budget, ops, func(op *scheduler.Call_ReconcileOperations_Operation) {
 		if o := m.operationsOf.find(f.ID, op.GetOperationId().GetValue()); o != nil {
 			m.sendOperationStatus(o, o.Status())
 			return

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -171,7 +171,7 @@ func (m *Master) forgetOrphans(agent string) {
 	}
 	if a := m.agents.get(agent); a != nil {
 		ending := slices.DeleteFunc(slices.Clone(a.Uses), func(u Use) bool { return u.Ending.IsEmpty() })
-		work.Each(m.budget, ending, func(u Use) { m.freeEnding(u.Framework, agent, u.Ending) })
+		loop.Each(m.budget, ending, func(u Use) { m.freeEnding(u.Framework, agent, u.Ending) })
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -62,7 +62,7 @@ type world struct {
 func newWorld(t *rapid.T) *world {
 	w := &world{rig: newRig(t, func(c *Config) {
 		// With so small a budget, nearly everything takes several steps.
-		c.StepBudget = rapid.SampledFrom([]int{work.MaxPiece + 5, work.MaxPiece + 20, 1000}).Draw(t, "budget")
+		c.StepBudget = rapid.SampledFrom([]int{loop.MaxPiece + 5, loop.MaxPiece + 20, 1000}).Draw(t, "budget")
 	})}
 	w.paced = true
 	for i := range 3 {

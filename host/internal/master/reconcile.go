@@ -1,7 +1,7 @@
 package master
 
 import (
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"google.golang.org/protobuf/proto"
@@ -14,7 +14,7 @@ func (m *Master) reconcile(f *Framework, tasks []*scheduler.Call_Reconcile_Task)
 		m.tasks.each(taskPrefix(f.ID), func(t *Task) { m.sendStatusOf(f, t, m.latest(t)) })
 		return
 	}
-	work.Each(m.budget, tasks, func(t *scheduler.Call_Reconcile_Task) {
+	loop.Each(m.budget, tasks, func(t *scheduler.Call_Reconcile_Task) {
 		if s := m.reconciled(f, t.GetTaskId().GetValue(), t.GetAgentId().GetValue()); s != nil {
 			m.sendStatus(f, s)
 		}
@@ -47,7 +47,7 @@ func (ev Reconcile) handle(m *Master) {
 	if len(ev.Tasks) == 0 {
 		m.count(countReconcileTasks)
 	}
-	work.Each(m.budget, ev.Tasks, func(asked Asked) {
+	loop.Each(m.budget, ev.Tasks, func(asked Asked) {
 		if !asked.Known {
 			if s := m.reconciled(f, asked.Task, asked.Agent); s != nil {
 				m.sendStatus(f, s)

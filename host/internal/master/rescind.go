@@ -1,7 +1,7 @@
 package master
 
 import (
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -20,7 +20,7 @@ const maxBeforeRescissions = 100
 func (Rescissions) subject(*Master) subject { return subject{kind: subjectAllocator} }
 
 func (ev Rescissions) handle(m *Master) {
-	work.Each(m.budget, ev.Batch, func(r allocator.Rescission) {
+	loop.Each(m.budget, ev.Batch, func(r allocator.Rescission) {
 		if !m.allocator.Ready || ev.Generation != m.allocator.Generation {
 			return
 		}

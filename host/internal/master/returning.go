@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"google.golang.org/protobuf/proto"
 )
@@ -14,7 +14,7 @@ import (
 // reconcileTasks reconciles the master's tasks on a returning agent with those that the agent reports.
 func (m *Master) reconcileTasks(agent string, r *registration) {
 	reported := make(map[taskRef]*reportedTask, len(r.tasks))
-	work.Each(m.budget, r.tasks, func(rt *reportedTask) { reported[rt.taskRef] = rt })
+	loop.Each(m.budget, r.tasks, func(rt *reportedTask) { reported[rt.taskRef] = rt })
 	m.tasksOn.each(agent, func(t *Task) {
 		f, ref := m.frameworks.get(t.Framework), t.ref()
 		t = m.editTask(ref)
@@ -77,7 +77,7 @@ func (m *Master) stopEndedTask(a *Agent, r *registration, rt *reportedTask) {
 
 // sendReturned tells frameworks that unreachable tasks have come back.
 func (m *Master) sendReturned(refs []taskRef) {
-	work.Each(m.budget, refs, func(ref taskRef) {
+	loop.Each(m.budget, refs, func(ref taskRef) {
 		f := m.frameworks.get(ref.framework)
 		t := m.tasks.get(taskKey(ref.framework, ref.task))
 		if f == nil || t == nil {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -66,13 +66,13 @@ func (o *reportedOperation) key() string { return hex.EncodeToString(o.GetUuid()
 // repeats how each has ended once it's registered.
 func (m *Master) returnOperations(agent string, r *registration) {
 	reported := make(map[string]bool, len(r.operations))
-	work.Each(m.budget, r.operations, func(ro *reportedOperation) { reported[ro.key()] = true })
+	loop.Each(m.budget, r.operations, func(ro *reportedOperation) { reported[ro.key()] = true })
 	m.operationsOn.each(agent, func(o *Operation) {
 		if !reported[o.key()] {
 			m.endUnreportedOperation(o)
 		}
 	})
-	work.Each(m.budget, r.operations, func(ro *reportedOperation) {
+	loop.Each(m.budget, r.operations, func(ro *reportedOperation) {
 		if o := m.operations.get(ro.key()); o == nil {
 			m.adoptOperation(agent, r.peer, ro)
 		} else if o.Agent == agent {

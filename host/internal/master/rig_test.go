@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -36,7 +36,7 @@ type rig struct {
 	t   failer
 	m   *Master
 	reg *registry.State
-	now clock.Time
+	now loop.Time
 	cfg Config
 
 	did     []Effect // of the last step, and of the steps that followed from it
@@ -76,7 +76,7 @@ func newRig(t failer, change ...func(*Config)) *rig {
 	for _, c := range change {
 		c(&cfg)
 	}
-	r := &rig{t: t, reg: registry.NewState(), now: clock.Time{Wall: testStart, Mono: time.Hour}, cfg: cfg}
+	r := &rig{t: t, reg: registry.NewState(), now: loop.Time{Wall: testStart, Mono: time.Hour}, cfg: cfg}
 	r.elect()
 	return r
 }

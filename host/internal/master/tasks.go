@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -195,7 +195,7 @@ func shortStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 		short.Uuid = nil
 	}
 	if s.Message != nil {
-		short.Message = proto.String(excerpt.Of(s.GetMessage(), maxStatuses/2))
+		short.Message = proto.String(display.Excerpt(s.GetMessage(), maxStatuses/2))
 	}
 	return short
 }

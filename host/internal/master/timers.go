@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
@@ -99,12 +99,12 @@ func (m *Master) prune() {
 		return
 	}
 	m.commit(subject{}, p, func() {
-		work.Each(m.budget, p.Unreachable, func(id string) {
+		loop.Each(m.budget, p.Unreachable, func(id string) {
 			m.unreachableAgents.remove(id)
 			m.identities.remove(id)
 			m.deactivations.remove(id)
 		})
-		work.Each(m.budget, p.Gone, func(id string) { m.goneAgents.remove(id) })
+		loop.Each(m.budget, p.Gone, func(id string) { m.goneAgents.remove(id) })
 		m.budget.Then(m.prune)
 	})
 }

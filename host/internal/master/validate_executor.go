@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/task/secret"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -31,7 +31,7 @@ func (x *acceptance) checkExecutor(e *mesos.ExecutorInfo, need resource.Resource
 	}
 	e.FrameworkId, e.Resources = &mesos.FrameworkID{Value: proto.String(x.f.ID)}, wire.ToMesos(own, stored)
 	public := proto.CloneOf(e)
-	secret.Take(&mesos.TaskInfo{Executor: public})
+	taskinfo.TakeSecrets(&mesos.TaskInfo{Executor: public})
 	next := &Executor{
 		Framework: x.f.ID, Agent: x.agent.ID, ID: e.GetExecutorId().GetValue(), Encoded: encode(public), Resources: own, account: x.f.account,
 	}
@@ -206,7 +206,7 @@ func (x *acceptance) checkGroup(op *mesos.Offer_Operation) (*launching, error) {
 	for i, t := range tasks {
 		t.Executor = e
 		l.add(x, t, needs[i])
-		_ = secret.Give(t, l.runs[i].GetSecrets()) // the next task needs the executor's secrets too, and copying the executor is slow
+		_ = taskinfo.GiveSecrets(t, l.runs[i].GetSecrets()) // the next task needs the executor's secrets too, and copying the executor is slow
 	}
 	return l, nil
 }

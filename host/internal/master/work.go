@@ -3,7 +3,7 @@ package master
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 )
 
 // A step touches a limited number of objects (Config.StepBudget). Reading an object of the state, changing one and
@@ -54,7 +54,7 @@ func (m *Master) dispatch(ev Event) {
 	}
 	b := m.backlogs[p]
 	if b == nil {
-		b = &work.Backlog[Event]{}
+		b = &loop.Backlog[Event]{}
 		m.backlogs[p] = b
 		m.queue = append(m.queue, queued{p, m.principalOf(p)})
 		if p.kind == subjectAgent {
@@ -66,7 +66,7 @@ func (m *Master) dispatch(ev Event) {
 }
 
 // toQueue returns what to add to a backlog for an event, or nil if there is no room.
-func (m *Master) toQueue(b *work.Backlog[Event], ev Event) Event {
+func (m *Master) toQueue(b *loop.Backlog[Event], ev Event) Event {
 	switch ev := ev.(type) {
 	case AgentMessage:
 		return m.toWait(ev)

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -334,7 +334,7 @@ func TestInvalidOffersAreNamedBriefly(t *testing.T) {
 // Adding an object to an index, or removing it, costs as much as reading one.
 func TestIndexesCountAsSteps(t *testing.T) {
 	t.Parallel()
-	m := New(testConfig(), registry.NewState(), clock.Time{})
+	m := New(testConfig(), registry.NewState(), loop.Time{})
 	m.offers.put(&Offer{ID: "o", Agent: "a", Framework: "f"})
 	m.offers.remove("o")
 	if n := m.Touched(); n != 4 {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -36,13 +36,13 @@ func (p *Plugin) WaitingConn() *Conn { return &Conn{plugin: p, wait: true} }
 // Invoke makes a call. The plugin's timeout applies to each attempt. If the last attempts time out, the error is that of
 // the one before them, because it says why the call was repeated.
 func (c *Conn) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	if !tracing.On(ctx) {
+	if !telemetry.Traced(ctx) {
 		return c.invoke(ctx, method, args, reply, opts...)
 	}
 	spec := c.plugin.Spec()
-	ctx, span := tracing.Start(ctx, spec.Kind+" "+spec.Name+" "+method[strings.LastIndexByte(method, '/')+1:])
-	err := c.invoke(metadata.AppendToOutgoingContext(ctx, tracing.Header, tracing.Parent(ctx)), method, args, reply, opts...)
-	tracing.End(span, err)
+	ctx, span := telemetry.StartSpan(ctx, spec.Kind+" "+spec.Name+" "+method[strings.LastIndexByte(method, '/')+1:])
+	err := c.invoke(metadata.AppendToOutgoingContext(ctx, telemetry.TraceHeader, telemetry.TraceParent(ctx)), method, args, reply, opts...)
+	telemetry.EndSpan(span, err)
 	return err
 }
 

@@ -4,8 +4,8 @@
 // exact file that it verified, asks it to describe itself, and configures it. [Plugin.Conn] then sends each call to
 // whatever process is current. A process that ends is restarted after a back-off; one that stops answering is killed
 // first. [Host.Reload] replaces a process without losing a call. The packages allocator, authorizer, isolator and
-// volume below this one implement the contracts of each kind of plugin.
+// volume below this one implement the larger contracts, and files such as loggerv1.go the small ones.
 //
 // No other package of the host knows hashicorp/go-plugin, which is used only for the handshake and the connection.
-// Package process runs programs; package supervise decides about restarts.
+// Package process runs programs.
 package plugin

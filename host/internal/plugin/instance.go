@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
@@ -191,7 +191,7 @@ func explain(s Spec, schema *pluginv1.Block, diagnostics []*pluginv1.Diagnostic)
 		diagnostics = diagnostics[:maxDiagnostics]
 	}
 	for _, d := range diagnostics {
-		d.Summary, d.Detail = excerpt.Of(d.GetSummary(), maxDiagnostic), excerpt.Of(d.GetDetail(), maxDiagnostic)
+		d.Summary, d.Detail = display.Excerpt(d.GetSummary(), maxDiagnostic), display.Excerpt(d.GetDetail(), maxDiagnostic)
 	}
 	if s.Config != nil && len(diagnostics) > 0 {
 		return s.Config.Explain(schema, diagnostics)

@@ -23,7 +23,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake/clientcert"
 )
@@ -256,7 +256,7 @@ func (l *link) noHandshake(err error) error {
 	case unrecognized:
 		line, _, _ = strings.Cut(line, "\n")
 		const most = 100
-		return fmt.Errorf("it printed %q, and the host expects %s", excerpt.Of(line, most), expected)
+		return fmt.Errorf("it printed %q, and the host expects %s", display.Excerpt(line, most), expected)
 	case err.Error() == late:
 		return fmt.Errorf("it didn't print what the host expects: %s", expected)
 	default:

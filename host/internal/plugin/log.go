@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // A plugin may log this many lines per second and in one burst. The rest is dropped and counted, so that a plugin gone
@@ -74,7 +74,7 @@ func (o *output) line(line []byte) {
 }
 
 func (o *output) remember(message string) {
-	o.tail = append(o.tail, excerpt.Of(message, maxTailLine))
+	o.tail = append(o.tail, display.Excerpt(message, maxTailLine))
 	if len(o.tail) > maxTail {
 		o.tail = o.tail[1:]
 	}

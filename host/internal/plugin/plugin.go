@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 )
 
 // Plugin is one plugin of a host, across all its processes. Its methods are safe for concurrent use.
@@ -25,7 +23,7 @@ type Plugin struct {
 
 	mu          sync.Mutex
 	spec        Spec
-	machine     *supervise.Machine
+	machine     *lifecycle
 	current     *instance    // nil while no process runs
 	described   *Description // of the current process, or the last one
 	lastErr     error        // why the last process ended or didn't start; kept when the next one runs
@@ -54,7 +52,7 @@ func newPlugin(o Options, s Spec, seed uint64) *Plugin {
 		reloads: make(chan reload),
 		done:    make(chan struct{}),
 		spec:    s,
-		machine: supervise.New(rand.New(rand.NewPCG(o.Seed, seed))),
+		machine: newLifecycle(rand.New(rand.NewPCG(o.Seed, seed))),
 	}
 }
 
@@ -108,7 +106,7 @@ func (p *Plugin) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", spec, err)
 	}
-	p.install(i, supervise.Started)
+	p.install(i, eventStarted)
 	return nil
 }
 
@@ -128,7 +126,7 @@ func (p *Plugin) runOnStart(ctx context.Context, i *instance) error {
 }
 
 // install makes a configured process the current one.
-func (p *Plugin) install(i *instance, event supervise.Event) {
+func (p *Plugin) install(i *instance, event lifeEvent) {
 	p.mu.Lock()
 	p.current, p.described, p.problem, p.failedSince = i, &i.description, "", time.Time{}
 	p.machine.Step(time.Now(), event)
@@ -144,16 +142,16 @@ func (p *Plugin) install(i *instance, event supervise.Event) {
 }
 
 // ended records that no process runs, and returns what to do next.
-func (p *Plugin) ended(err error) supervise.Action {
+func (p *Plugin) ended(err error) lifeAction {
 	p.mu.Lock()
 	p.current, p.lastErr, p.problem = nil, err, ""
-	action := p.machine.Step(time.Now(), supervise.Ended)
+	action := p.machine.Step(time.Now(), eventEnded)
 	if action.Alarm {
 		p.failedSince = time.Now()
 	}
 	state := p.machine.State()
 	p.mu.Unlock()
-	if state == supervise.Stopping {
+	if state == Stopping {
 		return action
 	}
 	p.logger.Warn("plugin is down", "state", string(state), "error", err.Error(), "retry_in", action.Wait.Round(time.Millisecond).String())

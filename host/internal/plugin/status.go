@@ -4,16 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 )
 
 // Status is the state of a plugin, for people.
 type Status struct {
-	Kind    string          `json:"kind"`
-	Name    string          `json:"name"`
-	State   supervise.State `json:"state"`
-	Version string          `json:"version,omitempty"`
+	Kind    string `json:"kind"`
+	Name    string `json:"name"`
+	State   State  `json:"state"`
+	Version string `json:"version,omitempty"`
 	// Contract is the newest service that both the plugin and this host support, such as
 	// mezzo.isolator.v1.IsolatorService.
 	Contract string `json:"contract,omitempty"`
@@ -55,9 +53,9 @@ func (h *Host) Problems() []string {
 	for _, s := range h.List() {
 		text := fmt.Sprintf("%s %q", s.Kind, s.Name)
 		switch {
-		case s.State != supervise.Ready && s.Error != "":
+		case s.State != Ready && s.Error != "":
 			text += " is " + strings.ReplaceAll(string(s.State), "_", " ") + ": " + oneLine(s.Error)
-		case s.State != supervise.Ready:
+		case s.State != Ready:
 			text += " is " + strings.ReplaceAll(string(s.State), "_", " ")
 		case s.Problem != "":
 			text += ": " + oneLine(s.Problem)

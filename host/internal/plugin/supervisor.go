@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 )
 
 // supervise monitors the plugin until ctx ends, and then stops it. The first start, successful or not, must be over.
@@ -52,7 +50,7 @@ func (p *Plugin) running() (*instance, time.Duration) {
 // restart starts the plugin after a back-off.
 func (p *Plugin) restart(ctx context.Context) {
 	p.mu.Lock()
-	action := p.machine.Step(time.Now(), supervise.Waited)
+	action := p.machine.Step(time.Now(), eventWaited)
 	p.mu.Unlock()
 	if action.Start {
 		if err := p.start(ctx); err != nil {
@@ -100,7 +98,7 @@ func (p *Plugin) halt() {
 	p.mu.Lock()
 	current := p.current
 	p.current, p.lastErr, p.problem = nil, errStopped, ""
-	p.machine.Step(time.Now(), supervise.Stop)
+	p.machine.Step(time.Now(), eventStop)
 	p.mu.Unlock()
 	p.route.set(nil)
 	if current != nil {
@@ -144,7 +142,7 @@ func (p *Plugin) replace(ctx context.Context, s Spec) (err error) {
 		// End streams before new ones are opened to the new process, so that only one process is active at a time.
 		old.endStreams()
 	}
-	p.install(i, supervise.Replaced)
+	p.install(i, eventReplaced)
 	if old != nil {
 		old.drain(p.options)
 		old.stop(p.options)

@@ -17,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 )
 
 // A killed plugin is restarted, and its checksum is verified each time. go-plugin's own checksum feature would reject
@@ -35,7 +34,7 @@ func TestKilledIsRestarted(t *testing.T) {
 	p := f.start(s)
 	for round := 1; round <= 3; round++ {
 		kill(t, p.Status().PID, syscall.SIGKILL)
-		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == supervise.Ready && s.Restarts == round })
+		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == round })
 		if _, err := authorize(t.Context(), p, "alice"); err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +64,7 @@ func TestRuntimeFolderRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	kill(t, p.Status().PID, syscall.SIGKILL)
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == supervise.Ready && s.Restarts == 1 })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
 	if _, err := authorize(t.Context(), p, "alice"); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +88,7 @@ func TestDiesDuringCall(t *testing.T) {
 	if _, err := authorize(t.Context(), p, "alice"); err == nil {
 		t.Fatal("the call succeeded, want an error")
 	}
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == supervise.Ready && s.Restarts == 1 })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
 	if got := f.logs.String(); !strings.Contains(got, "exit status 7") || !strings.Contains(got, "as asked for") {
 		t.Errorf("the log doesn't say how the process ended:\n%s", got)
 	}
@@ -113,7 +112,7 @@ func TestGrandchildHoldsOutput(t *testing.T) {
 	if !alive(children[0]) {
 		t.Error("the grandchild has ended, so the test proves nothing")
 	}
-	eventually(t, "the plugin is restarted", func() bool { return p.Status().State == supervise.Ready })
+	eventually(t, "the plugin is restarted", func() bool { return p.Status().State == Ready })
 	for _, pid := range childrenOf(t, p.Status().PID) {
 		t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
 	}
@@ -196,7 +195,7 @@ func TestStoppedPlugin(t *testing.T) {
 	p := f.start(spec(t, "authorizer", "good"))
 	first := p.Status().PID
 	kill(t, first, syscall.SIGSTOP)
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == supervise.Ready && s.Restarts == 1 })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
 	if alive(first) {
 		t.Error("the stopped process still exists")
 	}
@@ -243,7 +242,7 @@ func TestHangingCallEndsInTime(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "DeadlineExceeded") {
 		t.Errorf("got %v", err)
 	}
-	if s := p.Status(); s.State != supervise.Ready || s.RPCs[0].Errors != 1 {
+	if s := p.Status(); s.State != Ready || s.RPCs[0].Errors != 1 {
 		t.Errorf("got status %+v, want ready with one error", s)
 	}
 }
@@ -329,7 +328,7 @@ func TestNoDescriptorsLeak(t *testing.T) {
 		f := newFixture(t)
 		p := f.start(spec(t, "authorizer", "good"))
 		kill(t, p.Status().PID, syscall.SIGKILL)
-		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == supervise.Ready && s.Restarts == 1 })
+		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
 		f.Stop()
 	}
 	round()

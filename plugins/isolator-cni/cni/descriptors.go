@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/procfolder"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // maxDescriptors is how many descriptors of one container each look examines. A task can have millions at little cost to itself.
@@ -19,7 +19,7 @@ const maxDescriptors, fewDescriptors = 100_000, 64
 // portsOf examines up to most descriptors of a process. It returns the ports of those that are among the sockets, and how many it
 // has examined.
 func portsOf(pid, most int, sockets map[string]uint64) (ports []uint64, examined int) {
-	folder, err := os.Open(procfolder.Of(pid) + "/fd")
+	folder, err := os.Open(kernel.ProcFolder(pid) + "/fd")
 	if err != nil {
 		return nil, 0
 	}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -20,7 +20,7 @@ func TestNamespacesStayInTheirFolder(t *testing.T) {
 	t.Parallel()
 	i := &Isolator{data: t.TempDir()}
 	var mounts []byte
-	err := osthread.Run(func() (err error) {
+	err := kernel.OnOwnThread(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return err
 		}

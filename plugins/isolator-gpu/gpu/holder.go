@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/procfolder"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -37,7 +37,7 @@ func (i *Isolator) holders(uuid string, began time.Time) (pids []int) {
 			i.log.Warn("too many processes to check which of them have a GPU open; skipping the rest", "gpu", uuid, "processes", len(all))
 			break
 		}
-		process := procfolder.Of(pid)
+		process := kernel.ProcFolder(pid)
 		names, _ := cgroupNames(process) // it may have ended
 		if i.ledger.intrudes(uuid, names) && hasOpen(process, devices, deadline) && !isAdministrator(process) {
 			pids = append(pids, pid)

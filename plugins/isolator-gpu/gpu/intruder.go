@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/procfolder"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // errKept means that a GPU was passed on by the task that had it.
@@ -61,7 +61,7 @@ func (i *Isolator) inspect(uuid string, pid int, deadline time.Time) (intruder, 
 	names, err := i.ledger.placeOf(pid)
 	container, free := i.ledger.judge(uuid, names)
 	if container != "" {
-		if !hasOpen(procfolder.Of(pid), i.ledger.ownDevices(uuid), deadline) {
+		if !hasOpen(kernel.ProcFolder(pid), i.ledger.ownDevices(uuid), deadline) {
 			return true, free, os.ErrProcessDone
 		}
 		i.log.Warn("killing a process that uses a GPU that its container wasn't given", "gpu", uuid, "container", container, "pid", pid)
@@ -79,8 +79,8 @@ func cgroupNames(process string) ([]string, error) {
 // placeOf is like cgroupNames, but if the process seems to be in no container, it returns the names of the closest ancestor that is in one.
 // With cgroups version 1, a process appears in the top cgroups once its first thread begins to exit, although its other threads keep running.
 //
-// procfolder.Of can't replace this: a process that keeps starting and ending threads can make it choose one that is exiting, and would
-// then pass for a program outside of containers. holders uses procfolder.Of anyway, because only a running thread shows the descriptors.
+// kernel.ProcFolder can't replace this: a process that keeps starting and ending threads can make it choose one that is exiting, and would
+// then pass for a program outside of containers. holders uses kernel.ProcFolder anyway, because only a running thread shows the descriptors.
 func (l *ledger) placeOf(pid int) ([]string, error) {
 	names, err := cgroupNames(fmt.Sprint("/proc/", pid))
 	for err == nil && pid > 1 && !l.knowsAny(names) {

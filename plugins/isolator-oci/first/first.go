@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/rlimit"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/stopping"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
@@ -138,7 +138,7 @@ func (c *Command) start() (pid int, err error) {
 		return 0, err
 	}
 	for name, limit := range c.Rlimits {
-		resource, _ := rlimit.Number(name) // the plugin has checked the name
+		resource, _ := kernel.RlimitNumber(name) // the plugin has checked the name
 		if err := syscall.Setrlimit(resource, &limit); err != nil {
 			fmt.Fprintf(os.Stderr, "isolator-oci: set %s: %v\n", name, err)
 			return 0, err

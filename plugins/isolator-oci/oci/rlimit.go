@@ -10,7 +10,7 @@ import (
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"github.com/mezzo-cluster/mezzo/internal/rlimit"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -23,7 +23,7 @@ func splitRlimits(wanted []isolator.Rlimit) (command map[string]syscall.Rlimit, 
 		command[l.Type] = syscall.Rlimit{Cur: l.Soft, Max: l.Hard}
 	}
 	for _, name := range slices.Sorted(maps.Keys(command)) {
-		resource, known := rlimit.Number(name)
+		resource, known := kernel.RlimitNumber(name)
 		if !known {
 			return nil, nil, sdk.Errorf(sdk.InvalidArgument, "unknown limit %.40q", name)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/mezzo-cluster/mezzo/internal/safejson"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // printable keeps the texts of tasks and catalogs from controlling the terminal.
@@ -29,7 +29,7 @@ func (a *app) show(value any, plain func()) error {
 		plain()
 		return nil
 	}
-	return safejson.Print(os.Stdout, value)
+	return display.PrintJSON(os.Stdout, value)
 }
 
 // table prints a row for each item, or nothing.

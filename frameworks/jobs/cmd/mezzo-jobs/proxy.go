@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/balancer"
 	"github.com/mezzo-cluster/mezzo/internal/journal"
-	"github.com/mezzo-cluster/mezzo/internal/keptport"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 func (a *app) newProxy() *cobra.Command {
@@ -25,7 +25,7 @@ func (a *app) newProxy() *cobra.Command {
 			}
 			defer l.Close()
 			log.SetOutput(journal.WithoutWaiting(os.Stderr, newLogger)) // while the proxy waits for its log, it keeps old endpoints
-			keptport.Localhost(l.Addr(), slog.Default(), func(kept *os.File) error {
+			listener.KeepLocalhost(l.Addr(), slog.Default(), func(kept *os.File) error {
 				context.AfterFunc(ctx, func() { kept.Close() })
 				return nil
 			})

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // maxFailure limits the reason why a container never started, in bytes. Nobody is charged for it, and each byte can take six in the record.
@@ -55,7 +55,7 @@ func (l *Life) advance(event containerizer.Event) {
 			l.end.Limitation = &e.Limitation
 		}
 	case containerizer.Failed:
-		l.end.At, l.end.Failure = time.Now(), "Failed to launch container: "+excerpt.Ends(e.Message, maxFailure)
+		l.end.At, l.end.Failure = time.Now(), "Failed to launch container: "+display.Ends(e.Message, maxFailure)
 		l.ended.reach()
 	case containerizer.Exited:
 		if l.end.At = time.Now(); e.Known {

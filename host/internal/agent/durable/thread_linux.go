@@ -3,7 +3,7 @@ package durable
 import (
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // copyFilesToIdleThread starts a thread that has its own copies of all open files, and reports whether that worked. The copies are
@@ -11,7 +11,7 @@ import (
 func copyFilesToIdleThread() bool {
 	copied := make(chan bool)
 	// It must not be the first thread: /proc/self/fd would show the copies, and code that is still running would open the wrong files.
-	go osthread.Run(func() error { //nolint:errcheck // it never returns
+	go kernel.OnOwnThread(func() error { //nolint:errcheck // it never returns
 		copied <- syscall.Unshare(syscall.CLONE_FILES) == nil
 		select {}
 	})

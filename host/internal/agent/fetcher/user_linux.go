@@ -8,12 +8,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // openAs is like openRegular, but with the rights of a user who has the given user and group ID.
 func openAs(id uint32, name string) (file *os.File, err error) {
-	err = osthread.Run(func() (err error) {
+	err = kernel.OnOwnThread(func() (err error) {
 		if err = switchThread(uintptr(id)); err == nil {
 			file, err = openRegular(name)
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -144,7 +144,7 @@ func (s *Subscription) Call(c *resourceprovider.Call) (err error) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s", ErrInvalid, excerpt.Of(err.Error(), maxMessage))
+		return fmt.Errorf("%w: %s", ErrInvalid, display.Excerpt(err.Error(), maxMessage))
 	}
 	s.post(e)
 	return nil
@@ -165,7 +165,7 @@ func (s *Subscription) readState(u *resourceprovider.Call_UpdateState) (e agent.
 
 func (s *Subscription) readStatus(uuid *mesos.UUID, m *mesos.OperationStatus) (e agent.ProviderStatus, err error) {
 	e = agent.ProviderStatus{
-		Provider: s.id(), Operation: uuid.GetValue(), Status: m.GetUuid().GetValue(), State: m.GetState(), Message: excerpt.Of(m.GetMessage(), maxMessage),
+		Provider: s.id(), Operation: uuid.GetValue(), Status: m.GetUuid().GetValue(), State: m.GetState(), Message: display.Excerpt(m.GetMessage(), maxMessage),
 	}
 	switch {
 	case len(e.Operation) != 16 || len(e.Status) > 16:

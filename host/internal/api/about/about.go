@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/logging"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -53,7 +53,7 @@ type Daemon struct {
 	// LogFile is the path of the log. It is empty if there is no file.
 	LogFile string
 	// Level is the log's level.
-	Level *logging.Level
+	Level *telemetry.Level
 	// Audit records changes of the level, and profiles.
 	Audit *auth.Auditor
 	// Started is when the daemon started.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/executortoken"
+	state "github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
@@ -21,7 +21,7 @@ const claimExecutorUser = "executor_user"
 // executorOf authenticates an executor by its token. Its requests count against the limits of its framework's principal.
 func (e *Endpoints) executorOf(r *http.Request) (auth.Principal, error) {
 	token, _ := auth.Bearer(r)
-	if !executortoken.Is(token) {
+	if !state.IsExecutorToken(token) {
 		return auth.Anonymous, auth.ErrNoCredentials
 	}
 	s, err := e.currentState()

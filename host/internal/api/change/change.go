@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -131,7 +131,7 @@ func (s *Sender) authorize(ctx context.Context, c Change) error {
 	}
 	if c.Object != "" {
 		s.audit.Record(ctx, auth.Entry{
-			Principal: c.Who, Address: c.Address, Action: c.Name, Object: c.Object, Denied: excerpt.List(decision.Denied),
+			Principal: c.Who, Address: c.Address, Action: c.Name, Object: c.Object, Denied: display.List(decision.Denied),
 			Revision: decision.Revision, Told: decision.Refusal == nil || endpoint.IsForbidden(decision.Refusal),
 		})
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // Error is an HTTP error response: a status and one line of text.
@@ -29,7 +29,7 @@ const maxText = 8 << 10
 
 // Errorf returns an Error with a formatted text, which is cut off if it's very long.
 func Errorf(status int, format string, args ...any) *Error {
-	return &Error{Status: status, Text: excerpt.Of(fmt.Sprintf(format, args...), maxText)}
+	return &Error{Status: status, Text: display.Excerpt(fmt.Sprintf(format, args...), maxText)}
 }
 
 // BadRequest returns a 400.

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -26,11 +26,11 @@ import (
 // withOffers returns a state in which one framework has n offers, each with 500 ranges of ports.
 func withOffers(t *testing.T, n int) *master.State {
 	t.Helper()
-	m := master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{})
+	m := master.New(master.Config{ID: "m"}, registry.NewState(), loop.Time{})
 	step := func(ev master.Event) {
-		for _, effect := range m.Step(clock.Time{}, ev) {
+		for _, effect := range m.Step(loop.Time{}, ev) {
 			if c, ok := effect.(master.Commit); ok {
-				m.Step(clock.Time{}, master.Committed{ID: c.ID})
+				m.Step(loop.Time{}, master.Committed{ID: c.ID})
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -168,7 +168,7 @@ func (l *machineList) target(action master.MaintenanceAction, needs authorizer.A
 	}
 	machines := l.machines
 	return &target{
-		name: "machines " + cmp.Or(excerpt.List(names), "(none)"), needs: pages,
+		name: "machines " + cmp.Or(display.List(names), "(none)"), needs: pages,
 		event: func(_ string, reply master.ReplyID) master.Event {
 			return master.ChangeMaintenance{Action: action, Machines: machines, Reply: reply}
 		},

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -26,7 +26,7 @@ func viewOfSchedule(t *testing.T, n int) *view.Viewer {
 		m := registry.Machine{Hostname: fmt.Sprintf("node-%0200d", i)}
 		s.Machines[m.Key()] = m
 	}
-	v, err := view.New(t.Context(), auth.NewControl(nil), auth.Principal{}, master.New(master.Config{ID: "m"}, s, clock.Time{}).State())
+	v, err := view.New(t.Context(), auth.NewControl(nil), auth.Principal{}, master.New(master.Config{ID: "m"}, s, loop.Time{}).State())
 	if err != nil {
 		t.Fatal(err)
 	}

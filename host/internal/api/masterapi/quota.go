@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -63,7 +63,7 @@ func rolesTarget(action authorizer.Action, changes map[string]string, plan func(
 		need.Objects, names[i] = append(need.Objects, &auth.Role{Name: role}), fmt.Sprintf("role %s (%s)", auth.ID(role), changes[role])
 	}
 	return &target{
-		name: excerpt.List(names), needs: []view.Permission{need},
+		name: display.List(names), needs: []view.Permission{need},
 		plan: func(s *master.State) (err error) {
 			ev, err = plan(s)
 			return err

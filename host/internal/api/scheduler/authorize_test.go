@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -27,7 +27,7 @@ func (mute) Authorize(context.Context, authorizer.Request) (authorizer.Answer, e
 // An offer that is made after the authorizer was asked may be for a role and an agent that it wasn't asked about.
 func TestNothingIsLaunchedOnLaterOffers(t *testing.T) {
 	t.Parallel()
-	m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{})}
+	m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), loop.Time{})}
 	e := &Endpoint{Config: Config{Control: auth.NewControl(mute{}), Changes: change.NewSender(m, nil, nil, nil)}}
 	launch := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
 		TaskInfos: []*mesos.TaskInfo{{TaskId: &mesos.TaskID{Value: proto.String("t")}}},

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -162,7 +162,7 @@ func launched(call *scheduler.Call) string {
 		}
 	}
 	if len(others) > 0 {
-		return framework(call) + " tasks " + excerpt.List(ids) + " operations " + excerpt.List(others)
+		return framework(call) + " tasks " + display.List(ids) + " operations " + display.List(others)
 	}
-	return framework(call) + " tasks " + excerpt.List(ids)
+	return framework(call) + " tasks " + display.List(ids)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -36,7 +36,7 @@ type Config struct {
 	// Decorate is nil without hooks.
 	Decorate Decorator
 	// Tracer is nil if tracing is off.
-	Tracer *tracing.Tracer
+	Tracer *telemetry.Tracer
 	// Calls reads the calls of clients.
 	Calls     *endpoint.Calls
 	Throttles Throttles
@@ -239,7 +239,7 @@ func (e *Endpoint) call(w http.ResponseWriter, r *http.Request, who auth.Princip
 	e.streams.counts.call(framework.ID, call)
 	c := caller{who, framework.ID, framework.Principal}
 	switch {
-	case call.GetType() == scheduler.Call_ACKNOWLEDGE && r.Header.Get(tracing.Header) == "":
+	case call.GetType() == scheduler.Call_ACKNOWLEDGE && r.Header.Get(telemetry.TraceHeader) == "":
 		err = e.acknowledge(r, c, id, call)
 	case call.GetType() == scheduler.Call_RECONCILE && isLarge(state, c.framework, call.GetReconcile()):
 		err = e.reconcile(r, c, id, call.GetReconcile())

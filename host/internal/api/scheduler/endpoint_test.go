@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
@@ -38,9 +38,9 @@ func (m *stepped) Enqueue(context.Context, master.Event) error {
 
 func (m *stepped) subscribe(id string) {
 	info := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}}
-	for _, effect := range m.machine.Step(clock.Time{}, master.Subscribe{Stream: master.StreamID(id), Info: info}) {
+	for _, effect := range m.machine.Step(loop.Time{}, master.Subscribe{Stream: master.StreamID(id), Info: info}) {
 		if commit, ok := effect.(master.Commit); ok {
-			m.machine.Step(clock.Time{}, master.Committed{ID: commit.ID})
+			m.machine.Step(loop.Time{}, master.Committed{ID: commit.ID})
 		}
 	}
 }
@@ -49,7 +49,7 @@ func (m *stepped) subscribe(id string) {
 // meantime.
 func TestWaitingCallsKeepNoState(t *testing.T) {
 	t.Parallel()
-	m, replies := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{})}, change.NewReplies()
+	m, replies := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), loop.Time{})}, change.NewReplies()
 	e := New(Config{
 		Master: m, Changes: change.NewSender(m, auth.NewAuditor(slog.New(slog.DiscardHandler)), replies, nil),
 		Control: auth.NewControl(nil), Calls: endpoint.NewCalls(),
@@ -75,7 +75,7 @@ func TestHeavySubscriptionsCountUntilAnswered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var queued atomic.Int64
-		m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{}), queued: func() { queued.Add(1) }}
+		m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), loop.Time{}), queued: func() { queued.Add(1) }}
 		e := New(Config{
 			Master: m, Changes: change.NewSender(m, auth.NewAuditor(slog.New(slog.DiscardHandler)), change.NewReplies(), nil),
 			Control: auth.NewControl(nil), Calls: endpoint.NewCalls(), Log: slog.New(slog.DiscardHandler),

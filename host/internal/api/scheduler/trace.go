@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -16,20 +16,20 @@ const maxTraced = 100
 
 // sendTraced is send with a span. Routine calls, which the audit log leaves out too, get one only if the framework asks for it.
 func (e *Endpoint) sendTraced(r *http.Request, c caller, stream master.StreamID, call *scheduler.Call) error {
-	if e.Tracer == nil || typeOf(call).object == nil && r.Header.Get(tracing.Header) == "" {
+	if e.Tracer == nil || typeOf(call).object == nil && r.Header.Get(telemetry.TraceHeader) == "" {
 		return e.send(r, c, stream, call)
 	}
-	ctx, span := e.Tracer.Begin(r.Context(), r.Header.Get(tracing.Header), call.GetType().String(),
+	ctx, span := e.Tracer.Begin(r.Context(), r.Header.Get(telemetry.TraceHeader), call.GetType().String(),
 		attribute.String("mezzo.framework", c.framework), attribute.String("mezzo.principal", c.who.Name))
 	room := maxTraced
 	for _, op := range call.GetAccept().GetOperations() {
 		for _, t := range slices.Concat(op.GetLaunch().GetTaskInfos(), op.GetLaunchGroup().GetTaskGroup().GetTasks()) {
 			if room--; room >= 0 && span.IsRecording() {
-				e.Tracer.Keep(tracing.Key{Framework: c.framework, Task: t.GetTaskId().GetValue()}, span)
+				e.Tracer.Keep(telemetry.SpanKey{Framework: c.framework, Task: t.GetTaskId().GetValue()}, span)
 			}
 		}
 	}
 	err := e.send(r.WithContext(ctx), c, stream, call)
-	tracing.End(span, err)
+	telemetry.EndSpan(span, err)
 	return err
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -50,7 +50,7 @@ func (m *answering) Enqueue(_ context.Context, event master.Event) error {
 }
 
 func (m *answering) step(event master.Event) {
-	for _, effect := range m.machine.Step(clock.Time{}, event) {
+	for _, effect := range m.machine.Step(loop.Time{}, event) {
 		switch e := effect.(type) {
 		case master.Commit:
 			m.step(master.Committed{ID: e.ID})
@@ -66,7 +66,7 @@ func (m *answering) step(event master.Event) {
 
 // withOffer returns a master whose framework "f" holds the offer "m-O0" for the agent "m-S0".
 func withOffer() *answering {
-	m := &answering{stepped: stepped{machine: master.New(master.Config{ID: "m", Epoch: 1}, registry.NewState(), clock.Time{})}, replies: change.NewReplies()}
+	m := &answering{stepped: stepped{machine: master.New(master.Config{ID: "m", Epoch: 1}, registry.NewState(), loop.Time{})}, replies: change.NewReplies()}
 	total, _ := resource.Parse("cpus:1;mem:64", "*")
 	info, _ := proto.Marshal(&mesos.AgentInfo{Hostname: new("h"), Resources: wire.ToMesos(total, wire.Format{RefinedReservations: true})})
 	m.step(master.Started{})

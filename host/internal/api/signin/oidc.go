@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bearer"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/origin"
 )
 
@@ -60,7 +60,7 @@ func redirecting(step func(http.ResponseWriter, *http.Request) (string, error)) 
 	return func(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 		to, err := step(w, r)
 		if err != nil {
-			errorCookie.set(w, r, url.QueryEscape(excerpt.Of(err.Error(), maxError)), attemptTime)
+			errorCookie.set(w, r, url.QueryEscape(display.Excerpt(err.Error(), maxError)), attemptTime)
 			to = "/?signin_error"
 		}
 		w.Header().Set("Cache-Control", "no-store")
@@ -73,7 +73,7 @@ func redirecting(step func(http.ResponseWriter, *http.Request) (string, error)) 
 // keptError returns the sign-in error from the browser's cookie, or "" if there is none.
 func keptError(r *http.Request) string {
 	text, _ := url.QueryUnescape(errorCookie.get(r))
-	return excerpt.Of(text, maxError)
+	return display.Excerpt(text, maxError)
 }
 
 func (a *API) provider(number string) (Provider, error) {

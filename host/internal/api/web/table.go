@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web/census"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -82,7 +82,7 @@ func wanted(filter, value string) bool { return filter == "" || filter == value 
 // millis returns a Unix time in milliseconds, or 0 for the zero time.
 func millis(t time.Time) int64 { return max(0, t.UnixMilli()) }
 
-func text(s string) string { return excerpt.Of(s, maxText) }
+func text(s string) string { return display.Excerpt(s, maxText) }
 
 // some describes the first items of a list, and says how many more there are.
 func some[T any](all []T, describe func(T) string) []string {

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/secretfile"
+	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 )
 
 const (
@@ -58,7 +58,7 @@ func Open(c Config) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read join_key_file: %w", err)
 	}
-	if err := secretfile.Check("join_key_file", c.KeyFile); err != nil {
+	if err := ownfolder.CheckSecret("join_key_file", c.KeyFile); err != nil {
 		return nil, err
 	}
 	secrets := strings.Fields(string(data))

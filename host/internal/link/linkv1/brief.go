@@ -3,7 +3,7 @@ package linkv1
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -12,7 +12,7 @@ func Brief(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	const longest = 128
 	brief := &mesos.FrameworkInfo{
 		Id: info.GetId(), Principal: info.Principal, FailoverTimeout: info.FailoverTimeout, Checkpoint: info.Checkpoint,
-		Name: new(excerpt.Of(info.GetName(), longest)), User: new(excerpt.Of(info.GetUser(), longest)),
+		Name: new(display.Excerpt(info.GetName(), longest)), User: new(display.Excerpt(info.GetUser(), longest)),
 	}
 	for c := mesos.FrameworkInfo_Capability_UNKNOWN + 1; mesos.FrameworkInfo_Capability_Type_name[int32(c)] != ""; c++ {
 		has := slices.ContainsFunc(info.GetCapabilities(), func(x *mesos.FrameworkInfo_Capability) bool { return x.GetType() == c })

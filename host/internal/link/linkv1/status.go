@@ -3,7 +3,7 @@ package linkv1
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 )
 
@@ -80,7 +80,7 @@ func withoutDetails(status []byte) []byte {
 }
 
 func cutMessage(status []byte, most int) []byte {
-	return edit(status, statusMessage, func(text []byte) []byte { return []byte(excerpt.Of(string(text), most)) })
+	return edit(status, statusMessage, func(text []byte) []byte { return []byte(display.Excerpt(string(text), most)) })
 }
 
 // without returns a copy of an encoded message that lacks some fields.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 )
 
 // ErrStopped means that the loop has stopped and accepts no more events.
@@ -17,7 +17,7 @@ var ErrStopped = errors.New("the event loop has stopped")
 
 // Machine is a state machine with events E, effects F and an immutable snapshot S of its state.
 type Machine[E, F, S any] interface {
-	Step(t clock.Time, event E) []F
+	Step(t loop.Time, event E) []F
 	State() *S
 }
 
@@ -31,7 +31,7 @@ type Lagging interface {
 // carries out the effects. All methods except Run are safe for concurrent use.
 type Loop[E, F, S any] struct {
 	machine  Machine[E, F, S]
-	now      func() clock.Time
+	now      func() loop.Time
 	run      func(context.Context, []F) error
 	name     func(E) string
 	state    atomic.Pointer[S]
@@ -64,7 +64,7 @@ const (
 const maxBulk = maxRound / 2
 
 // NewLoop returns a loop that hasn't started. run carries out effects, and name returns an event's name for metrics.
-func NewLoop[E, F, S any](m Machine[E, F, S], now func() clock.Time, run func(context.Context, []F) error,
+func NewLoop[E, F, S any](m Machine[E, F, S], now func() loop.Time, run func(context.Context, []F) error,
 	name func(E) string,
 ) *Loop[E, F, S] {
 	l := &Loop[E, F, S]{

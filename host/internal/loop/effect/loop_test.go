@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 )
 
 // adder is a machine whose state is the sum of its events. Each step's effect is the new sum.
 type adder struct{ sum int }
 
-func (a *adder) Step(_ clock.Time, event int) []int {
+func (a *adder) Step(_ loop.Time, event int) []int {
 	a.sum += event
 	return []int{a.sum}
 }
@@ -24,7 +24,7 @@ func (a *adder) State() *int {
 	return &sum
 }
 
-func noTime() clock.Time { return clock.Time{} }
+func noTime() loop.Time { return loop.Time{} }
 
 func nameless(int) string { return "number" }
 
@@ -145,7 +145,7 @@ func TestLoopLimitsEventsPerRound(t *testing.T) {
 // sleeper is a machine whose steps take as long as the event says.
 type sleeper struct{}
 
-func (sleeper) Step(_ clock.Time, event time.Duration) []int {
+func (sleeper) Step(_ loop.Time, event time.Duration) []int {
 	time.Sleep(event)
 	return []int{1}
 }
@@ -200,7 +200,7 @@ type idler struct {
 	behind uint64
 }
 
-func (i *idler) Step(_ clock.Time, event int) []int {
+func (i *idler) Step(_ loop.Time, event int) []int {
 	if i.behind++; event == 0 {
 		i.behind = 0
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/timing"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/allocatorconv"
@@ -180,7 +180,7 @@ func (d *Driver) Explain(ctx context.Context, framework string) (contract.Explan
 		return contract.Explanation{}, d.plugin.Bug("the explanation has %d reasons, more than %d", n, maxReasons)
 	}
 	for _, r := range response.GetReasons() {
-		r.Text = excerpt.Of(r.GetText(), maxReasonText)
+		r.Text = display.Excerpt(r.GetText(), maxReasonText)
 	}
 	return allocatorconv.ExplanationFromProto(framework, response), nil
 }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/status"
 
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	contract "github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/allocatorconv"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
@@ -141,7 +141,7 @@ func (d *Driver) receive(ctx context.Context, stream *allocatorconv.HostStream, 
 		}
 		if response.SnapshotRequest != nil {
 			select {
-			case resync <- excerpt.Of(*response.SnapshotRequest, maxReasonText):
+			case resync <- display.Excerpt(*response.SnapshotRequest, maxReasonText):
 			default: // a snapshot is already on its way
 			}
 		}

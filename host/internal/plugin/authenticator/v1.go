@@ -16,7 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/password"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authenticator"
@@ -139,7 +139,7 @@ func (c *Client) ask(ctx context.Context, remote string, r *authenticatorv1.Auth
 			// The plugin's timeout limits the call.
 			response, err := authenticatorv1.NewAuthenticatorServiceClient(c.plugin.Conn()).Authenticate(context.WithoutCancel(ctx), r)
 			result = authenticatorconv.ResultFromProto(response.GetResult())
-			result.Rejected = excerpt.Of(result.Rejected, maxRejection)
+			result.Rejected = display.Excerpt(result.Rejected, maxRejection)
 			return c.plugin.Check(err, result.Validate())
 		})
 	})

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authorizerconv"
@@ -65,7 +65,7 @@ func (t *Tools) Test(ctx context.Context, o contract.TestOptions) (contract.Test
 		if err := t.checkLocation(r.Location); err != nil {
 			return contract.TestReport{}, err
 		}
-		r.Output = excerpt.Of(r.Output, maxText)
+		r.Output = display.Excerpt(r.Output, maxText)
 	}
 	return report, nil
 }
@@ -91,7 +91,7 @@ func (t *Tools) Check(ctx context.Context, r contract.CheckRequest) ([]contract.
 		if err := t.checkLocation(f.Location); err != nil {
 			return nil, err
 		}
-		f.Message = excerpt.Of(f.Message, maxText)
+		f.Message = display.Excerpt(f.Message, maxText)
 	}
 	return findings, nil
 }
@@ -114,7 +114,7 @@ func (t *Tools) Explain(ctx context.Context, o contract.ExplainOptions) (contrac
 		return contract.Explanation{}, err
 	}
 	for i := range e.Trace {
-		e.Trace[i] = excerpt.Of(e.Trace[i], maxName)
+		e.Trace[i] = display.Excerpt(e.Trace[i], maxName)
 	}
 	return e, nil
 }

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authorizerconv"
 	authorizerv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authorizer/v1"
@@ -65,7 +65,7 @@ func checkAnswer(p *plugin.Plugin, r contract.Request, answer *contract.Answer) 
 		return p.Bug("%d decisions about %d objects", len(answer.Decisions), want)
 	}
 	for i := range answer.Decisions {
-		answer.Decisions[i].Reason = excerpt.Of(answer.Decisions[i].Reason, maxReason)
+		answer.Decisions[i].Reason = display.Excerpt(answer.Decisions[i].Reason, maxReason)
 	}
 	return checkRevision(p, answer.Revision)
 }
@@ -83,7 +83,7 @@ func (a *Authorizer) Filter(ctx context.Context, r contract.FilterRequest) (cont
 	if err := checkRevision(a.plugin, answer.Revision); err != nil {
 		return contract.FilterAnswer{}, err
 	}
-	answer.Why = excerpt.Of(answer.Why, maxReason)
+	answer.Why = display.Excerpt(answer.Why, maxReason)
 	return answer, nil
 }
 
@@ -114,7 +114,7 @@ func (a *Authorizer) emitAll(stream grpc.ServerStreamingClient[authorizerv1.Revi
 		if checkRevision(a.plugin, revision.ID) != nil {
 			continue
 		}
-		revision.Problem = excerpt.Of(revision.Problem, maxProblem)
+		revision.Problem = display.Excerpt(revision.Problem, maxProblem)
 		a.report(revision)
 		if err := emit(revision); err != nil {
 			return err

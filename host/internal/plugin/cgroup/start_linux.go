@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // Start starts a command in the group, so that it runs there from its first instruction. It calls start, which must
@@ -17,7 +17,7 @@ func (g *Group) Start(cmd *exec.Cmd, start func(*exec.Cmd) error) error {
 	if g.h.unified {
 		return g.startUnified(cmd, start)
 	}
-	return osthread.Run(func() error { return g.startSeparate(cmd, start) })
+	return kernel.OnOwnThread(func() error { return g.startSeparate(cmd, start) })
 }
 
 // startUnified makes the kernel create the process in the group.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/isolatorconv"
@@ -137,7 +137,7 @@ func (i *Isolator) contribution(p *isolatorv1.Contribution) (contract.Contributi
 	if err != nil {
 		return contract.Contribution{}, i.plugin.Bug("what it contributes: %w", err)
 	}
-	c.Message = excerpt.Of(c.Message, maxText)
+	c.Message = display.Excerpt(c.Message, maxText)
 	return c, nil
 }
 

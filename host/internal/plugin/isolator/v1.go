@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
@@ -222,7 +222,7 @@ func (i *Isolator) limitations(stream grpc.ServerStreamingClient[isolatorv1.Watc
 		if err != nil {
 			return true, i.plugin.Bug("invalid limitation: %w", err)
 		}
-		limitation.Message = excerpt.Of(limitation.Message, maxText)
+		limitation.Message = display.Excerpt(limitation.Message, maxText)
 		if err := emit(limitation); err != nil {
 			return true, err
 		}

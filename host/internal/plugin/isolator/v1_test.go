@@ -18,7 +18,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/supervise"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/isolator"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
@@ -81,7 +80,7 @@ func (f *fixture) restart() {
 	}
 	f.eventually("the plugin is restarted", func() bool {
 		s := f.plugin.Status()
-		return s.State == supervise.Ready && s.PID != before.PID
+		return s.State == plugin.Ready && s.PID != before.PID
 	})
 }
 

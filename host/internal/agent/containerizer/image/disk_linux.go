@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // tryOverlay returns an error if overlayfs can't have its files in a folder, as on NFS or on another overlay.
@@ -25,7 +25,7 @@ func tryOverlay(folder string) (err error) {
 			return err
 		}
 	}
-	return osthread.Run(func() error { return mountOverlay(dir) }) // the mounts end with the thread
+	return kernel.OnOwnThread(func() error { return mountOverlay(dir) }) // the mounts end with the thread
 }
 
 // mountOverlay mounts an overlay in a new mount namespace, and deletes a file in it.

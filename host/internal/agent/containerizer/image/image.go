@@ -1,7 +1,7 @@
 // Package image keeps the images of containers on disk, and makes root filesystems from them. Layers are stored unpacked, by
 // the digest of their content, and shared between images and containers. Package pull fetches them, in a process of its own.
 // This package may import the SDK's plain types and nss, x/sys, x/time, filepath-securejoin, docker-credential-helpers, package endpoint,
-// host/internal/agent/fetcher/memory, host/internal/telemetry/timing, host/internal/agent/trash, internal/excerpt and internal/jsonhead.
+// host/internal/agent/fetcher/memory, host/internal/telemetry/timing, host/internal/agent/trash, internal/display and internal/jsonhead.
 package image
 
 import (

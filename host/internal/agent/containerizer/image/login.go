@@ -21,7 +21,7 @@ import (
 	"github.com/docker/docker-credential-helpers/credentials"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image/endpoint"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
@@ -205,7 +205,7 @@ func (h *helper) complaint() string {
 	if h.failure != nil && !h.stdout.full {
 		text += h.stdout.text.String()
 	}
-	return excerpt.Ends(strings.TrimSpace(text), 1024)
+	return display.Ends(strings.TrimSpace(text), 1024)
 }
 
 // capped is a buffer that refuses to grow beyond any real answer.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -39,7 +39,7 @@ func openContainerRoot(c *container) (top int, err error) {
 	if _, err := m.openNamespaces(c, isolator.MountNamespace); err != nil {
 		return -1, err
 	}
-	err = osthread.Run(func() (err error) {
+	err = kernel.OnOwnThread(func() (err error) {
 		if err = errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(m.namespaces[0].Fd()), unix.CLONE_NEWNS)); err == nil {
 			top, err = unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -250,7 +250,7 @@ func (c *container) forIsolator(instance string, i *isolatorState) isolator.Cont
 // run takes a new container through its life.
 func (l *Launcher) run(c *container) {
 	err := shorten(withRemedy(&c.spec, l.launch(c)))
-	tracing.End(c.span, err)
+	telemetry.EndSpan(c.span, err)
 	c.trimSpec()
 	_ = l.chargeSecrets(c, 0) // a refund can't fail
 	switch {

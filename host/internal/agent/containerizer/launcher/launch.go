@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -172,7 +172,7 @@ func shorten(err error) error {
 	if err == nil || len(err.Error()) <= maxFailure {
 		return err
 	}
-	short := errors.New(excerpt.Ends(err.Error(), maxFailure))
+	short := errors.New(display.Ends(err.Error(), maxFailure))
 	if reasonOf(err) == containerizer.FetchFailed {
 		return &fetchError{short}
 	}

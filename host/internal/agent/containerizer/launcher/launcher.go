@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/probe"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/work"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -81,7 +81,7 @@ type Launcher struct {
 	closed     bool // written with both
 	containers map[string]*container
 	lingering  map[string]*attachments // see linger
-	complaints work.Complaints
+	complaints loop.Complaints
 
 	ids idRanges
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/internal/rlimit"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -374,7 +374,7 @@ func (m *merged) initRlimits(task []containerizer.Rlimit) ([]initproto.Rlimit, e
 	all := m.allRlimits(task)
 	out := make([]initproto.Rlimit, 0, len(all))
 	for _, l := range all {
-		n, ok := rlimit.Number(l.Type)
+		n, ok := kernel.RlimitNumber(l.Type)
 		if !ok {
 			return nil, fmt.Errorf("this system doesn't support the limit %q", l.Type)
 		}

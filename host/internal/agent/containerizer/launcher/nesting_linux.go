@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/procfolder"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -25,7 +25,7 @@ var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace
 // command has started, and can lose its first thread a moment before the others if it's killed.
 func namespaceFolder(r *record) string {
 	if r.Guest {
-		thread := procfolder.Of(r.Pid)
+		thread := kernel.ProcFolder(r.Pid)
 		if program, err := os.Readlink(thread + "/exe"); err == nil && !strings.Contains(filepath.Base(program), initName) {
 			return thread
 		}

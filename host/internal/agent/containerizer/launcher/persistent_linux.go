@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -82,7 +82,7 @@ func inContainer(c *container, path string, resolve uint64, do func(folder int) 
 	if err := unix.Stat(h.Sandbox, &own); err != nil {
 		return err
 	}
-	return osthread.Run(func() error {
+	return kernel.OnOwnThread(func() error {
 		if err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(m.namespaces[0].Fd()), unix.CLONE_NEWNS)); err != nil {
 			return err
 		}

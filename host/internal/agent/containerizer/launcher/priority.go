@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/rlimit"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // checkPriority refuses limits that would let a task take the processors from all others, whatever its share of them is.
@@ -18,7 +18,7 @@ func checkPriority(limits []containerizer.Rlimit) error {
 		if l.Type != "RLIMIT_RTPRIO" && l.Type != "RLIMIT_NICE" {
 			continue
 		}
-		number, known := rlimit.Number(l.Type)
+		number, known := kernel.RlimitNumber(l.Type)
 		if !known {
 			continue // initRlimits refuses it
 		}

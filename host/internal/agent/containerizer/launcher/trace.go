@@ -7,23 +7,23 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/tracing"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 )
 
 // beginTrace starts the span of a launch if ctx belongs to a trace, and lets the command continue it. Call it before others know
 // the container. run ends the span.
 func (c *container) beginTrace(ctx context.Context) {
-	if c.ctx, c.span = tracing.Start(tracing.Carry(c.ctx, ctx), "launch container"); c.span.IsRecording() {
+	if c.ctx, c.span = telemetry.StartSpan(telemetry.CarryTrace(c.ctx, ctx), "launch container"); c.span.IsRecording() {
 		c.span.SetAttributes(attribute.String("container.id", c.id))
-		first := []containerizer.Variable{{Name: "TRACEPARENT", Value: tracing.Parent(c.ctx)}} // the task's own replaces it
+		first := []containerizer.Variable{{Name: "TRACEPARENT", Value: telemetry.TraceParent(c.ctx)}} // the task's own replaces it
 		c.spec.Command.Environment = slices.Concat(first, c.spec.Command.Environment)
 	}
 }
 
 // run prepares a container, in a span of its own.
 func (s stage) run(c *container, plan *merged) error {
-	ctx, span := tracing.Start(c.ctx, s.name)
+	ctx, span := telemetry.StartSpan(c.ctx, s.name)
 	err := s.prepare(ctx, c, plan)
-	tracing.End(span, err)
+	telemetry.EndSpan(span, err)
 	return err
 }

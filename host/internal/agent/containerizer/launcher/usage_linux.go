@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/procfolder"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // ticksPerSecond is the unit of the times in /proc, the same on every machine.
@@ -40,7 +40,7 @@ func treeUsage(root int, children map[int][]int) containerizer.Usage {
 			continue // it has ended
 		}
 		if s.RSS == 0 && s.NumThreads > 1 {
-			s.RSS = residentPages(procfolder.Of(s.PID))
+			s.RSS = residentPages(kernel.ProcFolder(s.PID))
 		}
 		processes++
 		// The times of ended children that were waited for are in CUTime and CSTime.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // On some kernels, a task can block reads of its /proc/PID/stat. These tests replace that file, so they notice if the agent reads it.
@@ -20,7 +20,7 @@ import (
 func withStat(t *testing.T, pid int, text string, f func()) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "stat")
-	err := osthread.Run(func() error {
+	err := kernel.OnOwnThread(func() error {
 		err := errors.Join(os.WriteFile(file, []byte(text), 0o600), syscall.Unshare(syscall.CLONE_NEWNS))
 		if err == nil {
 			err = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, "")

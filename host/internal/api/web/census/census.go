@@ -13,7 +13,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -98,7 +98,7 @@ func (a Amounts) Share(total Amounts) (share float64) {
 const maxName = 120
 
 // Short returns as much of a name as lists show.
-func Short(name string) string { return excerpt.Of(name, maxName) }
+func Short(name string) string { return display.Excerpt(name, maxName) }
 
 // Text is what a search looks at.
 type Text string

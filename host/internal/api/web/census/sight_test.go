@@ -11,13 +11,13 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/loop/clock"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
 func emptyState() *master.State {
-	return master.New(master.Config{ID: "m"}, registry.NewState(), clock.Time{}).State()
+	return master.New(master.Config{ID: "m"}, registry.NewState(), loop.Time{}).State()
 }
 
 // following returns a feed with a framework and a task, and a Sight of it that has been read once.

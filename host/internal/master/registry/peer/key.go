@@ -8,7 +8,7 @@ import (
 	"crypto/tls"
 	"fmt"
 
-	"github.com/mezzo-cluster/mezzo/internal/sharedkey"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // Key proves that a process is a master. A certificate from the cluster's CA can't prove that, because every agent has one.
@@ -19,7 +19,7 @@ type Key struct {
 
 // ReadKey reads a file with a key on each line. This master uses the first one and accepts all of them.
 func ReadKey(path string) (*Key, error) {
-	secrets, err := sharedkey.Read(path)
+	secrets, err := listener.ReadSharedKeys(path)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func ReadKey(path string) (*Key, error) {
 
 // NewKey derives a TLS certificate from the first secret, and accepts those of all secrets.
 func NewKey(secrets ...string) (*Key, error) {
-	config, err := sharedkey.TLS("mezzo raft v1", "a master", secrets)
+	config, err := listener.SharedKeyTLS("mezzo raft v1", "a master", secrets)
 	if err != nil {
 		return nil, err
 	}

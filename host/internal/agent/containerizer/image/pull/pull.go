@@ -26,14 +26,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image/unpack"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
-	"github.com/mezzo-cluster/mezzo/internal/excerpt"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 )
 
 // Pull makes sure that all layers of an image are in the store, and passes the image to deliver. The layers may be removed as soon
 // as deliver has returned, unless the store needs them. report gets lines for people.
 func Pull(ctx context.Context, job image.Job, report func(string), deliver func(*image.Image) error) error {
 	began := time.Now()
-	brief := func(line string) { report(excerpt.Of(line, 1024)) } // a task or a server may have written part of it
+	brief := func(line string) { report(display.Excerpt(line, 1024)) } // a task or a server may have written part of it
 	p := &puller{job: job, report: brief, room: unpack.NewRoom(job.Sources.MaxBytes, job.Sources.MaxFiles)}
 	defer p.release()
 	if err := p.holdStaging(); err != nil {

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/osthread"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // Layer unpacks a layer's tar archive into an empty folder. Files that the layer deletes become overlayfs's whiteouts. Device
@@ -36,7 +36,7 @@ func Layer(folder string, archive io.Reader, room *Room) error {
 
 // inRoot runs f in a thread whose root directory is the folder. f must not start goroutines that use files.
 func inRoot(folder string, f func() error) error {
-	return osthread.Run(func() error {
+	return kernel.OnOwnThread(func() error {
 		err := unix.Unshare(unix.CLONE_FS)
 		if err == nil {
 			err = unix.Chroot(folder)

@@ -1,0 +1,138 @@
+package plugin
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// This file decides when a plugin is started, when it's restarted, and when to raise an alarm. It's a pure state machine, without a clock,
+// processes or goroutines, and imports only the standard library.
+
+// State is the state of a plugin.
+type State string
+
+const (
+	// Starting means that a process is being started and configured.
+	Starting State = "starting"
+	// Ready means that the process answers calls.
+	Ready State = "ready"
+	// BackingOff means that the process ended or didn't start, and will be started again after a pause.
+	BackingOff State = "backing_off"
+	// Failed means that the process keeps ending. It's still started again from time to time.
+	Failed State = "failed"
+	// Stopping means that the plugin is being stopped for good.
+	Stopping State = "stopping"
+)
+
+// The back-off doubles from leastBackoff to mostBackoff. It's shortened at random by up to a quarter, so that the agents of a cluster
+// don't restart their plugins in step.
+const (
+	leastBackoff = 100 * time.Millisecond
+	mostBackoff  = 30 * time.Second
+	// settledAfter is how long a plugin must be ready before its earlier failures are forgotten.
+	settledAfter = time.Minute
+)
+
+// lifeEvent is something that happened to a plugin.
+type lifeEvent uint8
+
+const (
+	// eventStarted means that a process was started and configured.
+	eventStarted lifeEvent = iota + 1
+	// eventEnded means that the process ended, didn't start, rejected its configuration, or was killed because it didn't
+	// answer.
+	eventEnded
+	// eventWaited means that the time of the last action's Wait has passed.
+	eventWaited
+	// eventReplaced means that another process, which is ready, has replaced the current one.
+	eventReplaced
+	// eventStop means that the plugin is no longer needed.
+	eventStop
+)
+
+// lifeAction says what to do now.
+type lifeAction struct {
+	// Start means: start the process.
+	Start bool
+	// Wait is how long to wait until the event eventWaited. Zero means no such event; it cancels an earlier one.
+	Wait time.Duration
+	// Alarm means that the plugin has just become Failed.
+	Alarm bool
+	// Kill means: kill what is left of the process.
+	Kill bool
+}
+
+// lifecycle supervises one plugin. It is not safe for concurrent use.
+type lifecycle struct {
+	state    State
+	restarts int
+	ends     int // failures in a row, since the plugin was last ready for long enough
+	readyAt  time.Time
+	random   *rand.Rand
+}
+
+// newLifecycle returns a machine in state Starting. The caller must start the first process.
+func newLifecycle(random *rand.Rand) *lifecycle { return &lifecycle{state: Starting, random: random} }
+
+// State returns the current state.
+func (m *lifecycle) State() State { return m.state }
+
+// Restarts returns how often the process was started again.
+func (m *lifecycle) Restarts() int { return m.restarts }
+
+// Step handles an event and returns what to do. It ignores an event that makes no sense in the current state.
+func (m *lifecycle) Step(now time.Time, event lifeEvent) lifeAction {
+	if m.state == Stopping {
+		return lifeAction{}
+	}
+	switch event {
+	case eventStop:
+		m.state = Stopping
+		return lifeAction{Kill: true}
+	case eventStarted:
+		if m.state == Starting {
+			m.state, m.readyAt = Ready, now
+		}
+		return lifeAction{}
+	case eventReplaced:
+		m.state, m.readyAt, m.ends = Ready, now, 0
+		return lifeAction{}
+	case eventEnded:
+		return m.ended(now)
+	case eventWaited:
+		if m.state == BackingOff || m.state == Failed {
+			m.state = Starting
+			m.restarts++
+			return lifeAction{Start: true}
+		}
+	}
+	return lifeAction{}
+}
+
+func (m *lifecycle) ended(now time.Time) lifeAction {
+	switch m.state {
+	case Ready:
+		if now.Sub(m.readyAt) >= settledAfter {
+			m.ends = 0
+		}
+	case Starting:
+	default:
+		return lifeAction{}
+	}
+	full := mostBackoff
+	if m.ends < 16 {
+		full = min(mostBackoff, leastBackoff<<m.ends)
+	}
+	m.ends++
+	action := lifeAction{Kill: true, Wait: full - time.Duration(m.random.Int64N(int64(full/4)))}
+	m.state = BackingOff
+	if full == mostBackoff {
+		m.state = Failed
+		// Raise the alarm once, not after each further attempt.
+		action.Alarm = m.ends == firstFailed
+	}
+	return action
+}
+
+// firstFailed is the number of failures in a row at which the back-off reaches mostBackoff: leastBackoff<<9 is longer.
+const firstFailed = 10

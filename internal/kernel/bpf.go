@@ -1,0 +1,32 @@
+//go:build linux
+
+package kernel
+
+import (
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// BPF runs a command. T has the first fields of the command's member of union bpf_attr, and the rest are zero.
+//
+// The kernel gets room for the whole union, because it can write results beyond the size that it's told: Linux 6.17 to 7.1 do so
+// for BPF_PROG_QUERY. Kernels with a smaller union accept more bytes as long as they're zero.
+func BPF[T any](command int, attributes *T) (uintptr, error) {
+	union := struct {
+		known T
+		_     [256]byte
+	}{known: *attributes}
+	const tries = 100
+	for try := 1; ; try++ {
+		result, _, errno := unix.Syscall(unix.SYS_BPF, uintptr(command), uintptr(unsafe.Pointer(&union)), unsafe.Sizeof(union))
+		if errno == 0 {
+			*attributes = union.known
+			return result, nil
+		}
+		// The kernel stops verifying a program when a signal arrives, and Go's runtime sends signals to its own threads.
+		if errno != unix.EAGAIN || try == tries {
+			return 0, errno
+		}
+	}
+}
