@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
@@ -67,6 +68,36 @@ func TestHalfClosedReadIsAnswered(t *testing.T) {
 			t.Errorf("%s: got %d, want %d", path, w.Code, want)
 		}
 	}
+}
+
+func TestHalfClosedPostIsAnsweredUnlessItLasts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		stream := func(_ http.ResponseWriter, r *http.Request, _ auth.Principal) error {
+			<-r.Context().Done()
+			return r.Context().Err()
+		}
+		mux := narrowMux(named{}, Route{Path: "/call", Realm: "r", Class: ByType, Handler: tellClass}, Route{Path: "/stream", Realm: "r", Class: ByType, Handler: stream})
+		for _, c := range []struct {
+			path           string
+			closes, lasted time.Duration
+			status         int
+		}{
+			{"/call", 0, 0, http.StatusOK},
+			{"/stream", 0, halfCloseGrace, statusHungUp},
+			{"/stream", time.Hour, time.Hour, statusHungUp},
+		} {
+			connected, hangUp := context.WithCancel(t.Context())
+			if time.AfterFunc(c.closes, hangUp); c.closes == 0 {
+				hangUp()
+			}
+			w, r, began := httptest.NewRecorder(), httptest.NewRequestWithContext(connected, http.MethodPost, c.path, nil), time.Now()
+			r.Close = true
+			if mux.ServeHTTP(w, r); w.Code != c.status || time.Since(began) != c.lasted {
+				t.Errorf("%+v: got %d after %v", c, w.Code, time.Since(began))
+			}
+		}
+	})
 }
 
 func TestRequestsHaveClasses(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
@@ -147,13 +148,26 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	return refusalOr(ticket.Context(), route.Handler(gated, r, who))
 }
 
-// allowHalfClose lets a plain read go on when its client has shut down its side of the connection, as nc does. net/http takes that for
-// a hang-up. If the client is really gone, writing fails. Streams must notice sooner, and so do requests on connections that stay open.
+// halfCloseGrace is how long a POST can go on after its start if its client has shut down its side of the connection.
+const halfCloseGrace = time.Second
+
+// allowHalfClose lets a request go on when its client has shut down its side of the connection, as nc does. net/http takes that for
+// a hang-up. A plain read goes on to its end: if the client is really gone, writing fails. A POST may turn out to be a stream, which must
+// notice sooner, so it only has halfCloseGrace. Requests on connections that stay open end at once.
 func (m *Mux) allowHalfClose(r *http.Request) *http.Request {
-	if r.Close && r.Method == http.MethodGet {
-		if route, _ := m.find(r.URL.Path); route.Class == nil {
-			return r.WithContext(context.WithoutCancel(r.Context()))
-		}
+	if !r.Close {
+		return r
+	}
+	connected := r.Context()
+	switch route, _ := m.find(r.URL.Path); {
+	case r.Method == http.MethodGet && route.Class == nil:
+		return r.WithContext(context.WithoutCancel(connected))
+	case r.Method == http.MethodPost:
+		ctx, cancel := context.WithCancelCause(context.WithoutCancel(connected))
+		time.AfterFunc(halfCloseGrace, func() {
+			context.AfterFunc(connected, func() { cancel(context.Cause(connected)) })
+		})
+		return r.WithContext(ctx)
 	}
 	return r
 }
