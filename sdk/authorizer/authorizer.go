@@ -64,6 +64,10 @@ type Answer struct {
 	// it zero if the answer can't be cached, for example because the policy uses the time, a remote service
 	// or random numbers.
 	ValidUntil time.Time
+	// DependsOn is optional for RunTask. It lists all fields that the decisions and their reasons depend on, such as
+	// "framework.principal". Until ValidUntil, the host may repeat a decision for the subject's other tasks that have the
+	// same values in these fields. Leave it empty to be asked about each launch, for example to log all decisions.
+	DependsOn []string
 }
 
 // FilterRequest asks on which objects the subject can perform an action.

@@ -21,7 +21,9 @@ type cache struct {
 	mu       sync.Mutex
 	revision string
 	filters  map[string]authorizer.FilterAnswer
-	launches map[string]authorizer.FilterAnswer // nil while the authorizer is down; see decideLaunch
+	// launches is nil while the authorizer is down. dependsOn are the fields that it has named last.
+	launches  map[launchKey]launch
+	dependsOn []string
 }
 
 func newCache() *cache {
@@ -32,8 +34,8 @@ func newCache() *cache {
 func (c *cache) setRevision(revision string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.launches = nil; revision != "" {
-		c.launches = map[string]authorizer.FilterAnswer{}
+	if c.launches, c.dependsOn = nil, nil; revision != "" {
+		c.launches = map[launchKey]launch{}
 	}
 	if revision != c.revision {
 		clear(c.filters)

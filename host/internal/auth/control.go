@@ -80,8 +80,6 @@ type Verdict struct {
 	Decisions []authorizer.Decision
 	// Revision is the revision of the policies. It is empty without an authorizer.
 	Revision string
-
-	validUntil time.Time
 }
 
 // Denied returns the index of the first denied object and the reason. If all are allowed, the index is -1.
@@ -111,7 +109,9 @@ func (c *Control) ownVerdict(ctx context.Context, who Principal, action authoriz
 	case len(objects) > many:
 		return c.decideMany(ctx, who, action, objects)
 	case action == authorizer.RunTask:
-		return c.decideLaunch(ctx, who, objects)
+		if v, ok := c.cache.repeat(who, objects); ok {
+			return v, nil
+		}
 	}
 	return c.ask(ctx, who, action, objects)
 }
@@ -236,7 +236,7 @@ func (c *Control) ask(ctx context.Context, who Principal, action authorizer.Acti
 			}
 			all.Decisions = append(all.Decisions, d)
 		}
-		all.Revision, all.validUntil, objects = answer.Revision, answer.ValidUntil, objects[len(answer.Decisions):]
+		all.Revision, objects = answer.Revision, objects[len(answer.Decisions):]
 	}
 	return all, nil
 }
@@ -256,6 +256,9 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 	}
 	if len(answer.Decisions) != len(request.Objects) {
 		return answer, &UnavailableError{Err: fmt.Errorf("it returned %d decisions for %d objects", len(answer.Decisions), len(request.Objects))}
+	}
+	if action == authorizer.RunTask && !request.Filtering {
+		c.cache.putLaunches(who, objects, answer)
 	}
 	return answer, nil
 }

@@ -1,71 +1,81 @@
 package auth
 
 import (
-	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Launches are the only changes that come by the thousand, so they're the only ones that the host decides itself. It does so with the
-// authorizer's predicate for the principal, and only if all of this holds:
-//
-//   - The authorizer has let the host cache a decision about one of the principal's launches. One that logs its decisions doesn't.
-//   - That decision and the predicate are from the current revision, and haven't expired.
-//   - The authorizer is up.
-//   - The predicate allows all objects. Only the authorizer can say why one is denied.
+// Launches are the only changes that come by the thousand, so they're the only ones whose decisions the host repeats. It does so only
+// if the authorizer is up, and has said which fields a decision depends on. One that logs its decisions doesn't say that.
+
+// launchKey is the same for launches that are equal in their principal and in all fields that the decision depends on.
+type launchKey [sha256.Size]byte
+
+type launch struct {
+	decision   authorizer.Decision
+	validUntil time.Time
+}
+
+func launchKeys(who Principal, objects []Object, fields []string) []launchKey {
+	keys := make([]launchKey, len(objects))
+	for i, o := range objects {
+		text, err := json.Marshal([]any{subject(who), fields, fieldMap(partial{o, fields})})
+		if err != nil { // the fields have the types of decoded JSON
+			panic(err)
+		}
+		keys[i] = sha256.Sum256(text)
+	}
+	return keys
+}
 
 // Disconnected tells the Control that the authorizer's process has ended. Until Run sees a revision again, it's asked about each launch.
 func (c *Control) Disconnected() {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
-	c.cache.launches = nil
+	c.cache.launches, c.cache.dependsOn = nil, nil
 }
 
-// decideLaunch is like ask, for the action RunTask.
-func (c *Control) decideLaunch(ctx context.Context, who Principal, objects []Object) (Verdict, error) {
-	key := cacheKey(who, authorizer.RunTask)
-	known, found, connected := c.cache.launch(key)
-	if found && !known.NeedsBatch && allowsAll(&known.Predicate, objects) {
-		return allowAll(len(objects), known.Revision), nil
+// repeat returns the decisions about some launches if all of them are cached.
+func (c *cache) repeat(who Principal, objects []Object) (Verdict, bool) {
+	c.mu.Lock()
+	fields := c.dependsOn
+	c.mu.Unlock()
+	if len(fields) == 0 {
+		return Verdict{}, false
 	}
-	v, err := c.ask(ctx, who, authorizer.RunTask, objects)
-	if err != nil || found || !connected || !time.Now().Before(v.validUntil) {
-		return v, err
-	}
-	known, err = c.filter(ctx, who, authorizer.RunTask)
-	if err != nil || known.Revision != v.Revision || !time.Now().Before(known.ValidUntil) { // don't try again with each launch
-		known = authorizer.FilterAnswer{NeedsBatch: true, Revision: v.Revision, ValidUntil: v.validUntil}
-	} else if v.validUntil.Before(known.ValidUntil) {
-		known.ValidUntil = v.validUntil
-	}
-	c.cache.putLaunch(key, known)
-	return v, nil
-}
-
-func allowsAll(p *authorizer.Predicate, objects []Object) bool {
-	for _, o := range objects {
-		if !p.Eval(o) {
-			return false
+	keys, now := launchKeys(who, objects, fields), c.now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v := Verdict{Decisions: make([]authorizer.Decision, len(keys)), Revision: c.revision}
+	for i, key := range keys {
+		known := c.launches[key]
+		if !now.Before(known.validUntil) {
+			return Verdict{}, false
 		}
+		v.Decisions[i] = known.decision
 	}
-	return true
+	return v, true
 }
 
-func (c *cache) launch(key string) (_ authorizer.FilterAnswer, found, connected bool) {
+// putLaunches caches an answer about the first objects, if the authorizer allows that.
+func (c *cache) putLaunches(who Principal, objects []Object, answer authorizer.Answer) {
+	if len(answer.DependsOn) == 0 || len(objects) > many {
+		return
+	}
+	keys := launchKeys(who, objects[:len(answer.Decisions)], answer.DependsOn)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	answer, found := c.launches[key]
-	return answer, found && c.now().Before(answer.ValidUntil), c.launches != nil
-}
-
-func (c *cache) putLaunch(key string, answer authorizer.FilterAnswer) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.launches) >= maxCached {
+	if c.launches == nil || answer.Revision != c.revision {
+		return
+	}
+	if len(c.launches)+len(keys) > maxCached {
 		clear(c.launches)
 	}
-	if c.launches != nil && answer.Revision == c.revision {
-		c.launches[key] = answer
+	c.dependsOn = answer.DependsOn
+	for i, key := range keys {
+		c.launches[key] = launch{answer.Decisions[i], answer.ValidUntil}
 	}
 }

@@ -186,8 +186,8 @@ func (a *Authorizer) Authorize(ctx context.Context, r authorizer.Request) (autho
 	answer, objects, err := p.answer(ctx, r)
 	r.Objects = objects
 	a.decisions.Decided(r, answer)
-	if a.decisions != nil {
-		answer.ValidUntil = time.Time{} // the log would miss what the host decides from its cache
+	if r.Action == authorizer.RunTask && a.decisions == nil { // a log would miss the decisions that the host repeats
+		answer.DependsOn = p.launchFields
 	}
 	return answer, err
 }

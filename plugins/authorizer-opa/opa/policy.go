@@ -37,6 +37,8 @@ type policy struct {
 	prepared residuals
 	// shortcuts is nil unless a predicate can say all about an object that is allowed.
 	shortcuts *lru.Cache[[sha256.Size]byte, *authorizer.Predicate]
+	// launchFields are those of a task that decisions about its launch depend on. It's nil if they may depend on anything.
+	launchFields []string
 }
 
 // load reads and compiles the policies and data in the given files and directories.
@@ -79,6 +81,9 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	}
 	if filtering.Compile(modules); filtering.Failed() {
 		return fmt.Errorf("compile policies for filtering: %w", filtering.Errors)
+	}
+	if p.deterministic && p.inexact == nil {
+		p.launchFields = launchFields(compiler, p.entry)
 	}
 	return p.prepare(ctx, compiler, filtering)
 }

@@ -114,7 +114,7 @@ func fieldsToProto(f authorizer.FieldSource) (*structpb.Value, error) {
 
 // AnswerToProto encodes an answer.
 func AnswerToProto(a authorizer.Answer) *authorizerv1.AuthorizeResponse {
-	out := &authorizerv1.AuthorizeResponse{Revision: a.Revision, ValidUntil: convert.TimeToProto(a.ValidUntil)}
+	out := &authorizerv1.AuthorizeResponse{Revision: a.Revision, ValidUntil: convert.TimeToProto(a.ValidUntil), DependsOn: a.DependsOn}
 	for _, d := range a.Decisions {
 		out.Decisions = append(out.Decisions, &authorizerv1.Decision{Allowed: d.Allowed, Reason: d.Reason})
 	}
@@ -123,7 +123,7 @@ func AnswerToProto(a authorizer.Answer) *authorizerv1.AuthorizeResponse {
 
 // AnswerFromProto decodes an answer.
 func AnswerFromProto(p *authorizerv1.AuthorizeResponse) authorizer.Answer {
-	out := authorizer.Answer{Revision: p.GetRevision(), ValidUntil: convert.TimeFromProto(p.GetValidUntil())}
+	out := authorizer.Answer{Revision: p.GetRevision(), ValidUntil: convert.TimeFromProto(p.GetValidUntil()), DependsOn: p.GetDependsOn()}
 	for _, d := range p.GetDecisions() {
 		out.Decisions = append(out.Decisions, authorizer.Decision{Allowed: d.GetAllowed(), Reason: d.GetReason()})
 	}

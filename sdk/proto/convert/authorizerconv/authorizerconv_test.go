@@ -62,6 +62,7 @@ func TestAnswer(t *testing.T) {
 	t.Parallel()
 	a := authorizer.Answer{
 		Decisions: []authorizer.Decision{{Allowed: true, Reason: "r"}, {}}, Revision: "v", ValidUntil: time.Unix(5, 6).UTC(),
+		DependsOn: []string{"role"},
 	}
 	if back := authorizerconv.AnswerFromProto(wire(t, authorizerconv.AnswerToProto(a))); !reflect.DeepEqual(back, a) {
 		t.Errorf("got %+v after a round trip", back)

@@ -405,7 +405,10 @@ type AuthorizeResponse struct {
 	Revision string `protobuf:"bytes,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// How long the host can cache the response, as long as the revision doesn't change. If unset, it can't be
 	// cached.
-	ValidUntil    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
+	ValidUntil *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
+	// Optional for run_task: all fields that the decisions and their reasons depend on, such as "framework.principal".
+	// Until valid_until, the host may repeat a decision for the subject's other tasks that have the same values in them.
+	DependsOn     []string `protobuf:"bytes,4,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -457,6 +460,13 @@ func (x *AuthorizeResponse) GetRevision() string {
 func (x *AuthorizeResponse) GetValidUntil() *timestamppb.Timestamp {
 	if x != nil {
 		return x.ValidUntil
+	}
+	return nil
+}
+
+func (x *AuthorizeResponse) GetDependsOn() []string {
+	if x != nil {
+		return x.DependsOn
 	}
 	return nil
 }
@@ -967,12 +977,14 @@ const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
 	"\tfiltering\x18\x04 \x01(\bR\tfiltering\"<\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xa9\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xc8\x01\n" +
 	"\x11AuthorizeResponse\x12;\n" +
 	"\tdecisions\x18\x01 \x03(\v2\x1d.mezzo.authorizer.v1.DecisionR\tdecisions\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\tR\brevision\x12;\n" +
 	"\vvalid_until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"validUntil\"_\n" +
+	"validUntil\x12\x1d\n" +
+	"\n" +
+	"depends_on\x18\x04 \x03(\tR\tdependsOn\"_\n" +
 	"\rFilterRequest\x126\n" +
 	"\asubject\x18\x01 \x01(\v2\x1c.mezzo.authorizer.v1.SubjectR\asubject\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\"\x8c\x02\n" +

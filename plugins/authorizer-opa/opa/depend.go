@@ -1,0 +1,63 @@
+package opa
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/open-policy-agent/opa/v1/ast"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// launchFields returns the fields of a task that the rules for run_task can read, or nil if they can read any. The policies must
+// not use `with`. It doesn't use partial evaluation, which drops the rules that can only cause a conflict.
+func launchFields(c *ast.Compiler, entry string) []string {
+	fields := map[string]bool{"role": true} // an empty list would forbid caching
+	seen := map[*ast.Rule]bool{}
+	var visit func(ast.Ref) bool
+	visit = func(ref ast.Ref) bool {
+		switch {
+		case ref.HasPrefix(objectRef):
+			fields[fieldName(ref[len(objectRef):])] = true
+		case ref.HasPrefix(ast.InputRootRef) && fieldName(ref[1:]) == "":
+			fields[""] = true
+		case ref.HasPrefix(ast.DefaultRootRef):
+			for _, r := range c.GetRulesDynamicWithOpts(ref, ast.RulesOptions{IncludeHiddenModules: true}) {
+				if !seen[r] && !excludes(r, authorizer.RunTask) {
+					seen[r] = true
+					ast.WalkRefs(r, visit)
+				}
+			}
+		}
+		return false
+	}
+	for _, name := range []string{"allow", "deny", "reason"} {
+		visit(ast.MustParseRef("data." + entry + "." + name)) // the module of the verdict has been parsed with this name
+	}
+	if fields[""] {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(fields))
+}
+
+// excludes reports whether a compiled rule starts with a condition on input.action that is false for the action.
+func excludes(r *ast.Rule, action authorizer.Action) bool {
+	name, field := ast.StringTerm(string(action)), ast.RefTerm(ast.InputRootDocument, ast.StringTerm("action"))
+	first := r.Body[0]
+	if r.Else != nil || first.Negated || !first.IsEquality() {
+		return false
+	}
+	if first.Operand(0).Equal(field) {
+		return ast.IsConstant(first.Operand(1).Value) && !first.Operand(1).Equal(name)
+	}
+	// The compiler turns `input.action in SET` into `x = input.action; internal.member_2(x, SET)`.
+	if !first.Operand(1).Equal(field) || len(r.Body) < 2 {
+		return false
+	}
+	in := r.Body[1]
+	if in.Negated || !in.IsCall() || in.Operator().String() != ast.Member.Name || len(in.Operands()) != 2 || !in.Operand(0).Equal(first.Operand(0)) {
+		return false
+	}
+	set, ok := in.Operand(1).Value.(ast.Set)
+	return ok && ast.IsConstant(set) && !set.Contains(name)
+}
