@@ -77,8 +77,9 @@ func everyday() []func(*Options) *cobra.Command {
 // NewRoot returns the command `mezzo` with the everyday commands and those that more returns, with help and completion.
 func NewRoot(more ...func(*Options) *cobra.Command) *cobra.Command {
 	root, o := newRoot(append(everyday(), more...))
-	root.SetVersionTemplate("mezzo {{.Version}} (API of Mesos " + version.Mesos + ")\n")
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", tableWidth)))
+	// Neither uses a template. A program that can run one keeps all exported methods of its types, which costs the daemons memory.
+	addVersionFlag(root)
+	wrapFlags(root)
 	wrapHelp(root)
 	o.addCompletion(root)
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "wide", "json"}, cobra.ShellCompDirectiveNoFileComp))
@@ -108,6 +109,46 @@ func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options
 	}
 	addProgress(root)
 	return root, o
+}
+
+// addVersionFlag replaces cobra's --version with one that also prints the version of the API.
+func addVersionFlag(root *cobra.Command) {
+	asked := root.Flags().BoolP("version", "v", false, "version for mezzo")
+	check, help := root.Args, root.RunE
+	root.Version = ""
+	root.Args = func(cmd *cobra.Command, args []string) error {
+		if *asked {
+			return nil
+		}
+		return check(cmd, args)
+	}
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*asked {
+			return help(cmd, args)
+		}
+		_, err := fmt.Fprintf(cmd.OutOrStdout(), "mezzo %s (API of Mesos %s)\n", version.Mezzo(), version.Mesos)
+		return err
+	}
+}
+
+// wrapFlags wraps the descriptions of flags in the usage of all commands.
+func wrapFlags(root *cobra.Command) {
+	unwrapped := root.UsageFunc()
+	root.SetUsageFunc(func(c *cobra.Command) error {
+		var usage strings.Builder
+		out := c.OutOrStderr()
+		c.SetOut(&usage)
+		defer c.SetOut(out)
+		if err := unwrapped(c); err != nil {
+			return err
+		}
+		text := usage.String()
+		for _, flags := range []*pflag.FlagSet{c.LocalFlags(), c.InheritedFlags()} {
+			text = strings.Replace(text, flags.FlagUsages(), flags.FlagUsagesWrapped(tableWidth), 1)
+		}
+		_, err := io.WriteString(out, text)
+		return err
+	})
 }
 
 // wrapHelp wraps the descriptions of a command and its subcommands. Paragraphs that are indented stay as they are.

@@ -5,7 +5,7 @@
 package scaffold
 
 import (
-	"bytes"
+	"cmp"
 	"embed"
 	"fmt"
 	"io/fs"
@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/template"
 
 	"golang.org/x/mod/module"
 )
@@ -56,6 +55,8 @@ type example struct {
 	// config is a valid config block as JSON, and hcl has its lines in local.hcl. bad is one that New rejects although it
 	// fits the schema; it may be empty.
 	config, hcl, bad string
+	// try has the commands that run a task with the plugin, if any task won't do. NAME stands for the plugin's name.
+	try string
 }
 
 var examples = map[string]example{
@@ -79,23 +80,28 @@ var examples = map[string]example{
 	"hook": {
 		noun: "a hook", doc: "Adds the site's name to tasks, containers and status updates.",
 		config: `{"site":"berlin"}`, hcl: `site = "berlin"`,
+		try: `mezzo run -- 'echo hello from $SITE'`,
 	},
 	"secret": {
 		noun: "a secret", doc: "Gives the secrets in its configuration to the tasks of one role.",
 		config: `{"role":"*","secrets":{"greeting":"hello"}}`, hcl: `role    = "*"
     secrets = { greeting = "hello" }`,
+		try: `mezzo run --stored-secret GREETING=greeting -- 'echo $GREETING'`,
 	},
 	"authenticator": {
 		noun: "an authenticator", doc: "Accepts the tokens in its configuration.",
 		config: `{"tokens":{"ops":"change-me"}}`, hcl: `tokens = { ops = "change-me" }`,
+		try: "echo change-me >data/token\nmezzo --token-file data/token run -- 'echo hello'",
 	},
 	"oversubscription": {
 		noun: "an oversubscription", doc: "Lends a fixed share of the agent's CPUs and memory.",
 		config: `{"share":0.25}`, hcl: `share = 0.25`, bad: `{"share":2}`,
+		try: `mezzo run --revocable -- 'echo hello'`,
 	},
 	"volume": {
 		noun: "a volume", doc: "Keeps each volume in its own folder.",
 		config: `{}`, hcl: `root = abspath("data/volumes")`, bad: `{"root":"/dev/null/x"}`,
+		try: `mezzo run --volume NAME/data:data -- 'date >data/today; cat data/today'`,
 	},
 }
 
@@ -179,31 +185,45 @@ var templates embed.FS
 
 // render adds the files from the templates for all kinds and for this kind.
 func (p *Plugin) render(files map[string][]byte) error {
-	kind := examples[p.Kind]
-	data := struct {
-		*Plugin
-		Noun, Doc, Config, HCL, BadConfig string
-	}{p, kind.noun, kind.doc, kind.config, kind.hcl, kind.bad}
+	fill := p.placeholders()
 	for _, dir := range []string{"templates/all", "templates/" + p.Kind} {
 		found, err := fs.Glob(templates, dir+"/*.tmpl")
 		if err != nil {
 			return err
 		}
 		for _, name := range found {
-			t, err := template.ParseFS(templates, name)
+			text, err := templates.ReadFile(name)
 			if err != nil {
 				return fmt.Errorf("read the template %s: %w", name, err)
-			}
-			var text bytes.Buffer
-			if err := t.Execute(&text, data); err != nil {
-				return fmt.Errorf("fill in the template %s: %w", name, err)
 			}
 			out := strings.TrimSuffix(path.Base(name), ".tmpl")
 			if out == "gitignore" { // the template can't have this name, or git would use it here
 				out = ".gitignore"
 			}
-			files[out] = text.Bytes()
+			files[out] = []byte(fill.Replace(string(text)))
 		}
 	}
 	return nil
+}
+
+// placeholders returns what fills in the templates. With text/template, the linker would keep all exported methods in mezzod.
+func (p *Plugin) placeholders() *strings.Replacer {
+	kind := examples[p.Kind]
+	when := func(needed bool, text string) string {
+		if needed {
+			return text
+		}
+		return ""
+	}
+	return strings.NewReplacer(
+		"{{.Kind}}", p.Kind, "{{.Name}}", p.Name, "{{.Program}}", p.Program,
+		"{{.Noun}}", kind.noun, "{{.Doc}}", kind.doc, "{{.Config}}", kind.config, "{{.HCL}}", kind.hcl,
+		"{{.Try}}", strings.ReplaceAll(cmp.Or(kind.try, "mezzo run -- 'echo hello'"), "NAME", p.Name),
+		"{{.Download}}", when(!p.Local, "go mod tidy                                    # once, to download the SDK\n"),
+		"{{.UseRelease}}", when(p.Local, "\n\n`go.mod` uses the SDK in a checkout. To use a released one instead:\n\n"+
+			"```sh\ngo mod edit -dropreplace "+sdkModule+"\ngo get "+sdkModule+"@latest\ngo mod tidy\n```"),
+		"{{.Authentication}}", when(p.Kind == "authenticator", "\n  authentication \"plugin\" { name = \""+p.Name+"\" }"),
+		"{{.Allocator}}", when(p.Kind != "allocator", "\n# Divides the resources among the frameworks.\nplugin \"allocator\" \"drf\" {}\n"),
+		"{{.BadConfigs}}", when(kind.bad != "", "\n\t\t// These fit the schema, but New must reject them.\n\t\tBadConfigs: []string{`"+kind.bad+"`},"),
+	)
 }

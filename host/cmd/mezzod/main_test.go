@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 // An error about arguments shows which ones the command needs.
@@ -48,4 +50,17 @@ func TestHelpFits(t *testing.T) {
 		}
 	}
 	check(newRoot())
+}
+
+func TestVersionFlag(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"--version", "-v", "--version extra"} {
+		var out bytes.Buffer
+		root := newRoot()
+		root.SetOut(&out)
+		root.SetArgs(strings.Fields(line))
+		if err := root.Execute(); err != nil || out.String() != "mezzo "+version.Mezzo()+" (API of Mesos "+version.Mesos+")\n" {
+			t.Errorf("%s: got %q, %v", line, &out, err)
+		}
+	}
 }
