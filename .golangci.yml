@@ -1,7 +1,7 @@
 # https://golangci-lint.run/docs/configuration/
 version: "2"
 run:
-  build-tags: [deployment, jvm]
+  build-tags: [deployment, grpcnotrace, jvm]
   allow-serial-runners: true
 issues:
   max-issues-per-linter: 0

@@ -3,7 +3,9 @@
 GO      ?= go
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo devel)
 LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/internal/version.version=$(VERSION)
-GOTEST   = $(GO) test -trimpath -vet=off
+# The tag leaves out gRPC's debug pages, whose templates would make the linker keep all exported methods. That costs the daemons memory.
+FLAGS    = -trimpath -tags grpcnotrace
+GOTEST   = $(GO) test $(FLAGS) -vet=off
 SYSTEM  := $(or $(GOOS),$(shell uname -s | tr A-Z a-z))
 BIN      = bin
 # With GOARCH=arm64 on an amd64 machine, or the other way around, programs and packages are built for that architecture.
@@ -46,12 +48,12 @@ build: programs exe ## build every binary into bin/
 
 .PHONY: programs
 programs: ## build only those for this machine (GOARCH=arm64 builds into bin/arm64/)
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) ./frameworks/jobs/cmd/... ./examples/... \
+	$(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) ./frameworks/jobs/cmd/... ./examples/... \
 		$(addprefix github.com/mezzo-cluster/mezzo/sdk/examples/,$(EXAMPLES)) $(addprefix ./plugins/,$(PLUGINS))
 ifeq ($(SYSTEM),linux)
 	@if $(HAVE_CC); then \
 		echo "$(GO) build -o $(BIN)/isolator-gpu ./plugins/isolator-gpu"; \
-		CGO_ENABLED=1 CGO_CFLAGS='-O2 -g -Wno-deprecated-declarations' $(GO) build -trimpath -ldflags '$(LDFLAGS) -extldflags=-Wl,-z,lazy' -o $(BIN)/isolator-gpu ./plugins/isolator-gpu; \
+		CGO_ENABLED=1 CGO_CFLAGS='-O2 -g -Wno-deprecated-declarations' $(GO) build $(FLAGS) -ldflags '$(LDFLAGS) -extldflags=-Wl,-z,lazy' -o $(BIN)/isolator-gpu ./plugins/isolator-gpu; \
 	else \
 		rm -f $(BIN)/isolator-gpu; \
 		echo "Without a C compiler, the plugin isolator-gpu is left out."; \
@@ -62,18 +64,17 @@ endif
 darwin: ## cross-compile the programs for macOS into bin/darwin/
 	GOOS=darwin $(MAKE) programs BIN=bin/darwin
 
-# The flags make the programs smaller, which saves the agent memory. The tag leaves out gRPC's debug pages, whose templates would make
-# the linker keep all exported methods.
+# The flags make the programs smaller, which saves the agent memory.
 .PHONY: exe
 exe: ## cross-compile the programs for Windows into bin/windows/
-	GOOS=windows GOARCH=amd64 $(GO) build -trimpath -tags grpcnotrace -gcflags all=-l -ldflags '$(LDFLAGS) -funcalign 4' -o bin/windows/ $(EXE)
+	GOOS=windows GOARCH=amd64 $(GO) build $(FLAGS) -gcflags all=-l -ldflags '$(LDFLAGS) -funcalign 4' -o bin/windows/ $(EXE)
 	GOOS= GOARCH= $(GO) run -trimpath ./windows/align bin/windows/*.exe
 
 .PHONY: libmesos jvm
 libmesos: ## build bin/libmesos.so, for Spark and other frameworks that use Mesos's drivers
 	@if $(HAVE_CC); then \
 		echo "$(GO) build -o $(BIN)/libmesos.so ./libmesos"; \
-		CGO_ENABLED=1 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -buildmode c-shared -o $(BIN)/libmesos.so ./libmesos && rm -f $(BIN)/libmesos.h; \
+		CGO_ENABLED=1 $(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -buildmode c-shared -o $(BIN)/libmesos.so ./libmesos && rm -f $(BIN)/libmesos.h; \
 	else \
 		rm -f $(BIN)/libmesos.so; \
 		echo "Without a C compiler, libmesos.so is left out."; \
@@ -102,7 +103,7 @@ deployments: ## test the packages, the Ansible role and the cloud-init files on 
 	@scripts/deployments
 
 demo: ## start a cluster, run five tasks, and stop it (KEEP=1 leaves it running)
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ $(DEMO)
+	$(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o bin/ $(DEMO)
 	@scripts/demo
 
 test: ## run the tests that find bugs quickly (needs root)

@@ -48,7 +48,7 @@ func TestWeight(t *testing.T) {
 			p := mustNew(t, Options{Kind: kind, Name: "mine", Dir: dir, SDK: checkout})
 			before := read(t, filepath.Join(dir, "go.mod"))
 			binary := filepath.Join(dir, "bin", p.Program)
-			goTool(t, dir, offline, "build", "-trimpath", "-ldflags=-s -w", "-o", binary, ".")
+			goTool(t, dir, offline, "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", binary, ".")
 			goTool(t, dir, offline, "vet", "./...")
 			if after := read(t, filepath.Join(dir, "go.mod")); after != before {
 				t.Errorf("go.mod was not complete; it is now\n%s", after)

@@ -24,7 +24,7 @@ func vendor(t *testing.T, dir, script string) cluster.Result {
 	var out, errs bytes.Buffer
 	cmd := exec.Command("/bin/sh", "-e", "-x", "-c", script)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &errs
-	cmd.Env = append(cluster.Environment(), "PATH="+cluster.Suite.Bin+":"+os.Getenv("PATH"), "GOPROXY=off", "GOFLAGS=-mod=mod -trimpath", "GOWORK=off", "CGO_ENABLED=0")
+	cmd.Env = append(cluster.Environment(), "PATH="+cluster.Suite.Bin+":"+os.Getenv("PATH"), "GOPROXY=off", "GOFLAGS=-mod=mod -trimpath -tags=grpcnotrace", "GOWORK=off", "CGO_ENABLED=0")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
