@@ -2,6 +2,7 @@ package listener
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -27,4 +28,13 @@ func KeepLocalhost(daemon net.Addr, log *slog.Logger, keep func(*os.File) error)
 		log.Warn("clients that connect to localhost may reach another program instead of this daemon", "daemon", of.String(),
 			"address", other.String(), "error", err)
 	}
+}
+
+// Listen opens a TCP listener. what describes it in errors.
+func Listen(address, what string) (net.Listener, error) {
+	l, err := listenShared(address)
+	if err != nil {
+		return nil, fmt.Errorf("listen on %s for %s: %w (is another Mezzo or Mesos running here?)", address, what, errors.Unwrap(err))
+	}
+	return l, nil
 }

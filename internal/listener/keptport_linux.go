@@ -24,8 +24,8 @@ func KeepPort(to *net.TCPAddr) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "kept port"), nil //nolint:gosec // a descriptor
 }
 
-// KeepPortOf binds a new socket to the address of another one.
-func KeepPortOf(other int) (_ *os.File, err error) {
+// keepPortOf binds a new socket to the address of another one.
+func keepPortOf(other int) (_ *os.File, err error) {
 	domain, err := unix.GetsockoptInt(other, unix.SOL_SOCKET, unix.SO_DOMAIN)
 	if err != nil {
 		return nil, err
@@ -60,8 +60,8 @@ func KeepPortOf(other int) (_ *os.File, err error) {
 // server linger. But afterwards, that option would let anybody listen.
 func bindToKeep(fd int, address unix.Sockaddr) error {
 	reuse := func(on int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, on) }
-	return errors.Join(SharePort(fd), reuse(1), unix.Bind(fd, address), reuse(0))
+	return errors.Join(sharePort(fd), reuse(1), unix.Bind(fd, address), reuse(0))
 }
 
-// SharePort lets other sockets of the same user be bound to the same port.
-func SharePort(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) }
+// sharePort lets other sockets of the same user be bound to the same port.
+func sharePort(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) }

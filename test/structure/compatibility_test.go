@@ -16,7 +16,7 @@ var folders = map[string][]string{
 	"thirdparty": {"test/thirdparty"}, "windows": {"test/windows/agent"}, "hcs": {"test/windows/hcs"},
 	"csi": {"plugins/volume-csi/csi"}, "oci": {"plugins/isolator-oci/oci"}, "nemesis": {"test/nemesis"}, "vm": {"test/vm"}, "web": {"test/web"},
 	"sim": {"host/sim"}, "migrate": {"cli/migrate"}, "conversion": {"internal/conversion"}, "protofield": {"internal/protofield"},
-	"hostile": {"test/hostile"}, "driver": {"test/driver"}, "jobs": {"test/jobs"}, "frameworks": {"test/frameworks"},
+	"inventory": {"host/internal/agent/inventory"}, "hostile": {"test/hostile"}, "driver": {"test/driver"}, "jobs": {"test/jobs"}, "frameworks": {"test/frameworks"},
 }
 
 // TestCompatibilityNamesTests checks that every test in docs/reference/compatibility.md exists.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
@@ -41,7 +40,7 @@ const mostDialing = 4000
 // mostWithRaft is like mostConnected, for a master that also keeps files for raft_listen.
 func mostWithRaft() int {
 	files := filesForAgents() + reservedFiles
-	return max(1, listener.PerAddress(filesForAgents()-daemon.RaftConnections(files)))
+	return max(1, listener.PerAddress(filesForAgents()-listener.RaftConnections(files)))
 }
 
 func newFailover(r *report, bin *string) *cobra.Command {

@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
 func newConfig(o *cli.Options) *cobra.Command {
@@ -32,7 +33,7 @@ descriptions in the lock file, so it can't find errors that only a plugin knows 
 			}
 			warnings, checked := settings.Warnings, 0
 			if offline {
-				checked, err = daemon.ValidateOffline(settings)
+				checked, err = admin.ValidateOffline(settings)
 			} else {
 				var more []string
 				more, checked, err = daemon.Validate(cmd.Context(), settings)

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 )
 
-// verbosities names the levels of package logging.
+// verbosities names the levels of package telemetry.
 var verbosities = []string{telemetry.Normal: "normal", telemetry.Debug: "debug", telemetry.Requests: "requests"}
 
 // askDaemon gets a path from the leading master, or from the daemon that --agent names.

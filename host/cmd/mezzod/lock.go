@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
 func newPluginLock(o *cli.Options) *cobra.Command {
@@ -28,7 +28,7 @@ configuration without the plugins.`,
 			if err != nil {
 				return err
 			}
-			lock, err := daemon.LockPlugins(cmd.Context(), settings)
+			lock, err := admin.Lock(cmd.Context(), settings)
 			if err != nil {
 				return err
 			}

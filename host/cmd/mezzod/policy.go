@@ -13,8 +13,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
 )
 
@@ -68,7 +68,7 @@ func (p *policies) authorizer(paths []string) (plugin.Spec, error) {
 			return plugin.Spec{}, err
 		}
 	}
-	specs, err := daemon.PluginSpecs(settings)
+	specs, err := admin.AllSpecs(settings)
 	if err != nil {
 		return plugin.Spec{}, err
 	}

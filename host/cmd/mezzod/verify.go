@@ -13,8 +13,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	"github.com/mezzo-cluster/mezzo/sdk/plugintest"
 )
 
@@ -112,7 +112,7 @@ func blockOf(binary, file string) (plugin.Spec, error) {
 	if err != nil {
 		return plugin.Spec{}, err
 	}
-	specs, err := daemon.PluginSpecs(settings)
+	specs, err := admin.AllSpecs(settings)
 	if err != nil {
 		return plugin.Spec{}, err
 	}

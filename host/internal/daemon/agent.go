@@ -11,7 +11,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,20 +20,25 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/durable"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/persistent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/provider"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/runstore"
+	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/agentapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -51,12 +55,10 @@ type agentDaemon struct {
 	plugins *plugin.Host
 	control *auth.Control
 	tracer  *telemetry.Tracer // nil if tracing is off
-	hooks   agentHooks
+	hooks   pluginhook.Chain
+	outbox  *pluginhook.Outbox // messages to the master while they wait for the hooks
 
-	isolators []*agentIsolator
-	// contributing protects what the isolators contribute, once the agent is running.
-	contributing sync.Mutex
-
+	inventory *inventory.Inventory
 	durable   *durable.Store
 	providers *provider.Manager
 	folders   *persistent.Store
@@ -68,16 +70,16 @@ type agentDaemon struct {
 	hadContainers bool
 
 	listener   net.Listener
-	ports      *keptPorts
+	ports      *listener.Ports
 	welcome    atomic.Pointer[linkv1.Welcome] // the last master's
 	advertised string
 	containers containerizer.Containerizer
 	launched   *adhoc.Table
 	loop       *agentLoop
-	timers     *timers[agent.TimerID]
+	timers     *effect.Timers[agent.TimerID]
 	client     *link.Client
 	local      string // the address for agents of the master in this process; empty if the agent doesn't use it
-	web        *webServer
+	web        *api.Server
 	executors  executorService
 	handler    http.Handler // the API
 	feed       agentapi.Feed
@@ -108,7 +110,7 @@ const (
 func openAgent(o Options) (_ *agentDaemon, err error) {
 	a := &agentDaemon{
 		Options: o, conf: o.Settings.Agent, started: time.Now().UTC(), measured: metrics.NewHTTP(), ready: make(chan struct{}),
-		gate:   newGate(executorConnections()),
+		gate:   newGate(listener.ExecutorConnections()),
 		exited: make(chan agent.Exit, 1), failed: make(chan error, 1), quota: agent.NewQuota(int(o.Settings.Agent.MaxPrincipalMemory)),
 	}
 	a.Log = o.Log.With("daemon", "agent")
@@ -215,13 +217,13 @@ func (a *agentDaemon) run(ctx context.Context, h *plugin.Host, end ending) (err 
 
 // listen starts the HTTP server. Until the agent has recovered, requests about its state get status 503.
 func (a *agentDaemon) listen() (err error) {
-	if a.listener, err = listen(a.conf.Listen, "the agent's HTTP API"); err != nil {
+	if a.listener, err = listener.Listen(a.conf.Listen, "the agent's HTTP API"); err != nil {
 		return err
 	}
-	if a.ports, err = newKeptPorts(a.Log); err != nil {
+	if a.ports, err = listener.NewPorts(a.Log); err != nil {
 		return err
 	}
-	if err := a.ports.keepOwn(a.listener); err != nil {
+	if err := a.ports.KeepOwn(a.listener); err != nil {
 		return err
 	}
 	a.advertised = advertised(a.conf.Advertise, a.listener)
@@ -233,7 +235,7 @@ func (a *agentDaemon) listen() (err error) {
 		return err
 	}
 	a.handler = mux
-	a.web, err = serveHTTP(a.listener, mux, a.measured, securedAgent(a.conf), a.Log)
+	a.web, err = serveHTTP(a.listener, a.measured.Wrap(mux), tlsconfig.OfAgent(a.conf), listener.HTTPConnections(), a.Log)
 	return err
 }
 
@@ -255,7 +257,7 @@ func (a *agentDaemon) wait(ctx context.Context, end ending) error {
 			a.last = true
 			a.flush()
 			return errors.Join(a.endLaunched(ctx), a.ended(e))
-		case err := <-a.web.failed:
+		case err := <-a.web.Failed:
 			return err
 		case err := <-a.failed:
 			return err
@@ -266,7 +268,7 @@ func (a *agentDaemon) wait(ctx context.Context, end ending) error {
 // flush waits until the master has received the last messages: the final updates of the tasks, and that the agent
 // leaves.
 func (a *agentDaemon) flush() {
-	a.hooks.outbox.flush()
+	a.outbox.Flush()
 	ctx, cancel := context.WithTimeout(context.Background(), drainTime)
 	defer cancel()
 	a.client.Finish(ctx)
@@ -284,16 +286,16 @@ func (a *agentDaemon) ended(e agent.Exit) error {
 func (a *agentDaemon) close() error {
 	signal.Stop(a.leave)
 	if a.web != nil {
-		a.web.stop()
+		a.web.Stop()
 	} else if a.listener != nil {
 		_ = a.listener.Close()
 	}
 	a.closeSockets()
 	if a.ports != nil {
-		a.ports.close()
+		a.ports.Close()
 	}
 	if a.timers != nil {
-		a.timers.stop()
+		a.timers.Stop()
 	}
 	return a.closeState()
 }
@@ -369,4 +371,13 @@ func (a *agentDaemon) PruneImages(keep []string) (able bool, err error) {
 		return false, nil
 	}
 	return l.PruneImages(keep)
+}
+
+// spareFolder returns where the run store continues while work_dir is full. It's never in the folder for temporary files, where other users
+// could put records.
+func (a *agentDaemon) spareFolder() string {
+	if a.conf.RuntimeDir == "" && (runtime.GOOS != "linux" || !isRoot()) {
+		return ""
+	}
+	return filepath.Join(a.runtimeDir(), a.durable.Instance()+".run")
 }

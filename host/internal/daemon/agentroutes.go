@@ -6,10 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/about"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/agentapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
 // routes returns the agent's API.
@@ -19,9 +23,9 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 		return nil, err
 	}
 	audit := auth.NewAuditor(a.Log)
-	plugins := &pluginAPI{
-		options: a.Options, host: a.plugins, dir: a.conf.PluginDir, control: a.control, audit: audit,
-		read: agentapi.RealmRead, write: agentapi.RealmWrite,
+	plugins := &admin.API{
+		Path: a.Path, Host: a.plugins, Dir: a.conf.PluginDir, Control: a.control, Audit: audit,
+		Read: agentapi.RealmRead, Write: agentapi.RealmWrite,
 	}
 	registry := prometheusRegistry(a.plugins, a.measured)
 	registry.MustRegister(a.fullMetric())
@@ -29,8 +33,8 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 		Calls: a.executors.calls,
 		Common: api.Common{
 			Disabled: a.conf.DisabledEndpoints, Gate: a.gate, Audit: audit,
-			Authenticator: ways.Authenticator, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: flags(a.conf), Started: a.started,
-			Metrics: []metrics.Source{a.metrics}, Registry: registry, Extra: append(plugins.routes(), a.executorRoute()),
+			Authenticator: ways.Authenticator, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: about.Flags(a.conf), Started: a.started,
+			Metrics: []metrics.Source{a.metrics}, Registry: registry, Extra: append(plugins.Routes(), a.executorRoute()),
 			Log: a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
 		},
 		Agent: a, Feed: &a.feed, Providers: a.providers,
@@ -81,4 +85,19 @@ func masterless(hadOne bool, since time.Time, masters []string, lastErr error) [
 		text += ": " + lastErr.Error()
 	}
 	return []string{text}
+}
+
+// full returns a problem if the agent refuses new tasks because a disk is full.
+func (a *agentDaemon) full() []string {
+	if s := a.State(); s != nil && s.Lacking != "" {
+		return []string{"the agent refuses new tasks: " + s.Lacking}
+	}
+	return nil
+}
+
+// fullMetric returns a metric that is 1 while a disk is full.
+func (a *agentDaemon) fullMetric() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "mezzo_agent_disk_full", Help: "1 while the agent refuses new tasks because a disk is full, 0 otherwise.",
+	}, func() float64 { return float64(len(a.full())) })
 }

@@ -23,34 +23,41 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/worker"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/internal/version"
+	"github.com/mezzo-cluster/mezzo/sdk/logger"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
 // recover recovers the containers of the previous agent and creates the state machine.
 func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 	began := time.Now()
-	if err := a.openIsolators(ctx); err != nil {
+	a.inventory = &inventory.Inventory{Conf: a.conf, Store: a.durable, Log: a.Log, Recovering: a.hadContainers, Post: a.Post}
+	if err := a.inventory.OpenIsolators(ctx, a.plugins.Of(kind.Isolator)); err != nil {
 		return nil, err
 	}
-	if err := a.openHooks(ctx); err != nil {
+	a.hooks = pluginhook.New(a.plugins.Of(kind.Hook))
+	a.outbox = pluginhook.NewOutbox(a.hooks, a.Log)
+	if err := a.inventory.AskHooks(ctx, a.hooks); err != nil {
 		return nil, err
 	}
 	conf, err := a.machineConfig()
 	if err != nil {
 		return nil, err
 	}
-	if err := a.saveIsolators(); err != nil {
+	if err := a.inventory.SaveIsolators(); err != nil {
 		return nil, err
 	}
 	if err := a.openFolders(conf.Resources); err != nil {
@@ -98,7 +105,7 @@ func (a *agentDaemon) newMachine(conf agent.Config, found []containerizer.Recove
 		a.Log.Info("containers recovered", "containers", len(found), "seconds", time.Since(began).Seconds())
 	}
 	a.contents = record.Contents{} // otherwise the records would stay in memory after their tasks are gone
-	return agent.New(conf, rec, now()), nil
+	return agent.New(conf, rec, effect.Now()), nil
 }
 
 // newContainerizer returns the containerizer for the configured launcher.
@@ -121,8 +128,8 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		AllowedDevices: a.conf.AllowedDevices, IgnoreRuntime: a.conf.Images.DockerIgnoreRuntime,
 		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers, MaxVolumes: a.conf.MaxVolumes,
-		Isolators: a.containerIsolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
-		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.quota,
+		Isolators: a.inventory.Isolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
+		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.Out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.quota,
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),
@@ -159,7 +166,7 @@ func (a *agentDaemon) images() *image.Config {
 	return &image.Config{
 		Counts: &a.imageStore, Folder: filepath.Join(a.conf.WorkDir, "images"), Backend: i.Backend, Fsync: i.Fsync, Headroom: i.DiskHeadroom, Keep: i.Keep,
 		Sources: image.Sources{
-			OSVersion: osVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, Insecure: i.InsecureRegistries, DockerConfig: string(i.DockerConfig),
+			OSVersion: inventory.OSVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, Insecure: i.InsecureRegistries, DockerConfig: string(i.DockerConfig),
 			CertsDir: i.CertsDir, Redirects: i.AllowedRedirects, Attempts: i.DownloadAttempts,
 			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: i.MaxSize, MaxFiles: int64(i.MaxFiles),
 		},
@@ -176,7 +183,7 @@ func variables(m map[string]string) []containerizer.Variable {
 
 // machineConfig returns the configuration of the state machine.
 func (a *agentDaemon) machineConfig() (agent.Config, error) {
-	total, err := a.total()
+	total, err := a.inventory.Total()
 	if err != nil {
 		return agent.Config{}, err
 	}
@@ -184,7 +191,7 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 	if err != nil {
 		return agent.Config{}, err
 	}
-	if err := a.compatible(info, total); err != nil {
+	if err := a.inventory.Compatible(info, total); err != nil {
 		return agent.Config{}, err
 	}
 	random, err := newRandom()
@@ -208,7 +215,7 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 		AuthorizeTasks: a.control.Enabled(), ShutdownGrace: orNone(a.conf.ExecutorShutdownGracePeriod), GCDelay: orNone(a.conf.GCDelay),
 		GCDiskHeadroom: a.conf.GCDiskHeadroom,
 		Quota:          a.quota,
-		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.isolators),
+		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.inventory.Isolators()),
 		RegistrationTimeout: a.conf.ExecutorRegistrationTimeout, ReregistrationTimeout: orNone(a.conf.ExecutorReregistrationTimeout),
 	}, nil
 }
@@ -229,38 +236,6 @@ func taskUser(switchUser bool) (string, error) {
 	return own.Username, nil
 }
 
-// compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources
-// that aren't configured, such as the machine's memory, may differ. Those that isolators contribute may only fail.
-func (a *agentDaemon) compatible(info *mesos.AgentInfo, total resource.Resources) error {
-	saved := a.durable.Agent()
-	if saved.ID == "" {
-		return nil
-	}
-	old := &mesos.AgentInfo{}
-	if err := proto.Unmarshal(saved.Info, old); err != nil {
-		return fmt.Errorf("decode saved description of agent %s: %w", saved.ID, err)
-	}
-	had, err := wire.FromMesos(old.GetResources())
-	if err != nil {
-		return fmt.Errorf("decode saved resources of agent %s: %w", saved.ID, err)
-	}
-	present := proto.CloneOf(info)
-	if present.Resources, err = ignoringFound(had, total, a.conf.Resources, a.isolators); err != nil {
-		return err
-	}
-	present.Attributes = ignoringSystem(old.GetAttributes(), present.GetAttributes())
-	check := agent.Compatible
-	if a.conf.ReconfigurationPolicy == "additive" {
-		check = agent.CompatibleAdditive
-	}
-	if err := check(saved.Info, present); err != nil {
-		return fmt.Errorf("agent %s can't register again with this configuration (reconfiguration_policy = %q): %w\n"+
-			"To change it anyway, start the agent with the old configuration and send it SIGUSR1. It then ends its tasks and gives up "+
-			"its ID, but keeps its reservations and volumes", saved.ID, a.conf.ReconfigurationPolicy, err)
-	}
-	return nil
-}
-
 // agentCapabilities are the capabilities of agents in this release.
 var agentCapabilities = []mesos.AgentInfo_Capability_Type{
 	mesos.AgentInfo_Capability_MULTI_ROLE, mesos.AgentInfo_Capability_HIERARCHICAL_ROLE, mesos.AgentInfo_Capability_RESIZE_VOLUME,
@@ -269,11 +244,11 @@ var agentCapabilities = []mesos.AgentInfo_Capability_Type{
 }
 
 func (a *agentDaemon) agentInfo() (_ *mesos.AgentInfo, ip string, err error) {
-	name, err := hostname(a.conf.Hostname)
+	name, err := inventory.Hostname(a.conf.Hostname)
 	if err != nil {
 		return nil, "", err
 	}
-	attributes, err := a.attributes()
+	attributes, err := a.inventory.Attributes()
 	if err != nil {
 		return nil, "", fmt.Errorf("attributes: %w", err)
 	}
@@ -303,14 +278,20 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		dial = func(ctx context.Context, _ string) (net.Conn, error) { return find.Connect(ctx, a.local) }
 	}
 	a.client = link.NewClient(a.masters(), dial, agentLink{a}, a.Log)
-	a.timers = newTimers(func(id agent.TimerID) { a.loop.Post(agent.TimerFired{ID: id}) })
+	a.timers = effect.NewTimers(func(id agent.TimerID) { a.loop.Post(agent.TimerFired{ID: id}) })
+	authorizer := &worker.Authorizer{
+		Ctx: ctx, Control: a.control, Tracer: a.tracer, Timeout: a.conf.LaunchTimeout, Authenticates: a.conf.Authentication != nil, Post: a.Post,
+	}
+	authorizer.Attributes, _ = a.inventory.Attributes()  // the agent has started with them
+	authorizer.TaskUser, _ = taskUser(a.conf.SwitchUser) // likewise
 	executor := effect.NewAgentExecutor(effect.AgentPorts{
-		Master: masterPort{a}, Runs: runsPort{a, ctx}, Durable: durablePort{a, ctx}, Sandboxes: newSandboxPort(a),
+		Master: masterPort{a}, Runs: runsPort{a, ctx}, Durable: durablePort{a, ctx}, Sandboxes: worker.NewSandboxes(a.conf.WorkDir, a.Post),
 		Containers: relayedContainers{tracedContainers{a.containers, a.tracer}, a},
-		Timers:     a.timers, Authorizer: newAuthorizerPort(ctx, a), Process: processPort{a}, Log: a.Log,
-		Executors: a.executors.api, Resizer: &resizePort{daemon: a, ctx: ctx}, Post: a.Post, Providers: a.providers.Send,
+		Timers:     a.timers, Authorizer: authorizer, Process: processPort{a}, Log: a.Log,
+		Executors: a.executors.api, Post: a.Post, Providers: a.providers.Send,
+		Resizer: &worker.Resizer{Ctx: ctx, Containers: a.containers, Timeout: a.conf.LaunchTimeout, Post: a.Post},
 	})
-	a.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []agent.Effect) error {
+	a.loop = effect.NewLoop(machine, effect.Now, func(ctx context.Context, effects []agent.Effect) error {
 		a.feed.Publish(machine.Changes())
 		return executor.Run(ctx, effects)
 	}, agent.EventName)
@@ -331,12 +312,12 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		}
 	}()
 	go a.client.Run(ctx)
-	go a.watchRoom(ctx)
-	go a.watchDisk(ctx)
+	go a.inventory.WatchRoom(ctx, a.runtimeDir())
+	go a.inventory.WatchDisk(ctx)
 	go a.launched.Collect(ctx)
-	a.watchContributions(ctx)
+	a.inventory.WatchContributions(ctx)
 	for _, p := range a.plugins.Of(kind.Oversubscription) {
-		go a.oversubscribe(ctx, p)
+		go inventory.Oversubscribe(ctx, p, a.loop, a.containers, a.Log)
 	}
 	return nil
 }
@@ -348,4 +329,18 @@ func newRandom() (*rand.Rand, error) {
 		return nil, fmt.Errorf("read random seed: %w", err)
 	}
 	return rand.New(rand.NewChaCha8(seed)), nil
+}
+
+// addPlugins gives the agent's hooks, loggers and secret plugin to its launcher.
+func (a *agentDaemon) addPlugins(c *launcher.Config) {
+	if len(a.hooks) > 0 {
+		c.Hooks = a.hooks
+	}
+	for _, p := range a.plugins.Of(kind.Secret) {
+		c.Secrets = plugin.NewSecretResolver(p)
+	}
+	c.Loggers = map[string]logger.Logger{}
+	for _, p := range a.plugins.Of(kind.Logger) {
+		c.Loggers[p.Spec().Name] = plugin.NewLogger(p)
+	}
 }

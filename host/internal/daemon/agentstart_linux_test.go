@@ -39,3 +39,10 @@ func TestRecoveredRecordsAreFreed(t *testing.T) { //nolint:paralleltest // it me
 	}
 	runtime.KeepAlive(a)
 }
+
+func heapMB() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc >> 20)
+}

@@ -2,7 +2,9 @@ package daemon
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
+	"errors"
 	"log/slog"
 	"os"
 	"slices"
@@ -94,4 +96,19 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Auth
 	}
 	p, err := bearer.NewProvider(*tokens, bearer.Client{Secret: strings.TrimSpace(string(secret)), Scopes: c.Scopes, Roots: roots}, log)
 	return p, c.At("issuer", err)
+}
+
+// checkAuthentication returns an error if the files in the blocks can't be read. Warnings are logged when a file is used.
+func checkAuthentication(blocks []*config.Authentication) error {
+	_, err := authentication(blocks, nil, slog.New(slog.DiscardHandler))
+	return err
+}
+
+// secure checks a daemon's files for TLS and authentication before it starts, and watches its certificate until ctx ends.
+func secure(ctx context.Context, d tlsconfig.Daemon, log *slog.Logger) error {
+	err := errors.Join(d.Load(), checkAuthentication(d.Auth))
+	if err == nil {
+		d.Watch(ctx, log)
+	}
+	return err
 }

@@ -1,14 +1,6 @@
 package daemon
 
 import (
-	"cmp"
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -18,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
@@ -70,7 +63,7 @@ func TestCertificates(t *testing.T) {
 			t.Errorf("got %v, want %q", err, one.want)
 		}
 		out := &logged{}
-		err = securedAgent(s.Agent).start(t.Context(), slog.New(slog.NewTextHandler(out, nil)))
+		err = secure(t.Context(), tlsconfig.OfAgent(s.Agent), slog.New(slog.NewTextHandler(out, nil)))
 		if (err == nil) != one.starts {
 			t.Errorf("%q: the start gives %v", one.want, err)
 		}
@@ -86,7 +79,7 @@ func TestRunningDaemonWarnsOfExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		files, out := tlsOf(t, "agent1"), &logged{}
-		if err := securedAgent(agentWith(t, "127.0.0.1:5051", files).Agent).start(t.Context(), slog.New(slog.NewTextHandler(out, nil))); err != nil {
+		if err := secure(t.Context(), tlsconfig.OfAgent(agentWith(t, "127.0.0.1:5051", files).Agent), slog.New(slog.NewTextHandler(out, nil))); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(330 * day)
@@ -103,38 +96,4 @@ func TestRunningDaemonWarnsOfExpiry(t *testing.T) {
 			}
 		}
 	})
-}
-
-// caFile writes a CA's certificate. Without a parent, the CA signs it itself.
-func caFile(t *testing.T, name string, parent *tls.Certificate) (string, *tls.Certificate) {
-	t.Helper()
-	public, key, _ := ed25519.GenerateKey(nil)
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true}
-	parent = cmp.Or(parent, &tls.Certificate{Leaf: template, PrivateKey: key})
-	der, createErr := x509.CreateCertificate(rand.Reader, template, parent.Leaf, public, parent.PrivateKey)
-	leaf, parseErr := x509.ParseCertificate(der)
-	file := filepath.Join(t.TempDir(), "ca.pem")
-	if err := errors.Join(createErr, parseErr, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	return file, &tls.Certificate{Leaf: leaf, PrivateKey: key}
-}
-
-// Whoever trusts a CA also trusts the CAs that it has signed.
-func TestRelatedCAs(t *testing.T) {
-	t.Parallel()
-	root, signer := caFile(t, "company", nil)
-	machines, _ := caFile(t, "machines", signer)
-	people, _ := caFile(t, "people", signer)
-	for _, one := range []struct{ cluster, clients, want string }{
-		{machines, people, ""},
-		{machines, machines, "the cluster's own CA"},
-		{root, people, "every client can join as an agent"},
-		{machines, root, "every agent can sign in"},
-	} {
-		s := secured{tls: &config.TLS{CAFile: one.cluster}, auth: []*config.Authentication{{Scheme: "certificate", CAFile: one.clients}}}
-		if got := s.sharedCAs(); (got == nil) != (one.want == "") || !strings.Contains(fmt.Sprint(got), one.want) {
-			t.Errorf("got %v, want %q", got, one.want)
-		}
-	}
 }

@@ -12,11 +12,15 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -57,7 +61,7 @@ func (o Options) unlessStopped(err error) error {
 
 // startPlugins starts the plugins of the kinds in p.
 func startPlugins(ctx context.Context, o Options, p pluginSettings) (*plugin.Host, error) {
-	specs, err := pluginSpecs(o.Settings, p.dir, p.kinds...)
+	specs, err := admin.Specs(o.Settings, p.dir, p.kinds...)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +125,7 @@ func (o *Options) begin(ctx context.Context) error {
 	for _, w := range o.Settings.Warnings {
 		o.Log.Warn(w)
 	}
-	warnOfFewFiles(o.Log)
+	listener.WarnOfFewFiles(o.Log)
 	return nil
 }
 
@@ -133,7 +137,7 @@ func RunMaster(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { o.end(err) }()
 	conf := o.Settings.Master
-	if err := securedMaster(conf).start(ctx, o.Log); err != nil {
+	if err := secure(ctx, tlsconfig.OfMaster(conf), o.Log); err != nil {
 		return err
 	}
 	if err := MakeDataDir(conf.DataDir); err != nil {
@@ -173,12 +177,12 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { o.end(err) }()
 	kernel.Reserve()
-	if err := securedAgent(o.Settings.Agent).start(ctx, o.Log); err != nil {
+	if err := secure(ctx, tlsconfig.OfAgent(o.Settings.Agent), o.Log); err != nil {
 		return err
 	}
 	if !o.Local {
-		warnOfLowLimits(os.DirFS("/proc/sys"), o.Log)
-		warnOfCoreHandler(os.DirFS("/proc/sys"), o.Log)
+		inventory.WarnOfLowLimits(os.DirFS("/proc/sys"), o.Log)
+		inventory.WarnOfCoreHandler(os.DirFS("/proc/sys"), o.Log)
 	}
 	a, err := openAgent(o)
 	if err != nil {
@@ -208,7 +212,7 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { o.end(err) }()
 	kernel.Reserve()
-	if err := errors.Join(securedMaster(o.Settings.Master).start(ctx, o.Log), securedAgent(o.Settings.Agent).start(ctx, o.Log)); err != nil {
+	if err := errors.Join(secure(ctx, tlsconfig.OfMaster(o.Settings.Master), o.Log), secure(ctx, tlsconfig.OfAgent(o.Settings.Agent), o.Log)); err != nil {
 		return err
 	}
 	if err := MakeDataDir(o.Settings.Master.DataDir); err != nil {

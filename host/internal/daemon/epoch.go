@@ -36,7 +36,7 @@ type epoch struct {
 	info   *mesos.MasterInfo
 
 	loop   *masterLoop
-	timers *timers[master.TimerID]
+	timers *effect.Timers[master.TimerID]
 	driver *pluginallocator.Driver // nil without an allocator
 
 	ctx    context.Context //nolint:containedctx // ends with the epoch
@@ -63,14 +63,14 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 		OfferTimeout: c.OfferTimeout, Weights: c.Weights, MaxAgentShare: c.MaxAgentShare, NoRootSubmissions: !c.RootSubmissions,
 		MaxCompletedFrameworks: orNone(c.MaxCompletedFrameworks), MaxCompletedTasks: orNone(c.MaxCompletedTasksPerFramework),
 		MaxUnreachableTasks: orNone(c.MaxUnreachableTasksPerFramework),
-	}, from.State, now())
-	e.timers = newTimers(e.timerFired)
+	}, from.State, effect.Now())
+	e.timers = effect.NewTimers(e.timerFired)
 	executor := effect.NewMasterExecutor(effect.MasterPorts{
 		Schedulers: m.api.Streams(), Agents: agentPort{m}, Registry: registryPort{e}, Allocator: allocatorPort{e},
 		Timers: e.timers, Replies: m.replies, Log: m.Log,
 	})
 	m.feed.Publish(machine.Changes())
-	e.loop = effect.NewLoop(machine, now, func(ctx context.Context, effects []master.Effect) error {
+	e.loop = effect.NewLoop(machine, effect.Now, func(ctx context.Context, effects []master.Effect) error {
 		// A leader that was frozen or cut off must not act on timers and requests. If it is deposed, end closes its connections.
 		if !m.store.Confirm(ctx, e.number) {
 			return nil
@@ -165,7 +165,7 @@ func (e *epoch) end() {
 	_ = e.loop.Settle(ctx) // a loop that has stopped has nothing to say any more
 	e.daemon.link.Follow()
 	e.cancel()
-	e.timers.stop()
+	e.timers.Stop()
 	e.done.Wait()
 	e.daemon.feed.End()
 	e.daemon.api.Streams().CloseAll()

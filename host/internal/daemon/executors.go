@@ -2,24 +2,22 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
-	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/relay"
+	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/executorapi"
-	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // executorService is the agent's executor API with its Unix sockets.
 type executorService struct {
 	api     *executorapi.API
 	socket  string // the shared socket, which relayedContainers replaces; empty without sockets
-	web     *webServer
+	web     *api.Server
 	sockets *relay.Set      // nil without sockets
 	calls   *endpoint.Calls // shared with the operator API
 }
@@ -61,35 +59,6 @@ func (a *agentDaemon) listenForExecutors() (err error) {
 	a.executors.socket = path
 	l := a.executors.sockets.Listener()
 	handler := a.executors.api.Handler(a.gate)
-	a.executors.web, err = serveHTTP(l, handler, a.measured, secured{}, a.Log)
-	return err
-}
-
-// resizePort changes the size of executors' containers.
-type resizePort struct {
-	daemon  *agentDaemon
-	ctx     context.Context //nolint:containedctx // ends with the agent
-	hurries sync.Map        // the channel that hurries each container's Update
-}
-
-func (p *resizePort) Hurry(container string) {
-	if hurry, ok := p.hurries.LoadAndDelete(container); ok {
-		close(hurry.(chan struct{}))
-	}
-}
-
-func (p *resizePort) Resize(r agent.Resize) {
-	hurry := make(chan struct{})
-	p.hurries.Store(r.Container, hurry)
-	go func() {
-		ctx, cancel := context.WithTimeout(p.ctx, p.daemon.conf.LaunchTimeout)
-		defer cancel()
-		err := p.daemon.containers.Update(ctx, r.Container, r.Resources, r.Limits, hurry)
-		p.hurries.Delete(r.Container)
-		answer := agent.Resized{Container: r.Container, Hurried: errors.Is(err, containerizer.ErrHurried)}
-		if err != nil && !answer.Hurried {
-			answer.Err, answer.Overdrawn = err.Error(), sdk.CodeOf(err) == sdk.ResourceExhausted
-		}
-		p.daemon.Post(answer)
-	}()
+	a.executors.web = api.Serve(l, a.measured.Wrap(handler), nil, listener.ExecutorConnections(), a.Log)
+	return nil
 }

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
 )
 
 // logged is a log that tests read while it is written.
@@ -90,15 +90,15 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	out := &logged{}
 	log := slog.New(slog.NewTextHandler(out, nil))
 
-	web, err := listen("127.0.0.1:0", "a test")
+	web, err := listener.Listen("127.0.0.1:0", "a test")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := serveHTTP(web, http.NotFoundHandler(), metrics.NewHTTP(), secured{tls: ours}, log)
+	s, err := serveHTTP(web, http.NotFoundHandler(), tlsconfig.Daemon{TLS: ours}, 10, log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.stop()
+	defer s.Stop()
 	connect(t, web, other)
 	out.await(t, "TLS handshake failed", "client=127.0.0.1:", "remote error: tls: bad certificate")
 	if resp, err := http.Get("http://" + web.Addr().String()); err == nil {
@@ -110,7 +110,7 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	agents, err := listen("127.0.0.1:0", "a test")
+	agents, err := listener.Listen("127.0.0.1:0", "a test")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,13 +2,11 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"os"
 	"os/signal"
-	"slices"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
 // hangupSignal returns a channel for SIGHUP. Call it before starting plugins, so that no signal is lost.
@@ -28,36 +26,8 @@ func reloadOnHangup(ctx context.Context, hangups chan os.Signal, o Options, h *p
 			case <-ctx.Done():
 				return
 			case <-hangups:
-				reloadAll(ctx, o, h, dir, kinds)
+				admin.ReloadAll(ctx, h, o.Path, dir, kinds, o.Log)
 			}
 		}
 	}()
-}
-
-func reloadAll(ctx context.Context, o Options, h *plugin.Host, dir string, kinds []string) {
-	settings, err := config.Load(o.Path)
-	if err != nil {
-		o.Log.Error("configuration rejected; plugins unchanged", "error", err)
-		return
-	}
-	specs, err := pluginSpecs(settings, dir, kinds...)
-	if err != nil {
-		o.Log.Error("plugins unchanged", "error", err)
-		return
-	}
-	for _, s := range specs {
-		switch err := h.Reload(ctx, s); {
-		case errors.Is(err, plugin.ErrNoPlugin):
-			o.Log.Error("new plugin not started: restart the daemon to add it", "kind", s.Kind, "plugin", s.Name)
-		case err != nil:
-			o.Log.Error("plugin not reloaded; its process is unchanged", "kind", s.Kind, "plugin", s.Name, "error", err)
-		default:
-			o.Log.Info("plugin reloaded", "kind", s.Kind, "plugin", s.Name)
-		}
-	}
-	for _, running := range h.List() {
-		if !slices.ContainsFunc(specs, func(s plugin.Spec) bool { return s.Kind == running.Kind && s.Name == running.Name }) {
-			o.Log.Warn("plugin is no longer configured: restart the daemon to remove it", "kind", running.Kind, "plugin", running.Name)
-		}
-	}
 }

@@ -10,10 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/proxy"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
@@ -33,6 +35,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -63,7 +66,8 @@ type masterDaemon struct {
 	link       *link.Server
 	linkErr    chan error
 	api        *api.Master
-	web        *webServer
+	members    *members.API
+	web        *api.Server
 	measured   *metrics.HTTP
 
 	epoch atomic.Pointer[epoch]
@@ -85,7 +89,7 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	m := &masterDaemon{
 		Options: o, conf: o.Settings.Master, started: time.Now().UTC(), plugins: h,
 		replies: change.NewReplies(), linkErr: make(chan error, 1), measured: metrics.NewHTTP(),
-		gate: newGate(masterHTTPConnections(o.Settings.Master)),
+		gate: newGate(listener.MasterHTTPConnections(o.Settings.Master.MaxHTTPConnections)),
 	}
 	m.Log = o.Log.With("daemon", "master")
 	m.control = control(h, m.Options)
@@ -96,13 +100,13 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 			err = errors.Join(err, m.close())
 		}
 	}()
-	if m.hostname, err = hostname(m.conf.Hostname); err != nil {
+	if m.hostname, err = inventory.Hostname(m.conf.Hostname); err != nil {
 		return nil, err
 	}
 	if m.joined, err = tlsconfig.JoinAuthority(m.conf); err != nil {
 		return nil, err
 	}
-	if m.listener, err = listen(m.conf.Listen, "the master's HTTP API"); err != nil {
+	if m.listener, err = listener.Listen(m.conf.Listen, "the master's HTTP API"); err != nil {
 		return nil, err
 	}
 	listener.KeepLocalhost(m.listener.Addr(), m.Log, func(port *os.File) error { m.localhost = port; return nil })
@@ -120,7 +124,7 @@ func (m *masterDaemon) openLink() error {
 	if err != nil {
 		return err
 	}
-	l = listener.Limit(l, agentConnections(m.conf), m.Log)
+	l = listener.Limit(l, listener.AgentConnections(m.conf.MaxHTTPConnections, m.conf.RaftListen != ""), m.Log)
 	if m.conf.RaftListen != "" {
 		leads := func() bool { return m.epoch.Load() != nil }
 		l = transport.LeaderOnly(l, leads, m.store.LastContact, 3*m.conf.ElectionTimeout)
@@ -144,7 +148,7 @@ func (m *masterDaemon) listenForAgents() (net.Listener, link.Handshake, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l, err := listen(m.conf.AgentListen, "agents")
+	l, err := listener.Listen(m.conf.AgentListen, "agents")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -166,7 +170,8 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 	if err := m.routes(); err != nil {
 		return err
 	}
-	if m.web, err = serveHTTP(m.listener, m.announcing(m.api), m.measured, securedMaster(m.conf), m.Log); err != nil {
+	handler, most := m.measured.Wrap(m.members.Announcing(m.api)), listener.MasterHTTPConnections(m.conf.MaxHTTPConnections)
+	if m.web, err = serveHTTP(m.listener, handler, tlsconfig.OfMaster(m.conf), most, m.Log); err != nil {
 		return err
 	}
 	watching, stop := context.WithCancel(ctx)
@@ -179,7 +184,7 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 		select {
 		case <-ctx.Done():
 			return nil
-		case err := <-m.web.failed:
+		case err := <-m.web.Failed:
 			return err
 		case err := <-m.linkErr:
 			return fmt.Errorf("serve agents: %w", err)
@@ -235,7 +240,7 @@ func (m *masterDaemon) endEpoch() {
 func (m *masterDaemon) close() error {
 	m.endEpoch()
 	if m.web != nil {
-		m.web.stop()
+		m.web.Stop()
 	} else if m.listener != nil {
 		_ = m.listener.Close()
 	}
@@ -257,15 +262,12 @@ func (m *masterDaemon) State() *master.State {
 	return nil
 }
 
-// errNotLeading is returned for events while this master isn't the leader.
-var errNotLeading = endpoint.Unavailable(time.Second, "This master is no longer the leader")
-
 // Enqueue queues an event from the API.
 func (m *masterDaemon) Enqueue(ctx context.Context, event master.Event) error {
 	if e := m.epoch.Load(); e != nil {
 		return e.enqueue(ctx, event)
 	}
-	return errNotLeading
+	return members.ErrNotLeading
 }
 
 // Leader implements endpoint.Leadership.
@@ -317,3 +319,11 @@ func (m *masterDaemon) watchAuthorizer(ctx context.Context) {
 // authorizerPoll is the interval between checks of the authorizer's state. It can be long compared to a call, because
 // the timers that depend on it run for many seconds.
 const authorizerPoll = 250 * time.Millisecond
+
+// leading implements members.API.Leading.
+func (m *masterDaemon) leading() (*master.State, *mesos.MasterInfo) {
+	if e := m.epoch.Load(); e != nil {
+		return e.loop.State(), e.info
+	}
+	return nil, nil
+}

@@ -2,21 +2,14 @@ package daemon
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"net/http"
-	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
-	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
 // agentPort sends on the connections of agents.
@@ -139,70 +132,4 @@ func (e *epoch) addAllocator(into map[string]float64) {
 	e.driver.Runs().AddTo(into, "allocator/mesos/allocation_run_ms")
 	queued := float64(e.driver.Stats().Queued)
 	into["allocator/event_queue_dispatches"], into["allocator/mesos/event_queue_dispatches"] = queued, queued
-}
-
-// explainAnswer is the response of /explain.
-type explainAnswer struct {
-	Framework string          `json:"framework"`
-	Reasons   []explainReason `json:"reasons"`
-}
-
-type explainReason struct {
-	Code   string    `json:"code"`
-	Text   string    `json:"text"`
-	Role   string    `json:"role,omitempty"`
-	Agent  string    `json:"agent,omitempty"`
-	Agents int       `json:"agents,omitempty"`
-	Until  time.Time `json:"until,omitzero"`
-	// Examples are some of the agents.
-	Examples []explainAgent `json:"examples,omitempty"`
-}
-
-type explainAgent struct {
-	ID       string `json:"id"`
-	Hostname string `json:"hostname"`
-}
-
-func explainAgents(s *master.State, ids []string) (agents []explainAgent) {
-	for _, id := range ids[:min(len(ids), allocator.MaxExamples)] {
-		if a := s.Agent(id); a != nil {
-			agents = append(agents, explainAgent{id, a.Hostname})
-		}
-	}
-	return agents
-}
-
-// explain responds with the reasons why a framework gets no more offers. The parameter framework has its ID.
-func (m *masterDaemon) explain(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
-	epoch := m.epoch.Load()
-	if epoch == nil {
-		return errNotLeading
-	}
-	id := r.URL.Query().Get("framework")
-	f, seen := epoch.loop.State().Framework(id), false
-	if f != nil {
-		var err error
-		if seen, err = m.control.Sees(r.Context(), who, authorizer.ViewFramework, view.FrameworkObject(f)); err != nil {
-			return endpoint.AccessError(err)
-		}
-	}
-	if !seen {
-		return endpoint.Errorf(http.StatusNotFound, "Framework cannot be found")
-	}
-	if epoch.driver == nil {
-		return endpoint.Errorf(http.StatusConflict, "no allocator is configured, so there are no offers")
-	}
-	e, err := epoch.driver.Explain(r.Context(), id)
-	if err != nil {
-		return endpoint.Unavailable(time.Second, "%v", err)
-	}
-	answer := explainAnswer{Framework: id, Reasons: []explainReason{}}
-	for _, x := range e.Reasons {
-		answer.Reasons = append(answer.Reasons, explainReason{
-			Code: string(x.Code), Text: x.Text, Role: x.Role, Agent: x.Agent, Agents: x.Agents, Until: x.Until,
-			Examples: explainAgents(epoch.loop.State(), x.Examples),
-		})
-	}
-	w.Header().Set("Content-Type", "application/json")
-	return json.NewEncoder(w).Encode(answer)
 }

@@ -5,13 +5,18 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/about"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/signin"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
 // routes creates the master's API.
@@ -24,10 +29,13 @@ func (m *masterDaemon) routes() error {
 	m.audit = auth.NewAuditor(m.Log)
 	ways.Lifetime, ways.Audit = m.conf.SessionLifetime, m.audit
 	signIn := signin.New(ways)
+	m.members = &members.API{
+		Leadership: m, Conf: m.conf, Store: m.store, Control: m.control, Audit: m.audit, Advertised: m.advertised, Leading: m.leading,
+	}
 	m.ui = m.newUI()
-	plugins := &pluginAPI{
-		options: m.Options, host: m.plugins, dir: m.conf.PluginDir, control: m.control, audit: m.audit,
-		read: masterapi.RealmRead, write: masterapi.RealmWrite,
+	plugins := &admin.API{
+		Path: m.Path, Host: m.plugins, Dir: m.conf.PluginDir, Control: m.control, Audit: m.audit,
+		Read: masterapi.RealmRead, Write: masterapi.RealmWrite,
 	}
 	throttles := scheduler.Throttles{}
 	for _, l := range m.conf.RateLimits {
@@ -37,10 +45,10 @@ func (m *masterDaemon) routes() error {
 		UI: m.ui.Routes(),
 		Common: api.Common{
 			Disabled: m.conf.DisabledEndpoints, Gate: m.gate, Audit: m.audit,
-			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.memberProblems), Flags: flags(m.conf), Started: m.started,
+			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.members.Problems), Flags: about.Flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
-			Extra: append(slices.Concat(plugins.routes(), m.memberRoutes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
+			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
 			}, endpoint.Route{
 				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),
@@ -61,4 +69,30 @@ func (m *masterDaemon) metrics(into map[string]float64) {
 		e.loop.Slowest().AddTo(into, "master/")
 		e.addAllocator(into)
 	}
+}
+
+// explain serves /explain with the current epoch's allocator.
+func (m *masterDaemon) explain(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	e := m.epoch.Load()
+	switch {
+	case e == nil:
+		return members.ErrNotLeading
+	case e.driver == nil:
+		return masterapi.Explain(w, r, who, m.control, e.loop.State, nil)
+	}
+	return masterapi.Explain(w, r, who, m.control, e.loop.State, e.driver.Explain)
+}
+
+func (m *masterDaemon) newUI() *web.UI {
+	return web.New(web.Config{
+		Feed: &m.feed, Leadership: m, Control: m.control, Audit: m.audit, Realm: masterapi.RealmRead, Cluster: m.conf.Cluster,
+		Problems: problems(m.plugins), Masters: m.members.HTTPAddresses, Agent: m.proxy.Do,
+	})
+}
+
+// agentListener responds with the address that agents have to connect to: host:port, or unix: and a path.
+func (m *masterDaemon) agentListener(w http.ResponseWriter, _ *http.Request, _ auth.Principal) error {
+	m.members.Announce(w, transport.ListenersHeader, func(member registry.Member) string { return member.Agents })
+	endpoint.Text(w, http.StatusOK, m.agents)
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"golang.org/x/time/rate"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
@@ -69,7 +70,7 @@ func (o *Options) newTracer(service, configuredHostname string) *telemetry.Trace
 	}
 	limits := sdktrace.NewSpanLimits()
 	limits.AttributeValueLengthLimit = 255
-	host, _ := hostname(configuredHostname) // the daemon doesn't start without one
+	host, _ := inventory.Hostname(configuredHostname) // the daemon doesn't start without one
 	return telemetry.NewTracer(sdktrace.NewTracerProvider(
 		sdktrace.WithSpanProcessor(o.spans), sdktrace.WithSampler(sdktrace.ParentBased(sampler)), sdktrace.WithRawSpanLimits(limits),
 		sdktrace.WithResource(resource.NewSchemaless(

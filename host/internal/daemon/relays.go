@@ -16,8 +16,8 @@ import (
 // openSockets opens the sockets for executors. shared is the folder of the socket that earlier releases used. Relays are needed only
 // if the kernel can't refuse descriptors, and help only if tasks run as other users.
 func (a *agentDaemon) openSockets(shared string) (*relay.Set, error) {
-	c := relay.Config{Folder: filepath.Join(a.runtimeDir(), a.durable.Instance()+".relays"), Shared: shared, Control: refuseFiles, Log: a.Log}
-	if isRoot() && !canRefuseFiles() {
+	c := relay.Config{Folder: filepath.Join(a.runtimeDir(), a.durable.Instance()+".relays"), Shared: shared, Control: relay.RefuseFiles, Log: a.Log}
+	if isRoot() && !relay.CanRefuseFiles() {
 		self, err := os.Executable()
 		if err != nil {
 			return nil, err
@@ -44,7 +44,7 @@ func (a *agentDaemon) closeSockets() {
 	if a.executors.web == nil {
 		return
 	}
-	a.executors.web.stop()
+	a.executors.web.Stop()
 	if s := a.State(); s != nil || !a.hadContainers {
 		for range 2 { // the first sweep skips recently requested sockets
 			a.executors.sockets.Sweep(executorPrincipals(s))

@@ -1,16 +1,8 @@
 package daemon
 
 import (
-	"errors"
-	"log/slog"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-
-	"golang.org/x/sys/unix"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/relay"
 )
 
 func TestSocketForAgentsHasAShortPath(t *testing.T) {
@@ -18,46 +10,4 @@ func TestSocketForAgentsHasAShortPath(t *testing.T) {
 	if long := agentSocket("/" + strings.Repeat("long/", 100)); len(long) > 100 {
 		t.Errorf("%s is too long for a socket", long)
 	}
-}
-
-// The agent would have to close what a task sends, and closing a locked pipe takes as long as the task likes.
-func TestExecutorSocketTakesNoFiles(t *testing.T) {
-	t.Parallel()
-	c := relay.Config{Folder: t.TempDir(), Shared: filepath.Join(t.TempDir(), "s"), Control: refuseFiles, Log: slog.New(slog.DiscardHandler)}
-	sockets, err := relay.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sockets.Close()
-	path, err := sockets.Socket("mallory")
-	if err != nil {
-		t.Fatal(err)
-	}
-	task, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	if err == nil {
-		defer syscall.Close(task)
-		err = syscall.Connect(task, &syscall.SockaddrUnix{Name: path})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want error = syscall.EPERM
-	if _, err := syscall.GetsockoptInt(task, syscall.SOL_SOCKET, unix.SO_PASSRIGHTS); err != nil {
-		want = nil // older kernels can't refuse them, but the socket must work there
-	}
-	if canRefuseFiles() != (want != nil) {
-		t.Errorf("canRefuseFiles() = %v, but sending must return %v", canRefuseFiles(), want)
-	}
-	send := func(when string) {
-		if err := syscall.Sendmsg(task, []byte("x"), syscall.UnixRights(2), nil, 0); !errors.Is(err, want) {
-			t.Errorf("%s it's accepted: %v, want %v", when, err, want)
-		}
-	}
-	send("before")
-	conn, err := sockets.Listener().Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	send("after")
 }

@@ -7,27 +7,14 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strconv"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/linux"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/posix"
 )
-
-// openFiles returns how many files this process can open. Go raises this to the hard limit at the start, but not for
-// the programs that a daemon starts.
-func openFiles() int {
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return fewFiles
-	}
-	return int(min(limit.Cur, 1<<20)) //nolint:gosec // it is small
-}
 
 // runtimeRoot returns the default folder for sockets and other files that aren't needed after a reboot.
 func runtimeRoot() string {
@@ -42,13 +29,6 @@ func runtimeRoot() string {
 
 // isRoot reports whether this process may do anything on the machine.
 func isRoot() bool { return os.Geteuid() == 0 }
-
-// osVersion returns the release of the kernel, such as 6.1.0, without what distributions append.
-func osVersion() string {
-	var name unix.Utsname
-	_ = unix.Uname(&name) // it fails only for an invalid pointer
-	return regexp.MustCompile(`^[0-9.]*`).FindString(unix.ByteSliceToString(name.Release[:]))
-}
 
 // newLauncher returns the containerizer with a name, or without one the best that this process can have.
 func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {

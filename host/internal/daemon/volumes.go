@@ -84,3 +84,11 @@ func (a *agentDaemon) disksOf(driver string) (provider.Disks, error) {
 	}
 	return nil, fmt.Errorf(`no volume plugin has the driver %.100q: add it to plugin "volume" "csi" in the agent's configuration`, driver)
 }
+
+var _ containerizer.VolumeManager = (*pluginvolume.Driver)(nil)
+
+// LocalVolumes returns the volumes on this machine for the API, or nil if the agent can't have any.
+func (a *agentDaemon) LocalVolumes() containerizer.ManagedVolumes {
+	volumes, _ := a.containers.(containerizer.ManagedVolumes)
+	return volumes
+}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
-	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 )
 
 // kernelNeeds are the versions of Linux that features need, oldest first.
@@ -63,13 +63,13 @@ func sysctl(settings ...string) string {
 func (m machine) checkSysctls() (found []Finding) {
 	settings := os.DirFS(m.path("/proc/sys"))
 	var names, changes []string
-	for _, l := range daemon.LowLimits(settings) {
+	for _, l := range inventory.LowLimits(settings) {
 		names, changes = append(names, l.Name), append(changes, fmt.Sprintf("%s=%d", l.Name, l.Minimum))
 	}
 	if len(names) > 0 {
 		found = append(found, warning(sysctl(changes...), "a few tasks can use up these limits, which all share: %s", strings.Join(names, ", ")))
 	}
-	if handler := daemon.CoreHandler(settings); handler != "" {
+	if handler := inventory.CoreHandler(settings); handler != "" {
 		found = append(found, warning(sysctl("kernel.core_pattern=core"), "core dumps go to %q, outside of the tasks' disk limits", handler))
 	}
 	return orOK(found, "the limits that tasks share are high enough")

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
 // syncClock is the command that keeps the clock right.
@@ -78,7 +78,7 @@ func checkMachine(ctx context.Context, file string, s *config.Settings) []Findin
 // The settings are empty if the plugin or its block has errors, which checkConfiguration reports.
 func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMessage {
 	all := map[string]json.RawMessage{}
-	specs, _ := daemon.PluginSpecs(s)
+	specs, _ := admin.AllSpecs(s)
 	for _, spec := range specs {
 		if spec.Kind != "isolator" {
 			continue

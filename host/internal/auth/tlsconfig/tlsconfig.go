@@ -1,4 +1,5 @@
-// Package tlsconfig turns a daemon's tls block into the TLS settings of its listeners and clients. It decides which certificates are accepted.
+// Package tlsconfig turns a daemon's tls block into the TLS settings of its listeners and clients. It decides which certificates are accepted,
+// and warns of problems with the daemon's own.
 package tlsconfig
 
 import (

@@ -1869,7 +1869,7 @@ type RunTask struct {
 	TaskInfo []byte `protobuf:"bytes,2,opt,name=task_info,json=taskInfo,proto3" json:"task_info,omitempty"`
 	// Proves to later masters that a master launched this task on this agent. The agent returns it when it registers.
 	Proof []byte `protobuf:"bytes,3,opt,name=proof,proto3" json:"proof,omitempty"`
-	// The values of the secrets, in the order in which package secret visits them. They're for this launch only: nobody keeps them.
+	// The values of the secrets, in the order in which package taskinfo visits them. They're for this launch only: nobody keeps them.
 	Secrets [][]byte `protobuf:"bytes,4,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	// Set if the master has counted the resources of the task's executor with this launch. The agent then sends ExecutorExited
 	// in the end, even if it never starts the executor. Otherwise, the task is for an executor that the agent already has, and

@@ -1,4 +1,5 @@
-// Package hook calls hook plugins, checks the changes that they return, and applies them.
+// Package hook calls hook plugins, checks the changes that they return, and applies them. On an agent, it also holds status updates
+// while they wait for the hooks.
 package hook
 
 import (

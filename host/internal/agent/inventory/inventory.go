@@ -1,0 +1,104 @@
+// Package inventory finds out what an agent has, and keeps watching it: the machine's resources and system, what isolators contribute and
+// hooks change, room on its disks, and what it can lend. It imports the state machine for its events, the plugin host and the configuration.
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/durable"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
+	"github.com/mezzo-cluster/mezzo/sdk/hook"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// Inventory is what an agent has. Call OpenIsolators and AskHooks first, in this order.
+type Inventory struct {
+	Conf  *config.Agent
+	Store *durable.Store
+	Log   *slog.Logger
+	// Recovering is true if the previous agent has recorded any containers.
+	Recovering bool
+	// Post queues an event for the state machine.
+	Post func(agent.Event)
+
+	isolators []*agentIsolator
+	// contributing protects what the isolators contribute, once the agent is running.
+	contributing sync.Mutex
+	// changes is what the hooks have changed about the agent at its start.
+	changes hook.AgentChanges
+}
+
+// AskHooks asks the hooks for the agent's attributes and resources.
+func (v *Inventory) AskHooks(ctx context.Context, hooks pluginhook.Chain) error {
+	name, nameErr := Hostname(v.Conf.Hostname)
+	attributes, attributesErr := v.Attributes()
+	total, err := v.Total()
+	if err = cmp.Or(err, nameErr, attributesErr); err != nil {
+		return err
+	}
+	r := hook.DecorateAgentRequest{Hostname: name, Resources: total, Attributes: map[string]string{}}
+	for _, x := range attributes {
+		r.Attributes[x.Name] = x.Value()
+	}
+	ctx, cancel := context.WithTimeout(ctx, v.Conf.LaunchTimeout)
+	defer cancel()
+	if v.changes, err = hooks.DecorateAgent(ctx, r); err != nil {
+		return fmt.Errorf("ask the hooks about the agent: %w", err)
+	}
+	return nil
+}
+
+// Attributes returns the agent's attributes: those in its configuration, those of the hooks, and its operating system.
+func (v *Inventory) Attributes() ([]resource.Attribute, error) {
+	all, err := resource.ParseAttributes(v.Conf.Attributes)
+	set := v.changes.Attributes
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		added, _ := resource.NewAttribute(name, set[name]) // the answer was validated
+		all = append(slices.DeleteFunc(all, func(x resource.Attribute) bool { return x.Name == name }), added)
+	}
+	return withSystem(all), err
+}
+
+// Compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources
+// that aren't configured, such as the machine's memory, may differ. Those that isolators contribute may only fail.
+func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) error {
+	saved := v.Store.Agent()
+	if saved.ID == "" {
+		return nil
+	}
+	old := &mesos.AgentInfo{}
+	if err := proto.Unmarshal(saved.Info, old); err != nil {
+		return fmt.Errorf("decode saved description of agent %s: %w", saved.ID, err)
+	}
+	had, err := wire.FromMesos(old.GetResources())
+	if err != nil {
+		return fmt.Errorf("decode saved resources of agent %s: %w", saved.ID, err)
+	}
+	present := proto.CloneOf(info)
+	if present.Resources, err = ignoringFound(had, total, v.Conf.Resources, v.isolators); err != nil {
+		return err
+	}
+	present.Attributes = ignoringSystem(old.GetAttributes(), present.GetAttributes())
+	check := agent.Compatible
+	if v.Conf.ReconfigurationPolicy == "additive" {
+		check = agent.CompatibleAdditive
+	}
+	if err := check(saved.Info, present); err != nil {
+		return fmt.Errorf("agent %s can't register again with this configuration (reconfiguration_policy = %q): %w\n"+
+			"To change it anyway, start the agent with the old configuration and send it SIGUSR1. It then ends its tasks and gives up "+
+			"its ID, but keeps its reservations and volumes", saved.ID, v.Conf.ReconfigurationPolicy, err)
+	}
+	return nil
+}

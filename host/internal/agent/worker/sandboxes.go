@@ -1,0 +1,74 @@
+// Package worker does slow work for the agent's state machine in the background, and posts the results as events. Its types are ports of
+// host/internal/loop/effect. It imports the state machine, the containerizer and host/internal/auth.
+package worker
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/trash"
+)
+
+// Sandboxes deletes sandboxes.
+type Sandboxes struct {
+	remove func(dir string) error
+	post   func(agent.Event)
+
+	mu      sync.Mutex
+	waiting map[string][]string // directories by principal
+	workers map[string]int      // by principal
+}
+
+// removalsAtOnce is how many sandboxes of one principal are deleted at a time. Principals don't wait for each other, because a task can
+// make a removal take any time: it can keep a folder of the sandbox open, and make new ones below it.
+const removalsAtOnce = 4
+
+// NewSandboxes returns a worker for the sandboxes in workDir.
+func NewSandboxes(workDir string, post func(agent.Event)) *Sandboxes {
+	return &Sandboxes{post: post, remove: func(dir string) error {
+		unlinked := launcher.UnlinkLatest(dir) // first, or the link would keep the empty folders above it
+		return errors.Join(unlinked, trash.Remove(workDir, dir))
+	}}
+}
+
+// Remove queues a sandbox. When the disk fills up, all of them are due at once, so those that wait get no goroutines.
+func (p *Sandboxes) Remove(principal, dir string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.waiting == nil {
+		p.waiting, p.workers = map[string][]string{}, map[string]int{}
+	}
+	p.waiting[principal] = append(p.waiting[principal], dir)
+	if p.workers[principal] < removalsAtOnce {
+		p.workers[principal]++
+		go p.work(principal)
+	}
+}
+
+// work deletes a principal's sandboxes until none are waiting.
+func (p *Sandboxes) work(principal string) {
+	for dir, ok := p.next(principal); ok; dir, ok = p.next(principal) {
+		removed := agent.SandboxRemoved{Directory: dir}
+		if err := p.remove(dir); err != nil {
+			removed.Err = err.Error()
+		}
+		p.post(removed)
+	}
+}
+
+// next takes a principal's oldest sandbox from the queue. If there is none, the calling worker must end.
+func (p *Sandboxes) next(principal string) (dir string, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if queue := p.waiting[principal]; len(queue) > 0 {
+		p.waiting[principal] = queue[1:]
+		return queue[0], true
+	}
+	delete(p.waiting, principal)
+	if p.workers[principal]--; p.workers[principal] == 0 {
+		delete(p.workers, principal)
+	}
+	return "", false
+}

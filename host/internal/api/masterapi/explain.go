@@ -1,0 +1,79 @@
+package masterapi
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// explainAnswer is the response of /explain.
+type explainAnswer struct {
+	Framework string          `json:"framework"`
+	Reasons   []explainReason `json:"reasons"`
+}
+
+type explainReason struct {
+	Code   string    `json:"code"`
+	Text   string    `json:"text"`
+	Role   string    `json:"role,omitempty"`
+	Agent  string    `json:"agent,omitempty"`
+	Agents int       `json:"agents,omitempty"`
+	Until  time.Time `json:"until,omitzero"`
+	// Examples are some of the agents.
+	Examples []explainAgent `json:"examples,omitempty"`
+}
+
+type explainAgent struct {
+	ID       string `json:"id"`
+	Hostname string `json:"hostname"`
+}
+
+func explainAgents(s *master.State, ids []string) (agents []explainAgent) {
+	for _, id := range ids[:min(len(ids), allocator.MaxExamples)] {
+		if a := s.Agent(id); a != nil {
+			agents = append(agents, explainAgent{id, a.Hostname})
+		}
+	}
+	return agents
+}
+
+// Explain responds with the reasons why a framework gets no more offers. The parameter framework has its ID. ask is nil without an allocator.
+func Explain(w http.ResponseWriter, r *http.Request, who auth.Principal, control *auth.Control, state func() *master.State,
+	ask func(ctx context.Context, framework string) (allocator.Explanation, error),
+) error {
+	id := r.URL.Query().Get("framework")
+	f, seen := state().Framework(id), false
+	if f != nil {
+		var err error
+		if seen, err = control.Sees(r.Context(), who, authorizer.ViewFramework, view.FrameworkObject(f)); err != nil {
+			return endpoint.AccessError(err)
+		}
+	}
+	if !seen {
+		return endpoint.Errorf(http.StatusNotFound, "Framework cannot be found")
+	}
+	if ask == nil {
+		return endpoint.Errorf(http.StatusConflict, "no allocator is configured, so there are no offers")
+	}
+	e, err := ask(r.Context(), id)
+	if err != nil {
+		return endpoint.Unavailable(time.Second, "%v", err)
+	}
+	answer := explainAnswer{Framework: id, Reasons: []explainReason{}}
+	for _, x := range e.Reasons {
+		answer.Reasons = append(answer.Reasons, explainReason{
+			Code: string(x.Code), Text: x.Text, Role: x.Role, Agent: x.Agent, Agents: x.Agents, Until: x.Until,
+			Examples: explainAgents(state(), x.Examples),
+		})
+	}
+	w.Header().Set("Content-Type", "application/json")
+	return json.NewEncoder(w).Encode(answer)
+}

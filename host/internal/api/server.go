@@ -1,0 +1,64 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
+)
+
+// answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep one open, and nobody is served
+// meanwhile. The requests are canceled first, so they only have to send their answers.
+const answerTime = 200 * time.Millisecond
+
+// isLoopback reports whether only this machine can reach a listener.
+func isLoopback(l net.Listener) bool {
+	a, ok := l.Addr().(*net.TCPAddr)
+	return ok && a.IP.IsLoopback()
+}
+
+// Server is a running HTTP server.
+type Server struct {
+	server *http.Server
+	cancel context.CancelCauseFunc
+	// Failed gets the error if the server stops unexpectedly.
+	Failed chan error
+}
+
+// Serve starts an HTTP server for at most so many connections. secure is nil without TLS.
+func Serve(l net.Listener, api http.Handler, secure *listener.TLS, connections int, log *slog.Logger) *Server {
+	base, cancel := context.WithCancelCause(context.Background())
+	limits := endpoint.DefaultLimits()
+	name, _ := os.Hostname()
+	handler := endpoint.Guard(api, limits, isLoopback(l), name)
+	s := &Server{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, Failed: make(chan error, 1)}
+	s.server.ConnContext, s.server.ConnState = stream.ConnContext, listener.ConnState
+	if l = listener.Limit(l, connections, log); secure != nil {
+		l = secure.Listener(l)
+	}
+	l = stream.Listener{Listener: l}
+	go func() {
+		if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			s.Failed <- fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)
+		}
+	}()
+	return s
+}
+
+// Stop closes the listener, ends all streams, and waits up to answerTime for other requests.
+func (s *Server) Stop() {
+	s.cancel(errors.New("the server is shutting down"))
+	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
+	defer cancel()
+	if s.server.Shutdown(ctx) != nil {
+		_ = s.server.Close()
+	}
+}

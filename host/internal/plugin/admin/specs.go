@@ -1,0 +1,56 @@
+// Package admin connects the plugin host to the configuration and to operators: it turns plugin blocks into specs, locks and reloads
+// plugins, and serves their status and metrics. It imports host/internal/config and host/internal/api/endpoint, so that package plugin needn't.
+package admin
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+)
+
+// Specs returns the plugins of some kinds for the plugin host. dir is the folder with the plugins; if it is
+// empty, it is the folder of this program.
+func Specs(s *config.Settings, dir string, kinds ...string) ([]plugin.Spec, error) {
+	if dir == "" {
+		self, err := os.Executable()
+		if err != nil {
+			return nil, fmt.Errorf("find the folder with the plugins: %w; set plugin_dir", err)
+		}
+		dir = filepath.Dir(self)
+	}
+	var specs []plugin.Spec
+	for _, kind := range kinds {
+		for _, p := range s.Of(kind) {
+			specs = append(specs, plugin.Spec{
+				Kind: p.Kind, Name: p.Name, Binary: p.Path(dir), SHA256: p.SHA256, User: p.User, Group: p.Group,
+				Timeout: p.Timeout, Env: p.Env, Drivers: p.DriverNames(), Plain: p.TLS == "off", Cgroup: cgroupLimits(p), Config: p,
+			})
+		}
+	}
+	return specs, nil
+}
+
+// cgroupLimits returns the limits of a plugin's cgroup, or nil if it has none.
+func cgroupLimits(p config.Plugin) *cgroup.Limits {
+	if p.Cgroup == nil {
+		return nil
+	}
+	return &cgroup.Limits{CPUs: p.Cgroup.CPUs, Memory: p.Cgroup.Memory, PIDs: p.Cgroup.PIDs}
+}
+
+// AllSpecs returns all plugins in a configuration.
+func AllSpecs(s *config.Settings) ([]plugin.Spec, error) {
+	dir := ""
+	switch {
+	case s.Master != nil:
+		dir = s.Master.PluginDir
+	case s.Agent != nil:
+		dir = s.Agent.PluginDir
+	}
+	return Specs(s, dir, kind.Names()...)
+}

@@ -1,0 +1,46 @@
+package listener
+
+import (
+	"cmp"
+	"log/slog"
+)
+
+const (
+	// fewFiles is the recommended minimum for the limit on open files.
+	fewFiles = 4096
+	// Beyond so many connections, a listener serves strangers rather than clients, however many files there are.
+	mostAgents = 100_000
+	mostHTTP   = 10_000
+	mostRaft   = 4096
+)
+
+// WarnOfFewFiles logs a warning if the limit on open files is low.
+func WarnOfFewFiles(log *slog.Logger) {
+	if n := OpenFiles(); n < fewFiles {
+		log.Warn("low limit on open files, which also limits connections: raise it with ulimit -n, or LimitNOFILE in a systemd unit",
+			"limit", n, "recommended", fewFiles)
+	}
+}
+
+// HTTPConnections returns the default limit of a daemon's HTTP connections.
+func HTTPConnections() int { return min(OpenFiles()*3/8, mostHTTP) }
+
+// MasterHTTPConnections returns the limit of a master, which leaves some files for agents.
+func MasterHTTPConnections(configured int) int {
+	return min(cmp.Or(configured, HTTPConnections()), OpenFiles()*3/4)
+}
+
+// RaftConnections returns how many file descriptors a master reserves for raft_listen. Masters need only a few; the rest is room for strangers.
+func RaftConnections(files int) int { return min(files/16, mostRaft) }
+
+// AgentConnections returns the files that are left after HTTP clients, other masters, and a reserve for the registry, plugins and the log.
+func AgentConnections(configuredHTTP int, raft bool) int {
+	left := OpenFiles() - MasterHTTPConnections(configuredHTTP) - min(OpenFiles(), fewFiles)/8
+	if raft {
+		left -= RaftConnections(OpenFiles())
+	}
+	return min(left, mostAgents)
+}
+
+// ExecutorConnections returns the limit of an agent's sockets for executors. It serves them in addition to its port, so they get less.
+func ExecutorConnections() int { return HTTPConnections() / 2 }
