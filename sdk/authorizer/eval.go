@@ -40,12 +40,23 @@ func (p *Predicate) eval(s scope) bool {
 		return false
 	case Not:
 		return len(p.Of) == 1 && !p.Of[0].eval(s)
-	case Exists:
-		return s.value(p.Left).Present()
-	case Any:
-		return len(p.Of) == 1 && s.any(s.value(p.Left), &p.Of[0])
 	default:
-		return compare(p.Op, s.value(p.Left), s.value(p.Right))
+		return p.evalTerms(s)
+	}
+}
+
+// evalTerms evaluates the operations that have terms.
+func (p *Predicate) evalTerms(s scope) bool {
+	var a, b Value
+	switch left := s.value(p.Left, &a); {
+	case left.kind == 0:
+		return false
+	case p.Op == Exists:
+		return true
+	case p.Op == Any:
+		return len(p.Of) == 1 && s.any(*left, &p.Of[0])
+	default:
+		return compare(p.Op, left, s.value(p.Right, &b))
 	}
 }
 
@@ -69,58 +80,56 @@ func (s scope) any(list Value, p *Predicate) bool {
 	return false
 }
 
-// value returns the value of a term, or the zero Value if the path doesn't exist.
-func (s scope) value(t *Term) Value {
-	if t == nil {
-		return Value{}
+// value returns the value of a term, or the zero Value if the path doesn't exist. It may use buffer, which must be zero.
+// Values are passed by pointer here because copying them would take a large part of a filter's time.
+func (s scope) value(t *Term, buffer *Value) *Value {
+	switch {
+	case t == nil:
+		return buffer
+	case t.Const.kind != 0:
+		return &t.Const
+	case t.Up < 0 || t.Up >= len(s):
+		return buffer
 	}
-	if t.Const.Present() {
-		return t.Const
-	}
-	if t.Up < 0 || t.Up >= len(s) {
-		return Value{}
-	}
-	v := s[len(s)-1-t.Up]
+	v := &s[len(s)-1-t.Up]
 	for _, step := range t.Path {
-		v = v.step(step)
+		if v.kind == Fields {
+			*buffer = v.fields.Field(step)
+		} else {
+			*buffer = v.element(step)
+		}
+		v = buffer
 	}
 	return v
 }
 
-// step returns a field of an object or an element of a list.
-func (v Value) step(name string) Value {
-	switch v.kind {
-	case Fields:
-		return v.fields.Field(name)
-	case List:
-		i, err := strconv.Atoi(name)
-		if err != nil || i < 0 || i >= v.list.Len() {
-			return Value{}
-		}
-		return v.list.At(i)
-	default:
+// element returns an element of a list.
+func (v Value) element(index string) Value {
+	i, err := strconv.Atoi(index)
+	if v.kind != List || err != nil || i < 0 || i >= v.list.Len() {
 		return Value{}
 	}
+	return v.list.At(i)
 }
 
-func compare(op Op, a, b Value) bool {
-	if !a.Present() || !b.Present() {
+func compare(op Op, a, b *Value) bool {
+	if b.kind == 0 {
 		return false
 	}
 	texts := a.kind == String && b.kind == String
 	switch op {
 	case Eq:
-		return equalValues(a, b)
+		return equalValues(*a, *b)
 	case Ne:
-		return !equalValues(a, b)
+		return !equalValues(*a, *b)
 	case Lt:
-		return compareValues(a, b) < 0
+		return compareValues(*a, *b) < 0
 	case Le:
-		return compareValues(a, b) <= 0
+		return compareValues(*a, *b) <= 0
 	case Gt:
-		return compareValues(a, b) > 0
+		return compareValues(*a, *b) > 0
 	case Ge:
-		return compareValues(a, b) >= 0
+		return compareValues(*a, *b) >= 0
 	case Prefix:
 		return texts && strings.HasPrefix(a.text, b.text)
 	case Suffix:
@@ -128,7 +137,7 @@ func compare(op Op, a, b Value) bool {
 	case Contains:
 		return texts && strings.Contains(a.text, b.text)
 	case In:
-		return in(a, b)
+		return in(*a, *b)
 	default:
 		return false
 	}
