@@ -10,7 +10,7 @@ import (
 )
 
 // statusUpdate handles a status update from an agent. The agent repeats it until it is acknowledged, and the
-// framework gets every repetition.
+// framework gets the repetitions, unless one is still waiting in its stream.
 func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage) {
 	m.count(countStatusUpdates)
 	status := ev.status

@@ -38,6 +38,8 @@ type task struct {
 	report *linkv1.Task
 	// waiting has the states that aren't acknowledged. Only the first has been sent.
 	waiting []mesos.TaskState
+	// pings counts those since the first of them was sent.
+	pings int
 }
 
 func newAgent(c *Crowd, r *linkv1.Register) (*agent, error) {
@@ -108,9 +110,9 @@ func (a *agent) Received(conn string, msg *linkv1.ToAgent) {
 		a.client.Redial(conn)
 	case *linkv1.ToAgent_Ping:
 		a.client.Send(conn, &linkv1.ToMaster{Body: &linkv1.ToMaster_Pong{Pong: &linkv1.Pong{Number: body.Ping.GetNumber()}}})
-		a.repeat()
+		a.repeat(false)
 	case *linkv1.ToAgent_UpdateFramework:
-		a.repeat()
+		a.repeat(true)
 	case *linkv1.ToAgent_RunTask:
 		a.run(body.RunTask)
 	case *linkv1.ToAgent_KillTask:
@@ -126,7 +128,7 @@ func (a *agent) Received(conn string, msg *linkv1.ToAgent) {
 					a.reach(t, mesos.TaskState_TASK_KILLED)
 				}
 			}
-			a.repeat() // now the master acknowledges them
+			a.repeat(true) // now the master acknowledges them
 		}
 	}
 }
@@ -179,7 +181,7 @@ func (a *agent) reach(t *task, state mesos.TaskState) {
 func (a *agent) sendNext(t *task) {
 	uuid := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), rand.Uint64()), rand.Uint64())
 	uuid[6] = uuid[6]&0x0f | 0x40 // the version of random UUIDs
-	t.report.StatusUpdateState, t.report.StatusUpdateUuid = int32(t.waiting[0]), uuid
+	t.report.StatusUpdateState, t.report.StatusUpdateUuid, t.pings = int32(t.waiting[0]), uuid, 0
 	t.report.Statuses = append(t.report.Statuses, encode(&mesos.TaskStatus{
 		TaskId: &mesos.TaskID{Value: &t.id}, State: &t.waiting[0], Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(), AgentId: a.info.GetId(),
 		ExecutorId: &mesos.ExecutorID{Value: &t.id}, Timestamp: new(float64(time.Now().UnixMicro()) / 1e6), Uuid: uuid,
@@ -194,11 +196,12 @@ func (a *agent) send(t *linkv1.Task, repeat bool) {
 	}}})
 }
 
-// repeat sends the updates again that aren't acknowledged. Pings stand in for a real agent's timers.
-func (a *agent) repeat() {
+// repeat sends the updates again that aren't acknowledged. Unless all is set, it's called for each ping. Pings stand in for a real
+// agent's timers, whose intervals double.
+func (a *agent) repeat(all bool) {
 	for _, f := range a.frameworks {
 		for _, t := range f.tasks {
-			if len(t.waiting) > 0 {
+			if t.pings++; len(t.waiting) > 0 && (all || t.pings&(t.pings-1) == 0) {
 				a.send(t.report, true)
 			}
 		}

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"hash/maphash"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
@@ -13,6 +14,7 @@ import (
 type Streams struct {
 	// counts counts the calls and events of each framework.
 	counts *counter
+	seed   maphash.Seed
 
 	mu   sync.Mutex
 	open map[master.StreamID]*subscription
@@ -31,7 +33,7 @@ type subscription struct {
 
 // NewStreams returns Streams with none open.
 func NewStreams() *Streams {
-	return &Streams{counts: newCounter(), open: map[master.StreamID]*subscription{}}
+	return &Streams{counts: newCounter(), seed: maphash.MakeSeed(), open: map[master.StreamID]*subscription{}}
 }
 
 // begin adds a stream until end is called, or the state machine closes it.
@@ -77,19 +79,21 @@ func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Ev
 	}
 	sub.framework = framework
 	sub.answer()
-	send := sub.events.Send
-	if mayLose || losable(event) {
-		send = sub.events.SendLosable
-	}
-	if send(event) && framework != "" {
+	if s.queue(sub.events, event, mayLose) && framework != "" {
 		s.counts.event(framework, event)
 	}
 }
 
-// losable reports whether an event comes from an agent and may get lost: news from executors, and status updates that the agent
-// repeats until they are acknowledged. A single agent could send any number of them.
-func losable(e *scheduler.Event) bool {
-	return e.GetMessage() != nil || e.GetFailure().GetExecutorId() != nil || len(e.GetUpdate().GetStatus().GetUuid()) > 0
+// queue adds an event to a stream. Those from agents may get lost, because a single agent could send any number of them: news from
+// executors, and status updates that the agent repeats until they are acknowledged.
+func (s *Streams) queue(events *stream.Stream, e *scheduler.Event, mayLose bool) bool {
+	switch status := e.GetUpdate().GetStatus(); {
+	case len(status.GetUuid()) > 0:
+		return events.SendOnce(e, maphash.Bytes(s.seed, status.GetUuid())^maphash.String(s.seed, status.GetTaskId().GetValue()))
+	case mayLose, e.GetMessage() != nil, e.GetFailure().GetExecutorId() != nil:
+		return events.SendLosable(e)
+	}
+	return events.Send(e)
 }
 
 // Close ends a stream after the events that were sent to it.

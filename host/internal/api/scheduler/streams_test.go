@@ -1,9 +1,14 @@
 package scheduler
 
 import (
+	"net/http/httptest"
+	"strings"
 	"testing"
+	"testing/synctest"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
@@ -38,4 +43,34 @@ func TestEverySubscriptionIsAnswered(t *testing.T) {
 			t.Errorf("%s: not answered", name)
 		}
 	}
+}
+
+// A framework that is behind gets each update once, however often agents repeat it. One that has read an update gets the repeat.
+func TestRepeatsDontPileUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		streams, events, out := NewStreams(), stream.Open(t.Context()), httptest.NewRecorder()
+		streams.begin("s", events, nil)
+		send := func(task, uuid string) {
+			streams.Send("f", "s", &scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
+				TaskId: &mesos.TaskID{Value: &task}, State: mesos.TaskState_TASK_RUNNING.Enum(), Uuid: []byte(uuid),
+			}}}, false)
+		}
+		for range 10 {
+			send("a", "1")
+			send("a", "2")
+			send("b", "1")
+		}
+		go func() { _ = events.Drain(t.Context(), out, endpoint.JSON) }()
+		synctest.Wait()
+		if n := strings.Count(out.Body.String(), "TASK_RUNNING"); n != 3 {
+			t.Errorf("got %d updates, want 3", n)
+		}
+		send("a", "1")
+		streams.Close("s")
+		synctest.Wait()
+		if n := strings.Count(out.Body.String(), "TASK_RUNNING"); n != 4 {
+			t.Errorf("got %d updates after another repeat, want 4", n)
+		}
+	})
 }

@@ -20,7 +20,7 @@ import (
 
 const (
 	// overhead is how many bytes a queued event takes besides its encoding.
-	overhead = 80
+	overhead = 112
 	// pieceSize is roughly how many bytes a stream renders and writes at a time.
 	pieceSize = 64 << 10
 	// window is how many unread bytes a client may have without being behind.
@@ -37,7 +37,8 @@ type Stream struct {
 
 	mu       sync.Mutex
 	queue    []queued
-	bytes    int // of the events in queue and of those being written
+	keys     map[uint64]bool // of the events in queue that have one
+	bytes    int             // of the events in queue and of those being written
 	closed   bool
 	err      error
 	caughtUp chan struct{} // closed when bytes falls below window; nil unless somebody waits for that
@@ -47,6 +48,7 @@ type Stream struct {
 type queued struct {
 	kind    proto.Message // a nil pointer of its type
 	encoded []byte
+	key     uint64 // see SendOnce; 0 for others
 }
 
 func (q queued) size() int { return overhead + cap(q.encoded) }
@@ -58,29 +60,45 @@ func Open(ctx context.Context) *Stream {
 
 // Send queues an event and reports whether the stream accepted it. It never blocks. If the ledger is full, the gate may shed the request,
 // which ends the stream.
-func (s *Stream) Send(m proto.Message) bool { return s.send(m, false) }
+func (s *Stream) Send(m proto.Message) bool { return s.send(m, false, 0) }
 
 // SendLosable is like Send, for events that may get lost. While the client is behind, they fill only half of the ledger. Beyond that, they
 // are dropped, so whoever causes them can't end the stream.
-func (s *Stream) SendLosable(m proto.Message) bool { return s.send(m, true) }
+func (s *Stream) SendLosable(m proto.Message) bool { return s.send(m, true, 0) }
 
-func (s *Stream) send(m proto.Message, losable bool) bool {
+// SendOnce is like SendLosable, for an event that its source repeats until the client answers. It also drops the event while one with the
+// same key is queued. Otherwise, a client that is behind would get ever more repeats, and never catch up.
+func (s *Stream) SendOnce(m proto.Message, key uint64) bool { return s.send(m, true, key) }
+
+func (s *Stream) send(m proto.Message, losable bool, key uint64) bool {
 	encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(m)
-	q := queued{m.ProtoReflect().Type().Zero().Interface(), encoded}
+	q := queued{m.ProtoReflect().Type().Zero().Interface(), encoded, key}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || losable && s.bytes >= window && !s.ticket.Spare(int64(q.size())) {
+	if s.closed || s.keys[key] || losable && s.bytes >= window && !s.ticket.Spare(int64(q.size())) {
 		return false
 	}
 	defer s.notify()
 	if err == nil {
 		s.queue, s.bytes = append(s.queue, q), s.bytes+q.size()
+		s.remember(key)
 		err = s.ticket.Hold(int64(q.size()))
 	}
 	if err != nil {
-		s.closed, s.queue, s.err = true, nil, err
+		s.closed, s.queue, s.keys, s.err = true, nil, nil, err
 	}
 	return err == nil
+}
+
+// remember notes the key of a queued event. The caller holds the lock.
+func (s *Stream) remember(key uint64) {
+	if key == 0 {
+		return
+	}
+	if s.keys == nil {
+		s.keys = map[uint64]bool{}
+	}
+	s.keys[key] = true
 }
 
 // Await waits until the client isn't behind. A producer of many events calls it before each page. The error is ctx's.
@@ -167,9 +185,10 @@ func (s *Stream) take() (piece []queued, more bool, err error) {
 	n := 0
 	for size := 0; n < len(s.queue) && size < pieceSize; n++ {
 		size += s.queue[n].size()
+		delete(s.keys, s.queue[n].key)
 	}
 	if piece, s.queue = s.queue[:n:n], s.queue[n:]; len(s.queue) == 0 {
-		s.queue = nil
+		s.queue, s.keys = nil, nil
 	}
 	return piece, !s.closed, s.err
 }
@@ -242,7 +261,7 @@ func (s *Stream) written(size, buffer int) {
 // abandon discards the remaining events.
 func (s *Stream) abandon() {
 	s.mu.Lock()
-	s.closed, s.queue = true, nil
+	s.closed, s.queue, s.keys = true, nil, nil
 	left := s.bytes
 	s.mu.Unlock()
 	s.written(left, 0)
