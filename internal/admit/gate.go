@@ -39,9 +39,9 @@ type account struct {
 	key     accountKey
 	bytes   int64
 	open    int
-	tickets list.List // oldest first, without those that were shed
-	users   int       // tickets that aren't done
-	flows   [classes]flow
+	tickets list.List      // oldest first, without those that were shed
+	users   int            // tickets that aren't done
+	flows   [classes]*flow // nil until they are used
 }
 
 // flow is a principal's requests in one class.

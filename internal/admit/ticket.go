@@ -120,4 +120,11 @@ func (t *Ticket) Done() {
 	g.dispatch()
 }
 
-func (t *Ticket) flow() *flow { return &t.account.flows[t.class] }
+// flow returns the ticket's flow. The caller holds the gate's lock.
+func (t *Ticket) flow() *flow {
+	f := &t.account.flows[t.class]
+	if *f == nil {
+		*f = &flow{}
+	}
+	return *f
+}

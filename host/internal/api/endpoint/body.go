@@ -1,12 +1,12 @@
 package endpoint
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
@@ -27,13 +27,20 @@ func readBody(r *http.Request) ([]byte, error) {
 		return body, readError(err)
 	}
 	// With room for the whole body from the start, unlike io.ReadAll, nothing is copied and left as garbage.
-	body := bytes.NewBuffer(make([]byte, 0, r.ContentLength+spareRoom))
-	_, err := body.ReadFrom(r.Body)
-	return body.Bytes(), readError(err)
+	body := make([]byte, 0, r.ContentLength+spareRoom)
+	for {
+		body = slices.Grow(body, 1)
+		n, err := r.Body.Read(body[len(body):cap(body)])
+		if body = body[:len(body)+n]; errors.Is(err, io.EOF) {
+			return body, nil
+		} else if err != nil {
+			return body, readError(err)
+		}
+	}
 }
 
-// spareRoom is what a bytes.Buffer needs to find the end of a body. Older endpoints also put the rest of a call around their bodies.
-const spareRoom = bytes.MinRead + 128
+// spareRoom is for older endpoints, which put the rest of a call around their bodies.
+const spareRoom = 128
 
 func readError(err error) error {
 	var long *http.MaxBytesError
