@@ -114,13 +114,19 @@ func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options
 // addVersionFlag replaces cobra's --version with one that also prints the version of the API.
 func addVersionFlag(root *cobra.Command) {
 	asked := root.Flags().BoolP("version", "v", false, "version for mezzo")
-	check, help := root.Args, root.RunE
+	check, prepare, help := root.Args, root.PersistentPreRunE, root.RunE
 	root.Version = ""
 	root.Args = func(cmd *cobra.Command, args []string) error {
 		if *asked {
 			return nil
 		}
 		return check(cmd, args)
+	}
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		if *asked {
+			return nil
+		}
+		return prepare(cmd, args)
 	}
 	root.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*asked {

@@ -69,6 +69,7 @@ func (c *cache) putLaunches(who Principal, objects []Object, answer authorizer.A
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.launches == nil || answer.Revision != c.revision {
+		clear(c.launches) // they may be from older policies
 		return
 	}
 	if len(c.launches)+len(keys) > maxCached {

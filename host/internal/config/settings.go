@@ -130,7 +130,7 @@ type Master struct {
 	// MaxUnreachableTasksPerFramework is how many of a framework's tasks on unreachable agents to remember.
 	MaxUnreachableTasksPerFramework int
 	// MaxAgentsPerCertificate is how many agents can share a certificate or, without TLS, connect from one host. A higher number also
-	// lets these agents use more of the master's memory. With 20, one principal can have about 10,000 tasks on them.
+	// lets these agents use more of the master's memory. Up to 20, one principal can have about 7,000 tasks on them.
 	MaxAgentsPerCertificate int
 	// MaxHTTPConnections is how many connections the API has at a time, up to 3/4 of `ulimit -n`. By default, it's 3/8 of that, and at
 	// most 10,000. The master reserves 512 open files for itself, and a sixteenth of the limit (at most 4,096) for raft_listen. Agents

@@ -29,7 +29,7 @@ type Limits struct {
 // DefaultLimits returns the limits of every listener.
 func DefaultLimits() Limits {
 	return Limits{
-		Body: maxBody, BodyTimeout: 30 * time.Second, Header: 16 << 10, HeaderTimeout: 10 * time.Second,
+		Body: maxBody, BodyTimeout: 30 * time.Second, Header: 20 << 10, HeaderTimeout: 10 * time.Second,
 		IdleTimeout: 2 * time.Minute,
 	}
 }
@@ -41,7 +41,7 @@ func NewServer(base context.Context, h http.Handler, limits Limits, log *slog.Lo
 		Handler:           h,
 		ReadHeaderTimeout: limits.HeaderTimeout,
 		IdleTimeout:       limits.IdleTimeout,
-		MaxHeaderBytes:    limits.Header,
+		MaxHeaderBytes:    limits.Header + 8<<10, // net/http's refusal names no limit, so leave the usual cases to Guard
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ErrorLog:          slog.NewLogLogger(serverLog{log.Handler()}, slog.LevelError),
 
@@ -94,12 +94,14 @@ const maxFields = 100
 // maxHost has room for the longest host name and a port. Responses repeat the host in redirects and cookies, at several times its length.
 const maxHost = 300
 
-func fields(h http.Header) int {
-	n := 0
-	for _, values := range h {
-		n += len(values)
+// measureHeader returns how many fields a request's header has, and how many bytes they and the URL have.
+func measureHeader(r *http.Request) (fields, size int) {
+	for name, values := range r.Header {
+		for _, v := range values {
+			fields, size = fields+1, size+len(name)+len(v)
+		}
 	}
-	return n
+	return fields, size + len(r.RequestURI)
 }
 
 func limitBody(next http.Handler, limits Limits) http.Handler {
@@ -116,8 +118,8 @@ func limitBody(next http.Handler, limits Limits) http.Handler {
 			_ = control.SetReadDeadline(time.Now().Add(limits.BodyTimeout))
 			r.Body = limitedBody{&timedBody{r.Body, control}, unlimited}
 		}
-		if fields(r.Header) > maxFields {
-			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request's header has more than %d fields", maxFields)
+		if fields, size := measureHeader(r); fields > maxFields || size > limits.Header {
+			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request's header has more than %d fields or %d bytes", maxFields, limits.Header)
 			return
 		}
 		if len(r.Host) > maxHost {

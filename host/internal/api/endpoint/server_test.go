@@ -86,3 +86,22 @@ func TestEarlyAnswersCloseTheConnection(t *testing.T) {
 		_ = conn.Close()
 	}
 }
+
+func TestLongHeaderNamesTheLimit(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewUnstartedServer(nil)
+	server.Config = NewServer(t.Context(), Guard(http.NotFoundHandler(), DefaultLimits(), false), DefaultLimits(), slog.Default())
+	server.Start()
+	defer server.Close()
+	for size, want := range map[int]string{20_000: "not found", 30_000: "20480 bytes"} {
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
+		req.Header.Set("X-Long", strings.Repeat("a", size))
+		resp, err := server.Client().Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text, _ := io.ReadAll(resp.Body); resp.Body.Close() != nil || !strings.Contains(string(text), want) {
+			t.Errorf("a header of %d bytes: got %q, want %q", size, text, want)
+		}
+	}
+}

@@ -182,6 +182,7 @@ func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req 
 	client := http.Client{Timeout: patience, Transport: &http.Transport{
 		DialContext: a.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: patience, TLSClientConfig: &tls.Config{RootCAs: cas, MinVersion: tls.VersionTLS12},
 	}}
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // the token goes nowhere else
 	resp, err := client.Do(post)
 	switch {
 	case errors.As(err, &x509.UnknownAuthorityError{}):
