@@ -5,6 +5,7 @@ package hostile
 import (
 	"bytes"
 	"context"
+	"errors"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -107,6 +108,9 @@ func (r request) send(ctx context.Context, client *http.Client, address string) 
 	if err != nil {
 		if ctx.Err() != nil {
 			return unanswered
+		}
+		if r.unread && errors.Is(err, io.EOF) { // it was shed while its header was being written
+			return answered
 		}
 		return err.Error()
 	}
