@@ -351,7 +351,7 @@ func TestBrowsersKeepAnswersFromOtherOrigins(t *testing.T) {
 
 func TestBodyLimit(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, options{limits: endpoint.Limits{Body: 1000, BodyTimeout: time.Minute}})
+	c := newCluster(t, options{limits: endpoint.Limits{Header: 1000, Body: 1000, BodyTimeout: time.Minute}})
 	long := `{"type": "SUBSCRIBE", "x": "` + strings.Repeat("y", 2000) + `"}`
 	resp, text := c.post(t, schedulerPath, long)
 	if resp.StatusCode != 413 || text != "The request body is longer than 1000 bytes" {
@@ -369,7 +369,7 @@ func TestBodyLimit(t *testing.T) {
 // body has arrived, its time limit no longer applies: it must not end an event stream.
 func TestMissingBody(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, options{limits: endpoint.Limits{Body: 1000, BodyTimeout: 100 * time.Millisecond}, noOffers: true})
+	c := newCluster(t, options{limits: endpoint.Limits{Header: 1000, Body: 1000, BodyTimeout: 100 * time.Millisecond}, noOffers: true})
 	s := c.subscribe(t, `{"user": "root", "name": "x"}`)
 	for want, header := range map[string]string{
 		"400": "POST /api/v1/scheduler HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json",

@@ -51,7 +51,7 @@ func TestLongBodyLeavesTheHeaderAlone(t *testing.T) {
 		if _, err := io.ReadAll(r.Body); err == nil || len(w.Header()) > 0 {
 			t.Errorf("got %v, and the header %v; want an error, and an empty header", err, w.Header())
 		}
-	}), Limits{Body: 1, BodyTimeout: time.Minute}, false))
+	}), Limits{Header: 1000, Body: 1, BodyTimeout: time.Minute}, false))
 	defer s.Close()
 	r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL, io.MultiReader(strings.NewReader("of unknown length")))
 	resp, err := s.Client().Do(r)

@@ -21,7 +21,9 @@ type Ask = func(ctx context.Context, request string, question []byte) ([]byte, e
 
 // Serve is the agent's end. It serves an API in a tunnel until ctx ends. The API needs Callers as its authenticator.
 func Serve(ctx context.Context, tunnel net.Conn, ask Ask, api http.Handler, log *slog.Logger) {
-	api = endpoint.Guard(api, endpoint.DefaultLimits(), false)
+	limits := endpoint.DefaultLimits()
+	limits.Header = maxHeader // the master adds the caller's groups and claims
+	api = endpoint.Guard(api, limits, false)
 	server := endpoint.NewServer(ctx, withCaller(api, ask), endpoint.Limits{Header: maxHeader}, log)
 	server.Protocols, server.HTTP2 = protocol()
 	_ = server.Serve(&oneConn{conn: tunnel}) // returns after the first connection, and leaves that open
