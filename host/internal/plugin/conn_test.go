@@ -64,7 +64,9 @@ func TestEachVersionHasAFacade(t *testing.T) {
 	for _, name := range kind.Names() {
 		k, _ := kind.Find(name)
 		for _, service := range k.Services {
-			if _, err := os.Stat(filepath.Join(name, strings.Split(service, ".")[2]+".go")); err != nil {
+			file := strings.Split(service, ".")[2] + ".go"
+			_, err := os.Stat(filepath.Join(name, file))
+			if _, small := os.Stat(name + file); err != nil && small != nil { // small kinds have no package of their own
 				t.Errorf("%s has no facade: %v", service, err)
 			}
 		}
