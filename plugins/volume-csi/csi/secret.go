@@ -3,14 +3,12 @@
 package csi
 
 import (
-	"context"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
 	"encoding/json"
 	"maps"
-	"strconv"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -34,16 +32,10 @@ func add(operator, task map[string]string) (map[string]string, error) {
 
 // hashSecrets returns something that tells whether another task has the same secrets, and from which nobody can guess them easily. It
 // returns an empty string if there are none.
-func (v *Volumes) hashSecrets(ctx context.Context, r volume.MountRequest, salt string) (string, error) {
+func hashSecrets(r volume.MountRequest, salt string) string {
 	if len(r.StageSecrets)+len(r.PublishSecrets) == 0 {
-		return "", nil
+		return ""
 	}
-	// Hashing is slow on purpose. If one user ran dozens of hashes at once, every step of other users' mounts would wait for a CPU.
-	done, err := v.hashing.Take(ctx, strconv.Itoa(int(r.UID)), 1)
-	if err != nil {
-		return "", sdk.Errorf(sdk.Unavailable, "wait for the user's other volumes with secrets: %w", err)
-	}
-	defer done()
 	const rounds = 100_000
 	text, err := json.Marshal([]map[string]string{r.StageSecrets, r.PublishSecrets})
 	if err != nil {
@@ -53,15 +45,14 @@ func (v *Volumes) hashSecrets(ctx context.Context, r volume.MountRequest, salt s
 	if err != nil {
 		panic("csi: " + err.Error()) // the constants above are invalid: a bug
 	}
-	return salt + "." + hex.EncodeToString(hash), nil
+	return salt + "." + hex.EncodeToString(hash)
 }
 
 // checkSecrets returns an error unless a task has the secrets that a volume was mounted with.
-func (v *Volumes) checkSecrets(ctx context.Context, hash string, r volume.MountRequest) error {
+func checkSecrets(hash string, r volume.MountRequest) error {
 	salt, _, _ := strings.Cut(hash, ".")
-	theirs, err := v.hashSecrets(ctx, r, salt)
-	if err == nil && subtle.ConstantTimeCompare([]byte(hash), []byte(theirs)) != 1 {
+	if subtle.ConstantTimeCompare([]byte(hash), []byte(hashSecrets(r, salt))) != 1 {
 		return sdk.Errorf(sdk.FailedPrecondition, "the volume is in use with other secrets")
 	}
-	return err
+	return nil
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
-	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/mount"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
@@ -31,7 +30,6 @@ type Volumes struct {
 	folder  string
 	logger  *slog.Logger
 	mounts  mount.Prober
-	hashing turn.Lines // by user
 }
 
 // record is what is known about a volume that is or was being mounted.
@@ -107,7 +105,7 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 			return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "the volume is in use with other options")
 		}
 		if ok {
-			err = v.checkSecrets(ctx, old.Secrets, r)
+			err = checkSecrets(old.Secrets, r)
 		}
 		if ok && err == nil && old.ReadOnly && !r.ReadOnly {
 			return volume.Mounted{Path: writablePath(target)}, v.publishWritable(ctx, d, old, r)
@@ -148,9 +146,7 @@ func (v *Volumes) publish(ctx context.Context, d *driver, r volume.MountRequest)
 		return err
 	}
 	now := record{Driver: r.Driver, ID: r.Name, Disk: r.Disk, Options: r.Options, ReadOnly: request.GetReadonly()}
-	if now.Secrets, err = v.hashSecrets(ctx, r, rand.Text()); err != nil {
-		return err
-	}
+	now.Secrets = hashSecrets(r, rand.Text())
 	if err := v.records.Save(r.Instance, r.Volume, now); err != nil {
 		return err
 	}
