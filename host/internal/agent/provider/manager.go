@@ -1,6 +1,6 @@
 // Package provider connects resource providers to an agent's state machine. It remembers their IDs and checks what they say.
 // Providers are other programs, which use the agent's HTTP API, or storage providers, which run in the agent and get their disks
-// from volume plugins.
+// from volume plugins. A storage provider only keeps the books, so it serves any volume.Provisioner; volume-csi speaks CSI.
 //
 // It imports host/internal/agent for the state and the events, internal/conversion and host/internal/agent/persistent.
 package provider

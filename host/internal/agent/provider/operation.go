@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -45,48 +44,24 @@ func (s *storage) begin(ctx context.Context, op *resourceprovider.Event_ApplyOpe
 		refusal = s.checkRoom(c.From)
 	}
 	if refusal == nil && needsDriver(op) {
-		return s.note(op)
+		return s.start(ctx, op)
 	}
-	finished, err := s.end(op, c, refusal)
-	if err != nil {
-		return err
-	}
-	if finished || needsDriver(op) {
-		s.unsaved = append(s.unsaved, keyOf(op))
-		return nil
-	}
-	if err := s.flush(ctx); err != nil {
-		return err
-	}
-	if err := s.save(); err != nil {
-		return err
-	}
-	return s.report() // the agent assumed that the operation would succeed, so it needs the real total
+	return s.finish(ctx, op, c, refusal)
 }
 
-// flush saves the state, and then starts the new operations that need the driver. For those that have ended, it reports the result or starts
-// to empty their disks.
-func (s *storage) flush(ctx context.Context) error {
-	keys, begun := s.unsaved, s.unstarted
-	if len(keys)+len(begun) == 0 {
+// finish ends an operation and reports that, unless its disks must be emptied first.
+func (s *storage) finish(ctx context.Context, op *resourceprovider.Event_ApplyOperation, c conversion.Conversion, failure error) error {
+	succeeded, err := s.end(op, c, failure)
+	switch {
+	case err != nil:
+		return err
+	case !succeeded && !needsDriver(op):
+		return s.report() // the agent assumed that the operation would succeed, so it needs the real total
+	case s.awaitsEmptying(keyOf(op)):
+		s.startEmptying(ctx)
 		return nil
 	}
-	s.unsaved, s.unstarted = nil, nil
-	if err := s.save(); err != nil {
-		return err
-	}
-	for _, op := range begun {
-		s.run(ctx, op)
-	}
-	if slices.ContainsFunc(keys, s.awaitsEmptying) {
-		s.startEmptying(ctx)
-	}
-	for _, key := range slices.DeleteFunc(keys, s.awaitsEmptying) {
-		if err := s.postEnd(key); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.postEnd(keyOf(op))
 }
 
 // check returns how an operation changes the provider's resources, or an error if it can't be applied to them.
@@ -110,15 +85,14 @@ func (s *storage) checkRoom(source resource.Resources) error {
 	return nil
 }
 
-// note adds a CREATE_DISK or DESTROY_DISK operation to the state. The next flush saves it, and only then starts it.
-func (s *storage) note(op *resourceprovider.Event_ApplyOperation) (err error) {
-	s.state.Running[keyOf(op)], err = proto.Marshal(op)
-	s.unstarted = append(s.unstarted, op)
-	return err
-}
-
-// run starts a worker that carries out a saved CREATE_DISK or DESTROY_DISK operation. The worker retries until the driver gives a definite answer.
-func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOperation) {
+// start saves a CREATE_DISK or DESTROY_DISK operation, and hands it to a worker. The worker retries until the driver gives a definite answer.
+func (s *storage) start(ctx context.Context, op *resourceprovider.Event_ApplyOperation) (err error) {
+	if s.state.Running[keyOf(op)], err = proto.Marshal(op); err != nil {
+		return err
+	}
+	if err := s.save(); err != nil {
+		return err
+	}
 	s.workers.stale = true
 	c, refusal := s.check(op)
 	s.background(ctx, destroyed(op), func() func() error {
@@ -137,11 +111,10 @@ func (s *storage) run(ctx context.Context, op *resourceprovider.Event_ApplyOpera
 			} else if refusal == nil {
 				delete(s.state.Capabilities, destroyed(op))
 			}
-			s.unsaved = append(s.unsaved, keyOf(op))
-			_, err := s.end(op, c, refusal)
-			return err
+			return s.finish(ctx, op, c, refusal)
 		}
 	})
+	return nil
 }
 
 // callDriver creates or deletes a disk, and returns what the source has become. It is idempotent.
@@ -160,8 +133,8 @@ func (s *storage) callDriver(ctx context.Context, op *resourceprovider.Event_App
 	return to, made, err
 }
 
-// end applies an operation's conversion to the total, unless the operation failed, and notes its final status. The caller must save that.
-func (s *storage) end(op *resourceprovider.Event_ApplyOperation, c conversion.Conversion, failure error) (finished bool, err error) {
+// end applies an operation's conversion to the total, unless the operation failed, and saves its final status.
+func (s *storage) end(op *resourceprovider.Event_ApplyOperation, c conversion.Conversion, failure error) (succeeded bool, err error) {
 	key, status := keyOf(op), &mesos.OperationStatus{State: mesos.OperationState_OPERATION_FINISHED.Enum(), Uuid: newUUID()}
 	total, overflow := c.Unallocate().Apply(s.total)
 	if failure = cmp.Or(failure, overflow); failure != nil {
@@ -181,7 +154,7 @@ func (s *storage) end(op *resourceprovider.Event_ApplyOperation, c conversion.Co
 	if !s.awaitsEmptying(key) {
 		s.count(op, status.GetState())
 	}
-	return failure == nil, nil
+	return failure == nil, s.save()
 }
 
 func (s *storage) count(op *resourceprovider.Event_ApplyOperation, end mesos.OperationState) {

@@ -27,9 +27,6 @@ type storage struct {
 	total   resource.Resources
 	version []byte
 	workers workers
-	unsaved []string // the operations that have ended since the last flush
-	// unstarted has the operations that need the driver. The next flush starts them.
-	unstarted []*resourceprovider.Event_ApplyOperation
 }
 
 // storageState is what a storage provider has on disk. Messages are encoded, and operations are found by their UUIDs in hex.
@@ -103,24 +100,22 @@ func (m *Manager) runStorage(ctx context.Context, info *mesos.ResourceProviderIn
 func (s *storage) repeat(ctx context.Context) error {
 	all := slices.Collect(maps.Values(s.state.Running))
 	if s.state.Begun != nil {
-		all, s.state.Begun = append(all, s.state.Begun), nil
+		all, s.state.Begun = slices.Insert(all, 0, s.state.Begun), nil // first, or a save would lose it
 	}
 	for _, encoded := range all {
 		op := &resourceprovider.Event_ApplyOperation{}
 		err := proto.Unmarshal(encoded, op)
 		if err == nil && needsDriver(op) {
-			err = s.note(op)
+			err = s.start(ctx, op)
 		} else if err == nil {
 			c, refusal := s.check(op)
-			if _, err = s.end(op, c, refusal); err == nil {
-				err = s.save()
-			}
+			_, err = s.end(op, c, refusal)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return s.flush(ctx)
+	return nil
 }
 
 func (s *storage) serve(ctx context.Context) error {
@@ -148,14 +143,12 @@ func (s *storage) serve(ctx context.Context) error {
 			s.refresh(ctx)
 			look.Reset(interval)
 		case then := <-s.workers.results:
-			if err = then(); err == nil {
-				err = s.flush(ctx)
-			}
+			err = then()
 		case e, open := <-s.Events:
 			if !open {
 				return errors.New("too many events were waiting for it")
 			}
-			err = s.handleWaiting(ctx, e)
+			err = s.handle(ctx, e)
 		}
 	}
 	return err
@@ -208,33 +201,12 @@ func keyOf(op *resourceprovider.Event_ApplyOperation) string {
 	return hex.EncodeToString(op.GetOperationUuid().GetValue())
 }
 
-// handleWaiting handles an event and those queued behind it, and saves their operations together. If each were saved on its own, a
-// tenant could hold up the launches of others.
-func (s *storage) handleWaiting(ctx context.Context, first *resourceprovider.Event) error {
-	events := []*resourceprovider.Event{first}
-	for range len(s.Events) {
-		events = append(events, <-s.Events)
-	}
-	for _, e := range events {
-		if err := s.handle(ctx, e); err != nil {
-			return err
-		}
-	}
-	if err := s.flush(ctx); err != nil {
-		return err
-	}
-	for _, e := range events { // a task must not use a volume that a crash would undo
-		if e.GetType() == resourceprovider.Event_PUBLISH_RESOURCES {
-			s.queuePublish(ctx, e.GetPublishResources())
-		}
-	}
-	return nil
-}
-
 func (s *storage) handle(ctx context.Context, e *resourceprovider.Event) error {
 	switch e.GetType() {
 	case resourceprovider.Event_APPLY_OPERATION:
 		return s.apply(ctx, e.GetApplyOperation())
+	case resourceprovider.Event_PUBLISH_RESOURCES:
+		s.queuePublish(ctx, e.GetPublishResources())
 	case resourceprovider.Event_ACKNOWLEDGE_OPERATION_STATUS: // saved with the next change: a repeat does no harm
 		delete(s.state.Ended, hex.EncodeToString(e.GetAcknowledgeOperationStatus().GetOperationUuid().GetValue()))
 	case resourceprovider.Event_RECONCILE_OPERATIONS: // the agent has been told of all that have ended, and ignores later statuses
