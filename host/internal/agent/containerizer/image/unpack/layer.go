@@ -170,9 +170,9 @@ func (u *unpacker) makeFolder(name string) error {
 	switch {
 	case err == nil && info.IsDir():
 		return nil
-	case err == nil:
+	case err == nil && !isWhiteout(info):
 		return fmt.Errorf("%.200q is not a folder", name)
-	case !errors.Is(err, fs.ErrNotExist):
+	case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ENOTDIR): // a whiteout may be further up
 		return err
 	}
 	if err := u.makeFolder(path.Dir(name)); err != nil {

@@ -226,6 +226,8 @@ func TestWhiteouts(t *testing.T) {
 		tar.Header{Name: ".wh.own"},
 		tar.Header{Name: ".wh.replaced"},
 		tar.Header{Name: "replaced/", Typeflag: tar.TypeDir},
+		tar.Header{Name: ".wh.implied"},
+		tar.Header{Name: "implied/sub/new", Uname: "x"}, // its folders have no entries
 		tar.Header{Name: "after/", Typeflag: tar.TypeDir},
 		tar.Header{Name: ".wh.after"},
 		tar.Header{Name: ".wh..."}, // deletes "..", which is no name
@@ -233,6 +235,7 @@ func TestWhiteouts(t *testing.T) {
 	checkTree(t, dir, map[string]string{
 		"etc": "drwxr-xr-x 0:0", "etc/gone": "deleted", "all": "drwxr-xr-x 0:0 opaque", "all/kept": "-rwxr-xr-x 0:0 x",
 		"own": "-rwxr-xr-x 0:0 x", "replaced": "drwxr-xr-x 0:0 opaque", "after": "drwxr-xr-x 0:0 opaque",
+		"implied": "drwxr-xr-x 0:0 opaque", "implied/sub": "drwxr-xr-x 0:0", "implied/sub/new": "-rwxr-xr-x 0:0 x",
 	})
 }
 
