@@ -56,6 +56,7 @@ func inRoot(folder string, f func() error) error {
 type unpacker struct {
 	room    *Room
 	folders []folderTime
+	buffer  [32 << 10]byte // io.Copy would allocate one for each file
 }
 
 type folderTime struct {
@@ -160,7 +161,7 @@ func (u *unpacker) file(name string, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, u.room.bound(content))
+	_, err = io.CopyBuffer(struct{ io.Writer }{f}, u.room.bound(content), u.buffer[:]) // File.ReadFrom would ignore the buffer
 	return errors.Join(err, f.Close())
 }
 
