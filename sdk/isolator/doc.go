@@ -2,7 +2,8 @@
 //
 // An [Isolator] needs only one method: Prepare, which says how to start a container. Everything else is optional. If a
 // plugin also has the methods of [Cleaner], [Confiner], [Watcher], [Updater], [UsageReader], [StatusReader], [Contributor],
-// [Launcher], [Execer] or [Attacher], it gets those calls, too. Package serve finds out which ones it has.
+// [Launcher], [Execer] or [Attacher], it gets those calls, too. Package serve finds out which ones it has. A launcher
+// declares each further [Ability] itself.
 //
 // An agent calls its isolators in the order of its configuration, and cleans up in reverse order. These are the calls for
 // one container:
@@ -19,6 +20,5 @@
 //
 // The terms are those of the OCI runtime specification. The package imports only the standard library and sdk/resource.
 //
-// Agents of this release never call Status, call Exec, Input and Resize only on Windows, and list only persistent
-// volumes in a Spec.
+// Agents of this release never call Status, call Exec only on Windows, and list only persistent volumes in a Spec.
 package isolator

@@ -81,6 +81,8 @@ type Spec struct {
 	Input bool
 	// The principal of the framework. Empty if it has none.
 	Principal string
+	// The container has no command, and only holds nested ones. It runs until it gets any signal (ability nesting).
+	Idle bool
 }
 
 // Network is a network that a task asked for.
@@ -489,6 +491,68 @@ type LaunchRequest struct {
 	// cgroups.
 	Plan        Plan
 	Confinement Confinement
+	// Replaces Path, Args and Env of the spec, which are empty then (ability secrets). It can have secrets: write none of it to a disk.
+	Command *Command
+	// The commands of the container's checks, by their index, with the variables that they add (ability command-checks). The launcher keeps them
+	// while the container runs, but on no disk. Those of other kinds of checks are empty.
+	Checks []Command
+	// The volumes that the task asked for, which the plan's mounts lack then (ability volumes). The task can control what is in them and
+	// where they are, so mount them last.
+	Volumes []TaskMount
+	// Limits the files stdout and stderr (ability rotation).
+	Rotation Rotation
+	// The agent's own note, which Inspect returns (ability enter).
+	Memo []byte
+	// The path of a Unix socket, or empty (ability hold). Connect to it, read nothing, and have the container's first process keep the
+	// connection open. That keeps tasks off the agent's ports while it's down. Containers can share a connection.
+	Hold string
+	// Launch may return as soon as the first process exists, so that the isolators work while it sets the container up. Start then waits for
+	// that, and returns its errors.
+	Overlap bool
+}
+
+// Command is a program to run. Its parts need not be UTF-8.
+type Command struct {
+	// Looked up in the PATH of the environment if it has no slash.
+	Path string
+	// The whole argument vector.
+	Args []string
+	// name=value
+	Env []string
+}
+
+// TaskMount is a volume as it's mounted in a container.
+type TaskMount struct {
+	// Besides those of other mounts, it can have the type secret (ability secrets): a file in memory that belongs to the command's user. A
+	// missing source in the container's sandbox, or in its parent's, is a folder to create for that sandbox's owner.
+	Mount Mount
+	// The content and the permissions of a secret. 0 means 0400.
+	Content []byte
+	Mode    uint32
+	// In a user namespace, volumes are ID-mapped unless this is set.
+	Unmapped bool
+	// Copy what the image has at the destination into the volume, if that is empty.
+	Fill bool
+}
+
+// Rotation limits each file of a command's output.
+type Rotation struct {
+	// In bytes. 0 means no limit.
+	Size uint64
+	// How many full files are kept, as stdout.1 and so on.
+	Files uint32
+}
+
+// Users describes a container's user namespace.
+type Users struct {
+	// The machine's user and group ID for root in the container. 65,535 more follow it.
+	FirstID uint32
+	// The folder on the machine that has the layers of the container's images. They're ID-mapped.
+	Images string
+	// Root in the namespace must have no rights on the machine.
+	Confined bool
+	// Commands must not be able to make setuid and setgid files, because a volume would let others run them.
+	NoSetID bool
 }
 
 // Confinement lists the restrictions that the agent applies, on top of the plan, when it starts a container itself. A
@@ -518,6 +582,34 @@ type Confinement struct {
 	// The command shouldn't be able to create user namespaces, in which it could use up the machine's mounts. It's only set without
 	// Seccomp. Ignore it if the container has its own kernel, or if the launcher is only for tasks that trust each other.
 	NoUserNamespaces bool
+	// Root gets no capabilities for being root when it runs a program: SECBIT_NOROOT (ability no-root).
+	NoRoot bool
+	// The container gets all of /proc and /sys, and can write there (ability privileged).
+	Privileged bool
+	// The container's own root filesystem is read-only, except for ImageFolders and mounts (ability read-only-root).
+	ReadOnlyRoot bool
+	// Empty for a PID namespace of the container's own, machine for the machine's (ability machine-pid), parent for its parent's, or either if
+	// the launcher may choose between its own and its parent's (ability nesting).
+	PIDNamespace string
+	// The containers above a nested one must not see its processes, unless it's in its parent's PID namespace (ability nesting). Without
+	// others in the plan, a nested container has its parent's network and host name. SharedIPC means its parent's, too.
+	Apart bool
+	// Not set if the container has the machine's users (ability user-namespaces).
+	Users *Users
+	// The command can trace processes that have more rights, so none must run in its PID namespace. It gets no further commands.
+	Traces bool
+	// The folder of all sandboxes, which is also among Hidden if the container shares the machine's root filesystem. It can be empty.
+	Sandboxes string
+	// Where the container sees its sandbox.
+	SandboxAt string
+	// Sockets of the machine that the container shouldn't be able to connect to.
+	Masked []string
+	// Folders on the machine that must look empty in volumes (ability volumes).
+	HiddenInVolumes []string
+	// The folders that the image declares with VOLUME. Create them if they're missing.
+	ImageFolders []string
+	// What Fill copies keeps its owners. Otherwise, it belongs to the command's user (ability volumes).
+	KeepOwners bool
 }
 
 // StartRequest names the container to start.
@@ -538,6 +630,8 @@ type ExitStatus struct {
 	Signal int
 	// False if the status was lost.
 	Known bool
+	// The signal has left a core dump.
+	CoreDumped bool
 }
 
 // SignalRequest sends a signal.
@@ -545,6 +639,13 @@ type SignalRequest struct {
 	Container Container
 	// The signal's number on Linux.
 	Signal int
+	// The ID of a command that Enter runs. Empty for the container's own (ability enter).
+	Exec string
+	// The signal starts a grace period (ability grace): from now on, the container ends only when all its processes have, or with SIGKILL.
+	// Those that outlive the command get the signal, too.
+	Grace bool
+	// The command already knows that it has to end, so only the processes that it leaves behind get the signal (ability grace).
+	Told bool
 }
 
 // ExecRequest is a command to run in a container.
@@ -578,7 +679,142 @@ type InputRequest struct {
 // ResizeRequest has the new size of a terminal.
 type ResizeRequest struct {
 	Container Container
-	// The ID of a command that Exec runs, or is about to. Empty for the container's own.
+	// The ID of a command that Exec or Enter runs, or is about to. Empty for the container's own.
 	Exec     string
 	Terminal Terminal
+}
+
+// EnterRequest is a command to run in a container, with the namespaces, limits, rights and working directory of the container's own.
+type EnterRequest struct {
+	Container Container
+	// Identifies the command in calls of Signal and Resize. It's safe as a file name, and no container has it.
+	ID string
+	// Its variables are added to those of the container's command. It can have secrets.
+	Command Command
+	// Paths of Unix sockets to connect to before the command starts, or on Windows of named pipes. Stdin is empty without input. Don't give
+	// these sockets to the command, which couldn't open them as /dev/stdout.
+	Stdin  string
+	Stdout string
+	Stderr string
+	// Not set if the command gets no terminal. With one, all output goes to Stdout.
+	Terminal *Terminal
+	// Not set if it runs as the user of the container's command.
+	Identity *Identity
+}
+
+// Identity is another user for a command in a container. The fields mean the same as in Confinement, and replace the container's.
+type Identity struct {
+	UID  uint32
+	GID  uint32
+	GIDs []uint32
+	// Not set if they stay those of the container's command.
+	Capabilities     *Capabilities
+	NoNewPrivileges  bool
+	NoUserNamespaces bool
+	// The command's HOME, if that of the container's command is FormerHome.
+	Home       string
+	FormerHome string
+}
+
+// InspectRequest names a running container.
+type InspectRequest struct {
+	Container Container
+}
+
+// Inspection says which users a running container has.
+type Inspection struct {
+	// As Launch got it.
+	Memo []byte
+	// The files /etc/passwd and /etc/group in the container's own root filesystem, of at most 1 MiB each. A missing file is empty. The
+	// container controls them: follow no link out of it, and open nothing but regular files.
+	Passwd []byte
+	Group  []byte
+	// Why they can't be read. Empty if they can.
+	Unreadable string
+}
+
+// NetworkProcess says where a container's network namespace is.
+type NetworkProcess struct {
+	// The container's first process, and when it started: field 22 of /proc/PID/stat.
+	PID     int
+	Started uint64
+	// The path of the network namespace, if the plan has one. It takes precedence.
+	Path string
+}
+
+// CheckRequest is one attempt of a check.
+type CheckRequest struct {
+	Container Container
+	// tcp, http or https (ability network-checks), or empty for a command (ability command-checks).
+	Scheme string
+	// The command's place in Checks. It runs like the container's own, and its output is appended to the container's stderr.
+	Index uint32
+	// The command's output is discarded instead.
+	Quiet bool
+	// As for Enter.
+	Identity *Identity
+	// The IP address and the port to connect to in the container's network. Follow redirects only to the same, and accept any certificate.
+	Address string
+	// The path to GET: empty, or with a leading slash.
+	Path string
+	// Where that network is. With the ability networks, a launcher also checks containers that others have started.
+	Network NetworkProcess
+	// Whose check it is. The checks of one tenant must not take the memory or time of the others'.
+	Tenant string
+	// 0 for none.
+	Timeout time.Duration
+}
+
+// CheckResult is the result of one attempt.
+type CheckResult struct {
+	// Why there is no answer, for example because nothing listens on the port. It never quotes what a server has sent.
+	Failure string
+	// How a command has ended.
+	Exit ExitStatus
+	// The status code of an HTTP response.
+	StatusCode int
+	// There was no answer in time.
+	TimedOut bool
+}
+
+// StateRequest lists containers.
+type StateRequest struct {
+	Containers []Container
+}
+
+// State says how far a container has come.
+type State struct {
+	// Its command was started. That's false for a container that the launcher doesn't know.
+	Started bool
+	// How it has ended. Not set while it runs, or if it wasn't started.
+	Exit *ExitStatus
+}
+
+// ChangeMountRequest is a change to the mounts of a running container.
+type ChangeMountRequest struct {
+	Container Container
+	// A folder on the machine. Mount it with nosuid and nodev.
+	Source string
+	// An existing folder, relative to the sandbox. The container controls it: follow no links.
+	Destination string
+	ReadOnly    bool
+	// That of the container's user namespace, for an ID-mapped mount. 0 if it has none.
+	FirstID uint32
+	// Unmount the destination instead. That fails while the container has files open there.
+	Remove bool
+}
+
+// OpenNetworkRequest names a network namespace, which can be that of a container that another launcher has started. Settings that
+// an isolator has changed stay as they are, and so does the machine's own network.
+type OpenNetworkRequest struct {
+	Container Container
+	Network   NetworkProcess
+	// Also let all users listen on ports below 1024.
+	LowPorts bool
+}
+
+// MapsIDsRequest names a folder on the machine, and the FirstID of a user namespace.
+type MapsIDsRequest struct {
+	Path    string
+	FirstID uint32
 }

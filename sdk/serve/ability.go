@@ -34,3 +34,37 @@ func checkAbilities(t reflect.Type) error {
 	}
 	return nil
 }
+
+// Abilities declares what an isolator that is a Launcher can do besides starting containers.
+func Abilities(all ...isolator.Ability) Option {
+	return func(d *definition) {
+		for _, a := range all {
+			d.capabilities = append(d.capabilities, string(a))
+		}
+	}
+}
+
+// needs are the interfaces that come with declared abilities.
+var needs = map[isolator.Ability][]reflect.Type{
+	isolator.CanInput:         {reflect.TypeFor[isolator.Attacher]()},
+	isolator.CanEnter:         {reflect.TypeFor[isolator.Enterer](), reflect.TypeFor[isolator.Attacher]()},
+	isolator.CanCheckCommands: {reflect.TypeFor[isolator.Checker]()},
+	isolator.CanCheckNetworks: {reflect.TypeFor[isolator.Checker]()},
+	isolator.CanTellState:     {reflect.TypeFor[isolator.Stater]()},
+	isolator.CanMount:         {reflect.TypeFor[isolator.Mounter]()},
+	isolator.CanOpenNetworks:  {reflect.TypeFor[isolator.NetworkOpener]()},
+	isolator.CanMapUsers:      {reflect.TypeFor[isolator.IDMapper]()},
+	isolator.CanLimit:         {reflect.TypeFor[isolator.Updater](), reflect.TypeFor[isolator.UsageReader]()},
+}
+
+// checkDeclared returns an error if a type lacks an interface that one of its declared abilities needs.
+func checkDeclared(t reflect.Type, declared []string) error {
+	for _, name := range declared {
+		for _, needed := range append([]reflect.Type{reflect.TypeFor[isolator.Launcher]()}, needs[isolator.Ability(name)]...) {
+			if !t.Implements(needed) {
+				return fmt.Errorf("%s declares the ability %s, so it must implement %s", t, name, needed)
+			}
+		}
+	}
+	return nil
+}

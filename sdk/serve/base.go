@@ -36,6 +36,8 @@ func (b *base) Describe(context.Context, *pluginv1.DescribeRequest) (*pluginv1.D
 		Services: b.def.services,
 		Schema:   b.def.schema,
 		Doc:      b.def.doc,
+
+		Capabilities: b.def.capabilities,
 	}, nil
 }
 

@@ -20,6 +20,7 @@ type isolatorServer struct {
 	*sequencer
 	isolator isolator.Isolator
 	watches  *watches
+	hasState bool // it has declared isolator.CanTellState
 }
 
 func newIsolatorServer() *isolatorServer {

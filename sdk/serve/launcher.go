@@ -1,12 +1,15 @@
 package serve
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"google.golang.org/grpc"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/isolatorconv"
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
@@ -32,7 +35,11 @@ func (l launcherServer) Launch(ctx context.Context, r *isolatorv1.LaunchRequest)
 		if err != nil {
 			return nil, err
 		}
-		return &isolatorv1.LaunchResponse{Pid: int32(pid)}, nil //nolint:gosec // Linux has none above 2^22
+		response := &isolatorv1.LaunchResponse{Pid: int32(pid)} //nolint:gosec // Linux has none above 2^22
+		if stater, ok := launcher.(isolator.Stater); ok && l.s.hasState {
+			response.Handle = isolatorconv.HandleToProto(stater.HandleOf(request.Spec.Container.ID))
+		}
+		return response, nil
 	})
 }
 
@@ -107,4 +114,87 @@ func (l launcherServer) Resize(ctx context.Context, r *isolatorv1.ResizeRequest)
 	return once(ctx, l.s.operations, "Resize", r.GetOperationId(), func(op *operation) (*isolatorv1.ResizeResponse, error) {
 		return &isolatorv1.ResizeResponse{}, attacher.Resize(op.ctx, isolatorconv.ResizeRequestFromProto(r))
 	})
+}
+
+// Enter implements isolatorv1.LauncherServiceServer.
+func (l launcherServer) Enter(r *isolatorv1.EnterRequest, stream grpc.ServerStreamingServer[isolatorv1.EnterResponse]) error {
+	enterer, err := able[isolator.Enterer](l.s)
+	if err != nil {
+		return err
+	}
+	if err := checkID(r.GetId()); err != nil {
+		return sdk.Errorf(sdk.InvalidArgument, "%w", err)
+	}
+	status, err := enterer.Enter(stream.Context(), isolatorconv.EnterRequestFromProto(r), func(pid int) {
+		_ = stream.Send(&isolatorv1.EnterResponse{Pid: int32(pid)}) //nolint:gosec // as in Launch. After an error, the context ends
+	})
+	if err != nil {
+		return err
+	}
+	return stream.Send(&isolatorv1.EnterResponse{Status: isolatorconv.ExitStatusToProto(status)})
+}
+
+// Inspect implements isolatorv1.LauncherServiceServer.
+func (l launcherServer) Inspect(ctx context.Context, r *isolatorv1.InspectRequest) (*isolatorv1.InspectResponse, error) {
+	enterer, err := able[isolator.Enterer](l.s)
+	if err != nil {
+		return nil, err
+	}
+	found, err := enterer.Inspect(ctx, isolatorconv.InspectRequestFromProto(r))
+	found.Unreadable = strings.ToValidUTF8(found.Unreadable, "?")
+	return &isolatorv1.InspectResponse{Inspection: isolatorconv.InspectionToProto(found)}, err
+}
+
+// Check implements isolatorv1.LauncherServiceServer.
+func (l launcherServer) Check(r *isolatorv1.CheckRequest, stream grpc.ServerStreamingServer[isolatorv1.CheckResponse]) error {
+	checker, err := able[isolator.Checker](l.s)
+	if err != nil {
+		return err
+	}
+	result, err := checker.Check(stream.Context(), isolatorconv.CheckRequestFromProto(r))
+	if err = cmp.Or(stream.Context().Err(), err); err != nil { // an attempt that was interrupted hasn't failed
+		return err
+	}
+	result.Failure = strings.ToValidUTF8(result.Failure, "?")
+	return stream.Send(&isolatorv1.CheckResponse{Result: isolatorconv.CheckResultToProto(result)})
+}
+
+// State implements isolatorv1.LauncherServiceServer.
+func (l launcherServer) State(ctx context.Context, r *isolatorv1.StateRequest) (*isolatorv1.StateResponse, error) {
+	stater, err := able[isolator.Stater](l.s)
+	if err != nil {
+		return nil, err
+	}
+	states, err := stater.State(ctx, isolatorconv.StateRequestFromProto(r))
+	return &isolatorv1.StateResponse{States: convert.List(states, isolatorconv.StateToProto)}, err
+}
+
+// ChangeMount implements isolatorv1.LauncherServiceServer.
+func (l launcherServer) ChangeMount(ctx context.Context, r *isolatorv1.ChangeMountRequest) (*isolatorv1.ChangeMountResponse, error) {
+	mounter, err := able[isolator.Mounter](l.s)
+	if err != nil {
+		return nil, err
+	}
+	return once(ctx, l.s.operations, "ChangeMount", r.GetOperationId(), func(op *operation) (*isolatorv1.ChangeMountResponse, error) {
+		return &isolatorv1.ChangeMountResponse{}, mounter.ChangeMount(op.ctx, isolatorconv.ChangeMountRequestFromProto(r))
+	})
+}
+
+// OpenNetwork implements isolatorv1.LauncherServiceServer.
+func (l launcherServer) OpenNetwork(ctx context.Context, r *isolatorv1.OpenNetworkRequest) (*isolatorv1.OpenNetworkResponse, error) {
+	opener, err := able[isolator.NetworkOpener](l.s)
+	if err != nil {
+		return nil, err
+	}
+	return &isolatorv1.OpenNetworkResponse{}, opener.OpenNetwork(ctx, isolatorconv.OpenNetworkRequestFromProto(r))
+}
+
+// MapsIDs implements isolatorv1.LauncherServiceServer.
+func (l launcherServer) MapsIDs(ctx context.Context, r *isolatorv1.MapsIDsRequest) (*isolatorv1.MapsIDsResponse, error) {
+	mapper, err := able[isolator.IDMapper](l.s)
+	if err != nil {
+		return nil, err
+	}
+	maps, err := mapper.MapsIDs(ctx, isolatorconv.MapsIDsRequestFromProto(r))
+	return &isolatorv1.MapsIDsResponse{Maps: maps}, err
 }

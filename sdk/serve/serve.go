@@ -37,7 +37,7 @@ func AtExit(f func()) Option { return func(d *definition) { d.atExit = f } }
 // definition describes a plugin that isn't configured yet, without the vendor's types.
 type definition struct {
 	name, version, kind, doc string
-	services                 []string
+	services, capabilities   []string
 	schema                   *pluginv1.Block
 	// build creates the plugin from its configuration. It returns problems with the configuration and the constructor's
 	// error.
@@ -101,6 +101,11 @@ func Isolator[C any, T isolator.Isolator](name, version string, construct Constr
 	server := newIsolatorServer()
 	contributes, launches := implements[T, isolator.Contributor](), implements[T, isolator.Launcher]()
 	d := define(kind.Isolator, name, version, construct, opts, func(v T) { server.isolator = v })
+	if err := checkDeclared(reflect.TypeFor[T](), d.capabilities); err != nil {
+		fmt.Fprintf(os.Stderr, "isolator plugin %s: %v\n", name, err)
+		os.Exit(1)
+	}
+	server.hasState = slices.Contains(d.capabilities, string(isolator.CanTellState))
 	d.services = []string{isolatorv1.IsolatorService_ServiceDesc.ServiceName}
 	if contributes {
 		d.services = append(d.services, isolatorv1.ContributorService_ServiceDesc.ServiceName)

@@ -31,6 +31,13 @@ var named = map[protoreflect.FullName]string{
 	"mezzo.isolator.v1.Namespace.type":     "NamespaceType",
 }
 
+// text are fields of bytes that are strings in Go. In a message, a string has to be UTF-8.
+var text = map[protoreflect.FullName]bool{
+	"mezzo.isolator.v1.Command.path": true,
+	"mezzo.isolator.v1.Command.args": true,
+	"mezzo.isolator.v1.Command.env":  true,
+}
+
 // library are types of other packages with converters of their own.
 var library = map[protoreflect.FullName]value{
 	"google.protobuf.Timestamp": {
@@ -96,6 +103,9 @@ func (c *contract) value(f *protogen.Field) (value, error) {
 	if name, ok := named[f.Desc.FullName()]; ok {
 		return value{goType: func(*protogen.GeneratedFile) string { return name },
 			to: protogen.GoIdent{GoName: "string"}, from: c.plain.Ident(name)}, nil
+	}
+	if text[f.Desc.FullName()] {
+		return value{goType: func(*protogen.GeneratedFile) string { return "string" }, to: convert.Ident("TextToProto"), from: convert.Ident("TextFromProto")}, nil
 	}
 	if m := f.Message; m != nil && !f.Desc.IsMap() {
 		if v, ok := library[m.Desc.FullName()]; ok {

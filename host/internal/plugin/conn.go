@@ -136,3 +136,21 @@ func (p *Plugin) callTimeout() time.Duration {
 	k, _ := kind.Find(p.spec.Kind)
 	return k.Timeout
 }
+
+// Pin keeps the current process from being replaced until release is called, for a series of calls that only make sense together. Make them
+// with the returned context. If the plugin is down, Pin waits for it until ctx ends.
+func (p *Plugin) Pin(ctx context.Context) (_ context.Context, release func()) {
+	target, err := p.route.acquire(ctx, true)
+	if err != nil {
+		return ctx, func() {}
+	}
+	return context.WithValue(ctx, p.route, target), func() { p.route.release(target) }
+}
+
+// Down returns why no process of the plugin runs, or nil if one does.
+func (p *Plugin) Down() error {
+	if current, _ := p.running(); current != nil {
+		return nil
+	}
+	return p.Wrap(p.down(nil))
+}

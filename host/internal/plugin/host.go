@@ -58,10 +58,14 @@ func (h *Host) Start(ctx context.Context, specs []Spec, mode Mode) (err error) {
 		started.Go(func() { errs[i] = p.start(ctx) })
 	}
 	started.Wait()
-	if mode == Strict || ctx.Err() != nil {
-		if err := errors.Join(errs...); err != nil {
-			return err
+	var fatal []error
+	for i, s := range specs {
+		if mode == Strict && !s.BuiltIn || ctx.Err() != nil {
+			fatal = append(fatal, errs[i])
 		}
+	}
+	if err := errors.Join(fatal...); err != nil {
+		return err
 	}
 	for i, p := range h.plugins {
 		if errs[i] != nil {

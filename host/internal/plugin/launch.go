@@ -56,13 +56,13 @@ func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err e
 	switch {
 	case errors.Is(err, process.ErrChecksum):
 		return nil, s.at("sha256", err)
-	case errors.Is(err, fs.ErrNotExist) && s.Config != nil:
+	case errors.Is(err, fs.ErrNotExist) && s.Config != nil && !s.BuiltIn:
 		return nil, s.at("binary", fmt.Errorf("%w%s; install it there, or set plugin_dir, or binary in the plugin's block", err, s.siblings()))
 	case err != nil:
 		return nil, s.at("binary", err)
 	}
 	defer binary.Close()
-	if s.SHA256 == "" && o.RequireChecksum {
+	if s.SHA256 == "" && o.RequireChecksum && !s.BuiltIn {
 		return nil, s.at("sha256", fmt.Errorf("no sha256 is configured for %s: run `mezzo plugin lock FILE` to pin all plugins of a configuration, "+
 			"or sha256sum %s to get it", s.Binary, s.Binary))
 	}

@@ -21,7 +21,7 @@ func newRoute() *route { return &route{changed: make(chan struct{})} }
 func (r *route) acquire(ctx context.Context, wait bool) (*instance, error) {
 	for {
 		r.mu.Lock()
-		if r.target != nil && !r.held {
+		if r.target != nil && (!r.held || ctx.Value(r) == r.target) { // see Plugin.Pin
 			target := r.target
 			target.calls++
 			r.mu.Unlock()

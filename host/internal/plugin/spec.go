@@ -45,6 +45,9 @@ type Spec struct {
 	Plain bool
 	// ToolsOnly starts the plugin just for its tools. It must have tools, and needn't be able to do anything else.
 	ToolsOnly bool
+	// BuiltIn says that the daemon has chosen the plugin itself. The build or the package vouches for it, so it needs no checksum. If it
+	// doesn't start, the daemon runs without it and keeps trying.
+	BuiltIn bool
 	// Config may be nil, which means an empty configuration.
 	Config Config
 }

@@ -75,3 +75,9 @@ func DurationToProto(d time.Duration) *durationpb.Duration {
 
 // DurationFromProto decodes a duration. nil becomes 0.
 func DurationFromProto(p *durationpb.Duration) time.Duration { return p.AsDuration() }
+
+// TextToProto converts a string that need not be UTF-8.
+func TextToProto(s string) []byte { return []byte(s) }
+
+// TextFromProto is the reverse of TextToProto.
+func TextFromProto(b []byte) string { return string(b) }

@@ -10,11 +10,15 @@ import (
 
 	contract "github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/isolatorconv"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 )
 
 // onceID returns the operation ID of a call that is made only once per container. It stays the same when the agent or
-// the plugin restarts.
-func onceID(method, container string) string {
+// the plugin restarts. The built-in runtime needs that for neither call, and its containers can have the IDs of former ones.
+func (i *Isolator) onceID(method, container string) string {
+	if i.plugin.Spec().BuiltIn {
+		return operation()
+	}
 	sum := sha256.Sum256([]byte(container))
 	return method + "-" + hex.EncodeToString(sum[:])
 }
@@ -23,7 +27,10 @@ func onceID(method, container string) string {
 // process, or 0 if that process isn't on this machine.
 func (i *Isolator) Launch(ctx context.Context, r contract.LaunchRequest) (int, error) {
 	id := r.Spec.Container.ID
-	response, err := i.launcher.Launch(ctx, isolatorconv.LaunchRequestToProto(onceID("launch", id), r))
+	if err := i.remember(r.Spec); err != nil { // the built-in runtime gets no Prepare
+		return 0, err
+	}
+	response, err := i.launcher.Launch(ctx, isolatorconv.LaunchRequestToProto(i.onceID("launch", id), r))
 	if err != nil {
 		return 0, i.plugin.Wrap(err)
 	}
@@ -33,12 +40,19 @@ func (i *Isolator) Launch(ctx context.Context, r contract.LaunchRequest) (int, e
 	if pid < 0 || pid == 1 || pid > largest || int(pid) == os.Getpid() || int(pid) == i.plugin.Status().PID {
 		return 0, i.plugin.Bug("it says that the first process of container %s is %d", id, pid)
 	}
-	return int(pid), nil
+	if h := response.GetHandle(); h != nil {
+		if len(h.GetData()) > handshake.MaxHandle {
+			return 0, i.plugin.Bug("the handle of container %s has %d bytes, more than %d", id, len(h.GetData()), handshake.MaxHandle)
+		}
+		r.Spec.Container.Handle = isolatorconv.HandleFromProto(h)
+		err = i.remember(r.Spec)
+	}
+	return int(pid), err
 }
 
 // Start lets a container's command run.
 func (i *Isolator) Start(ctx context.Context, r contract.StartRequest) error {
-	_, err := i.launcher.Start(ctx, isolatorconv.StartRequestToProto(onceID("start", r.Container.ID), r))
+	_, err := i.launcher.Start(ctx, isolatorconv.StartRequestToProto(i.onceID("start", r.Container.ID), r))
 	return i.plugin.Wrap(err)
 }
 

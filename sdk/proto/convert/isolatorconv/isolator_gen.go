@@ -79,6 +79,7 @@ func SpecToProto(x isolator.Spec) *v1.Spec {
 		ImageWrites:  x.ImageWrites,
 		Input:        x.Input,
 		Principal:    x.Principal,
+		Idle:         x.Idle,
 	}
 }
 
@@ -106,6 +107,7 @@ func SpecFromProto(p *v1.Spec) (x isolator.Spec, err error) {
 		ImageWrites:  p.GetImageWrites(),
 		Input:        p.GetInput(),
 		Principal:    p.GetPrincipal(),
+		Idle:         p.GetIdle(),
 	}
 	if x.Resources, err = resourceconv.FromProto(p.GetResources()); err != nil {
 		return x, fmt.Errorf("resources: %w", err)
@@ -875,6 +877,13 @@ func LaunchRequestToProto(operationID string, x isolator.LaunchRequest) *v1.Laun
 		Spec:        SpecToProto(x.Spec),
 		Plan:        PlanToProto(x.Plan),
 		Confinement: ConfinementToProto(x.Confinement),
+		Command:     convert.ToOptional(x.Command, CommandToProto),
+		Checks:      convert.List(x.Checks, CommandToProto),
+		Volumes:     convert.List(x.Volumes, TaskMountToProto),
+		Rotation:    RotationToProto(x.Rotation),
+		Memo:        x.Memo,
+		Hold:        x.Hold,
+		Overlap:     x.Overlap,
 	}
 }
 
@@ -883,11 +892,94 @@ func LaunchRequestFromProto(p *v1.LaunchRequest) (x isolator.LaunchRequest, err 
 	x = isolator.LaunchRequest{
 		Plan:        PlanFromProto(p.GetPlan()),
 		Confinement: ConfinementFromProto(p.GetConfinement()),
+		Command:     convert.FromOptional(p.GetCommand(), CommandFromProto),
+		Checks:      convert.List(p.GetChecks(), CommandFromProto),
+		Volumes:     convert.List(p.GetVolumes(), TaskMountFromProto),
+		Rotation:    RotationFromProto(p.GetRotation()),
+		Memo:        p.GetMemo(),
+		Hold:        p.GetHold(),
+		Overlap:     p.GetOverlap(),
 	}
 	if x.Spec, err = SpecFromProto(p.GetSpec()); err != nil {
 		return x, fmt.Errorf("spec: %w", err)
 	}
 	return x, nil
+}
+
+// CommandToProto encodes a value of the type Command.
+func CommandToProto(x isolator.Command) *v1.Command {
+	return &v1.Command{
+		Path: convert.TextToProto(x.Path),
+		Args: convert.List(x.Args, convert.TextToProto),
+		Env:  convert.List(x.Env, convert.TextToProto),
+	}
+}
+
+// CommandFromProto decodes a message. nil is an empty one.
+func CommandFromProto(p *v1.Command) isolator.Command {
+	return isolator.Command{
+		Path: convert.TextFromProto(p.GetPath()),
+		Args: convert.List(p.GetArgs(), convert.TextFromProto),
+		Env:  convert.List(p.GetEnv(), convert.TextFromProto),
+	}
+}
+
+// TaskMountToProto encodes a value of the type TaskMount.
+func TaskMountToProto(x isolator.TaskMount) *v1.TaskMount {
+	return &v1.TaskMount{
+		Mount:    MountToProto(x.Mount),
+		Content:  x.Content,
+		Mode:     x.Mode,
+		Unmapped: x.Unmapped,
+		Fill:     x.Fill,
+	}
+}
+
+// TaskMountFromProto decodes a message. nil is an empty one.
+func TaskMountFromProto(p *v1.TaskMount) isolator.TaskMount {
+	return isolator.TaskMount{
+		Mount:    MountFromProto(p.GetMount()),
+		Content:  p.GetContent(),
+		Mode:     p.GetMode(),
+		Unmapped: p.GetUnmapped(),
+		Fill:     p.GetFill(),
+	}
+}
+
+// RotationToProto encodes a value of the type Rotation.
+func RotationToProto(x isolator.Rotation) *v1.Rotation {
+	return &v1.Rotation{
+		Size:  x.Size,
+		Files: x.Files,
+	}
+}
+
+// RotationFromProto decodes a message. nil is an empty one.
+func RotationFromProto(p *v1.Rotation) isolator.Rotation {
+	return isolator.Rotation{
+		Size:  p.GetSize(),
+		Files: p.GetFiles(),
+	}
+}
+
+// UsersToProto encodes a value of the type Users.
+func UsersToProto(x isolator.Users) *v1.Users {
+	return &v1.Users{
+		FirstId:  x.FirstID,
+		Images:   x.Images,
+		Confined: x.Confined,
+		NoSetId:  x.NoSetID,
+	}
+}
+
+// UsersFromProto decodes a message. nil is an empty one.
+func UsersFromProto(p *v1.Users) isolator.Users {
+	return isolator.Users{
+		FirstID:  p.GetFirstId(),
+		Images:   p.GetImages(),
+		Confined: p.GetConfined(),
+		NoSetID:  p.GetNoSetId(),
+	}
 }
 
 // ConfinementToProto encodes a value of the type Confinement.
@@ -904,6 +996,19 @@ func ConfinementToProto(x isolator.Confinement) *v1.Confinement {
 		SharedIpc:        x.SharedIPC,
 		Hidden:           x.Hidden,
 		NoUserNamespaces: x.NoUserNamespaces,
+		NoRoot:           x.NoRoot,
+		Privileged:       x.Privileged,
+		ReadOnlyRoot:     x.ReadOnlyRoot,
+		PidNamespace:     x.PIDNamespace,
+		Apart:            x.Apart,
+		Users:            convert.ToOptional(x.Users, UsersToProto),
+		Traces:           x.Traces,
+		Sandboxes:        x.Sandboxes,
+		SandboxAt:        x.SandboxAt,
+		Masked:           x.Masked,
+		HiddenInVolumes:  x.HiddenInVolumes,
+		ImageFolders:     x.ImageFolders,
+		KeepOwners:       x.KeepOwners,
 	}
 }
 
@@ -921,6 +1026,19 @@ func ConfinementFromProto(p *v1.Confinement) isolator.Confinement {
 		SharedIPC:        p.GetSharedIpc(),
 		Hidden:           p.GetHidden(),
 		NoUserNamespaces: p.GetNoUserNamespaces(),
+		NoRoot:           p.GetNoRoot(),
+		Privileged:       p.GetPrivileged(),
+		ReadOnlyRoot:     p.GetReadOnlyRoot(),
+		PIDNamespace:     p.GetPidNamespace(),
+		Apart:            p.GetApart(),
+		Users:            convert.FromOptional(p.GetUsers(), UsersFromProto),
+		Traces:           p.GetTraces(),
+		Sandboxes:        p.GetSandboxes(),
+		SandboxAt:        p.GetSandboxAt(),
+		Masked:           p.GetMasked(),
+		HiddenInVolumes:  p.GetHiddenInVolumes(),
+		ImageFolders:     p.GetImageFolders(),
+		KeepOwners:       p.GetKeepOwners(),
 	}
 }
 
@@ -956,18 +1074,20 @@ func WaitRequestFromProto(p *v1.WaitRequest) isolator.WaitRequest {
 // ExitStatusToProto encodes a value of the type ExitStatus.
 func ExitStatusToProto(x isolator.ExitStatus) *v1.ExitStatus {
 	return &v1.ExitStatus{
-		Code:   x.Code,
-		Signal: int32(x.Signal),
-		Known:  x.Known,
+		Code:       x.Code,
+		Signal:     int32(x.Signal),
+		Known:      x.Known,
+		CoreDumped: x.CoreDumped,
 	}
 }
 
 // ExitStatusFromProto decodes a message. nil is an empty one.
 func ExitStatusFromProto(p *v1.ExitStatus) isolator.ExitStatus {
 	return isolator.ExitStatus{
-		Code:   p.GetCode(),
-		Signal: int(p.GetSignal()),
-		Known:  p.GetKnown(),
+		Code:       p.GetCode(),
+		Signal:     int(p.GetSignal()),
+		Known:      p.GetKnown(),
+		CoreDumped: p.GetCoreDumped(),
 	}
 }
 
@@ -977,6 +1097,9 @@ func SignalRequestToProto(operationID string, x isolator.SignalRequest) *v1.Sign
 		OperationId: operationID,
 		Container:   ContainerToProto(x.Container),
 		Signal:      int32(x.Signal),
+		Exec:        x.Exec,
+		Grace:       x.Grace,
+		Told:        x.Told,
 	}
 }
 
@@ -985,6 +1108,9 @@ func SignalRequestFromProto(p *v1.SignalRequest) isolator.SignalRequest {
 	return isolator.SignalRequest{
 		Container: ContainerFromProto(p.GetContainer()),
 		Signal:    int(p.GetSignal()),
+		Exec:      p.GetExec(),
+		Grace:     p.GetGrace(),
+		Told:      p.GetTold(),
 	}
 }
 
@@ -1056,5 +1182,254 @@ func ResizeRequestFromProto(p *v1.ResizeRequest) isolator.ResizeRequest {
 		Container: ContainerFromProto(p.GetContainer()),
 		Exec:      p.GetExec(),
 		Terminal:  TerminalFromProto(p.GetTerminal()),
+	}
+}
+
+// EnterRequestToProto encodes a value of the type EnterRequest.
+func EnterRequestToProto(x isolator.EnterRequest) *v1.EnterRequest {
+	return &v1.EnterRequest{
+		Container: ContainerToProto(x.Container),
+		Id:        x.ID,
+		Command:   CommandToProto(x.Command),
+		Stdin:     x.Stdin,
+		Stdout:    x.Stdout,
+		Stderr:    x.Stderr,
+		Terminal:  convert.ToOptional(x.Terminal, TerminalToProto),
+		Identity:  convert.ToOptional(x.Identity, IdentityToProto),
+	}
+}
+
+// EnterRequestFromProto decodes a message. nil is an empty one.
+func EnterRequestFromProto(p *v1.EnterRequest) isolator.EnterRequest {
+	return isolator.EnterRequest{
+		Container: ContainerFromProto(p.GetContainer()),
+		ID:        p.GetId(),
+		Command:   CommandFromProto(p.GetCommand()),
+		Stdin:     p.GetStdin(),
+		Stdout:    p.GetStdout(),
+		Stderr:    p.GetStderr(),
+		Terminal:  convert.FromOptional(p.GetTerminal(), TerminalFromProto),
+		Identity:  convert.FromOptional(p.GetIdentity(), IdentityFromProto),
+	}
+}
+
+// IdentityToProto encodes a value of the type Identity.
+func IdentityToProto(x isolator.Identity) *v1.Identity {
+	return &v1.Identity{
+		Uid:              x.UID,
+		Gid:              x.GID,
+		Gids:             x.GIDs,
+		Capabilities:     convert.ToOptional(x.Capabilities, CapabilitiesToProto),
+		NoNewPrivileges:  x.NoNewPrivileges,
+		NoUserNamespaces: x.NoUserNamespaces,
+		Home:             x.Home,
+		FormerHome:       x.FormerHome,
+	}
+}
+
+// IdentityFromProto decodes a message. nil is an empty one.
+func IdentityFromProto(p *v1.Identity) isolator.Identity {
+	return isolator.Identity{
+		UID:              p.GetUid(),
+		GID:              p.GetGid(),
+		GIDs:             p.GetGids(),
+		Capabilities:     convert.FromOptional(p.GetCapabilities(), CapabilitiesFromProto),
+		NoNewPrivileges:  p.GetNoNewPrivileges(),
+		NoUserNamespaces: p.GetNoUserNamespaces(),
+		Home:             p.GetHome(),
+		FormerHome:       p.GetFormerHome(),
+	}
+}
+
+// InspectRequestToProto encodes a value of the type InspectRequest.
+func InspectRequestToProto(x isolator.InspectRequest) *v1.InspectRequest {
+	return &v1.InspectRequest{
+		Container: ContainerToProto(x.Container),
+	}
+}
+
+// InspectRequestFromProto decodes a message. nil is an empty one.
+func InspectRequestFromProto(p *v1.InspectRequest) isolator.InspectRequest {
+	return isolator.InspectRequest{
+		Container: ContainerFromProto(p.GetContainer()),
+	}
+}
+
+// InspectionToProto encodes a value of the type Inspection.
+func InspectionToProto(x isolator.Inspection) *v1.Inspection {
+	return &v1.Inspection{
+		Memo:       x.Memo,
+		Passwd:     x.Passwd,
+		Group:      x.Group,
+		Unreadable: x.Unreadable,
+	}
+}
+
+// InspectionFromProto decodes a message. nil is an empty one.
+func InspectionFromProto(p *v1.Inspection) isolator.Inspection {
+	return isolator.Inspection{
+		Memo:       p.GetMemo(),
+		Passwd:     p.GetPasswd(),
+		Group:      p.GetGroup(),
+		Unreadable: p.GetUnreadable(),
+	}
+}
+
+// NetworkProcessToProto encodes a value of the type NetworkProcess.
+func NetworkProcessToProto(x isolator.NetworkProcess) *v1.NetworkProcess {
+	return &v1.NetworkProcess{
+		Pid:     int32(x.PID),
+		Started: x.Started,
+		Path:    x.Path,
+	}
+}
+
+// NetworkProcessFromProto decodes a message. nil is an empty one.
+func NetworkProcessFromProto(p *v1.NetworkProcess) isolator.NetworkProcess {
+	return isolator.NetworkProcess{
+		PID:     int(p.GetPid()),
+		Started: p.GetStarted(),
+		Path:    p.GetPath(),
+	}
+}
+
+// CheckRequestToProto encodes a value of the type CheckRequest.
+func CheckRequestToProto(x isolator.CheckRequest) *v1.CheckRequest {
+	return &v1.CheckRequest{
+		Container: ContainerToProto(x.Container),
+		Scheme:    x.Scheme,
+		Index:     x.Index,
+		Quiet:     x.Quiet,
+		Identity:  convert.ToOptional(x.Identity, IdentityToProto),
+		Address:   x.Address,
+		Path:      x.Path,
+		Network:   NetworkProcessToProto(x.Network),
+		Tenant:    x.Tenant,
+		Timeout:   convert.DurationToProto(x.Timeout),
+	}
+}
+
+// CheckRequestFromProto decodes a message. nil is an empty one.
+func CheckRequestFromProto(p *v1.CheckRequest) isolator.CheckRequest {
+	return isolator.CheckRequest{
+		Container: ContainerFromProto(p.GetContainer()),
+		Scheme:    p.GetScheme(),
+		Index:     p.GetIndex(),
+		Quiet:     p.GetQuiet(),
+		Identity:  convert.FromOptional(p.GetIdentity(), IdentityFromProto),
+		Address:   p.GetAddress(),
+		Path:      p.GetPath(),
+		Network:   NetworkProcessFromProto(p.GetNetwork()),
+		Tenant:    p.GetTenant(),
+		Timeout:   convert.DurationFromProto(p.GetTimeout()),
+	}
+}
+
+// CheckResultToProto encodes a value of the type CheckResult.
+func CheckResultToProto(x isolator.CheckResult) *v1.CheckResult {
+	return &v1.CheckResult{
+		Failure:    x.Failure,
+		Exit:       ExitStatusToProto(x.Exit),
+		StatusCode: int32(x.StatusCode),
+		TimedOut:   x.TimedOut,
+	}
+}
+
+// CheckResultFromProto decodes a message. nil is an empty one.
+func CheckResultFromProto(p *v1.CheckResult) isolator.CheckResult {
+	return isolator.CheckResult{
+		Failure:    p.GetFailure(),
+		Exit:       ExitStatusFromProto(p.GetExit()),
+		StatusCode: int(p.GetStatusCode()),
+		TimedOut:   p.GetTimedOut(),
+	}
+}
+
+// StateRequestToProto encodes a value of the type StateRequest.
+func StateRequestToProto(x isolator.StateRequest) *v1.StateRequest {
+	return &v1.StateRequest{
+		Containers: convert.List(x.Containers, ContainerToProto),
+	}
+}
+
+// StateRequestFromProto decodes a message. nil is an empty one.
+func StateRequestFromProto(p *v1.StateRequest) isolator.StateRequest {
+	return isolator.StateRequest{
+		Containers: convert.List(p.GetContainers(), ContainerFromProto),
+	}
+}
+
+// StateToProto encodes a value of the type State.
+func StateToProto(x isolator.State) *v1.State {
+	return &v1.State{
+		Started: x.Started,
+		Exit:    convert.ToOptional(x.Exit, ExitStatusToProto),
+	}
+}
+
+// StateFromProto decodes a message. nil is an empty one.
+func StateFromProto(p *v1.State) isolator.State {
+	return isolator.State{
+		Started: p.GetStarted(),
+		Exit:    convert.FromOptional(p.GetExit(), ExitStatusFromProto),
+	}
+}
+
+// ChangeMountRequestToProto encodes a value of the type ChangeMountRequest.
+func ChangeMountRequestToProto(operationID string, x isolator.ChangeMountRequest) *v1.ChangeMountRequest {
+	return &v1.ChangeMountRequest{
+		OperationId: operationID,
+		Container:   ContainerToProto(x.Container),
+		Source:      x.Source,
+		Destination: x.Destination,
+		ReadOnly:    x.ReadOnly,
+		FirstId:     x.FirstID,
+		Remove:      x.Remove,
+	}
+}
+
+// ChangeMountRequestFromProto decodes a message. nil is an empty one.
+func ChangeMountRequestFromProto(p *v1.ChangeMountRequest) isolator.ChangeMountRequest {
+	return isolator.ChangeMountRequest{
+		Container:   ContainerFromProto(p.GetContainer()),
+		Source:      p.GetSource(),
+		Destination: p.GetDestination(),
+		ReadOnly:    p.GetReadOnly(),
+		FirstID:     p.GetFirstId(),
+		Remove:      p.GetRemove(),
+	}
+}
+
+// OpenNetworkRequestToProto encodes a value of the type OpenNetworkRequest.
+func OpenNetworkRequestToProto(x isolator.OpenNetworkRequest) *v1.OpenNetworkRequest {
+	return &v1.OpenNetworkRequest{
+		Container: ContainerToProto(x.Container),
+		Network:   NetworkProcessToProto(x.Network),
+		LowPorts:  x.LowPorts,
+	}
+}
+
+// OpenNetworkRequestFromProto decodes a message. nil is an empty one.
+func OpenNetworkRequestFromProto(p *v1.OpenNetworkRequest) isolator.OpenNetworkRequest {
+	return isolator.OpenNetworkRequest{
+		Container: ContainerFromProto(p.GetContainer()),
+		Network:   NetworkProcessFromProto(p.GetNetwork()),
+		LowPorts:  p.GetLowPorts(),
+	}
+}
+
+// MapsIDsRequestToProto encodes a value of the type MapsIDsRequest.
+func MapsIDsRequestToProto(x isolator.MapsIDsRequest) *v1.MapsIDsRequest {
+	return &v1.MapsIDsRequest{
+		Path:    x.Path,
+		FirstId: x.FirstID,
+	}
+}
+
+// MapsIDsRequestFromProto decodes a message. nil is an empty one.
+func MapsIDsRequestFromProto(p *v1.MapsIDsRequest) isolator.MapsIDsRequest {
+	return isolator.MapsIDsRequest{
+		Path:    p.GetPath(),
+		FirstID: p.GetFirstId(),
 	}
 }

@@ -140,6 +140,9 @@ func TestRoundTrips(t *testing.T) {
 	roundTrip(t, isolatorconv.LimitationToProto, isolatorconv.LimitationFromProto)
 	roundTrip(t, requestToProto(isolatorconv.UpdateRequestToProto), isolatorconv.UpdateRequestFromProto)
 	roundTrip(t, requestToProto(isolatorconv.ExecRequestToProto), sure(isolatorconv.ExecRequestFromProto))
+	roundTrip(t, requestToProto(isolatorconv.LaunchRequestToProto), isolatorconv.LaunchRequestFromProto)
+	roundTrip(t, isolatorconv.EnterRequestToProto, sure(isolatorconv.EnterRequestFromProto))
+	roundTrip(t, isolatorconv.CheckRequestToProto, sure(isolatorconv.CheckRequestFromProto))
 	roundTrip(t, requestToProto(isolatorconv.ResizeRequestToProto), sure(isolatorconv.ResizeRequestFromProto))
 }
 

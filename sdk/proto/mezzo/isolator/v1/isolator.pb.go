@@ -15,6 +15,7 @@ import (
 	v1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/resource/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -223,7 +224,9 @@ type Spec struct {
 	// Whether clients can write to the command's input. Always true if the command has a terminal.
 	Input bool `protobuf:"varint,22,opt,name=input,proto3" json:"input,omitempty"`
 	// The principal of the framework. Empty if it has none.
-	Principal     string `protobuf:"bytes,23,opt,name=principal,proto3" json:"principal,omitempty"`
+	Principal string `protobuf:"bytes,23,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The container has no command, and only holds nested ones. It runs until it gets any signal (ability nesting).
+	Idle          bool `protobuf:"varint,24,opt,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +420,13 @@ func (x *Spec) GetPrincipal() string {
 		return x.Principal
 	}
 	return ""
+}
+
+func (x *Spec) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
 }
 
 // Network is a network that a task asked for.
@@ -3542,8 +3552,26 @@ type LaunchRequest struct {
 	// filesystem. In Go, github.com/cyphar/filepath-securejoin/pathrs-lite is a library for that. If the container has
 	// its own root filesystem, its mounts include the sandbox, the files in /etc that describe the network, and its
 	// cgroups.
-	Plan          *Plan        `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
-	Confinement   *Confinement `protobuf:"bytes,4,opt,name=confinement,proto3" json:"confinement,omitempty"`
+	Plan        *Plan        `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
+	Confinement *Confinement `protobuf:"bytes,4,opt,name=confinement,proto3" json:"confinement,omitempty"`
+	// Replaces `path`, `args` and `env` of the spec, which are empty then (ability secrets). It can have secrets: write none of it to a disk.
+	Command *Command `protobuf:"bytes,5,opt,name=command,proto3,oneof" json:"command,omitempty"`
+	// The commands of the container's checks, by their index, with the variables that they add (ability command-checks). The launcher keeps them
+	// while the container runs, but on no disk. Those of other kinds of checks are empty.
+	Checks []*Command `protobuf:"bytes,6,rep,name=checks,proto3" json:"checks,omitempty"`
+	// The volumes that the task asked for, which the plan's mounts lack then (ability volumes). The task can control what is in them and
+	// where they are, so mount them last.
+	Volumes []*TaskMount `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Limits the files stdout and stderr (ability rotation).
+	Rotation *Rotation `protobuf:"bytes,8,opt,name=rotation,proto3" json:"rotation,omitempty"`
+	// The agent's own note, which Inspect returns (ability enter).
+	Memo []byte `protobuf:"bytes,9,opt,name=memo,proto3" json:"memo,omitempty"`
+	// The path of a Unix socket, or empty (ability hold). Connect to it, read nothing, and have the container's first process keep the
+	// connection open. That keeps tasks off the agent's ports while it's down. Containers can share a connection.
+	Hold string `protobuf:"bytes,10,opt,name=hold,proto3" json:"hold,omitempty"`
+	// Launch may return as soon as the first process exists, so that the isolators work while it sets the container up. Start then waits for
+	// that, and returns its errors.
+	Overlap       bool `protobuf:"varint,11,opt,name=overlap,proto3" json:"overlap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3606,6 +3634,329 @@ func (x *LaunchRequest) GetConfinement() *Confinement {
 	return nil
 }
 
+func (x *LaunchRequest) GetCommand() *Command {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *LaunchRequest) GetChecks() []*Command {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+func (x *LaunchRequest) GetVolumes() []*TaskMount {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *LaunchRequest) GetRotation() *Rotation {
+	if x != nil {
+		return x.Rotation
+	}
+	return nil
+}
+
+func (x *LaunchRequest) GetMemo() []byte {
+	if x != nil {
+		return x.Memo
+	}
+	return nil
+}
+
+func (x *LaunchRequest) GetHold() string {
+	if x != nil {
+		return x.Hold
+	}
+	return ""
+}
+
+func (x *LaunchRequest) GetOverlap() bool {
+	if x != nil {
+		return x.Overlap
+	}
+	return false
+}
+
+// Command is a program to run. Its parts need not be UTF-8.
+type Command struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Looked up in the PATH of the environment if it has no slash.
+	Path []byte `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The whole argument vector.
+	Args [][]byte `protobuf:"bytes,2,rep,name=args,proto3" json:"args,omitempty"`
+	// name=value
+	Env           [][]byte `protobuf:"bytes,3,rep,name=env,proto3" json:"env,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Command) Reset() {
+	*x = Command{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Command) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Command) ProtoMessage() {}
+
+func (x *Command) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Command.ProtoReflect.Descriptor instead.
+func (*Command) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *Command) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *Command) GetArgs() [][]byte {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Command) GetEnv() [][]byte {
+	if x != nil {
+		return x.Env
+	}
+	return nil
+}
+
+// TaskMount is a volume as it's mounted in a container.
+type TaskMount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Besides those of other mounts, it can have the type secret (ability secrets): a file in memory that belongs to the command's user. A
+	// missing source in the container's sandbox, or in its parent's, is a folder to create for that sandbox's owner.
+	Mount *Mount `protobuf:"bytes,1,opt,name=mount,proto3" json:"mount,omitempty"`
+	// The content and the permissions of a secret. 0 means 0400.
+	Content []byte `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
+	Mode    uint32 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
+	// In a user namespace, volumes are ID-mapped unless this is set.
+	Unmapped bool `protobuf:"varint,4,opt,name=unmapped,proto3" json:"unmapped,omitempty"`
+	// Copy what the image has at the destination into the volume, if that is empty.
+	Fill          bool `protobuf:"varint,5,opt,name=fill,proto3" json:"fill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskMount) Reset() {
+	*x = TaskMount{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskMount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskMount) ProtoMessage() {}
+
+func (x *TaskMount) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskMount.ProtoReflect.Descriptor instead.
+func (*TaskMount) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *TaskMount) GetMount() *Mount {
+	if x != nil {
+		return x.Mount
+	}
+	return nil
+}
+
+func (x *TaskMount) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+func (x *TaskMount) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *TaskMount) GetUnmapped() bool {
+	if x != nil {
+		return x.Unmapped
+	}
+	return false
+}
+
+func (x *TaskMount) GetFill() bool {
+	if x != nil {
+		return x.Fill
+	}
+	return false
+}
+
+// Rotation limits each file of a command's output.
+type Rotation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In bytes. 0 means no limit.
+	Size uint64 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	// How many full files are kept, as stdout.1 and so on.
+	Files         uint32 `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rotation) Reset() {
+	*x = Rotation{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rotation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rotation) ProtoMessage() {}
+
+func (x *Rotation) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rotation.ProtoReflect.Descriptor instead.
+func (*Rotation) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Rotation) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Rotation) GetFiles() uint32 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+// Users describes a container's user namespace.
+type Users struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The machine's user and group ID for root in the container. 65,535 more follow it.
+	FirstId uint32 `protobuf:"varint,1,opt,name=first_id,json=firstId,proto3" json:"first_id,omitempty"`
+	// The folder on the machine that has the layers of the container's images. They're ID-mapped.
+	Images string `protobuf:"bytes,2,opt,name=images,proto3" json:"images,omitempty"`
+	// Root in the namespace must have no rights on the machine.
+	Confined bool `protobuf:"varint,3,opt,name=confined,proto3" json:"confined,omitempty"`
+	// Commands must not be able to make setuid and setgid files, because a volume would let others run them.
+	NoSetId       bool `protobuf:"varint,4,opt,name=no_set_id,json=noSetId,proto3" json:"no_set_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Users) Reset() {
+	*x = Users{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Users) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Users) ProtoMessage() {}
+
+func (x *Users) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Users.ProtoReflect.Descriptor instead.
+func (*Users) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Users) GetFirstId() uint32 {
+	if x != nil {
+		return x.FirstId
+	}
+	return 0
+}
+
+func (x *Users) GetImages() string {
+	if x != nil {
+		return x.Images
+	}
+	return ""
+}
+
+func (x *Users) GetConfined() bool {
+	if x != nil {
+		return x.Confined
+	}
+	return false
+}
+
+func (x *Users) GetNoSetId() bool {
+	if x != nil {
+		return x.NoSetId
+	}
+	return false
+}
+
 // Confinement lists the restrictions that the agent applies, on top of the plan, when it starts a container itself. A
 // launcher does the same, or fails with FAILED_PRECONDITION, so that a task has the same privileges no matter who
 // starts it.
@@ -3634,13 +3985,41 @@ type Confinement struct {
 	// The command shouldn't be able to create user namespaces, in which it could use up the machine's mounts. It's only set without
 	// `seccomp`. Ignore it if the container has its own kernel, or if the launcher is only for tasks that trust each other.
 	NoUserNamespaces bool `protobuf:"varint,11,opt,name=no_user_namespaces,json=noUserNamespaces,proto3" json:"no_user_namespaces,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Root gets no capabilities for being root when it runs a program: SECBIT_NOROOT (ability no-root).
+	NoRoot bool `protobuf:"varint,12,opt,name=no_root,json=noRoot,proto3" json:"no_root,omitempty"`
+	// The container gets all of /proc and /sys, and can write there (ability privileged).
+	Privileged bool `protobuf:"varint,13,opt,name=privileged,proto3" json:"privileged,omitempty"`
+	// The container's own root filesystem is read-only, except for `image_folders` and mounts (ability read-only-root).
+	ReadOnlyRoot bool `protobuf:"varint,14,opt,name=read_only_root,json=readOnlyRoot,proto3" json:"read_only_root,omitempty"`
+	// Empty for a PID namespace of the container's own, machine for the machine's (ability machine-pid), parent for its parent's, or either if
+	// the launcher may choose between its own and its parent's (ability nesting).
+	PidNamespace string `protobuf:"bytes,15,opt,name=pid_namespace,json=pidNamespace,proto3" json:"pid_namespace,omitempty"`
+	// The containers above a nested one must not see its processes, unless it's in its parent's PID namespace (ability nesting). Without
+	// others in the plan, a nested container has its parent's network and host name. `shared_ipc` means its parent's, too.
+	Apart bool `protobuf:"varint,16,opt,name=apart,proto3" json:"apart,omitempty"`
+	// Not set if the container has the machine's users (ability user-namespaces).
+	Users *Users `protobuf:"bytes,17,opt,name=users,proto3,oneof" json:"users,omitempty"`
+	// The command can trace processes that have more rights, so none must run in its PID namespace. It gets no further commands.
+	Traces bool `protobuf:"varint,18,opt,name=traces,proto3" json:"traces,omitempty"`
+	// The folder of all sandboxes, which is also among `hidden` if the container shares the machine's root filesystem. It can be empty.
+	Sandboxes string `protobuf:"bytes,19,opt,name=sandboxes,proto3" json:"sandboxes,omitempty"`
+	// Where the container sees its sandbox.
+	SandboxAt string `protobuf:"bytes,20,opt,name=sandbox_at,json=sandboxAt,proto3" json:"sandbox_at,omitempty"`
+	// Sockets of the machine that the container shouldn't be able to connect to.
+	Masked []string `protobuf:"bytes,21,rep,name=masked,proto3" json:"masked,omitempty"`
+	// Folders on the machine that must look empty in volumes (ability volumes).
+	HiddenInVolumes []string `protobuf:"bytes,22,rep,name=hidden_in_volumes,json=hiddenInVolumes,proto3" json:"hidden_in_volumes,omitempty"`
+	// The folders that the image declares with VOLUME. Create them if they're missing.
+	ImageFolders []string `protobuf:"bytes,23,rep,name=image_folders,json=imageFolders,proto3" json:"image_folders,omitempty"`
+	// What `fill` copies keeps its owners. Otherwise, it belongs to the command's user (ability volumes).
+	KeepOwners    bool `protobuf:"varint,24,opt,name=keep_owners,json=keepOwners,proto3" json:"keep_owners,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Confinement) Reset() {
 	*x = Confinement{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3652,7 +4031,7 @@ func (x *Confinement) String() string {
 func (*Confinement) ProtoMessage() {}
 
 func (x *Confinement) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3665,7 +4044,7 @@ func (x *Confinement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confinement.ProtoReflect.Descriptor instead.
 func (*Confinement) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{47}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Confinement) GetUid() uint32 {
@@ -3745,19 +4124,112 @@ func (x *Confinement) GetNoUserNamespaces() bool {
 	return false
 }
 
+func (x *Confinement) GetNoRoot() bool {
+	if x != nil {
+		return x.NoRoot
+	}
+	return false
+}
+
+func (x *Confinement) GetPrivileged() bool {
+	if x != nil {
+		return x.Privileged
+	}
+	return false
+}
+
+func (x *Confinement) GetReadOnlyRoot() bool {
+	if x != nil {
+		return x.ReadOnlyRoot
+	}
+	return false
+}
+
+func (x *Confinement) GetPidNamespace() string {
+	if x != nil {
+		return x.PidNamespace
+	}
+	return ""
+}
+
+func (x *Confinement) GetApart() bool {
+	if x != nil {
+		return x.Apart
+	}
+	return false
+}
+
+func (x *Confinement) GetUsers() *Users {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *Confinement) GetTraces() bool {
+	if x != nil {
+		return x.Traces
+	}
+	return false
+}
+
+func (x *Confinement) GetSandboxes() string {
+	if x != nil {
+		return x.Sandboxes
+	}
+	return ""
+}
+
+func (x *Confinement) GetSandboxAt() string {
+	if x != nil {
+		return x.SandboxAt
+	}
+	return ""
+}
+
+func (x *Confinement) GetMasked() []string {
+	if x != nil {
+		return x.Masked
+	}
+	return nil
+}
+
+func (x *Confinement) GetHiddenInVolumes() []string {
+	if x != nil {
+		return x.HiddenInVolumes
+	}
+	return nil
+}
+
+func (x *Confinement) GetImageFolders() []string {
+	if x != nil {
+		return x.ImageFolders
+	}
+	return nil
+}
+
+func (x *Confinement) GetKeepOwners() bool {
+	if x != nil {
+		return x.KeepOwners
+	}
+	return false
+}
+
 // LaunchResponse means that the container exists. Its command hasn't started.
 type LaunchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID of the first process. 0 if that process isn't on this machine. It must belong only to this container, and
 	// end with it.
-	Pid           int32 `protobuf:"varint,1,opt,name=pid,proto3" json:"pid,omitempty"`
+	Pid int32 `protobuf:"varint,1,opt,name=pid,proto3" json:"pid,omitempty"`
+	// Replaces the handle from Prepare, if it's set (ability state).
+	Handle        *Handle `protobuf:"bytes,2,opt,name=handle,proto3,oneof" json:"handle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LaunchResponse) Reset() {
 	*x = LaunchResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +4241,7 @@ func (x *LaunchResponse) String() string {
 func (*LaunchResponse) ProtoMessage() {}
 
 func (x *LaunchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +4254,7 @@ func (x *LaunchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchResponse.ProtoReflect.Descriptor instead.
 func (*LaunchResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{48}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LaunchResponse) GetPid() int32 {
@@ -3790,6 +4262,13 @@ func (x *LaunchResponse) GetPid() int32 {
 		return x.Pid
 	}
 	return 0
+}
+
+func (x *LaunchResponse) GetHandle() *Handle {
+	if x != nil {
+		return x.Handle
+	}
+	return nil
 }
 
 // StartRequest names the container to start.
@@ -3803,7 +4282,7 @@ type StartRequest struct {
 
 func (x *StartRequest) Reset() {
 	*x = StartRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3815,7 +4294,7 @@ func (x *StartRequest) String() string {
 func (*StartRequest) ProtoMessage() {}
 
 func (x *StartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3828,7 +4307,7 @@ func (x *StartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRequest.ProtoReflect.Descriptor instead.
 func (*StartRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{49}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *StartRequest) GetOperationId() string {
@@ -3854,7 +4333,7 @@ type StartResponse struct {
 
 func (x *StartResponse) Reset() {
 	*x = StartResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +4345,7 @@ func (x *StartResponse) String() string {
 func (*StartResponse) ProtoMessage() {}
 
 func (x *StartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +4358,7 @@ func (x *StartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartResponse.ProtoReflect.Descriptor instead.
 func (*StartResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{50}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{54}
 }
 
 // WaitRequest names the container to wait for.
@@ -3892,7 +4371,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4383,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4396,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{51}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WaitRequest) GetContainer() *Container {
@@ -3935,14 +4414,16 @@ type ExitStatus struct {
 	// The number of the signal that ended it. 0 if none did.
 	Signal int32 `protobuf:"varint,2,opt,name=signal,proto3" json:"signal,omitempty"`
 	// False if the status was lost.
-	Known         bool `protobuf:"varint,3,opt,name=known,proto3" json:"known,omitempty"`
+	Known bool `protobuf:"varint,3,opt,name=known,proto3" json:"known,omitempty"`
+	// The signal has left a core dump.
+	CoreDumped    bool `protobuf:"varint,4,opt,name=core_dumped,json=coreDumped,proto3" json:"core_dumped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExitStatus) Reset() {
 	*x = ExitStatus{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3954,7 +4435,7 @@ func (x *ExitStatus) String() string {
 func (*ExitStatus) ProtoMessage() {}
 
 func (x *ExitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3967,7 +4448,7 @@ func (x *ExitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExitStatus.ProtoReflect.Descriptor instead.
 func (*ExitStatus) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{52}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ExitStatus) GetCode() uint32 {
@@ -3991,6 +4472,13 @@ func (x *ExitStatus) GetKnown() bool {
 	return false
 }
 
+func (x *ExitStatus) GetCoreDumped() bool {
+	if x != nil {
+		return x.CoreDumped
+	}
+	return false
+}
+
 // WaitResponse says how the container ended.
 type WaitResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4001,7 +4489,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4013,7 +4501,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4026,7 +4514,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{53}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WaitResponse) GetStatus() *ExitStatus {
@@ -4042,14 +4530,21 @@ type SignalRequest struct {
 	OperationId string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
 	Container   *Container             `protobuf:"bytes,2,opt,name=container,proto3" json:"container,omitempty"`
 	// The signal's number on Linux.
-	Signal        int32 `protobuf:"varint,3,opt,name=signal,proto3" json:"signal,omitempty"`
+	Signal int32 `protobuf:"varint,3,opt,name=signal,proto3" json:"signal,omitempty"`
+	// The `id` of a command that Enter runs. Empty for the container's own (ability enter).
+	Exec string `protobuf:"bytes,4,opt,name=exec,proto3" json:"exec,omitempty"`
+	// The signal starts a grace period (ability grace): from now on, the container ends only when all its processes have, or with SIGKILL.
+	// Those that outlive the command get the signal, too.
+	Grace bool `protobuf:"varint,5,opt,name=grace,proto3" json:"grace,omitempty"`
+	// The command already knows that it has to end, so only the processes that it leaves behind get the signal (ability grace).
+	Told          bool `protobuf:"varint,6,opt,name=told,proto3" json:"told,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SignalRequest) Reset() {
 	*x = SignalRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4556,7 @@ func (x *SignalRequest) String() string {
 func (*SignalRequest) ProtoMessage() {}
 
 func (x *SignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4569,7 @@ func (x *SignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRequest.ProtoReflect.Descriptor instead.
 func (*SignalRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{54}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SignalRequest) GetOperationId() string {
@@ -4098,6 +4593,27 @@ func (x *SignalRequest) GetSignal() int32 {
 	return 0
 }
 
+func (x *SignalRequest) GetExec() string {
+	if x != nil {
+		return x.Exec
+	}
+	return ""
+}
+
+func (x *SignalRequest) GetGrace() bool {
+	if x != nil {
+		return x.Grace
+	}
+	return false
+}
+
+func (x *SignalRequest) GetTold() bool {
+	if x != nil {
+		return x.Told
+	}
+	return false
+}
+
 // SignalResponse means that the signal was sent.
 type SignalResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4107,7 +4623,7 @@ type SignalResponse struct {
 
 func (x *SignalResponse) Reset() {
 	*x = SignalResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4119,7 +4635,7 @@ func (x *SignalResponse) String() string {
 func (*SignalResponse) ProtoMessage() {}
 
 func (x *SignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4132,7 +4648,7 @@ func (x *SignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalResponse.ProtoReflect.Descriptor instead.
 func (*SignalResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{55}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{59}
 }
 
 // ExecRequest is a command to run in a container.
@@ -4160,7 +4676,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4688,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4701,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{56}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExecRequest) GetOperationId() string {
@@ -4275,7 +4791,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4287,7 +4803,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4300,7 +4816,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{57}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExecResponse) GetStatus() *ExitStatus {
@@ -4325,7 +4841,7 @@ type InputRequest struct {
 
 func (x *InputRequest) Reset() {
 	*x = InputRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4337,7 +4853,7 @@ func (x *InputRequest) String() string {
 func (*InputRequest) ProtoMessage() {}
 
 func (x *InputRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4350,7 +4866,7 @@ func (x *InputRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InputRequest.ProtoReflect.Descriptor instead.
 func (*InputRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{58}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *InputRequest) GetOperationId() string {
@@ -4390,7 +4906,7 @@ type InputResponse struct {
 
 func (x *InputResponse) Reset() {
 	*x = InputResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4402,7 +4918,7 @@ func (x *InputResponse) String() string {
 func (*InputResponse) ProtoMessage() {}
 
 func (x *InputResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4415,7 +4931,7 @@ func (x *InputResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InputResponse.ProtoReflect.Descriptor instead.
 func (*InputResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{59}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{63}
 }
 
 // ResizeRequest has the new size of a terminal.
@@ -4423,7 +4939,7 @@ type ResizeRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	OperationId string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
 	Container   *Container             `protobuf:"bytes,2,opt,name=container,proto3" json:"container,omitempty"`
-	// The `id` of a command that Exec runs, or is about to. Empty for the container's own.
+	// The `id` of a command that Exec or Enter runs, or is about to. Empty for the container's own.
 	Exec          string    `protobuf:"bytes,3,opt,name=exec,proto3" json:"exec,omitempty"`
 	Terminal      *Terminal `protobuf:"bytes,4,opt,name=terminal,proto3" json:"terminal,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4432,7 +4948,7 @@ type ResizeRequest struct {
 
 func (x *ResizeRequest) Reset() {
 	*x = ResizeRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4444,7 +4960,7 @@ func (x *ResizeRequest) String() string {
 func (*ResizeRequest) ProtoMessage() {}
 
 func (x *ResizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4457,7 +4973,7 @@ func (x *ResizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{60}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ResizeRequest) GetOperationId() string {
@@ -4497,7 +5013,7 @@ type ResizeResponse struct {
 
 func (x *ResizeResponse) Reset() {
 	*x = ResizeResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4509,7 +5025,7 @@ func (x *ResizeResponse) String() string {
 func (*ResizeResponse) ProtoMessage() {}
 
 func (x *ResizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4522,14 +5038,1226 @@ func (x *ResizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{61}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{65}
+}
+
+// EnterRequest is a command to run in a container, with the namespaces, limits, rights and working directory of the container's own.
+type EnterRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Container *Container             `protobuf:"bytes,1,opt,name=container,proto3" json:"container,omitempty"`
+	// Identifies the command in calls of Signal and Resize. It's safe as a file name, and no container has it.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// Its variables are added to those of the container's command. It can have secrets.
+	Command *Command `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
+	// Paths of Unix sockets to connect to before the command starts, or on Windows of named pipes. `stdin` is empty without input. Don't give
+	// these sockets to the command, which couldn't open them as /dev/stdout.
+	Stdin  string `protobuf:"bytes,4,opt,name=stdin,proto3" json:"stdin,omitempty"`
+	Stdout string `protobuf:"bytes,5,opt,name=stdout,proto3" json:"stdout,omitempty"`
+	Stderr string `protobuf:"bytes,6,opt,name=stderr,proto3" json:"stderr,omitempty"`
+	// Not set if the command gets no terminal. With one, all output goes to `stdout`.
+	Terminal *Terminal `protobuf:"bytes,7,opt,name=terminal,proto3,oneof" json:"terminal,omitempty"`
+	// Not set if it runs as the user of the container's command.
+	Identity      *Identity `protobuf:"bytes,8,opt,name=identity,proto3,oneof" json:"identity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnterRequest) Reset() {
+	*x = EnterRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnterRequest) ProtoMessage() {}
+
+func (x *EnterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnterRequest.ProtoReflect.Descriptor instead.
+func (*EnterRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *EnterRequest) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
+func (x *EnterRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *EnterRequest) GetCommand() *Command {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *EnterRequest) GetStdin() string {
+	if x != nil {
+		return x.Stdin
+	}
+	return ""
+}
+
+func (x *EnterRequest) GetStdout() string {
+	if x != nil {
+		return x.Stdout
+	}
+	return ""
+}
+
+func (x *EnterRequest) GetStderr() string {
+	if x != nil {
+		return x.Stderr
+	}
+	return ""
+}
+
+func (x *EnterRequest) GetTerminal() *Terminal {
+	if x != nil {
+		return x.Terminal
+	}
+	return nil
+}
+
+func (x *EnterRequest) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+// EnterResponse says that the command has started, or how it has ended.
+type EnterResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the first message: a process that ends with the command. 0 if there is none on this machine.
+	Pid int32 `protobuf:"varint,1,opt,name=pid,proto3" json:"pid,omitempty"`
+	// Only in the second message.
+	Status        *ExitStatus `protobuf:"bytes,2,opt,name=status,proto3,oneof" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnterResponse) Reset() {
+	*x = EnterResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnterResponse) ProtoMessage() {}
+
+func (x *EnterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnterResponse.ProtoReflect.Descriptor instead.
+func (*EnterResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *EnterResponse) GetPid() int32 {
+	if x != nil {
+		return x.Pid
+	}
+	return 0
+}
+
+func (x *EnterResponse) GetStatus() *ExitStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+// Identity is another user for a command in a container. The fields mean the same as in `Confinement`, and replace the container's.
+type Identity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Uid   uint32                 `protobuf:"varint,1,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid   uint32                 `protobuf:"varint,2,opt,name=gid,proto3" json:"gid,omitempty"`
+	Gids  []uint32               `protobuf:"varint,3,rep,packed,name=gids,proto3" json:"gids,omitempty"`
+	// Not set if they stay those of the container's command.
+	Capabilities     *Capabilities `protobuf:"bytes,4,opt,name=capabilities,proto3,oneof" json:"capabilities,omitempty"`
+	NoNewPrivileges  bool          `protobuf:"varint,5,opt,name=no_new_privileges,json=noNewPrivileges,proto3" json:"no_new_privileges,omitempty"`
+	NoUserNamespaces bool          `protobuf:"varint,6,opt,name=no_user_namespaces,json=noUserNamespaces,proto3" json:"no_user_namespaces,omitempty"`
+	// The command's HOME, if that of the container's command is `former_home`.
+	Home          string `protobuf:"bytes,7,opt,name=home,proto3" json:"home,omitempty"`
+	FormerHome    string `protobuf:"bytes,8,opt,name=former_home,json=formerHome,proto3" json:"former_home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Identity) Reset() {
+	*x = Identity{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Identity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Identity) ProtoMessage() {}
+
+func (x *Identity) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Identity.ProtoReflect.Descriptor instead.
+func (*Identity) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *Identity) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *Identity) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *Identity) GetGids() []uint32 {
+	if x != nil {
+		return x.Gids
+	}
+	return nil
+}
+
+func (x *Identity) GetCapabilities() *Capabilities {
+	if x != nil {
+		return x.Capabilities
+	}
+	return nil
+}
+
+func (x *Identity) GetNoNewPrivileges() bool {
+	if x != nil {
+		return x.NoNewPrivileges
+	}
+	return false
+}
+
+func (x *Identity) GetNoUserNamespaces() bool {
+	if x != nil {
+		return x.NoUserNamespaces
+	}
+	return false
+}
+
+func (x *Identity) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
+func (x *Identity) GetFormerHome() string {
+	if x != nil {
+		return x.FormerHome
+	}
+	return ""
+}
+
+// InspectRequest names a running container.
+type InspectRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Container     *Container             `protobuf:"bytes,1,opt,name=container,proto3" json:"container,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InspectRequest) Reset() {
+	*x = InspectRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InspectRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InspectRequest) ProtoMessage() {}
+
+func (x *InspectRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
+func (*InspectRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *InspectRequest) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
+// InspectResponse describes it.
+type InspectResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Inspection    *Inspection            `protobuf:"bytes,1,opt,name=inspection,proto3" json:"inspection,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InspectResponse) Reset() {
+	*x = InspectResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InspectResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InspectResponse) ProtoMessage() {}
+
+func (x *InspectResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
+func (*InspectResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *InspectResponse) GetInspection() *Inspection {
+	if x != nil {
+		return x.Inspection
+	}
+	return nil
+}
+
+// Inspection says which users a running container has.
+type Inspection struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As Launch got it.
+	Memo []byte `protobuf:"bytes,1,opt,name=memo,proto3" json:"memo,omitempty"`
+	// The files /etc/passwd and /etc/group in the container's own root filesystem, of at most 1 MiB each. A missing file is empty. The
+	// container controls them: follow no link out of it, and open nothing but regular files.
+	Passwd []byte `protobuf:"bytes,2,opt,name=passwd,proto3" json:"passwd,omitempty"`
+	Group  []byte `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
+	// Why they can't be read. Empty if they can.
+	Unreadable    string `protobuf:"bytes,4,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inspection) Reset() {
+	*x = Inspection{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inspection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inspection) ProtoMessage() {}
+
+func (x *Inspection) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
+func (*Inspection) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *Inspection) GetMemo() []byte {
+	if x != nil {
+		return x.Memo
+	}
+	return nil
+}
+
+func (x *Inspection) GetPasswd() []byte {
+	if x != nil {
+		return x.Passwd
+	}
+	return nil
+}
+
+func (x *Inspection) GetGroup() []byte {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+func (x *Inspection) GetUnreadable() string {
+	if x != nil {
+		return x.Unreadable
+	}
+	return ""
+}
+
+// NetworkProcess says where a container's network namespace is.
+type NetworkProcess struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The container's first process, and when it started: field 22 of /proc/PID/stat.
+	Pid     int32  `protobuf:"varint,1,opt,name=pid,proto3" json:"pid,omitempty"`
+	Started uint64 `protobuf:"varint,2,opt,name=started,proto3" json:"started,omitempty"`
+	// The path of the network namespace, if the plan has one. It takes precedence.
+	Path          string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NetworkProcess) Reset() {
+	*x = NetworkProcess{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NetworkProcess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NetworkProcess) ProtoMessage() {}
+
+func (x *NetworkProcess) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NetworkProcess.ProtoReflect.Descriptor instead.
+func (*NetworkProcess) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *NetworkProcess) GetPid() int32 {
+	if x != nil {
+		return x.Pid
+	}
+	return 0
+}
+
+func (x *NetworkProcess) GetStarted() uint64 {
+	if x != nil {
+		return x.Started
+	}
+	return 0
+}
+
+func (x *NetworkProcess) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+// CheckRequest is one attempt of a check.
+type CheckRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Container *Container             `protobuf:"bytes,1,opt,name=container,proto3" json:"container,omitempty"`
+	// tcp, http or https (ability network-checks), or empty for a command (ability command-checks).
+	Scheme string `protobuf:"bytes,2,opt,name=scheme,proto3" json:"scheme,omitempty"`
+	// The command's place in `checks`. It runs like the container's own, and its output is appended to the container's stderr.
+	Index uint32 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	// The command's output is discarded instead.
+	Quiet bool `protobuf:"varint,4,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	// As for Enter.
+	Identity *Identity `protobuf:"bytes,5,opt,name=identity,proto3,oneof" json:"identity,omitempty"`
+	// The IP address and the port to connect to in the container's network. Follow redirects only to the same, and accept any certificate.
+	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
+	// The path to GET: empty, or with a leading slash.
+	Path string `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
+	// Where that network is. With the ability networks, a launcher also checks containers that others have started.
+	Network *NetworkProcess `protobuf:"bytes,8,opt,name=network,proto3" json:"network,omitempty"`
+	// Whose check it is. The checks of one tenant must not take the memory or time of the others'.
+	Tenant string `protobuf:"bytes,9,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// 0 for none.
+	Timeout       *durationpb.Duration `protobuf:"bytes,10,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckRequest) Reset() {
+	*x = CheckRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckRequest) ProtoMessage() {}
+
+func (x *CheckRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
+func (*CheckRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *CheckRequest) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
+func (x *CheckRequest) GetScheme() string {
+	if x != nil {
+		return x.Scheme
+	}
+	return ""
+}
+
+func (x *CheckRequest) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *CheckRequest) GetQuiet() bool {
+	if x != nil {
+		return x.Quiet
+	}
+	return false
+}
+
+func (x *CheckRequest) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *CheckRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *CheckRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *CheckRequest) GetNetwork() *NetworkProcess {
+	if x != nil {
+		return x.Network
+	}
+	return nil
+}
+
+func (x *CheckRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *CheckRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+// CheckResponse has the result of a check.
+type CheckResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Result        *CheckResult           `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckResponse) Reset() {
+	*x = CheckResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckResponse) ProtoMessage() {}
+
+func (x *CheckResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
+func (*CheckResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *CheckResponse) GetResult() *CheckResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+// CheckResult is the result of one attempt.
+type CheckResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why there is no answer, for example because nothing listens on the port. It never quotes what a server has sent.
+	Failure string `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
+	// How a command has ended.
+	Exit *ExitStatus `protobuf:"bytes,2,opt,name=exit,proto3" json:"exit,omitempty"`
+	// The status code of an HTTP response.
+	StatusCode int32 `protobuf:"varint,3,opt,name=status_code,json=statusCode,proto3" json:"status_code,omitempty"`
+	// There was no answer in time.
+	TimedOut      bool `protobuf:"varint,4,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckResult) Reset() {
+	*x = CheckResult{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckResult) ProtoMessage() {}
+
+func (x *CheckResult) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckResult.ProtoReflect.Descriptor instead.
+func (*CheckResult) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *CheckResult) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *CheckResult) GetExit() *ExitStatus {
+	if x != nil {
+		return x.Exit
+	}
+	return nil
+}
+
+func (x *CheckResult) GetStatusCode() int32 {
+	if x != nil {
+		return x.StatusCode
+	}
+	return 0
+}
+
+func (x *CheckResult) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
+}
+
+// StateRequest lists containers.
+type StateRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Containers    []*Container           `protobuf:"bytes,1,rep,name=containers,proto3" json:"containers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateRequest) Reset() {
+	*x = StateRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateRequest) ProtoMessage() {}
+
+func (x *StateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateRequest.ProtoReflect.Descriptor instead.
+func (*StateRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *StateRequest) GetContainers() []*Container {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
+}
+
+// StateResponse has their states, in the same order.
+type StateResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	States        []*State               `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateResponse) Reset() {
+	*x = StateResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateResponse) ProtoMessage() {}
+
+func (x *StateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateResponse.ProtoReflect.Descriptor instead.
+func (*StateResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *StateResponse) GetStates() []*State {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
+// State says how far a container has come.
+type State struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its command was started. That's false for a container that the launcher doesn't know.
+	Started bool `protobuf:"varint,1,opt,name=started,proto3" json:"started,omitempty"`
+	// How it has ended. Not set while it runs, or if it wasn't started.
+	Exit          *ExitStatus `protobuf:"bytes,2,opt,name=exit,proto3,oneof" json:"exit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *State) Reset() {
+	*x = State{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *State) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*State) ProtoMessage() {}
+
+func (x *State) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use State.ProtoReflect.Descriptor instead.
+func (*State) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *State) GetStarted() bool {
+	if x != nil {
+		return x.Started
+	}
+	return false
+}
+
+func (x *State) GetExit() *ExitStatus {
+	if x != nil {
+		return x.Exit
+	}
+	return nil
+}
+
+// ChangeMountRequest is a change to the mounts of a running container.
+type ChangeMountRequest struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	OperationId string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	Container   *Container             `protobuf:"bytes,2,opt,name=container,proto3" json:"container,omitempty"`
+	// A folder on the machine. Mount it with nosuid and nodev.
+	Source string `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	// An existing folder, relative to the sandbox. The container controls it: follow no links.
+	Destination string `protobuf:"bytes,4,opt,name=destination,proto3" json:"destination,omitempty"`
+	ReadOnly    bool   `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// That of the container's user namespace, for an ID-mapped mount. 0 if it has none.
+	FirstId uint32 `protobuf:"varint,6,opt,name=first_id,json=firstId,proto3" json:"first_id,omitempty"`
+	// Unmount the destination instead. That fails while the container has files open there.
+	Remove        bool `protobuf:"varint,7,opt,name=remove,proto3" json:"remove,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMountRequest) Reset() {
+	*x = ChangeMountRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMountRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMountRequest) ProtoMessage() {}
+
+func (x *ChangeMountRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMountRequest.ProtoReflect.Descriptor instead.
+func (*ChangeMountRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *ChangeMountRequest) GetOperationId() string {
+	if x != nil {
+		return x.OperationId
+	}
+	return ""
+}
+
+func (x *ChangeMountRequest) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
+func (x *ChangeMountRequest) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ChangeMountRequest) GetDestination() string {
+	if x != nil {
+		return x.Destination
+	}
+	return ""
+}
+
+func (x *ChangeMountRequest) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *ChangeMountRequest) GetFirstId() uint32 {
+	if x != nil {
+		return x.FirstId
+	}
+	return 0
+}
+
+func (x *ChangeMountRequest) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+// ChangeMountResponse means that the change is made.
+type ChangeMountResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMountResponse) Reset() {
+	*x = ChangeMountResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMountResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMountResponse) ProtoMessage() {}
+
+func (x *ChangeMountResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMountResponse.ProtoReflect.Descriptor instead.
+func (*ChangeMountResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{80}
+}
+
+// OpenNetworkRequest names a network namespace, which can be that of a container that another launcher has started. Settings that
+// an isolator has changed stay as they are, and so does the machine's own network.
+type OpenNetworkRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Container *Container             `protobuf:"bytes,1,opt,name=container,proto3" json:"container,omitempty"`
+	Network   *NetworkProcess        `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
+	// Also let all users listen on ports below 1024.
+	LowPorts      bool `protobuf:"varint,3,opt,name=low_ports,json=lowPorts,proto3" json:"low_ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenNetworkRequest) Reset() {
+	*x = OpenNetworkRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenNetworkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenNetworkRequest) ProtoMessage() {}
+
+func (x *OpenNetworkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenNetworkRequest.ProtoReflect.Descriptor instead.
+func (*OpenNetworkRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *OpenNetworkRequest) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
+func (x *OpenNetworkRequest) GetNetwork() *NetworkProcess {
+	if x != nil {
+		return x.Network
+	}
+	return nil
+}
+
+func (x *OpenNetworkRequest) GetLowPorts() bool {
+	if x != nil {
+		return x.LowPorts
+	}
+	return false
+}
+
+// OpenNetworkResponse means that the settings apply.
+type OpenNetworkResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenNetworkResponse) Reset() {
+	*x = OpenNetworkResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenNetworkResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenNetworkResponse) ProtoMessage() {}
+
+func (x *OpenNetworkResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenNetworkResponse.ProtoReflect.Descriptor instead.
+func (*OpenNetworkResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{82}
+}
+
+// MapsIDsRequest names a folder on the machine, and the `first_id` of a user namespace.
+type MapsIDsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	FirstId       uint32                 `protobuf:"varint,2,opt,name=first_id,json=firstId,proto3" json:"first_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MapsIDsRequest) Reset() {
+	*x = MapsIDsRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MapsIDsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MapsIDsRequest) ProtoMessage() {}
+
+func (x *MapsIDsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MapsIDsRequest.ProtoReflect.Descriptor instead.
+func (*MapsIDsRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *MapsIDsRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *MapsIDsRequest) GetFirstId() uint32 {
+	if x != nil {
+		return x.FirstId
+	}
+	return 0
+}
+
+// MapsIDsResponse says whether its file system supports ID-mapped mounts.
+type MapsIDsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Maps          bool                   `protobuf:"varint,1,opt,name=maps,proto3" json:"maps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MapsIDsResponse) Reset() {
+	*x = MapsIDsResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MapsIDsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MapsIDsResponse) ProtoMessage() {}
+
+func (x *MapsIDsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MapsIDsResponse.ProtoReflect.Descriptor instead.
+func (*MapsIDsResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *MapsIDsResponse) GetMaps() bool {
+	if x != nil {
+		return x.Maps
+	}
+	return false
 }
 
 var File_mezzo_isolator_v1_isolator_proto protoreflect.FileDescriptor
 
 const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\n" +
-	" mezzo/isolator/v1/isolator.proto\x12\x11mezzo.isolator.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a mezzo/resource/v1/resource.proto\"\x82\x01\n" +
+	" mezzo/isolator/v1/isolator.proto\x12\x11mezzo.isolator.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a mezzo/resource/v1/resource.proto\"\x82\x01\n" +
 	"\tContainer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\tR\x06parent\x12\x1a\n" +
@@ -4539,7 +6267,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06plugin\x18\x01 \x01(\tR\x06plugin\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12%\n" +
 	"\x0ehandle_version\x18\x03 \x01(\rR\rhandleVersion\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xc2\a\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xd6\a\n" +
 	"\x04Spec\x12:\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x1c\n" +
 	"\tframework\x18\x02 \x01(\tR\tframework\x12\x1a\n" +
@@ -4564,7 +6292,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\bhostname\x18\x14 \x01(\tR\bhostname\x12!\n" +
 	"\fimage_writes\x18\x15 \x03(\tR\vimageWrites\x12\x14\n" +
 	"\x05input\x18\x16 \x01(\bR\x05input\x12\x1c\n" +
-	"\tprincipal\x18\x17 \x01(\tR\tprincipal\x1a9\n" +
+	"\tprincipal\x18\x17 \x01(\tR\tprincipal\x12\x12\n" +
+	"\x04idle\x18\x18 \x01(\bR\x04idle\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\b\n" +
@@ -4877,12 +6606,40 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\fContribution\x12:\n" +
 	"\tresources\x18\x01 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\x12:\n" +
 	"\tunhealthy\x18\x02 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tunhealthy\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\xce\x01\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"\xfc\x03\n" +
 	"\rLaunchRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12+\n" +
 	"\x04spec\x18\x02 \x01(\v2\x17.mezzo.isolator.v1.SpecR\x04spec\x12+\n" +
 	"\x04plan\x18\x03 \x01(\v2\x17.mezzo.isolator.v1.PlanR\x04plan\x12@\n" +
-	"\vconfinement\x18\x04 \x01(\v2\x1e.mezzo.isolator.v1.ConfinementR\vconfinement\"\xf8\x02\n" +
+	"\vconfinement\x18\x04 \x01(\v2\x1e.mezzo.isolator.v1.ConfinementR\vconfinement\x129\n" +
+	"\acommand\x18\x05 \x01(\v2\x1a.mezzo.isolator.v1.CommandH\x00R\acommand\x88\x01\x01\x122\n" +
+	"\x06checks\x18\x06 \x03(\v2\x1a.mezzo.isolator.v1.CommandR\x06checks\x126\n" +
+	"\avolumes\x18\a \x03(\v2\x1c.mezzo.isolator.v1.TaskMountR\avolumes\x127\n" +
+	"\brotation\x18\b \x01(\v2\x1b.mezzo.isolator.v1.RotationR\brotation\x12\x12\n" +
+	"\x04memo\x18\t \x01(\fR\x04memo\x12\x12\n" +
+	"\x04hold\x18\n" +
+	" \x01(\tR\x04hold\x12\x18\n" +
+	"\aoverlap\x18\v \x01(\bR\aoverlapB\n" +
+	"\n" +
+	"\b_command\"C\n" +
+	"\aCommand\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\fR\x04path\x12\x12\n" +
+	"\x04args\x18\x02 \x03(\fR\x04args\x12\x10\n" +
+	"\x03env\x18\x03 \x03(\fR\x03env\"\x99\x01\n" +
+	"\tTaskMount\x12.\n" +
+	"\x05mount\x18\x01 \x01(\v2\x18.mezzo.isolator.v1.MountR\x05mount\x12\x18\n" +
+	"\acontent\x18\x02 \x01(\fR\acontent\x12\x12\n" +
+	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x1a\n" +
+	"\bunmapped\x18\x04 \x01(\bR\bunmapped\x12\x12\n" +
+	"\x04fill\x18\x05 \x01(\bR\x04fill\"4\n" +
+	"\bRotation\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\rR\x05files\"r\n" +
+	"\x05Users\x12\x19\n" +
+	"\bfirst_id\x18\x01 \x01(\rR\afirstId\x12\x16\n" +
+	"\x06images\x18\x02 \x01(\tR\x06images\x12\x1a\n" +
+	"\bconfined\x18\x03 \x01(\bR\bconfined\x12\x1a\n" +
+	"\tno_set_id\x18\x04 \x01(\bR\anoSetId\"\xb0\x06\n" +
 	"\vConfinement\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x02 \x01(\rR\x03gid\x12\x12\n" +
@@ -4896,27 +6653,52 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"shared_ipc\x18\t \x01(\bR\tsharedIpc\x12\x16\n" +
 	"\x06hidden\x18\n" +
 	" \x03(\tR\x06hidden\x12,\n" +
-	"\x12no_user_namespaces\x18\v \x01(\bR\x10noUserNamespacesB\x0f\n" +
-	"\r_capabilities\"\"\n" +
+	"\x12no_user_namespaces\x18\v \x01(\bR\x10noUserNamespaces\x12\x17\n" +
+	"\ano_root\x18\f \x01(\bR\x06noRoot\x12\x1e\n" +
+	"\n" +
+	"privileged\x18\r \x01(\bR\n" +
+	"privileged\x12$\n" +
+	"\x0eread_only_root\x18\x0e \x01(\bR\freadOnlyRoot\x12#\n" +
+	"\rpid_namespace\x18\x0f \x01(\tR\fpidNamespace\x12\x14\n" +
+	"\x05apart\x18\x10 \x01(\bR\x05apart\x123\n" +
+	"\x05users\x18\x11 \x01(\v2\x18.mezzo.isolator.v1.UsersH\x01R\x05users\x88\x01\x01\x12\x16\n" +
+	"\x06traces\x18\x12 \x01(\bR\x06traces\x12\x1c\n" +
+	"\tsandboxes\x18\x13 \x01(\tR\tsandboxes\x12\x1d\n" +
+	"\n" +
+	"sandbox_at\x18\x14 \x01(\tR\tsandboxAt\x12\x16\n" +
+	"\x06masked\x18\x15 \x03(\tR\x06masked\x12*\n" +
+	"\x11hidden_in_volumes\x18\x16 \x03(\tR\x0fhiddenInVolumes\x12#\n" +
+	"\rimage_folders\x18\x17 \x03(\tR\fimageFolders\x12\x1f\n" +
+	"\vkeep_owners\x18\x18 \x01(\bR\n" +
+	"keepOwnersB\x0f\n" +
+	"\r_capabilitiesB\b\n" +
+	"\x06_users\"e\n" +
 	"\x0eLaunchResponse\x12\x10\n" +
-	"\x03pid\x18\x01 \x01(\x05R\x03pid\"m\n" +
+	"\x03pid\x18\x01 \x01(\x05R\x03pid\x126\n" +
+	"\x06handle\x18\x02 \x01(\v2\x19.mezzo.isolator.v1.HandleH\x00R\x06handle\x88\x01\x01B\t\n" +
+	"\a_handle\"m\n" +
 	"\fStartRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12:\n" +
 	"\tcontainer\x18\x02 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\"\x0f\n" +
 	"\rStartResponse\"I\n" +
 	"\vWaitRequest\x12:\n" +
-	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\"N\n" +
+	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\"o\n" +
 	"\n" +
 	"ExitStatus\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x16\n" +
 	"\x06signal\x18\x02 \x01(\x05R\x06signal\x12\x14\n" +
-	"\x05known\x18\x03 \x01(\bR\x05known\"E\n" +
+	"\x05known\x18\x03 \x01(\bR\x05known\x12\x1f\n" +
+	"\vcore_dumped\x18\x04 \x01(\bR\n" +
+	"coreDumped\"E\n" +
 	"\fWaitResponse\x125\n" +
-	"\x06status\x18\x01 \x01(\v2\x1d.mezzo.isolator.v1.ExitStatusR\x06status\"\x86\x01\n" +
+	"\x06status\x18\x01 \x01(\v2\x1d.mezzo.isolator.v1.ExitStatusR\x06status\"\xc4\x01\n" +
 	"\rSignalRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12:\n" +
 	"\tcontainer\x18\x02 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x16\n" +
-	"\x06signal\x18\x03 \x01(\x05R\x06signal\"\x10\n" +
+	"\x06signal\x18\x03 \x01(\x05R\x06signal\x12\x12\n" +
+	"\x04exec\x18\x04 \x01(\tR\x04exec\x12\x14\n" +
+	"\x05grace\x18\x05 \x01(\bR\x05grace\x12\x12\n" +
+	"\x04told\x18\x06 \x01(\bR\x04told\"\x10\n" +
 	"\x0eSignalResponse\"\xd9\x02\n" +
 	"\vExecRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12:\n" +
@@ -4945,7 +6727,101 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\tcontainer\x18\x02 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x12\n" +
 	"\x04exec\x18\x03 \x01(\tR\x04exec\x127\n" +
 	"\bterminal\x18\x04 \x01(\v2\x1b.mezzo.isolator.v1.TerminalR\bterminal\"\x10\n" +
-	"\x0eResizeResponse2\x91\x05\n" +
+	"\x0eResizeResponse\"\xec\x02\n" +
+	"\fEnterRequest\x12:\n" +
+	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x124\n" +
+	"\acommand\x18\x03 \x01(\v2\x1a.mezzo.isolator.v1.CommandR\acommand\x12\x14\n" +
+	"\x05stdin\x18\x04 \x01(\tR\x05stdin\x12\x16\n" +
+	"\x06stdout\x18\x05 \x01(\tR\x06stdout\x12\x16\n" +
+	"\x06stderr\x18\x06 \x01(\tR\x06stderr\x12<\n" +
+	"\bterminal\x18\a \x01(\v2\x1b.mezzo.isolator.v1.TerminalH\x00R\bterminal\x88\x01\x01\x12<\n" +
+	"\bidentity\x18\b \x01(\v2\x1b.mezzo.isolator.v1.IdentityH\x01R\bidentity\x88\x01\x01B\v\n" +
+	"\t_terminalB\v\n" +
+	"\t_identity\"h\n" +
+	"\rEnterResponse\x12\x10\n" +
+	"\x03pid\x18\x01 \x01(\x05R\x03pid\x12:\n" +
+	"\x06status\x18\x02 \x01(\v2\x1d.mezzo.isolator.v1.ExitStatusH\x00R\x06status\x88\x01\x01B\t\n" +
+	"\a_status\"\xac\x02\n" +
+	"\bIdentity\x12\x10\n" +
+	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x02 \x01(\rR\x03gid\x12\x12\n" +
+	"\x04gids\x18\x03 \x03(\rR\x04gids\x12H\n" +
+	"\fcapabilities\x18\x04 \x01(\v2\x1f.mezzo.isolator.v1.CapabilitiesH\x00R\fcapabilities\x88\x01\x01\x12*\n" +
+	"\x11no_new_privileges\x18\x05 \x01(\bR\x0fnoNewPrivileges\x12,\n" +
+	"\x12no_user_namespaces\x18\x06 \x01(\bR\x10noUserNamespaces\x12\x12\n" +
+	"\x04home\x18\a \x01(\tR\x04home\x12\x1f\n" +
+	"\vformer_home\x18\b \x01(\tR\n" +
+	"formerHomeB\x0f\n" +
+	"\r_capabilities\"L\n" +
+	"\x0eInspectRequest\x12:\n" +
+	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\"P\n" +
+	"\x0fInspectResponse\x12=\n" +
+	"\n" +
+	"inspection\x18\x01 \x01(\v2\x1d.mezzo.isolator.v1.InspectionR\n" +
+	"inspection\"n\n" +
+	"\n" +
+	"Inspection\x12\x12\n" +
+	"\x04memo\x18\x01 \x01(\fR\x04memo\x12\x16\n" +
+	"\x06passwd\x18\x02 \x01(\fR\x06passwd\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\fR\x05group\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x04 \x01(\tR\n" +
+	"unreadable\"P\n" +
+	"\x0eNetworkProcess\x12\x10\n" +
+	"\x03pid\x18\x01 \x01(\x05R\x03pid\x12\x18\n" +
+	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\"\x91\x03\n" +
+	"\fCheckRequest\x12:\n" +
+	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x16\n" +
+	"\x06scheme\x18\x02 \x01(\tR\x06scheme\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\rR\x05index\x12\x14\n" +
+	"\x05quiet\x18\x04 \x01(\bR\x05quiet\x12<\n" +
+	"\bidentity\x18\x05 \x01(\v2\x1b.mezzo.isolator.v1.IdentityH\x00R\bidentity\x88\x01\x01\x12\x18\n" +
+	"\aaddress\x18\x06 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04path\x18\a \x01(\tR\x04path\x12;\n" +
+	"\anetwork\x18\b \x01(\v2!.mezzo.isolator.v1.NetworkProcessR\anetwork\x12\x16\n" +
+	"\x06tenant\x18\t \x01(\tR\x06tenant\x123\n" +
+	"\atimeout\x18\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\atimeoutB\v\n" +
+	"\t_identity\"G\n" +
+	"\rCheckResponse\x126\n" +
+	"\x06result\x18\x01 \x01(\v2\x1e.mezzo.isolator.v1.CheckResultR\x06result\"\x98\x01\n" +
+	"\vCheckResult\x12\x18\n" +
+	"\afailure\x18\x01 \x01(\tR\afailure\x121\n" +
+	"\x04exit\x18\x02 \x01(\v2\x1d.mezzo.isolator.v1.ExitStatusR\x04exit\x12\x1f\n" +
+	"\vstatus_code\x18\x03 \x01(\x05R\n" +
+	"statusCode\x12\x1b\n" +
+	"\ttimed_out\x18\x04 \x01(\bR\btimedOut\"L\n" +
+	"\fStateRequest\x12<\n" +
+	"\n" +
+	"containers\x18\x01 \x03(\v2\x1c.mezzo.isolator.v1.ContainerR\n" +
+	"containers\"A\n" +
+	"\rStateResponse\x120\n" +
+	"\x06states\x18\x01 \x03(\v2\x18.mezzo.isolator.v1.StateR\x06states\"b\n" +
+	"\x05State\x12\x18\n" +
+	"\astarted\x18\x01 \x01(\bR\astarted\x126\n" +
+	"\x04exit\x18\x02 \x01(\v2\x1d.mezzo.isolator.v1.ExitStatusH\x00R\x04exit\x88\x01\x01B\a\n" +
+	"\x05_exit\"\xfd\x01\n" +
+	"\x12ChangeMountRequest\x12!\n" +
+	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12:\n" +
+	"\tcontainer\x18\x02 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x16\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\x12 \n" +
+	"\vdestination\x18\x04 \x01(\tR\vdestination\x12\x1b\n" +
+	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x19\n" +
+	"\bfirst_id\x18\x06 \x01(\rR\afirstId\x12\x16\n" +
+	"\x06remove\x18\a \x01(\bR\x06remove\"\x15\n" +
+	"\x13ChangeMountResponse\"\xaa\x01\n" +
+	"\x12OpenNetworkRequest\x12:\n" +
+	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12;\n" +
+	"\anetwork\x18\x02 \x01(\v2!.mezzo.isolator.v1.NetworkProcessR\anetwork\x12\x1b\n" +
+	"\tlow_ports\x18\x03 \x01(\bR\blowPorts\"\x15\n" +
+	"\x13OpenNetworkResponse\"?\n" +
+	"\x0eMapsIDsRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
+	"\bfirst_id\x18\x02 \x01(\rR\afirstId\"%\n" +
+	"\x0fMapsIDsResponse\x12\x12\n" +
+	"\x04maps\x18\x01 \x01(\bR\x04maps2\x91\x05\n" +
 	"\x0fIsolatorService\x12P\n" +
 	"\aRecover\x12!.mezzo.isolator.v1.RecoverRequest\x1a\".mezzo.isolator.v1.RecoverResponse\x12P\n" +
 	"\aPrepare\x12!.mezzo.isolator.v1.PrepareRequest\x1a\".mezzo.isolator.v1.PrepareResponse\x12P\n" +
@@ -4956,7 +6832,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06Status\x12 .mezzo.isolator.v1.StatusRequest\x1a!.mezzo.isolator.v1.StatusResponse\x12P\n" +
 	"\aCleanup\x12!.mezzo.isolator.v1.CleanupRequest\x1a\".mezzo.isolator.v1.CleanupResponse2n\n" +
 	"\x12ContributorService\x12X\n" +
-	"\tResources\x12#.mezzo.isolator.v1.ResourcesRequest\x1a$.mezzo.isolator.v1.ResourcesResponse0\x012\xaa\x04\n" +
+	"\tResources\x12#.mezzo.isolator.v1.ResourcesRequest\x1a$.mezzo.isolator.v1.ResourcesResponse0\x012\xf2\b\n" +
 	"\x0fLauncherService\x12M\n" +
 	"\x06Launch\x12 .mezzo.isolator.v1.LaunchRequest\x1a!.mezzo.isolator.v1.LaunchResponse\x12J\n" +
 	"\x05Start\x12\x1f.mezzo.isolator.v1.StartRequest\x1a .mezzo.isolator.v1.StartResponse\x12I\n" +
@@ -4964,7 +6840,14 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06Signal\x12 .mezzo.isolator.v1.SignalRequest\x1a!.mezzo.isolator.v1.SignalResponse\x12G\n" +
 	"\x04Exec\x12\x1e.mezzo.isolator.v1.ExecRequest\x1a\x1f.mezzo.isolator.v1.ExecResponse\x12J\n" +
 	"\x05Input\x12\x1f.mezzo.isolator.v1.InputRequest\x1a .mezzo.isolator.v1.InputResponse\x12M\n" +
-	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponseBGZEgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1;isolatorv1b\x06proto3"
+	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponse\x12L\n" +
+	"\x05Enter\x12\x1f.mezzo.isolator.v1.EnterRequest\x1a .mezzo.isolator.v1.EnterResponse0\x01\x12P\n" +
+	"\aInspect\x12!.mezzo.isolator.v1.InspectRequest\x1a\".mezzo.isolator.v1.InspectResponse\x12L\n" +
+	"\x05Check\x12\x1f.mezzo.isolator.v1.CheckRequest\x1a .mezzo.isolator.v1.CheckResponse0\x01\x12J\n" +
+	"\x05State\x12\x1f.mezzo.isolator.v1.StateRequest\x1a .mezzo.isolator.v1.StateResponse\x12\\\n" +
+	"\vChangeMount\x12%.mezzo.isolator.v1.ChangeMountRequest\x1a&.mezzo.isolator.v1.ChangeMountResponse\x12\\\n" +
+	"\vOpenNetwork\x12%.mezzo.isolator.v1.OpenNetworkRequest\x1a&.mezzo.isolator.v1.OpenNetworkResponse\x12P\n" +
+	"\aMapsIDs\x12!.mezzo.isolator.v1.MapsIDsRequest\x1a\".mezzo.isolator.v1.MapsIDsResponseBGZEgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1;isolatorv1b\x06proto3"
 
 var (
 	file_mezzo_isolator_v1_isolator_proto_rawDescOnce sync.Once
@@ -4978,7 +6861,7 @@ func file_mezzo_isolator_v1_isolator_proto_rawDescGZIP() []byte {
 	return file_mezzo_isolator_v1_isolator_proto_rawDescData
 }
 
-var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
 var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	(*Container)(nil),             // 0: mezzo.isolator.v1.Container
 	(*Handle)(nil),                // 1: mezzo.isolator.v1.Handle
@@ -5027,141 +6910,206 @@ var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	(*ResourcesResponse)(nil),     // 44: mezzo.isolator.v1.ResourcesResponse
 	(*Contribution)(nil),          // 45: mezzo.isolator.v1.Contribution
 	(*LaunchRequest)(nil),         // 46: mezzo.isolator.v1.LaunchRequest
-	(*Confinement)(nil),           // 47: mezzo.isolator.v1.Confinement
-	(*LaunchResponse)(nil),        // 48: mezzo.isolator.v1.LaunchResponse
-	(*StartRequest)(nil),          // 49: mezzo.isolator.v1.StartRequest
-	(*StartResponse)(nil),         // 50: mezzo.isolator.v1.StartResponse
-	(*WaitRequest)(nil),           // 51: mezzo.isolator.v1.WaitRequest
-	(*ExitStatus)(nil),            // 52: mezzo.isolator.v1.ExitStatus
-	(*WaitResponse)(nil),          // 53: mezzo.isolator.v1.WaitResponse
-	(*SignalRequest)(nil),         // 54: mezzo.isolator.v1.SignalRequest
-	(*SignalResponse)(nil),        // 55: mezzo.isolator.v1.SignalResponse
-	(*ExecRequest)(nil),           // 56: mezzo.isolator.v1.ExecRequest
-	(*ExecResponse)(nil),          // 57: mezzo.isolator.v1.ExecResponse
-	(*InputRequest)(nil),          // 58: mezzo.isolator.v1.InputRequest
-	(*InputResponse)(nil),         // 59: mezzo.isolator.v1.InputResponse
-	(*ResizeRequest)(nil),         // 60: mezzo.isolator.v1.ResizeRequest
-	(*ResizeResponse)(nil),        // 61: mezzo.isolator.v1.ResizeResponse
-	nil,                           // 62: mezzo.isolator.v1.Spec.LabelsEntry
-	nil,                           // 63: mezzo.isolator.v1.Network.LabelsEntry
-	nil,                           // 64: mezzo.isolator.v1.Volume.OptionsEntry
-	nil,                           // 65: mezzo.isolator.v1.Image.LabelsEntry
-	nil,                           // 66: mezzo.isolator.v1.UsageResponse.UsagesEntry
-	nil,                           // 67: mezzo.isolator.v1.StatusResponse.StatusesEntry
-	(*v1.Resources)(nil),          // 68: mezzo.resource.v1.Resources
-	(*v1.Limit)(nil),              // 69: mezzo.resource.v1.Limit
-	(*timestamppb.Timestamp)(nil), // 70: google.protobuf.Timestamp
+	(*Command)(nil),               // 47: mezzo.isolator.v1.Command
+	(*TaskMount)(nil),             // 48: mezzo.isolator.v1.TaskMount
+	(*Rotation)(nil),              // 49: mezzo.isolator.v1.Rotation
+	(*Users)(nil),                 // 50: mezzo.isolator.v1.Users
+	(*Confinement)(nil),           // 51: mezzo.isolator.v1.Confinement
+	(*LaunchResponse)(nil),        // 52: mezzo.isolator.v1.LaunchResponse
+	(*StartRequest)(nil),          // 53: mezzo.isolator.v1.StartRequest
+	(*StartResponse)(nil),         // 54: mezzo.isolator.v1.StartResponse
+	(*WaitRequest)(nil),           // 55: mezzo.isolator.v1.WaitRequest
+	(*ExitStatus)(nil),            // 56: mezzo.isolator.v1.ExitStatus
+	(*WaitResponse)(nil),          // 57: mezzo.isolator.v1.WaitResponse
+	(*SignalRequest)(nil),         // 58: mezzo.isolator.v1.SignalRequest
+	(*SignalResponse)(nil),        // 59: mezzo.isolator.v1.SignalResponse
+	(*ExecRequest)(nil),           // 60: mezzo.isolator.v1.ExecRequest
+	(*ExecResponse)(nil),          // 61: mezzo.isolator.v1.ExecResponse
+	(*InputRequest)(nil),          // 62: mezzo.isolator.v1.InputRequest
+	(*InputResponse)(nil),         // 63: mezzo.isolator.v1.InputResponse
+	(*ResizeRequest)(nil),         // 64: mezzo.isolator.v1.ResizeRequest
+	(*ResizeResponse)(nil),        // 65: mezzo.isolator.v1.ResizeResponse
+	(*EnterRequest)(nil),          // 66: mezzo.isolator.v1.EnterRequest
+	(*EnterResponse)(nil),         // 67: mezzo.isolator.v1.EnterResponse
+	(*Identity)(nil),              // 68: mezzo.isolator.v1.Identity
+	(*InspectRequest)(nil),        // 69: mezzo.isolator.v1.InspectRequest
+	(*InspectResponse)(nil),       // 70: mezzo.isolator.v1.InspectResponse
+	(*Inspection)(nil),            // 71: mezzo.isolator.v1.Inspection
+	(*NetworkProcess)(nil),        // 72: mezzo.isolator.v1.NetworkProcess
+	(*CheckRequest)(nil),          // 73: mezzo.isolator.v1.CheckRequest
+	(*CheckResponse)(nil),         // 74: mezzo.isolator.v1.CheckResponse
+	(*CheckResult)(nil),           // 75: mezzo.isolator.v1.CheckResult
+	(*StateRequest)(nil),          // 76: mezzo.isolator.v1.StateRequest
+	(*StateResponse)(nil),         // 77: mezzo.isolator.v1.StateResponse
+	(*State)(nil),                 // 78: mezzo.isolator.v1.State
+	(*ChangeMountRequest)(nil),    // 79: mezzo.isolator.v1.ChangeMountRequest
+	(*ChangeMountResponse)(nil),   // 80: mezzo.isolator.v1.ChangeMountResponse
+	(*OpenNetworkRequest)(nil),    // 81: mezzo.isolator.v1.OpenNetworkRequest
+	(*OpenNetworkResponse)(nil),   // 82: mezzo.isolator.v1.OpenNetworkResponse
+	(*MapsIDsRequest)(nil),        // 83: mezzo.isolator.v1.MapsIDsRequest
+	(*MapsIDsResponse)(nil),       // 84: mezzo.isolator.v1.MapsIDsResponse
+	nil,                           // 85: mezzo.isolator.v1.Spec.LabelsEntry
+	nil,                           // 86: mezzo.isolator.v1.Network.LabelsEntry
+	nil,                           // 87: mezzo.isolator.v1.Volume.OptionsEntry
+	nil,                           // 88: mezzo.isolator.v1.Image.LabelsEntry
+	nil,                           // 89: mezzo.isolator.v1.UsageResponse.UsagesEntry
+	nil,                           // 90: mezzo.isolator.v1.StatusResponse.StatusesEntry
+	(*v1.Resources)(nil),          // 91: mezzo.resource.v1.Resources
+	(*v1.Limit)(nil),              // 92: mezzo.resource.v1.Limit
+	(*timestamppb.Timestamp)(nil), // 93: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 94: google.protobuf.Duration
 }
 var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
-	1,  // 0: mezzo.isolator.v1.Container.handle:type_name -> mezzo.isolator.v1.Handle
-	0,  // 1: mezzo.isolator.v1.Spec.container:type_name -> mezzo.isolator.v1.Container
-	9,  // 2: mezzo.isolator.v1.Spec.rootfs:type_name -> mezzo.isolator.v1.Mount
-	68, // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
-	69, // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
-	62, // 5: mezzo.isolator.v1.Spec.labels:type_name -> mezzo.isolator.v1.Spec.LabelsEntry
-	3,  // 6: mezzo.isolator.v1.Spec.networks:type_name -> mezzo.isolator.v1.Network
-	5,  // 7: mezzo.isolator.v1.Spec.volumes:type_name -> mezzo.isolator.v1.Volume
-	6,  // 8: mezzo.isolator.v1.Spec.image:type_name -> mezzo.isolator.v1.Image
-	7,  // 9: mezzo.isolator.v1.Spec.terminal:type_name -> mezzo.isolator.v1.Terminal
-	63, // 10: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
-	4,  // 11: mezzo.isolator.v1.Network.ports:type_name -> mezzo.isolator.v1.PortMapping
-	64, // 12: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
-	65, // 13: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
-	1,  // 14: mezzo.isolator.v1.Plan.handle:type_name -> mezzo.isolator.v1.Handle
-	9,  // 15: mezzo.isolator.v1.Plan.mounts:type_name -> mezzo.isolator.v1.Mount
-	10, // 16: mezzo.isolator.v1.Plan.devices:type_name -> mezzo.isolator.v1.Device
-	11, // 17: mezzo.isolator.v1.Plan.namespaces:type_name -> mezzo.isolator.v1.Namespace
-	12, // 18: mezzo.isolator.v1.Plan.rlimits:type_name -> mezzo.isolator.v1.Rlimit
-	13, // 19: mezzo.isolator.v1.Plan.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	14, // 20: mezzo.isolator.v1.Plan.hooks:type_name -> mezzo.isolator.v1.Hook
-	9,  // 21: mezzo.isolator.v1.Plan.rootfs:type_name -> mezzo.isolator.v1.Mount
-	40, // 22: mezzo.isolator.v1.Plan.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
-	0,  // 23: mezzo.isolator.v1.RecoverRequest.containers:type_name -> mezzo.isolator.v1.Container
-	0,  // 24: mezzo.isolator.v1.RecoverResponse.unknown:type_name -> mezzo.isolator.v1.Container
-	2,  // 25: mezzo.isolator.v1.PrepareRequest.spec:type_name -> mezzo.isolator.v1.Spec
-	8,  // 26: mezzo.isolator.v1.PrepareResponse.plan:type_name -> mezzo.isolator.v1.Plan
-	0,  // 27: mezzo.isolator.v1.IsolateRequest.container:type_name -> mezzo.isolator.v1.Container
-	8,  // 28: mezzo.isolator.v1.IsolateRequest.plan:type_name -> mezzo.isolator.v1.Plan
-	0,  // 29: mezzo.isolator.v1.WatchRequest.container:type_name -> mezzo.isolator.v1.Container
-	23, // 30: mezzo.isolator.v1.WatchResponse.limitation:type_name -> mezzo.isolator.v1.Limitation
-	68, // 31: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
-	0,  // 32: mezzo.isolator.v1.UpdateRequest.container:type_name -> mezzo.isolator.v1.Container
-	68, // 33: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
-	69, // 34: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
-	5,  // 35: mezzo.isolator.v1.UpdateRequest.volumes:type_name -> mezzo.isolator.v1.Volume
-	0,  // 36: mezzo.isolator.v1.UsageRequest.containers:type_name -> mezzo.isolator.v1.Container
-	66, // 37: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
-	70, // 38: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
-	36, // 39: mezzo.isolator.v1.Usage.gpus:type_name -> mezzo.isolator.v1.GPUUsage
-	32, // 40: mezzo.isolator.v1.Usage.block_io:type_name -> mezzo.isolator.v1.DeviceIO
-	34, // 41: mezzo.isolator.v1.Usage.perf:type_name -> mezzo.isolator.v1.PerfSample
-	30, // 42: mezzo.isolator.v1.Usage.pressure:type_name -> mezzo.isolator.v1.Pressure
-	29, // 43: mezzo.isolator.v1.Usage.volumes:type_name -> mezzo.isolator.v1.VolumeUsage
-	31, // 44: mezzo.isolator.v1.Pressure.some:type_name -> mezzo.isolator.v1.Stall
-	31, // 45: mezzo.isolator.v1.Pressure.full:type_name -> mezzo.isolator.v1.Stall
-	33, // 46: mezzo.isolator.v1.DeviceIO.counts:type_name -> mezzo.isolator.v1.IOCount
-	70, // 47: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
-	35, // 48: mezzo.isolator.v1.PerfSample.counts:type_name -> mezzo.isolator.v1.PerfCount
-	0,  // 49: mezzo.isolator.v1.StatusRequest.containers:type_name -> mezzo.isolator.v1.Container
-	67, // 50: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
-	40, // 51: mezzo.isolator.v1.Status.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
-	0,  // 52: mezzo.isolator.v1.CleanupRequest.container:type_name -> mezzo.isolator.v1.Container
-	45, // 53: mezzo.isolator.v1.ResourcesResponse.contribution:type_name -> mezzo.isolator.v1.Contribution
-	68, // 54: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
-	68, // 55: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
-	2,  // 56: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
-	8,  // 57: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
-	47, // 58: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
-	13, // 59: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	0,  // 60: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,  // 61: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
-	52, // 62: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,  // 63: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,  // 64: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,  // 65: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	52, // 66: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,  // 67: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,  // 68: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,  // 69: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	28, // 70: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
-	39, // 71: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
-	15, // 72: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
-	17, // 73: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
-	19, // 74: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
-	21, // 75: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
-	24, // 76: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
-	26, // 77: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
-	37, // 78: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
-	41, // 79: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
-	43, // 80: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
-	46, // 81: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
-	49, // 82: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
-	51, // 83: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
-	54, // 84: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
-	56, // 85: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
-	58, // 86: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
-	60, // 87: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
-	16, // 88: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
-	18, // 89: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
-	20, // 90: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
-	22, // 91: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
-	25, // 92: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
-	27, // 93: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
-	38, // 94: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
-	42, // 95: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
-	44, // 96: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
-	48, // 97: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
-	50, // 98: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
-	53, // 99: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
-	55, // 100: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
-	57, // 101: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
-	59, // 102: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
-	61, // 103: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
-	88, // [88:104] is the sub-list for method output_type
-	72, // [72:88] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	1,   // 0: mezzo.isolator.v1.Container.handle:type_name -> mezzo.isolator.v1.Handle
+	0,   // 1: mezzo.isolator.v1.Spec.container:type_name -> mezzo.isolator.v1.Container
+	9,   // 2: mezzo.isolator.v1.Spec.rootfs:type_name -> mezzo.isolator.v1.Mount
+	91,  // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
+	92,  // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
+	85,  // 5: mezzo.isolator.v1.Spec.labels:type_name -> mezzo.isolator.v1.Spec.LabelsEntry
+	3,   // 6: mezzo.isolator.v1.Spec.networks:type_name -> mezzo.isolator.v1.Network
+	5,   // 7: mezzo.isolator.v1.Spec.volumes:type_name -> mezzo.isolator.v1.Volume
+	6,   // 8: mezzo.isolator.v1.Spec.image:type_name -> mezzo.isolator.v1.Image
+	7,   // 9: mezzo.isolator.v1.Spec.terminal:type_name -> mezzo.isolator.v1.Terminal
+	86,  // 10: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
+	4,   // 11: mezzo.isolator.v1.Network.ports:type_name -> mezzo.isolator.v1.PortMapping
+	87,  // 12: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
+	88,  // 13: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
+	1,   // 14: mezzo.isolator.v1.Plan.handle:type_name -> mezzo.isolator.v1.Handle
+	9,   // 15: mezzo.isolator.v1.Plan.mounts:type_name -> mezzo.isolator.v1.Mount
+	10,  // 16: mezzo.isolator.v1.Plan.devices:type_name -> mezzo.isolator.v1.Device
+	11,  // 17: mezzo.isolator.v1.Plan.namespaces:type_name -> mezzo.isolator.v1.Namespace
+	12,  // 18: mezzo.isolator.v1.Plan.rlimits:type_name -> mezzo.isolator.v1.Rlimit
+	13,  // 19: mezzo.isolator.v1.Plan.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	14,  // 20: mezzo.isolator.v1.Plan.hooks:type_name -> mezzo.isolator.v1.Hook
+	9,   // 21: mezzo.isolator.v1.Plan.rootfs:type_name -> mezzo.isolator.v1.Mount
+	40,  // 22: mezzo.isolator.v1.Plan.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
+	0,   // 23: mezzo.isolator.v1.RecoverRequest.containers:type_name -> mezzo.isolator.v1.Container
+	0,   // 24: mezzo.isolator.v1.RecoverResponse.unknown:type_name -> mezzo.isolator.v1.Container
+	2,   // 25: mezzo.isolator.v1.PrepareRequest.spec:type_name -> mezzo.isolator.v1.Spec
+	8,   // 26: mezzo.isolator.v1.PrepareResponse.plan:type_name -> mezzo.isolator.v1.Plan
+	0,   // 27: mezzo.isolator.v1.IsolateRequest.container:type_name -> mezzo.isolator.v1.Container
+	8,   // 28: mezzo.isolator.v1.IsolateRequest.plan:type_name -> mezzo.isolator.v1.Plan
+	0,   // 29: mezzo.isolator.v1.WatchRequest.container:type_name -> mezzo.isolator.v1.Container
+	23,  // 30: mezzo.isolator.v1.WatchResponse.limitation:type_name -> mezzo.isolator.v1.Limitation
+	91,  // 31: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
+	0,   // 32: mezzo.isolator.v1.UpdateRequest.container:type_name -> mezzo.isolator.v1.Container
+	91,  // 33: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
+	92,  // 34: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
+	5,   // 35: mezzo.isolator.v1.UpdateRequest.volumes:type_name -> mezzo.isolator.v1.Volume
+	0,   // 36: mezzo.isolator.v1.UsageRequest.containers:type_name -> mezzo.isolator.v1.Container
+	89,  // 37: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
+	93,  // 38: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
+	36,  // 39: mezzo.isolator.v1.Usage.gpus:type_name -> mezzo.isolator.v1.GPUUsage
+	32,  // 40: mezzo.isolator.v1.Usage.block_io:type_name -> mezzo.isolator.v1.DeviceIO
+	34,  // 41: mezzo.isolator.v1.Usage.perf:type_name -> mezzo.isolator.v1.PerfSample
+	30,  // 42: mezzo.isolator.v1.Usage.pressure:type_name -> mezzo.isolator.v1.Pressure
+	29,  // 43: mezzo.isolator.v1.Usage.volumes:type_name -> mezzo.isolator.v1.VolumeUsage
+	31,  // 44: mezzo.isolator.v1.Pressure.some:type_name -> mezzo.isolator.v1.Stall
+	31,  // 45: mezzo.isolator.v1.Pressure.full:type_name -> mezzo.isolator.v1.Stall
+	33,  // 46: mezzo.isolator.v1.DeviceIO.counts:type_name -> mezzo.isolator.v1.IOCount
+	93,  // 47: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
+	35,  // 48: mezzo.isolator.v1.PerfSample.counts:type_name -> mezzo.isolator.v1.PerfCount
+	0,   // 49: mezzo.isolator.v1.StatusRequest.containers:type_name -> mezzo.isolator.v1.Container
+	90,  // 50: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
+	40,  // 51: mezzo.isolator.v1.Status.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
+	0,   // 52: mezzo.isolator.v1.CleanupRequest.container:type_name -> mezzo.isolator.v1.Container
+	45,  // 53: mezzo.isolator.v1.ResourcesResponse.contribution:type_name -> mezzo.isolator.v1.Contribution
+	91,  // 54: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
+	91,  // 55: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
+	2,   // 56: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
+	8,   // 57: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
+	51,  // 58: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
+	47,  // 59: mezzo.isolator.v1.LaunchRequest.command:type_name -> mezzo.isolator.v1.Command
+	47,  // 60: mezzo.isolator.v1.LaunchRequest.checks:type_name -> mezzo.isolator.v1.Command
+	48,  // 61: mezzo.isolator.v1.LaunchRequest.volumes:type_name -> mezzo.isolator.v1.TaskMount
+	49,  // 62: mezzo.isolator.v1.LaunchRequest.rotation:type_name -> mezzo.isolator.v1.Rotation
+	9,   // 63: mezzo.isolator.v1.TaskMount.mount:type_name -> mezzo.isolator.v1.Mount
+	13,  // 64: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	50,  // 65: mezzo.isolator.v1.Confinement.users:type_name -> mezzo.isolator.v1.Users
+	1,   // 66: mezzo.isolator.v1.LaunchResponse.handle:type_name -> mezzo.isolator.v1.Handle
+	0,   // 67: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 68: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
+	56,  // 69: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 70: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 71: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 72: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	56,  // 73: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 74: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 75: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 76: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	0,   // 77: mezzo.isolator.v1.EnterRequest.container:type_name -> mezzo.isolator.v1.Container
+	47,  // 78: mezzo.isolator.v1.EnterRequest.command:type_name -> mezzo.isolator.v1.Command
+	7,   // 79: mezzo.isolator.v1.EnterRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	68,  // 80: mezzo.isolator.v1.EnterRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	56,  // 81: mezzo.isolator.v1.EnterResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	13,  // 82: mezzo.isolator.v1.Identity.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	0,   // 83: mezzo.isolator.v1.InspectRequest.container:type_name -> mezzo.isolator.v1.Container
+	71,  // 84: mezzo.isolator.v1.InspectResponse.inspection:type_name -> mezzo.isolator.v1.Inspection
+	0,   // 85: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
+	68,  // 86: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	72,  // 87: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	94,  // 88: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
+	75,  // 89: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
+	56,  // 90: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 91: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
+	78,  // 92: mezzo.isolator.v1.StateResponse.states:type_name -> mezzo.isolator.v1.State
+	56,  // 93: mezzo.isolator.v1.State.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 94: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 95: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
+	72,  // 96: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	28,  // 97: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
+	39,  // 98: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
+	15,  // 99: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
+	17,  // 100: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
+	19,  // 101: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
+	21,  // 102: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
+	24,  // 103: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
+	26,  // 104: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
+	37,  // 105: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
+	41,  // 106: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
+	43,  // 107: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
+	46,  // 108: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
+	53,  // 109: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
+	55,  // 110: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
+	58,  // 111: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
+	60,  // 112: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
+	62,  // 113: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
+	64,  // 114: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
+	66,  // 115: mezzo.isolator.v1.LauncherService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
+	69,  // 116: mezzo.isolator.v1.LauncherService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
+	73,  // 117: mezzo.isolator.v1.LauncherService.Check:input_type -> mezzo.isolator.v1.CheckRequest
+	76,  // 118: mezzo.isolator.v1.LauncherService.State:input_type -> mezzo.isolator.v1.StateRequest
+	79,  // 119: mezzo.isolator.v1.LauncherService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
+	81,  // 120: mezzo.isolator.v1.LauncherService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
+	83,  // 121: mezzo.isolator.v1.LauncherService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
+	16,  // 122: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
+	18,  // 123: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
+	20,  // 124: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
+	22,  // 125: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
+	25,  // 126: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
+	27,  // 127: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
+	38,  // 128: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
+	42,  // 129: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
+	44,  // 130: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
+	52,  // 131: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
+	54,  // 132: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
+	57,  // 133: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
+	59,  // 134: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
+	61,  // 135: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
+	63,  // 136: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
+	65,  // 137: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
+	67,  // 138: mezzo.isolator.v1.LauncherService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
+	70,  // 139: mezzo.isolator.v1.LauncherService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
+	74,  // 140: mezzo.isolator.v1.LauncherService.Check:output_type -> mezzo.isolator.v1.CheckResponse
+	77,  // 141: mezzo.isolator.v1.LauncherService.State:output_type -> mezzo.isolator.v1.StateResponse
+	80,  // 142: mezzo.isolator.v1.LauncherService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
+	82,  // 143: mezzo.isolator.v1.LauncherService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
+	84,  // 144: mezzo.isolator.v1.LauncherService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
+	122, // [122:145] is the sub-list for method output_type
+	99,  // [99:122] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_isolator_v1_isolator_proto_init() }
@@ -5174,15 +7122,22 @@ func file_mezzo_isolator_v1_isolator_proto_init() {
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[28].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[29].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[36].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[47].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[56].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[46].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[51].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[52].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[60].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[66].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[67].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[68].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[73].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[78].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_isolator_v1_isolator_proto_rawDesc), len(file_mezzo_isolator_v1_isolator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   68,
+			NumMessages:   91,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

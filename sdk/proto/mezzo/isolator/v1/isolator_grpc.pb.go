@@ -545,13 +545,20 @@ var ContributorService_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	LauncherService_Launch_FullMethodName = "/mezzo.isolator.v1.LauncherService/Launch"
-	LauncherService_Start_FullMethodName  = "/mezzo.isolator.v1.LauncherService/Start"
-	LauncherService_Wait_FullMethodName   = "/mezzo.isolator.v1.LauncherService/Wait"
-	LauncherService_Signal_FullMethodName = "/mezzo.isolator.v1.LauncherService/Signal"
-	LauncherService_Exec_FullMethodName   = "/mezzo.isolator.v1.LauncherService/Exec"
-	LauncherService_Input_FullMethodName  = "/mezzo.isolator.v1.LauncherService/Input"
-	LauncherService_Resize_FullMethodName = "/mezzo.isolator.v1.LauncherService/Resize"
+	LauncherService_Launch_FullMethodName      = "/mezzo.isolator.v1.LauncherService/Launch"
+	LauncherService_Start_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Start"
+	LauncherService_Wait_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Wait"
+	LauncherService_Signal_FullMethodName      = "/mezzo.isolator.v1.LauncherService/Signal"
+	LauncherService_Exec_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Exec"
+	LauncherService_Input_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Input"
+	LauncherService_Resize_FullMethodName      = "/mezzo.isolator.v1.LauncherService/Resize"
+	LauncherService_Enter_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Enter"
+	LauncherService_Inspect_FullMethodName     = "/mezzo.isolator.v1.LauncherService/Inspect"
+	LauncherService_Check_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Check"
+	LauncherService_State_FullMethodName       = "/mezzo.isolator.v1.LauncherService/State"
+	LauncherService_ChangeMount_FullMethodName = "/mezzo.isolator.v1.LauncherService/ChangeMount"
+	LauncherService_OpenNetwork_FullMethodName = "/mezzo.isolator.v1.LauncherService/OpenNetwork"
+	LauncherService_MapsIDs_FullMethodName     = "/mezzo.isolator.v1.LauncherService/MapsIDs"
 )
 
 // LauncherServiceClient is the client API for LauncherService service.
@@ -559,7 +566,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // LauncherService is for isolators that start containers themselves, such as virtual machines or Windows containers.
-// The plugin claims containers in its response to Prepare. The agent starts the others.
+// The plugin claims containers in its response to Prepare. The agent's built-in runtime starts the others, through the same calls.
 //
 // For a claimed container, the agent creates the sandbox, downloads into it, and makes these calls:
 //
@@ -571,6 +578,9 @@ const (
 //
 // So no command runs before its container is confined. Containers keep running when the plugin or the agent ends. At
 // the end, or if a step fails, Cleanup removes what is left.
+//
+// A launcher lists its optional abilities among the capabilities of its description; package isolator of the SDK has their names.
+// Calls and fields that name an ability are only used with launchers that have it. The agent refuses a task that would need another.
 type LauncherServiceClient interface {
 	// Launch creates the container according to the merged plan. If the plugin doesn't support something in the plan,
 	// Launch fails with FAILED_PRECONDITION. If the container already exists, Launch returns the same answer as before.
@@ -593,6 +603,23 @@ type LauncherServiceClient interface {
 	Input(ctx context.Context, in *InputRequest, opts ...grpc.CallOption) (*InputResponse, error)
 	// Resize changes the size of a command's terminal. It does nothing if the command has none, or has ended.
 	Resize(ctx context.Context, in *ResizeRequest, opts ...grpc.CallOption) (*ResizeResponse, error)
+	// Enter runs another command in a container (ability enter). It sends one message when the command has started, and one when it has
+	// ended and its output has been written. If the stream ends before that, the launcher kills the command. The call is never repeated.
+	Enter(ctx context.Context, in *EnterRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EnterResponse], error)
+	// Inspect returns what the agent needs to choose another user for such a command (ability enter).
+	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
+	// Check makes one attempt of a check, and sends one message (abilities command-checks and network-checks). If it times out or the stream ends,
+	// the launcher kills its command. An error says nothing about the container's health, and neither does a launcher that doesn't answer.
+	Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CheckResponse], error)
+	// State says how far containers have come (ability state). It's called after Recover, for up to 1,000 containers at a time. One whose
+	// command hasn't started by then must never start it.
+	State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error)
+	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
+	ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error)
+	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
+	OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error)
+	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
+	MapsIDs(ctx context.Context, in *MapsIDsRequest, opts ...grpc.CallOption) (*MapsIDsResponse, error)
 }
 
 type launcherServiceClient struct {
@@ -682,12 +709,100 @@ func (c *launcherServiceClient) Resize(ctx context.Context, in *ResizeRequest, o
 	return out, nil
 }
 
+func (c *launcherServiceClient) Enter(ctx context.Context, in *EnterRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EnterResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[1], LauncherService_Enter_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[EnterRequest, EnterResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_EnterClient = grpc.ServerStreamingClient[EnterResponse]
+
+func (c *launcherServiceClient) Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(InspectResponse)
+	err := c.cc.Invoke(ctx, LauncherService_Inspect_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *launcherServiceClient) Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CheckResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[2], LauncherService_Check_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[CheckRequest, CheckResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_CheckClient = grpc.ServerStreamingClient[CheckResponse]
+
+func (c *launcherServiceClient) State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StateResponse)
+	err := c.cc.Invoke(ctx, LauncherService_State_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *launcherServiceClient) ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeMountResponse)
+	err := c.cc.Invoke(ctx, LauncherService_ChangeMount_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *launcherServiceClient) OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OpenNetworkResponse)
+	err := c.cc.Invoke(ctx, LauncherService_OpenNetwork_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *launcherServiceClient) MapsIDs(ctx context.Context, in *MapsIDsRequest, opts ...grpc.CallOption) (*MapsIDsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MapsIDsResponse)
+	err := c.cc.Invoke(ctx, LauncherService_MapsIDs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // LauncherServiceServer is the server API for LauncherService service.
 // All implementations must embed UnimplementedLauncherServiceServer
 // for forward compatibility.
 //
 // LauncherService is for isolators that start containers themselves, such as virtual machines or Windows containers.
-// The plugin claims containers in its response to Prepare. The agent starts the others.
+// The plugin claims containers in its response to Prepare. The agent's built-in runtime starts the others, through the same calls.
 //
 // For a claimed container, the agent creates the sandbox, downloads into it, and makes these calls:
 //
@@ -699,6 +814,9 @@ func (c *launcherServiceClient) Resize(ctx context.Context, in *ResizeRequest, o
 //
 // So no command runs before its container is confined. Containers keep running when the plugin or the agent ends. At
 // the end, or if a step fails, Cleanup removes what is left.
+//
+// A launcher lists its optional abilities among the capabilities of its description; package isolator of the SDK has their names.
+// Calls and fields that name an ability are only used with launchers that have it. The agent refuses a task that would need another.
 type LauncherServiceServer interface {
 	// Launch creates the container according to the merged plan. If the plugin doesn't support something in the plan,
 	// Launch fails with FAILED_PRECONDITION. If the container already exists, Launch returns the same answer as before.
@@ -721,6 +839,23 @@ type LauncherServiceServer interface {
 	Input(context.Context, *InputRequest) (*InputResponse, error)
 	// Resize changes the size of a command's terminal. It does nothing if the command has none, or has ended.
 	Resize(context.Context, *ResizeRequest) (*ResizeResponse, error)
+	// Enter runs another command in a container (ability enter). It sends one message when the command has started, and one when it has
+	// ended and its output has been written. If the stream ends before that, the launcher kills the command. The call is never repeated.
+	Enter(*EnterRequest, grpc.ServerStreamingServer[EnterResponse]) error
+	// Inspect returns what the agent needs to choose another user for such a command (ability enter).
+	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
+	// Check makes one attempt of a check, and sends one message (abilities command-checks and network-checks). If it times out or the stream ends,
+	// the launcher kills its command. An error says nothing about the container's health, and neither does a launcher that doesn't answer.
+	Check(*CheckRequest, grpc.ServerStreamingServer[CheckResponse]) error
+	// State says how far containers have come (ability state). It's called after Recover, for up to 1,000 containers at a time. One whose
+	// command hasn't started by then must never start it.
+	State(context.Context, *StateRequest) (*StateResponse, error)
+	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
+	ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error)
+	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
+	OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error)
+	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
+	MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error)
 	mustEmbedUnimplementedLauncherServiceServer()
 }
 
@@ -751,6 +886,27 @@ func (UnimplementedLauncherServiceServer) Input(context.Context, *InputRequest) 
 }
 func (UnimplementedLauncherServiceServer) Resize(context.Context, *ResizeRequest) (*ResizeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resize not implemented")
+}
+func (UnimplementedLauncherServiceServer) Enter(*EnterRequest, grpc.ServerStreamingServer[EnterResponse]) error {
+	return status.Error(codes.Unimplemented, "method Enter not implemented")
+}
+func (UnimplementedLauncherServiceServer) Inspect(context.Context, *InspectRequest) (*InspectResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Inspect not implemented")
+}
+func (UnimplementedLauncherServiceServer) Check(*CheckRequest, grpc.ServerStreamingServer[CheckResponse]) error {
+	return status.Error(codes.Unimplemented, "method Check not implemented")
+}
+func (UnimplementedLauncherServiceServer) State(context.Context, *StateRequest) (*StateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method State not implemented")
+}
+func (UnimplementedLauncherServiceServer) ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChangeMount not implemented")
+}
+func (UnimplementedLauncherServiceServer) OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method OpenNetwork not implemented")
+}
+func (UnimplementedLauncherServiceServer) MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method MapsIDs not implemented")
 }
 func (UnimplementedLauncherServiceServer) mustEmbedUnimplementedLauncherServiceServer() {}
 func (UnimplementedLauncherServiceServer) testEmbeddedByValue()                         {}
@@ -892,6 +1048,118 @@ func _LauncherService_Resize_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LauncherService_Enter_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(EnterRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(LauncherServiceServer).Enter(m, &grpc.GenericServerStream[EnterRequest, EnterResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_EnterServer = grpc.ServerStreamingServer[EnterResponse]
+
+func _LauncherService_Inspect_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InspectRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LauncherServiceServer).Inspect(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LauncherService_Inspect_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LauncherServiceServer).Inspect(ctx, req.(*InspectRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LauncherService_Check_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(CheckRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(LauncherServiceServer).Check(m, &grpc.GenericServerStream[CheckRequest, CheckResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_CheckServer = grpc.ServerStreamingServer[CheckResponse]
+
+func _LauncherService_State_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LauncherServiceServer).State(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LauncherService_State_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LauncherServiceServer).State(ctx, req.(*StateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LauncherService_ChangeMount_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeMountRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LauncherServiceServer).ChangeMount(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LauncherService_ChangeMount_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LauncherServiceServer).ChangeMount(ctx, req.(*ChangeMountRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LauncherService_OpenNetwork_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OpenNetworkRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LauncherServiceServer).OpenNetwork(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LauncherService_OpenNetwork_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LauncherServiceServer).OpenNetwork(ctx, req.(*OpenNetworkRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LauncherService_MapsIDs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MapsIDsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LauncherServiceServer).MapsIDs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LauncherService_MapsIDs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LauncherServiceServer).MapsIDs(ctx, req.(*MapsIDsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // LauncherService_ServiceDesc is the grpc.ServiceDesc for LauncherService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -923,11 +1191,41 @@ var LauncherService_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Resize",
 			Handler:    _LauncherService_Resize_Handler,
 		},
+		{
+			MethodName: "Inspect",
+			Handler:    _LauncherService_Inspect_Handler,
+		},
+		{
+			MethodName: "State",
+			Handler:    _LauncherService_State_Handler,
+		},
+		{
+			MethodName: "ChangeMount",
+			Handler:    _LauncherService_ChangeMount_Handler,
+		},
+		{
+			MethodName: "OpenNetwork",
+			Handler:    _LauncherService_OpenNetwork_Handler,
+		},
+		{
+			MethodName: "MapsIDs",
+			Handler:    _LauncherService_MapsIDs_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Wait",
 			Handler:       _LauncherService_Wait_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Enter",
+			Handler:       _LauncherService_Enter_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Check",
+			Handler:       _LauncherService_Check_Handler,
 			ServerStreams: true,
 		},
 	},
